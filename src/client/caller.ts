@@ -3,7 +3,6 @@
  * tried again, with back-off, for a limited time (P8). An outcome that stays unknown is told as unknown, whatever the last attempt met (P7).
  */
 import { offAbort, onAbort } from "../base/abort.ts";
-import { must } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import { consoleLogger } from "../base/console-logger.ts";
 import { type ErrorCode, errorText, TrubaError } from "../base/errors.ts";
@@ -20,7 +19,7 @@ import type {
 } from "../protocol/document-requests.ts";
 import { documentVerbs } from "../protocol/document-verbs.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
-import { type TableVerb, verbs } from "../protocol/verbs.ts";
+import { verbs } from "../protocol/verbs.ts";
 import { Backoff, pause } from "./backoff.ts";
 import type { CallOptions, Channel } from "./channel.ts";
 import type { NamesOf } from "./options.ts";
@@ -311,13 +310,12 @@ function isRefusal(error: unknown): error is TrubaError {
   return isTriedAgain(error) && !openOutcomes.has(error.code);
 }
 
-const withoutId: ReadonlySet<Verb> = new Set(["record.get", "record.check", "queue.check"]);
+const withoutId: ReadonlySet<Verb> = new Set(["record.check", "queue.check"]);
 
 /** Whether a verb is a write, which a request id makes exactly once. */
 export function takesRequestId(verb: Verb): boolean {
   if (withoutId.has(verb)) return false;
-  if (verb === "record.set" || verb === "record.delete") return true;
-  const { kind } = must(verbs[verb as TableVerb]);
+  const { kind } = verbs[verb];
   return kind === "write" || kind === "admin";
 }
 

@@ -2,11 +2,12 @@
 import { type ErrorCode, errorTable, TrubaError } from "../base/errors.ts";
 import type { Json } from "../base/json.ts";
 import type { Rejection } from "../protocol/documents.ts";
+import { responseNames } from "../protocol/verbs.ts";
 import { fromBase64, toBase64 } from "./base64.ts";
 import type { GroupRefusal } from "./channel.ts";
 
-const bytesFields: ReadonlySet<string> = new Set(["payload", "value", "records"]);
-const int64Fields: ReadonlySet<string> = new Set(["priority", "priorityMin", "priorityMax"]);
+const bytesFields = responseNames("bytes");
+const int64Fields = responseNames("int64");
 
 /** A request as JSON has it. */
 export function toWire(value: unknown): unknown {

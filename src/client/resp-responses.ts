@@ -1,10 +1,11 @@
 /** Replies of RESP3 as the responses of verbs: maps become objects, bulks text unless their field is bytes; error replies become TrubaError. */
 import { type ErrorCode, errorTable, TrubaError } from "../base/errors.ts";
 import { RespError, type RespReply } from "../protocol/resp-reply.ts";
+import { responseNames } from "../protocol/verbs.ts";
 import type { GroupRefusal } from "./channel.ts";
 
 /** Fields of responses that are bytes, or arrays of them. */
-const bytesFields: ReadonlySet<string> = new Set(["payload", "value", "records"]);
+const bytesFields = responseNames("bytes");
 
 /** Fields that come often: making text of their names again and again would be dear. */
 const frequentNames =

@@ -7,13 +7,11 @@ import { queueResponse } from "../machines/queues/queue-response.ts";
 import { recordOperation, recordResponse } from "../machines/records/record-request.ts";
 import { sessionOperation } from "../machines/sessions/session-operation.ts";
 import { sessionResponse } from "../machines/sessions/session-response.ts";
-import type { AnyRequest } from "../protocol/requests.ts";
-import { type TableVerb, verbs } from "../protocol/verbs.ts";
+import type { AnyRequest, Verb, VerbOf } from "../protocol/requests.ts";
+import { verbs } from "../protocol/verbs.ts";
 
 /** What a verb does: see `VerbFacts`. Reads of records may stand in a group. */
-export function kindOf(verb: AnyRequest["verb"]): "write" | "admin" | "take" | "read" {
-  if (verb === "record.get") return "read";
-  if (verb === "record.set" || verb === "record.delete" || verb === "record.check") return "write";
+export function kindOf(verb: Verb): "write" | "admin" | "take" | "read" {
   return verbs[verb].kind;
 }
 
@@ -22,37 +20,25 @@ export function operationOf(
   asked: AnyRequest,
   context: { owner: Owner; tag: string; upTo?: number },
 ): Operation {
-  if (isRecordRequest(asked)) return recordOperation(asked.verb, asked.request);
-  if (isSessionRequest(asked)) return sessionOperation(asked.verb, asked.request, context);
+  if (isRequestOf("record.", asked)) return recordOperation(asked.verb, asked.request);
+  if (isRequestOf("session.", asked)) return sessionOperation(asked.verb, asked.request, context);
   return queueOperation(asked.verb, asked.request, context.owner);
 }
 
-export function responseOf(verb: AnyRequest["verb"], outcome: Outcome): object {
+export function responseOf(verb: Verb, outcome: Outcome): object {
   if (outcome.kind === "error") throw errorOf(outcome);
-  if (
-    verb === "record.set" ||
-    verb === "record.get" ||
-    verb === "record.delete" ||
-    verb === "record.check"
-  )
-    return recordResponse(verb, outcome);
-  return isSessionVerb(verb) ? sessionResponse(verb, outcome) : queueResponse(verb, outcome);
+  if (isVerbOf("record.", verb)) return recordResponse(verb, outcome);
+  if (isVerbOf("session.", verb)) return sessionResponse(verb, outcome);
+  return queueResponse(verb, outcome);
 }
 
-type SessionVerb = Extract<TableVerb, `session.${string}`>;
-
-function isSessionVerb(verb: TableVerb): verb is SessionVerb {
-  return verb.startsWith("session.");
+function isVerbOf<Prefix extends string>(prefix: `${Prefix}.`, verb: Verb): verb is VerbOf<Prefix> {
+  return verb.startsWith(prefix);
 }
 
-function isSessionRequest(
-  asked: Extract<AnyRequest, { verb: TableVerb }>,
-): asked is Extract<AnyRequest, { verb: SessionVerb }> {
-  return isSessionVerb(asked.verb);
-}
-
-function isRecordRequest(
+export function isRequestOf<Prefix extends string>(
+  prefix: `${Prefix}.`,
   asked: AnyRequest,
-): asked is Extract<AnyRequest, { verb: `record.${string}` }> {
-  return asked.verb.startsWith("record.");
+): asked is Extract<AnyRequest, { verb: VerbOf<Prefix> }> {
+  return asked.verb.startsWith(prefix);
 }

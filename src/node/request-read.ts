@@ -13,32 +13,36 @@ import type {
   RequestOf,
   ResponseOf,
   SessionInfo,
+  VerbOf,
 } from "../protocol/requests.ts";
-import { kindOf, operationOf } from "./request-operation.ts";
+import { isRequestOf, kindOf, operationOf } from "./request-operation.ts";
 
 /** The slot that a request touches. Throws TrubaError for a bad request. */
 export function slotOfRequest(asked: AnyRequest): number | "all" {
-  const { verb, request } = asked;
-  if (verb === "record.get") return recordKey(request.key).slot;
-  if (verb === "session.get") return sessionSlot(request.session);
-  if (verb === "queue.peek" || verb === "queue.count" || verb === "queue.stats")
-    return queueSlot(request.queue);
-  if (verb === "session.take" || kindOf(verb) === "read") return "all";
-  return operationOf(asked, { owner: detached, tag: "0" }).slot;
+  if (asked.verb === "session.take") return "all";
+  if (!isRead(asked)) return operationOf(asked, { owner: detached, tag: "0" }).slot;
+  const { request } = asked;
+  if ("key" in request) return recordKey(request.key).slot;
+  if ("session" in request) return sessionSlot(request.session);
+  return "queue" in request ? queueSlot(request.queue) : "all";
 }
 
 /** Throws TrubaError: what is asked for is not there, or the request is not right. */
 export function readOf(asked: AnyRequest, partitions: readonly Partition[]): object {
+  if (!isRead(asked)) throw new TrubaError("NOTSUPPORTED", `${asked.verb} does not only read`);
   const { verb, request } = asked;
   if (verb === "record.get") return readRecord(request, partitions);
-  if (verb === "queue.peek" || verb === "queue.count" || verb === "queue.stats")
-    return at(partitions, queueSlot(request.queue)).stack.queues.read(verb, request);
-  if (verb === "session.get")
-    return at(partitions, sessionSlot(request.session)).stack.sessions.read(verb, request);
   if (verb === "queue.list") return listQueues(request, partitions);
   if (verb === "session.list") return listSessions(request, partitions);
-  if (verb === "session.kinds") return must(partitions[0]).stack.sessions.read(verb, request);
-  throw new TrubaError("NOTSUPPORTED", `${verb} does not only read`);
+  // Without a key it reads rows that every partition has.
+  const slot = slotOfRequest(asked);
+  const { stack } = at(partitions, slot === "all" ? 0 : slot);
+  if (isRequestOf("session.", asked)) return stack.sessions.read(asked.verb, asked.request);
+  return stack.queues.read(asked.verb, asked.request);
+}
+
+function isRead(asked: AnyRequest): asked is Extract<AnyRequest, { verb: VerbOf<string, "read"> }> {
+  return kindOf(asked.verb) === "read";
 }
 
 function queueSlot(queue: string): number {

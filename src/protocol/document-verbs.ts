@@ -1,138 +1,122 @@
-/** The verbs of documents, as `verb-facts.ts` describes. */
-import type { DocumentVerb } from "./document-requests.ts";
-import type { VerbFacts } from "./verb-facts.ts";
+/** The verbs of documents. Their longer responses are the types of `documents.ts`. */
+import { limits } from "../base/limits.ts";
+import type { Accepted, Conflict, DocumentStatus, DocumentView, HistoryPage } from "./documents.ts";
+import {
+  Field,
+  choice,
+  count,
+  duration,
+  flag,
+  int64,
+  json,
+  list,
+  name,
+  page,
+  text,
+} from "./field.ts";
+import { defineVerbs } from "./verb-facts.ts";
 
-const since = "0.3.0";
+const declared = <Response>(help: string): Field<Response> => new Field({ type: "object", help });
 
-const documentField = { name: "document", type: "document", help: "name of the document" } as const;
-const changeFields = [
-  {
-    name: "ifHash",
-    type: "text",
-    word: "IFHASH",
-    help: "only if the document has this hash; * = if it exists, none = if it does not",
-  },
-  {
-    name: "untilFinal",
-    type: "flag",
-    word: "FINAL",
-    help: "answer when the verdict can change no more; what is behind it on the connection waits",
-  },
-  { name: "dryRun", type: "flag", word: "DRYRUN", help: "say what would happen; nothing is made" },
-] as const;
-const accepted =
-  "source, id: of the transaction, if one was made; verdict, final; vclock, hash: of the document behind it; of a dry run text";
+const document = name("document", "name of the document", {
+  code: "BADDOCUMENTNAME",
+  example: "plan",
+});
+const at = text(
+  "behind so many transactions, or at a time: 2026-01-31T12:00:00Z, or ms since 1970",
+  { example: "2" },
+);
+const from = int64("first place, from 1 (1); negative: so many from the end") as Field<number>;
+const source = text("name of the member", { example: "a" });
+const transactions = page.count.with({ max: limits.documentHistoryMaxCount });
+const conditions = {
+  ifHash: text(
+    "only if the document has this hash; * = if it exists, none = if it does not",
+  ).option("IFHASH"),
+  untilFinal: flag(
+    "answer when the verdict can change no more; what is behind it on the connection waits",
+  ).option("FINAL"),
+  dryRun: flag("say what would happen; nothing is made").option("DRYRUN"),
+};
+const accepted = declared<Accepted>(
+  "source, id: of the transaction, if one was made; verdict, final; vclock, hash: of the document behind it; of a dry run text",
+);
 
-export const documentVerbs = {
+const group = { group: "documents", since: "0.3.0" } as const;
+
+export const documentVerbs = defineVerbs(group, {
   "doc.get": {
-    group: "documents",
     kind: "read",
-    since,
     help: "A document as it is, or as it was. What is answered is durable.",
-    answer: "name, text: canonical JSON, hash: its SHA-256, vclock, transactions, final, rejected",
-    fields: [
-      documentField,
-      {
-        name: "at",
-        type: "text",
-        word: "AT",
-        help: "behind so many transactions, or at a time: 2026-01-31T12:00:00Z, or ms since 1970",
-      },
-    ],
+    request: { document, at: at.option("AT") },
+    response: declared<DocumentView>(
+      "name, text: canonical JSON, hash: its SHA-256, vclock, transactions, final, rejected",
+    ),
   },
   "doc.put": {
-    group: "documents",
     kind: "change",
-    since,
     help: "Makes the document this value. Answered when it is durable.",
-    answer: accepted,
-    fields: [documentField, { name: "value", type: "json", help: "JSON" }, ...changeFields],
+    request: { document, value: json("JSON"), ...conditions },
+    response: accepted,
   },
   "doc.patch": {
-    group: "documents",
     kind: "change",
-    since,
     help: "Applies a JSON Patch, all of it or nothing. Answered when it is durable.",
-    answer: accepted,
-    fields: [
-      documentField,
-      { name: "patch", type: "json", help: "operations, as RFC 6902 has them" },
-      ...changeFields,
-    ],
+    request: { document, patch: json("operations, as RFC 6902 has them"), ...conditions },
+    response: accepted,
   },
   "doc.history": {
-    group: "documents",
     kind: "read",
-    since,
     help: "Transactions in their order, with what became of them.",
-    answer: "transactions, total, final, and next: FROM of the next page, if there is one",
-    fields: [
-      documentField,
-      {
-        name: "from",
-        type: "int64",
-        word: "FROM",
-        help: "first place, from 1 (1); negative: so many from the end",
-      },
-      { name: "count", type: "count", word: "COUNT", help: "at most so many (100)" },
-      { name: "source", type: "text", word: "SOURCE", help: "only those of this node" },
-      {
-        name: "verdict",
-        type: "choice",
-        word: "VERDICT",
-        choices: ["ok", "rejected"],
-        help: "only these",
-      },
-    ],
+    request: {
+      document,
+      from: from.option("FROM"),
+      count: transactions,
+      source: source.option("SOURCE", "only those of this node"),
+      verdict: choice(["ok", "rejected"], "only these").option("VERDICT"),
+    },
+    response: declared<HistoryPage>(
+      "transactions, total, final, and next: FROM of the next page, if there is one",
+    ),
   },
   "doc.conflicts": {
-    group: "documents",
     kind: "read",
-    since,
     help: "What was overwritten, shifted or refused among transactions that did not know of each other.",
-    answer: "conflicts, each with kind, path, loser, winner, lost, kept, text",
-    fields: [
-      documentField,
-      {
-        name: "count",
-        type: "count",
-        word: "COUNT",
-        help: "among so many last transactions (1,000)",
-      },
-    ],
+    request: {
+      document,
+      count: transactions.with({ help: "among so many last transactions (1,000)" }),
+    },
+    response: declared<{ readonly conflicts: readonly Conflict[] }>(
+      "conflicts, each with kind, path, loser, winner, lost, kept, text",
+    ),
   },
   "doc.status": {
-    group: "documents",
     kind: "read",
-    since,
     help: "How a document stands on this node, and its members as this node knows them.",
-    answer: "name, source, view, agreement, frontier, members, lenient, sizes and counts",
-    fields: [documentField],
+    request: { document },
+    response: declared<DocumentStatus>(
+      "name, source, view, agreement, frontier, members, lenient, sizes and counts",
+    ),
   },
   "doc.list": {
-    group: "documents",
     kind: "read",
-    since,
     help: "Names of documents, sorted.",
-    answer: "names",
-    fields: [
-      { name: "after", type: "text", word: "AFTER", help: "names behind this one" },
-      { name: "count", type: "count", word: "COUNT", help: "at most so many (100)" },
-    ],
+    request: page,
+    response: { names: list(document, "sorted") },
   },
   "doc.evict": {
-    group: "documents",
     kind: "change",
     role: "admin",
-    since,
     help: "A member that is gone for good holds back finality no longer, once the others have agreed. To ask again does no harm.",
-    answer: "cut: its transactions above this are refused everywhere; nil = not agreed yet",
-    fields: [
-      documentField,
-      { name: "source", type: "text", help: "name of the member" },
-      { name: "waitMs", type: "duration", word: "WAIT", help: "how long to wait for them (0)" },
-    ],
+    request: { document, source, waitMs: duration("how long to wait for them (0)").option("WAIT") },
+    response: {
+      cut: count(
+        "its transactions above this are refused everywhere; nil = not agreed yet",
+      ).orNull(),
+    },
   },
-} as const satisfies { readonly [V in DocumentVerb]: VerbFacts<V> };
+});
 
-export const documentVerbNames = Object.keys(documentVerbs) as readonly DocumentVerb[];
+export const documentVerbNames = Object.keys(
+  documentVerbs,
+) as readonly (keyof typeof documentVerbs)[];

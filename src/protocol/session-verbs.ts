@@ -1,136 +1,164 @@
-/** The verbs of sessions, as `verb-facts.ts` describes. */
-import type { Verb } from "./requests.ts";
-import { type VerbFacts, since } from "./verb-facts.ts";
+/** The verbs of sessions. */
+import { limits } from "../base/limits.ts";
+import {
+  type Field,
+  bytes,
+  choice,
+  count,
+  duration,
+  flag,
+  list,
+  moment,
+  name,
+  object,
+  page,
+  taking,
+  text,
+} from "./field.ts";
+import { defineVerbs } from "./verb-facts.ts";
 
-const sessionFields = [
-  { name: "session", type: "session", help: "id of the session" },
-  { name: "epoch", type: "count", help: "epoch of its owner" },
-] as const;
+const session = name("session", "id of the session", {
+  code: "BADSESSION",
+  example: "{order-7}00000000000000a1",
+});
+const epoch = count("epoch of its owner", { example: 161 });
+const kind = name("kind", "kind of the session, by name", { example: "checkout" });
+const kinds = list(kind, "kinds, joined by commas").with({
+  type: "kinds",
+  min: 1,
+  max: limits.kindsMaxCount,
+});
+const state = choice(["active", "stored", "dead"], "state of the session");
+const repeats = count("deliveries so far", { example: 1 });
+const createdAtMs = moment("when it was opened");
+const afterMs = duration("instead of the kind's delay; 0 = at once", { max: limits.delayMaxMs });
+const records = list(bytes("a record"), "its records, in order");
+const length = {
+  recordsCount: count("its records", { example: 2 }),
+  bytes: count("bytes of its records", { example: 10 }),
+};
+const putOff = {
+  status: choice(["stored", "dead"], "stored, or dead after its last repeat"),
+  dueAtMs: moment("when it comes back"),
+};
+const info = {
+  session,
+  kind,
+  state,
+  epoch,
+  repeats,
+  createdAtMs,
+  dueAtMs: moment("active: when it counts as hung; stored: when it is due; dead: 0"),
+  ...length,
+};
+const kindInfo = object({
+  kind,
+  number: count("number of the kind"),
+  delayMs: duration("delay of a stored session"),
+  spreadMs: duration("random spread of the delay"),
+  maxRepeats: count("deliveries after which a session is dead; 0 = never"),
+  maxBytes: count("bytes of its records, at most"),
+  silenceMs: duration("silence after which an active one counts as hung"),
+  closed: flag("it takes no new sessions"),
+});
 
-export const sessionVerbs = {
+/** Errors of the verbs that name an epoch. */
+const held = ["NOSESSION", "FENCED", "REPEATLIMIT"] as const;
+
+const group = { group: "sessions", since: "0.2.0" } as const;
+
+export const sessionVerbs = defineVerbs(group, {
   "session.new": {
-    group: "sessions",
     kind: "write",
-    since,
     help: "Opens a session.",
-    answer: "session, epoch",
-    fields: [
-      { name: "kind", type: "kind", help: "decides handler, delays and limits" },
-      { name: "data", type: "bytes", word: "DATA", help: "its first record" },
-      { name: "tag", type: "text", word: "TAG", help: "puts it on the partition of this {tag}" },
-      { name: "detached", type: "flag", word: "DETACHED", help: "outlives the connection" },
-    ],
+    request: {
+      kind: kind.with({ help: "decides handler, delays and limits" }),
+      data: bytes("its first record").option("DATA"),
+      tag: text("puts it on the partition of this {tag}", { example: "order-7" }).option("TAG"),
+      detached: flag("outlives the connection, as every session over HTTP does").option("DETACHED"),
+    },
+    response: { session, epoch },
+    errors: ["NOKIND", "KINDCLOSED", "SESSIONTOOLONG"],
   },
   "session.append": {
-    group: "sessions",
     kind: "write",
-    since,
     help: "Adds a record.",
-    answer: "recordsCount, bytes",
-    fields: [...sessionFields, { name: "data", type: "bytes", help: "the record" }],
+    request: { session, epoch, data: bytes("the record") },
+    response: length,
+    errors: [...held, "SESSIONTOOLONG"],
   },
   "session.replace": {
-    group: "sessions",
     kind: "write",
-    since,
     help: "Drops the records so far and keeps this one.",
-    answer: "recordsCount, bytes",
-    fields: [...sessionFields, { name: "data", type: "bytes", help: "the record" }],
+    request: { session, epoch, data: bytes("the record") },
+    response: length,
+    errors: [...held, "SESSIONTOOLONG"],
   },
   "session.touch": {
-    group: "sessions",
     kind: "write",
-    since,
     help: "Its owner is alive: its silence begins anew. In MULTI: nothing is applied unless the epoch holds.",
-    answer: "dueAtMs",
-    fields: [...sessionFields],
+    request: { session, epoch },
+    response: { dueAtMs: moment("when it counts as hung") },
+    errors: held,
   },
   "session.delete": {
-    group: "sessions",
     kind: "write",
-    since,
     help: "The session is done; it goes.",
-    answer: "deleted",
-    fields: [...sessionFields],
+    request: { session, epoch },
+    response: { deleted: flag("true") as Field<true> },
+    errors: held,
   },
   "session.store": {
-    group: "sessions",
     kind: "write",
-    since,
     help: "Puts the session off; its handler gets it when it is due.",
-    answer: "status: stored or dead, dueAtMs",
-    fields: [
-      ...sessionFields,
-      {
-        name: "afterMs",
-        type: "duration",
-        word: "AFTER",
-        help: "instead of the kind's delay; 0 = at once",
-      },
-    ],
+    request: { session, epoch, afterMs: afterMs.option("AFTER") },
+    response: putOff,
+    errors: held,
   },
   "session.take": {
-    group: "sessions",
     kind: "take",
-    since,
     help: "Takes due sessions, as their handler. With WAIT it waits for the first.",
-    answer: "sessions, each with session, epoch, kind, repeats, createdAtMs, records",
-    fields: [
-      { name: "kinds", type: "kinds", help: "kinds, joined by commas" },
-      { name: "count", type: "count", word: "COUNT", help: "at most so many (1)" },
-      { name: "waitMs", type: "duration", word: "WAIT", help: "how long to wait (0)" },
-    ],
+    request: { kinds, ...taking },
+    response: { sessions: list(object({ session, epoch, kind, repeats, createdAtMs, records })) },
+    errors: ["NOKIND"],
   },
   "session.get": {
-    group: "sessions",
     kind: "read",
-    since,
     help: "A session with its records.",
-    answer:
-      "session, kind, state, epoch, repeats, createdAtMs, dueAtMs, recordsCount, bytes, records",
-    fields: [sessionFields[0]],
+    request: { session },
+    response: { ...info, records },
+    errors: ["NOSESSION"],
   },
   "session.list": {
-    group: "sessions",
     kind: "read",
-    since,
     help: "Sessions, in the order of their partitions and ids.",
-    answer: "sessions, each as SESSION.GET without records",
-    fields: [
-      {
-        name: "state",
-        type: "choice",
-        word: "STATE",
-        choices: ["active", "stored", "dead"],
-        help: "only these",
-      },
-      { name: "kind", type: "kind", word: "KIND", help: "only these" },
-      { name: "after", type: "session", word: "AFTER", help: "those behind this one" },
-      { name: "count", type: "count", word: "COUNT", help: "at most so many (100)" },
-    ],
+    request: {
+      state: state.option("STATE", "only these"),
+      kind: kind.option("KIND", "only these"),
+      after: session.option("AFTER", "those behind this one"),
+      count: page.count,
+    },
+    response: { sessions: list(object(info)) },
   },
   "session.revive": {
-    group: "sessions",
     kind: "admin",
-    since,
     help: "A dead session is due again.",
-    answer: "status, dueAtMs",
-    fields: [sessionFields[0]],
+    request: { session },
+    response: putOff,
+    errors: ["NOSESSION"],
   },
   "session.closekind": {
-    group: "sessions",
     kind: "admin",
     since: "0.4.0",
     help: "The kind takes no new sessions; those that are there stay and are delivered.",
-    answer: "closed: false if it was",
-    fields: [{ name: "kind", type: "kind", help: "until a node that names it starts again" }],
+    request: { kind: kind.with({ help: "until a node that names it starts again" }) },
+    response: { closed: flag("false if it was closed already") },
+    errors: ["NOKIND"],
   },
   "session.kinds": {
-    group: "sessions",
     kind: "read",
-    since,
     help: "The kinds of sessions.",
-    answer: "kinds, each with its settings",
-    fields: [],
+    request: {},
+    response: { kinds: list(kindInfo) },
   },
-} as const satisfies { readonly [V in Extract<Verb, `session.${string}`>]: VerbFacts<V> };
+});

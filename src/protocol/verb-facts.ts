@@ -1,72 +1,99 @@
 /**
- * How requests are written as words, as data: RESP parses and its clients write by this table, the REPL completes and helps by it, docs/commands.md lists it.
+ * A row of the table of verbs (`verbs.ts`).
  *
- * A request is `VERB field … [WORD field] … [REQUEST id]`: fields without a word stand first, in this order; the others follow in any order, each behind its word.
- * Durations are written with their units (`1m30s`), or as a number of seconds, with a fraction if need be (`0.5`).
+ * As words a request is `VERB field … [WORD field] … [REQUEST id]`. Positional fields come first,
+ * in the order of the row. Options follow in any order.
  */
-import type { DocumentRequestOf, DocumentVerb } from "./document-requests.ts";
-import type { RequestOf, Verb } from "./requests.ts";
+import type { ErrorCode } from "../base/errors.ts";
+import { Field, type FieldFacts, type Fields, type ValuesOf } from "./field.ts";
 
-export type FieldType =
-  /** A queue's name: printable ASCII 33 to 126, 1 to 255 bytes. */
-  | "queue"
-  /** `{tag}` and 16 hexadecimal digits. */
-  | "session"
-  /** A kind of sessions, by name. */
-  | "kind"
-  /** Kinds by name, joined by commas. */
-  | "kinds"
-  /** A document's name: 1 to 128 of `A-Z a-z 0-9 . _ ~ -`. */
-  | "document"
-  | "text"
-  /** JSON, as text. */
-  | "json"
-  | "bytes"
-  /** A signed whole number of 64 bits. */
-  | "int64"
-  /** A whole number from 0 to 2^53 - 1. */
-  | "count"
-  /** With its units, or a number of seconds; milliseconds in the request. */
-  | "duration"
-  /** The word alone is `true`. */
-  | "flag"
-  /** One of `choices`. */
-  | "choice"
-  /** One or more pairs of task and lease. */
-  | "leases";
-
-export interface VerbField<Name extends string = string> {
-  readonly name: Name;
-  readonly type: FieldType;
-  /** In capitals; stands before the value. Without one the field is required and has its place. */
-  readonly word?: string;
-  /** For `choice`. */
-  readonly choices?: readonly string[];
-  /** Whether the word `NONE` stands for `null`, which takes a setting away. */
-  readonly nullable?: boolean;
-  readonly help: string;
+export interface VerbField extends FieldFacts {
+  readonly name: string;
 }
 
-export interface VerbFacts<V extends Verb | DocumentVerb = Verb | DocumentVerb> {
-  readonly group: "queues" | "sessions" | "documents";
-  /** `write`: one operation of the log, takes a request id, may stand in a group. `admin`: as write, but not in a group. `take`: hands out, may wait. `read`: changes nothing. `change`: writes a document, which takes no request id and no part in a group. */
+interface VerbRow {
+  /**
+   * - `write`: one operation of the log; takes a request id and may stand in a group.
+   * - `admin`: as `write`, but not in a group.
+   * - `take`: hands out, and may wait.
+   * - `read`: changes nothing.
+   * - `change`: writes a document; no request id, no group.
+   */
   readonly kind: "write" | "admin" | "take" | "read" | "change";
-  /** Unless `kind` says it: `read` is for whoever may read, all else for whoever may write. */
+  /** Default: the role `read` for reads, `write` for all others. */
   readonly role?: "admin";
-  readonly since: string;
+  /** The version that brought the verb. Default: that of its group. */
+  readonly since?: string;
   readonly help: string;
-  /** The answer, for people. */
-  readonly answer: string;
-  readonly fields: readonly VerbField<FieldNameOf<V>>[];
+  readonly request: Fields;
+  /** A single field stands for a response whose type is declared elsewhere. */
+  readonly response: Fields | Field;
+  /** Besides the codes of its fields, and those that any request may get. */
+  readonly errors?: readonly ErrorCode[];
 }
 
-export type FieldNameOf<V extends Verb | DocumentVerb> = V extends DocumentVerb
-  ? NamesOf<DocumentRequestOf<V>>
-  : V extends Verb
-    ? NamesOf<RequestOf<V>>
-    : never;
+interface Derived {
+  readonly group: "records" | "queues" | "sessions" | "documents";
+  readonly since: string;
+  /** Those of the request, in order. */
+  readonly fields: readonly VerbField[];
+  /** The response, for people. */
+  readonly answer: string;
+  /** With the codes of its fields. */
+  readonly errors: readonly ErrorCode[];
+}
 
-type NamesOf<Request> = Request extends unknown ? keyof Request & string : never;
+export type VerbFacts = VerbRow & Derived;
 
-/** Version of Truba that brought these verbs. */
-export const since = "0.2.0";
+/** The types of the request and the response of each verb. */
+export type TypesOf<Table extends Record<keyof Table, VerbRow>> = {
+  [V in keyof Table]: {
+    request: TypeOf<Table[V]["request"]>;
+    response: TypeOf<Table[V]["response"]>;
+  };
+};
+
+type TypeOf<Part> = keyof Part extends never
+  ? Readonly<Record<string, never>>
+  : Part extends Field
+    ? Part["value"]
+    : Part extends Fields
+      ? ValuesOf<Part>
+      : never;
+
+/** Completes the rows of one group. */
+export function defineVerbs<Rows extends Readonly<Record<string, VerbRow>>>(
+  common: Pick<Derived, "group" | "since">,
+  rows: Rows,
+): { readonly [V in keyof Rows]: Omit<Rows[V], "errors"> & Derived };
+export function defineVerbs(
+  common: Pick<Derived, "group" | "since">,
+  rows: Readonly<Record<string, VerbRow>>,
+): object {
+  const completed = Object.entries(rows).map(([verb, row]): [string, VerbFacts] => {
+    const fields = namedFields(row.request);
+    const errors = new Set([...fields.flatMap(({ code }) => code ?? []), ...(row.errors ?? [])]);
+    return [
+      verb,
+      { ...common, ...row, fields, answer: answerOf(row.response), errors: [...errors] },
+    ];
+  });
+  return Object.fromEntries(completed);
+}
+
+export function namedFields(fields: Fields): readonly VerbField[] {
+  return Object.entries(fields).map(([name, { facts }]) => ({ ...facts, name }));
+}
+
+/** A short response is explained; a long one is listed. */
+function answerOf(response: Fields | Field): string {
+  if (response instanceof Field) return response.facts.help;
+  const fields = namedFields(response);
+  if (fields.length > 3) return Object.keys(response).join(", ");
+  const explained = fields.map(({ name, help, item }) =>
+    item?.members === undefined
+      ? `${name}: ${help}`
+      : `${name}, each with ${Object.keys(item.members).join(", ")}`,
+  );
+  return explained.join("; ");
+}

@@ -1,18 +1,37 @@
-/** All verbs that are written by the rules of `verb-facts.ts`: those of queues, sessions and documents. Records have the words of Redis. */
+/**
+ * The table of verbs. The types of requests and responses come from it, and so do RESP commands,
+ * HTTP routes with their schemas, the client's encoding, the REPL and docs/commands.md.
+ */
 import { documentVerbs } from "./document-verbs.ts";
+import type { FieldType, Fields } from "./field.ts";
 import { queueVerbs } from "./queue-verbs.ts";
+import { recordVerbs } from "./record-verbs.ts";
 import { sessionVerbs } from "./session-verbs.ts";
+import { namedFields } from "./verb-facts.ts";
 
-/** What the log does, on a partition. */
-export const verbs = { ...queueVerbs, ...sessionVerbs } as const;
+/** The server parses these by the table. Records share the parser of Redis' SET, GET and DEL. */
+const parsed: typeof queueVerbs & typeof sessionVerbs = { ...queueVerbs, ...sessionVerbs };
 
-export type TableVerb = keyof typeof verbs;
+export type TableVerb = keyof typeof parsed;
+export const tableVerbs = Object.keys(parsed) as readonly TableVerb[];
 
-export const tableVerbs = Object.keys(verbs) as readonly TableVerb[];
+/** The verbs of partitions: all but those of documents. */
+export const verbs: typeof recordVerbs & typeof parsed = { ...recordVerbs, ...parsed };
 
-/** These and the verbs of documents: all that can be written as words. */
-export const wordVerbs = { ...verbs, ...documentVerbs } as const;
+export const verbNames = Object.keys(verbs) as readonly (keyof typeof verbs)[];
+
+/** The verbs that the REPL reads by the table. */
+export const wordVerbs: typeof parsed & typeof documentVerbs = { ...parsed, ...documentVerbs };
 
 export type WordVerb = keyof typeof wordVerbs;
-
 export const wordVerbNames = Object.keys(wordVerbs) as readonly WordVerb[];
+
+/** Names of the response fields that have this type or list it. Clients decode by these names. */
+export function responseNames(type: FieldType): ReadonlySet<string> {
+  const namesIn = (fields: Fields = {}): string[] =>
+    namedFields(fields).flatMap((field) => {
+      const element = field.item ?? field;
+      return element.type === type ? field.name : namesIn(element.members);
+    });
+  return new Set(verbNames.flatMap((verb) => namesIn(verbs[verb].response)));
+}

@@ -5,8 +5,9 @@
  */
 import { assert } from "../base/assert.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
+import { timeMsOf } from "../protocol/moment.ts";
 import type { VerbField } from "../protocol/verb-facts.ts";
-import { type Call, isWord, quoted } from "./call.ts";
+import { type Call, isWord, quoted, textOf } from "./call.ts";
 import {
   RepeatedText,
   beginsWithDigit,
@@ -41,13 +42,6 @@ interface Plan {
   readonly code: ErrorCode;
   readonly repeated: RepeatedText;
 }
-
-/** Fields that the error table has a code for. */
-const codes: Readonly<Record<string, ErrorCode>> = {
-  implementation: "BADIMPLEMENTATION",
-  maxSize: "BADMAXSIZE",
-  maxPayloadBytes: "BADMAXPAYLOAD",
-};
 
 /** One for each verb, made once. */
 export class VerbParser {
@@ -139,13 +133,13 @@ export function textIn(parsed: ParsedRequest, name: string): string {
 }
 
 function planOf(field: VerbField): Plan {
-  const { name, word, choices = [] } = field;
+  const { name, word, choices = [], code = "BADVALUE" } = field;
   return {
     field,
     label: word ?? name,
     least: 0,
     choices,
-    code: codes[name] ?? "BADVALUE",
+    code,
     capitals: choices.map((choice) => choice.toUpperCase()),
     repeated: new RepeatedText(),
   };
@@ -173,10 +167,14 @@ function valueOf(plan: Plan, call: Call, index: number): FieldValue {
       return countOf(call, index, plan);
     case "duration":
       return millisecondsOf(call, index, label);
+    case "moment":
+      return timeMsOf(textOf(call, index), label);
     case "choice":
       return choiceOf(call, index, plan);
     case "flag":
     case "leases":
+    case "list":
+    case "object":
       throw new Error(`${field.type} is no single value`);
     default:
       return field.type satisfies never;

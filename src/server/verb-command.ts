@@ -1,5 +1,4 @@
 /** Makes a command of each verb of queues and sessions, from the table of verbs (protocol/verbs.ts): `queue.push` is QUEUE.PUSH. */
-import { must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
 import { type ErrorOutcome, type Outcome, outcomeOf } from "../machines/outcome.ts";
 import { detached } from "../machines/owner.ts";
@@ -7,7 +6,7 @@ import { responseOf } from "../node/request-operation.ts";
 import type { RequestContext } from "../node/requests.ts";
 import type { RespWriter } from "../protocol/resp-writer.ts";
 import type { VerbFacts } from "../protocol/verb-facts.ts";
-import { type TableVerb, type WordVerb, verbs } from "../protocol/verbs.ts";
+import { type TableVerb, type WordVerb, tableVerbs, verbs } from "../protocol/verbs.ts";
 import type { Call } from "./call.ts";
 import type {
   Command,
@@ -161,7 +160,6 @@ function answerMaxBytes(count: number): number {
 }
 
 /** The commands of all verbs of a group. */
-export function verbCommands(group: "queues" | "sessions"): readonly Command[] {
-  const names = Object.keys(verbs) as readonly TableVerb[];
-  return names.filter((verb) => must(verbs[verb]).group === group).map(verbCommand);
+export function verbCommands(group: VerbFacts["group"]): readonly Command[] {
+  return tableVerbs.filter((verb) => verbs[verb].group === group).map(verbCommand);
 }

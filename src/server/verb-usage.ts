@@ -1,31 +1,21 @@
 /** The usage line of a verb, and what its arguments mean, from the table of verbs: what COMMAND DOCS, help and docs/commands.md show. */
-import type { FieldType, VerbField } from "../protocol/verb-facts.ts";
+import type { FieldType } from "../protocol/field.ts";
+import type { VerbField } from "../protocol/verb-facts.ts";
 import type { ArgumentFacts } from "./command.ts";
 
-/** What stands for a value of each type behind its word. */
-const values: Readonly<Record<FieldType, string>> = {
-  queue: "queue",
-  session: "session",
-  kind: "kind",
+/** Placeholders behind a word. For other types it is the name of the type. */
+const values: Partial<Record<FieldType, string>> = {
   kinds: "kind,kind",
-  document: "document",
-  text: "text",
-  json: "json",
   bytes: "data",
   int64: "number",
-  count: "count",
-  duration: "duration",
-  flag: "",
-  choice: "",
-  leases: "task lease [task lease ...]",
 };
 
 function usageOf(field: VerbField): string {
   const { word, type, nullable = false, choices = [] } = field;
-  if (word === undefined) return type === "leases" ? values.leases : field.name;
+  if (word === undefined) return type === "leases" ? "task lease [task lease ...]" : field.name;
   if (type === "flag") return `[${word}]`;
   if (type === "choice") return `[${choices.map((choice) => `${word} ${choice}`).join(" | ")}]`;
-  return `[${word} ${values[type]}${nullable ? "-or-none" : ""}]`;
+  return `[${word} ${values[type] ?? type}${nullable ? "-or-none" : ""}]`;
 }
 
 /** As `usage` of a command has it, without what it may end in. */

@@ -77,6 +77,11 @@ function valuesOf(field: VerbField): fc.Arbitrary<unknown> {
       return fc.nat(Number.MAX_SAFE_INTEGER);
     case "duration":
       return fc.nat(1_000_000_000_000);
+    case "moment":
+      return fc.integer({ min: 100_000_000_000, max: 253_402_300_799_999 });
+    case "list":
+    case "object":
+      throw new Error(`${field.name} has no words`);
     case "flag":
       return fc.constant(true);
     case "choice":

@@ -4,7 +4,6 @@ import { suite, test } from "node:test";
 import fc from "fast-check";
 import { TrubaError } from "../../src/base/errors.ts";
 import { RespDecoder } from "../../src/protocol/resp-decoder.ts";
-import type { VerbField } from "../../src/protocol/verb-facts.ts";
 import { type TableVerb, tableVerbs, verbs } from "../../src/protocol/verbs.ts";
 import { commandTable } from "../../src/server/command-table.ts";
 import { type ParsedRequest, VerbParser } from "../../src/server/verb-call.ts";
@@ -199,9 +198,7 @@ suite("a call as a request", () => {
       fc.string({ unit: "binary", maxLength: 6 }),
       fc.constantFrom(
         ...new Set(
-          tableVerbs.flatMap((verb) =>
-            (verbs[verb].fields as readonly VerbField[]).map(({ word: text }) => text ?? "x"),
-          ),
+          tableVerbs.flatMap((verb) => verbs[verb].fields.map(({ word: text }) => text ?? "x")),
         ),
       ),
       fc.constantFrom("1", "0", "NONE", "waiting", "fifo", "-5", "0.5"),
@@ -212,7 +209,7 @@ suite("a call as a request", () => {
         fc.array(word, { maxLength: 8 }),
         (verb, words) => {
           const bytes = words.map((text) => Buffer.from(text, "utf8").toString("latin1"));
-          const fields = verbs[verb].fields as readonly VerbField[];
+          const fields = verbs[verb].fields;
           let parsed: ParsedRequest;
           try {
             parsed = parse(verb, ...bytes);
@@ -243,7 +240,7 @@ suite("commands of verbs", () => {
       assert.equal(command.role, kind === "read" ? "read" : "write", verb);
       const wanted = { read: "plain", write: "write", take: "log", admin: "log" } as const;
       assert.equal(command.kind, wanted[kind], verb);
-      const [first] = verbs[verb].fields as readonly VerbField[];
+      const [first] = verbs[verb].fields;
       const hasKey = first?.type === "queue" || first?.type === "session";
       assert.deepEqual(command.keys, hasKey ? [1, 1, 1] : [0, 0, 0], verb);
     }

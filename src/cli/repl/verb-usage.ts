@@ -1,5 +1,6 @@
 /** How the verbs of queues, sessions and documents are written here, from their table: names, usage lines, and which word may stand where. */
-import type { FieldType, VerbFacts, VerbField } from "../../protocol/verb-facts.ts";
+import type { FieldType } from "../../protocol/field.ts";
+import type { VerbFacts, VerbField } from "../../protocol/verb-facts.ts";
 import { type WordVerb, wordVerbNames, wordVerbs } from "../../protocol/verbs.ts";
 
 export function factsOf(verb: WordVerb): VerbFacts {
@@ -42,20 +43,12 @@ export function changes(facts: VerbFacts): boolean {
   return takesRequestId(facts) || facts.kind === "change";
 }
 
-const placeholders: Readonly<Record<FieldType, string>> = {
-  queue: "queue",
-  session: "session",
-  kind: "kind",
+/** For other types it is the name of the type. */
+const placeholders: Partial<Record<FieldType, string>> = {
   kinds: "kind[,kind...]",
-  document: "document",
-  text: "text",
-  json: "json",
-  bytes: "bytes",
   int64: "number",
   count: "number",
-  duration: "duration",
   flag: "",
-  choice: "",
   leases: "task lease [task lease ...]",
 };
 
@@ -70,12 +63,12 @@ export function usageOf(verb: WordVerb): string {
 
 /** `PRIORITY number`, `IFABSENT`, `TYPE fifo|priority|range`, `MAXSIZE number|NONE`. */
 export function wordUsage(field: VerbField): string {
-  const value = field.choices?.join("|") ?? placeholders[field.type];
+  const value = field.choices?.join("|") ?? placeholders[field.type] ?? field.type;
   const orNone = field.nullable === true ? "|NONE" : "";
   return `${field.word ?? ""} ${value}${orNone}`.trimEnd();
 }
 
 /** What stands for a field without a word: its name says more than its type, unless the type has a form. */
 export function placeOf(field: VerbField): string {
-  return field.type === "leases" || field.type === "kinds" ? placeholders[field.type] : field.name;
+  return (field.item && placeholders[field.type]) ?? field.name;
 }

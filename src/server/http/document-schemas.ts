@@ -1,6 +1,8 @@
 /** Documents, their transactions and what stands around them, as JSON: the forms of src/documents/vocabulary.ts. */
 import * as z from "zod";
 import { limits } from "../../base/limits.ts";
+import { documentVerbs } from "../../protocol/document-verbs.ts";
+import { objectSchema } from "./verb-schemas.ts";
 import { choice, count, flag, object, text } from "./wire-fields.ts";
 
 export const documentName = text({
@@ -200,21 +202,18 @@ export const linksSchema = object({
   ),
 });
 
-export const listQuery = object({
-  after: text({ description: "names behind this one" }).optional(),
-  count: count({ description: "at most so many", min: 1, max: 1_000 }).optional(),
-});
+export const listQuery = objectSchema(documentVerbs["doc.list"].request);
 
-export const readQuery = object({
-  at: text({
-    description:
-      "as it was behind so many transactions of the order, or at a time: 2026-01-31, 2026-01-31T12:00:00Z, 2026-01-31T12:00:00.5+01:00, or 1769857200000, ms since 1970",
-    example: "2",
-  }).optional(),
-  whole: flag(
-    "answer {name, text, hash, vclock, transactions, final, rejected} instead of the document alone: for vector clocks that are too long for a header",
-  ).optional(),
-});
+/** The name of the document stands in the path. */
+const inPath = { document: true } as const;
+
+export const readQuery = objectSchema(documentVerbs["doc.get"].request)
+  .omit(inPath)
+  .extend({
+    whole: flag(
+      "answer {name, text, hash, vclock, transactions, final, rejected} instead of the document alone: for vector clocks that are too long for a header",
+    ).optional(),
+  });
 
 export const writeQuery = object({
   wait: choice(["durable", "stable"], {
@@ -224,27 +223,13 @@ export const writeQuery = object({
   "dry-run": flag("say what would happen; nothing is made").optional(),
 });
 
-export const historyQuery = object({
-  from: z
-    .int()
-    .optional()
-    .meta({ description: "first place, from 1; negative: so many from the end" }),
-  count: count({
-    description: "at most so many",
-    min: 1,
-    max: limits.documentHistoryMaxCount,
-  }).optional(),
-  source: source.optional().meta({ description: "only of this author" }),
-  verdict: choice(["ok", "rejected"], { description: "only those" }).optional(),
-});
+const history = documentVerbs["doc.history"].request;
 
-export const conflictsQuery = object({
-  count: count({
-    description: "among so many transactions, the last ones",
-    min: 1,
-    max: limits.documentHistoryMaxCount,
-  }).optional(),
-});
+export const historyQuery = objectSchema(history)
+  .omit(inPath)
+  .extend({ from: z.int().optional().meta({ description: history.from.facts.help }) });
+
+export const conflictsQuery = objectSchema(documentVerbs["doc.conflicts"].request).omit(inPath);
 
 export const evictionSchema = object({
   source,

@@ -7,8 +7,8 @@ import type { Node } from "../../node/node.ts";
 import type { QueueStats } from "../../protocol/requests.ts";
 import { addressText, heartbeatOf } from "../heartbeat.ts";
 import type { ServerContext } from "../server-context.ts";
-import { verbSchemas } from "./verb-schemas.ts";
-import { count, flag, kindName, moment, object, text } from "./wire-fields.ts";
+import { kindName, verbSchemas } from "./verb-schemas.ts";
+import { count, flag, moment, object, text } from "./wire-fields.ts";
 
 const numberOf = (description: string) => count({ description, example: 1 });
 const stateCounts = (names: readonly string[]) =>

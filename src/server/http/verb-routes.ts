@@ -12,7 +12,7 @@ import type { Outcome } from "../../machines/outcome.ts";
 import type { Requests } from "../../node/requests.ts";
 import { kindOf } from "../../node/request-operation.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../../protocol/requests.ts";
-import { verbs } from "../../protocol/verbs.ts";
+import { verbNames, verbs } from "../../protocol/verbs.ts";
 import {
   type Answer,
   type HttpCall,
@@ -22,8 +22,7 @@ import {
   jsonAnswer,
   parametersOf,
 } from "./route.ts";
-import { verbErrors } from "./verb-errors.ts";
-import { allVerbs, jsonRequestOf, verbSchemas } from "./verb-schemas.ts";
+import { jsonRequestOf, verbSchemas } from "./verb-schemas.ts";
 import { fromWire } from "./wire.ts";
 
 /** What a resource form says beside its verb. */
@@ -69,9 +68,9 @@ export function verbRoute<V extends Verb>(requests: Requests, parts: VerbRoute<V
       : { body: { json: rest, optional, maxBytes: limits.httpBodyMaxBytes } }),
     once: isWrite(verb),
     answers: Object.fromEntries(
-      statuses.map((status) => [status, { description: descriptionOf(verb), json: response }]),
+      statuses.map((status) => [status, { description: verbs[verb].answer, json: response }]),
     ),
-    errors: [...verbErrors[verb], ...(parts.errors ?? [])],
+    errors: [...verbs[verb].errors, ...(parts.errors ?? [])],
     handle: async (call) => {
       const fields = {
         ...(inQuery ? call.query : (call.json as object | undefined)),
@@ -90,13 +89,13 @@ export function verbRoute<V extends Verb>(requests: Requests, parts: VerbRoute<V
 
 /** `POST /v1/{verb}` for every verb. */
 export function plainRoutes(requests: Requests): readonly Route[] {
-  return allVerbs.map((verb) => ({
+  return verbNames.map((verb) => ({
     ...verbRoute(requests, {
       verb,
       method: "POST",
       path: `/v1/${verb}`,
       group: "verbs",
-      summary: helpOf(verb),
+      summary: verbs[verb].help,
     }),
     id: verb,
   }));
@@ -173,23 +172,4 @@ function isWrite(verb: Verb): boolean {
 /** `POST /v1/queues/{queue}/pop` → `post_queues_queue_pop`. */
 function operationId(method: Method, path: string): string {
   return `${method.toLowerCase()}${path.replace("/v1", "").replaceAll(/[{}]/g, "").replaceAll(/[/.]/g, "_")}`;
-}
-
-const recordHelp: Readonly<Record<Extract<Verb, `record.${string}`>, string>> = {
-  "record.set": "Writes a record.",
-  "record.delete": "Deletes a record.",
-  "record.get": "Reads a record.",
-  "record.check": "In a batch: nothing is applied unless the record has this version.",
-};
-
-function helpOf(verb: Verb): string {
-  return isRecordVerb(verb) ? recordHelp[verb] : verbs[verb].help;
-}
-
-function descriptionOf(verb: Verb): string {
-  return isRecordVerb(verb) ? "what was done, and the version that stands now" : verbs[verb].answer;
-}
-
-function isRecordVerb(verb: Verb): verb is Extract<Verb, `record.${string}`> {
-  return verb.startsWith("record.");
 }

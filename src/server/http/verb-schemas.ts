@@ -1,59 +1,103 @@
-/** Every verb's request and answer as JSON. The types hold them to the vocabulary (protocol/requests.ts). */
-import type * as z from "zod";
-import type { RequestOf, ResponseOf, Verb } from "../../protocol/requests.ts";
-import { queueSchemas } from "./queue-schemas.ts";
-import { recordSchemas } from "./record-schemas.ts";
-import { sessionSchemas } from "./session-schemas.ts";
-import { text } from "./wire-fields.ts";
+/** The JSON schemas of requests and responses, made from the table of verbs. */
+import * as z from "zod";
+import { must } from "../../base/assert.ts";
+import { durationPattern } from "../../base/duration.ts";
+import type { Field, FieldFacts, Fields } from "../../protocol/field.ts";
+import type { Verb } from "../../protocol/requests.ts";
+import { namedFields } from "../../protocol/verb-facts.ts";
+import { verbNames, verbs } from "../../protocol/verbs.ts";
+import { count, moment, notes, object, text } from "./wire-fields.ts";
 import { textFieldOf } from "./wire.ts";
 
-/** A value of the vocabulary as JSON has it: bytes as base64 text, 64 bits as number or text. */
-type Wire<Value> = Value extends Uint8Array
-  ? string
-  : Value extends bigint
-    ? string
-    : Value extends readonly (infer Item)[]
-      ? readonly Wire<Item>[]
-      : Value extends object
-        ? { readonly [Name in keyof Value]: Wire<Value[Name]> }
-        : Value;
+/** Durations and moments may be text in a request; in a response they are numbers. */
+type Side = "request" | "response";
 
-/** Optional fields may be `undefined`, as zod has them. */
-type Loose<Value> = {
-  readonly [Name in keyof Value]: object extends Pick<Value, Name>
-    ? Value[Name] | undefined
-    : Value[Name];
-};
+type Wire<Value> = Value extends Uint8Array | bigint ? string : Value;
 
-/** Has every field of the type, optional ones too, and no other. */
-interface HasFields<Value> {
-  readonly shape: { readonly [Name in keyof Value]-?: z.ZodType };
-}
+type ObjectSchema<F> = z.ZodObject<
+  { [Name in keyof F]: z.ZodType<F[Name] extends Field<infer Value> ? Wire<Value> : never> },
+  z.core.$strict
+>;
 
-interface VerbSchemas<V extends Verb> {
-  readonly request: z.ZodType<Loose<Wire<RequestOf<V>>>> & HasFields<RequestOf<V>>;
-  readonly response: z.ZodType<Loose<Wire<ResponseOf<V>>>> & HasFields<ResponseOf<V>>;
-}
+export const verbSchemas = Object.fromEntries(
+  verbNames.map((verb): [Verb, object] => {
+    const { request, response } = verbs[verb];
+    return [verb, { request: objectSchema(request), response: objectSchema(response, "response") }];
+  }),
+) as { readonly [V in Verb]: { readonly [S in Side]: ObjectSchema<(typeof verbs)[V][S]> } };
 
-export const verbSchemas = {
-  ...recordSchemas,
-  ...queueSchemas,
-  ...sessionSchemas,
-} as const satisfies { readonly [V in Verb]: VerbSchemas<V> };
+export const queueName = verbSchemas["queue.stats"].request.shape.queue;
+export const kindName = verbSchemas["session.get"].response.shape.kind;
+export const recordKeyText = verbSchemas["record.get"].request.shape.key;
 
 /** What JSON may say of a request: where it carries bytes, they may be given as `text`. */
 export function jsonRequestOf(verb: Verb): z.ZodObject {
   const { request }: { request: z.ZodObject } = verbSchemas[verb];
   const field = textFieldOf(verb);
-  const bytes = field && request.shape[field];
-  if (field === undefined || bytes === undefined) return request;
-  const inBase64 = (bytes as z.ZodType).meta({ examples: undefined });
+  if (field === undefined) return request;
+  const inBase64 = valueSchema(field, "request").meta({ examples: undefined });
   const asText = text({
-    description: `the same as text, instead of ${field}; it is kept in UTF-8`,
+    description: `the same as text, instead of ${field.name}; it is kept in UTF-8`,
     example: "hello",
   });
-  return request.extend({ [field]: inBase64.optional(), text: asText.optional() });
+  return request.extend({ [field.name]: inBase64.optional(), text: asText.optional() });
 }
 
-/** All verbs, in the order of the vocabulary. */
-export const allVerbs = Object.keys(verbSchemas) as readonly Verb[];
+export function objectSchema<F extends Fields>(fields: F, side: Side = "request"): ObjectSchema<F> {
+  const members = namedFields(fields).map((field): [string, z.ZodType] => {
+    const value = valueSchema(field, side);
+    const orNull = field.nullable === true ? value.nullable() : value;
+    return [field.name, field.optional === true ? orNull.optional() : orNull];
+  });
+  return object(Object.fromEntries(members)) as unknown as ObjectSchema<F>;
+}
+
+function valueSchema(field: FieldFacts, side: Side): z.ZodType {
+  const described = (more = "") => ({ ...field, description: `${field.help}${more}` });
+  switch (field.type) {
+    case "queue":
+    case "session":
+    case "kind":
+    case "document":
+    case "text":
+    case "json":
+      return text(described());
+    case "bytes":
+      return text({ example: "aGVsbG8=", ...described(", in base64") }).meta({
+        contentEncoding: "base64",
+      });
+    case "int64":
+      return z
+        .union([z.int(), z.string().regex(/^-?(0|[1-9]\d{0,18})$/)])
+        .meta(notes(described("; beyond ±(2^53 - 1) as decimal text")));
+    case "count":
+      return count(described());
+    case "duration":
+      if (side === "response") return count(described(", in ms"));
+      // field-check.ts makes a number of the text.
+      return count(described(", in ms, or text with units, as 1m30s")).meta({
+        type: ["integer", "string"],
+        pattern: durationPattern,
+      });
+    case "moment":
+      if (side === "response") return moment(field.help);
+      return z
+        .union([z.int(), z.string()])
+        .meta(notes(described(", in ms since 1970, or as 2026-01-31T12:00:00Z")));
+    case "flag":
+      return z.boolean().meta(notes(described()));
+    case "choice":
+      return z.enum(must(field.choices)).meta(notes(described()));
+    case "kinds":
+    case "leases":
+    case "list": {
+      const items = z.array(valueSchema(must(field.item), side));
+      const bounded = field.max === undefined ? items : items.min(field.min ?? 0).max(field.max);
+      return bounded.meta(notes(described()));
+    }
+    case "object":
+      return objectSchema(must(field.members), side);
+    default:
+      return field.type satisfies never;
+  }
+}

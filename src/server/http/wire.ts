@@ -2,25 +2,15 @@
  * Between JSON and the vocabulary: bytes are base64 text, 64-bit numbers beyond 2^53 - 1 decimal text. In requests bytes that are text may come as they are, in the field `text` instead.
  */
 import { TrubaError } from "../../base/errors.ts";
-import type { AnyRequest } from "../../protocol/requests.ts";
-
-const bytesFields: ReadonlySet<string> = new Set(["payload", "value", "data"]);
-const int64Fields: ReadonlySet<string> = new Set(["priority", "priorityMin", "priorityMax"]);
-
-const int64Min = -(2n ** 63n);
-const int64Max = 2n ** 63n - 1n;
-
-const textFields: Readonly<Partial<Record<AnyRequest["verb"], "payload" | "value" | "data">>> = {
-  "queue.push": "payload",
-  "record.set": "value",
-  "session.new": "data",
-  "session.append": "data",
-  "session.replace": "data",
-};
+import { int64Max, int64Min } from "../../protocol/int64.ts";
+import { timeMsOf } from "../../protocol/moment.ts";
+import type { AnyRequest, Verb } from "../../protocol/requests.ts";
+import type { VerbField } from "../../protocol/verb-facts.ts";
+import { verbs } from "../../protocol/verbs.ts";
 
 /** The field of a request that `text` may stand for. */
-export function textFieldOf(verb: AnyRequest["verb"]): "payload" | "value" | "data" | undefined {
-  return textFields[verb];
+export function textFieldOf(verb: Verb): VerbField | undefined {
+  return verbs[verb].fields.find(({ type }) => type === "bytes");
 }
 
 /** The request that JSON describes, whose form was checked against the verb's schema. Throws TrubaError BADVALUE. */
@@ -29,25 +19,29 @@ export function fromWire<V extends AnyRequest["verb"]>(
   fields: Readonly<Record<string, unknown>>,
 ): Extract<AnyRequest, { verb: V }> {
   const request: Record<string, unknown> = {};
-  const textField = textFieldOf(verb);
-  for (const [name, value] of Object.entries(fields)) {
-    if (name === "text" && textField !== undefined) {
-      if (fields[textField] !== undefined)
-        throw new TrubaError("BADVALUE", `${textField} and text are given; one of them must be`);
-      request[textField] = bytesOfText(String(value));
-    } else if (typeof value === "string" && bytesFields.has(name))
-      request[name] = bytesFrom(name, value);
-    else if (typeof value === "string" && int64Fields.has(name))
-      request[name] = int64From(name, value);
-    else request[name] = value;
+  for (const field of verbs[verb].fields) {
+    const value = fields[field.name];
+    if (value !== undefined) request[field.name] = valueFrom(field, value);
   }
-  // A session may begin without a record.
-  if (textField !== undefined && request[textField] === undefined && verb !== "session.new")
+  const { name, optional = false } = textFieldOf(verb) ?? {};
+  if (name !== undefined && typeof fields["text"] === "string") {
+    if (name in request)
+      throw new TrubaError("BADVALUE", `${name} and text are given; one of them must be`);
+    request[name] = bytesOfText(fields["text"]);
+  }
+  if (name !== undefined && !optional && !(name in request))
     throw new TrubaError(
       "BADVALUE",
-      `${textField} is missing: it is base64; text stands in the field text instead`,
+      `${name} is missing: it is base64; text stands in the field text instead`,
     );
   return { verb, request } as unknown as Extract<AnyRequest, { verb: V }>;
+}
+
+function valueFrom({ name, type }: VerbField, value: unknown): unknown {
+  if (type === "moment") return timeMsOf(String(value), name);
+  if (typeof value !== "string") return value;
+  if (type === "bytes") return bytesFrom(name, value);
+  return type === "int64" ? int64From(name, value) : value;
 }
 
 /** An answer as JSON has it. */

@@ -4,9 +4,9 @@ import fc from "fast-check";
 import { z } from "zod";
 import { errorCodes } from "../../../src/base/errors.ts";
 import { type JsonSchema, exampleOf, jsonSchemaOf } from "../../../src/server/http/json-schema.ts";
-import { allVerbs, verbSchemas } from "../../../src/server/http/verb-schemas.ts";
+import { verbSchemas } from "../../../src/server/http/verb-schemas.ts";
 import { fromWire, toWire } from "../../../src/server/http/wire.ts";
-import { tableVerbs } from "../../../src/protocol/verbs.ts";
+import { tableVerbs, verbNames } from "../../../src/protocol/verbs.ts";
 import { HttpWorld } from "./http-world.ts";
 
 /** Kinds of zod schemas that JSON Schema says in full. */
@@ -60,11 +60,11 @@ function lossesOf(schema: z.core.$ZodType, path: string): string[] {
 suite("HTTP: schemas", () => {
   test("there is one for every verb of the vocabulary", () => {
     const records = ["record.set", "record.delete", "record.get", "record.check"];
-    assert.deepEqual([...allVerbs].sort(), [...records, ...tableVerbs].sort());
+    assert.deepEqual(Object.keys(verbSchemas).sort(), [...records, ...tableVerbs].sort());
   });
 
   test("JSON Schema says all of them in full: no refinement, transform, coercion or bigint", async () => {
-    for (const verb of allVerbs)
+    for (const verb of verbNames)
       for (const side of ["request", "response"] as const)
         assert.deepEqual(lossesOf(verbSchemas[verb][side], `${verb} ${side}`), []);
     await using world = await HttpWorld.start();
@@ -92,7 +92,7 @@ suite("HTTP: schemas", () => {
   });
 
   test("none takes fields that it does not have, and each example is one", () => {
-    for (const verb of allVerbs)
+    for (const verb of verbNames)
       for (const side of ["request", "response"] as const) {
         const schema = verbSchemas[verb][side];
         const json = jsonSchemaOf(schema);
@@ -110,7 +110,7 @@ suite("HTTP: schemas", () => {
       ...(schema.anyOf ?? []).flatMap(codesOf),
       ...(schema.items === undefined ? [] : codesOf(schema.items)),
     ];
-    const codes = allVerbs.flatMap((verb) => codesOf(jsonSchemaOf(verbSchemas[verb].request)));
+    const codes = verbNames.flatMap((verb) => codesOf(jsonSchemaOf(verbSchemas[verb].request)));
     assert.ok(codes.length > 20);
     for (const code of codes)
       assert.ok(

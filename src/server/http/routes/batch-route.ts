@@ -8,13 +8,13 @@ import { kindOf } from "../../../node/request-operation.ts";
 import type { Requests } from "../../../node/requests.ts";
 import type { AnyRequest, Verb } from "../../../protocol/requests.ts";
 import { type HttpCall, type Route, jsonAnswer } from "../route.ts";
-import { verbErrors } from "../verb-errors.ts";
-import { allVerbs, jsonRequestOf } from "../verb-schemas.ts";
+import { verbNames, verbs } from "../../../protocol/verbs.ts";
+import { jsonRequestOf } from "../verb-schemas.ts";
 import { object } from "../wire-fields.ts";
 import { fromWire } from "../wire.ts";
 
 /** What may stand in a group. */
-const groupVerbs = allVerbs.filter((verb) => kindOf(verb) === "write" || verb === "record.get");
+const groupVerbs = verbNames.filter((verb) => kindOf(verb) === "write" || verb === "record.get");
 
 const anyObject = z.record(z.string(), z.unknown());
 
@@ -41,7 +41,7 @@ const body = object({
 });
 
 /** A request of a wrong form is refused by itself; what is refused when it is applied is the cause of EXECABORT. */
-const formErrors = [...new Set(groupVerbs.flatMap((verb) => verbErrors[verb]))].filter(
+const formErrors = [...new Set(groupVerbs.flatMap((verb) => verbs[verb].errors))].filter(
   (code) => errorTable[code].status === 400,
 );
 

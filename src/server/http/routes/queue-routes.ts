@@ -6,7 +6,7 @@ import { detached } from "../../../machines/owner.ts";
 import type { Requests } from "../../../node/requests.ts";
 import type { Verb } from "../../../protocol/requests.ts";
 import { type HttpCall, type Route, jsonAnswer } from "../route.ts";
-import { verbErrors } from "../verb-errors.ts";
+import { verbs } from "../../../protocol/verbs.ts";
 import { type VerbRoute, doRequest, verbRoute } from "../verb-routes.ts";
 import { jsonRequestOf, verbSchemas } from "../verb-schemas.ts";
 import { object } from "../wire-fields.ts";
@@ -163,7 +163,7 @@ function pushRoute(requests: Requests): Route {
       201: { description: "the task", json: pushed.response },
       200: { description: "the dedup id was known; the task pushed then", json: pushed.response },
     },
-    errors: verbErrors["queue.push"],
+    errors: verbs["queue.push"].errors,
     handle: (call) =>
       doRequest(requests, fromWire("queue.push", pushFields(call)), call, (response) =>
         "duplicate" in response && response.duplicate === true ? 200 : 201,

@@ -14,14 +14,14 @@ import { Refusal } from "../problem.ts";
 import { type Answer, type Route, type RouteHeader, jsonAnswer } from "../route.ts";
 import { isKnown } from "../static-files.ts";
 import { recordConditions, writeRecordIf } from "../record-conditions.ts";
-import { recordSchemas } from "../record-schemas.ts";
+import { recordKeyText, verbSchemas } from "../verb-schemas.ts";
 import { isCursor, scanRecords } from "../../record-scan.ts";
-import { count, object, recordKeyText } from "../wire-fields.ts";
+import { count, object } from "../wire-fields.ts";
 
 const octets = "application/octet-stream";
 const path = "/v1/records/{key}";
 const parameters = { key: recordKeyText };
-const status = recordSchemas["record.set"].response;
+const status = verbSchemas["record.set"].response;
 const etag = { ETag: "version of the record, in quotes" };
 
 const ifMatch: RouteHeader = {
@@ -102,7 +102,7 @@ function getRoute(requests: Requests): Route {
   };
 }
 
-const putQuery = object({ expiryMs: recordSchemas["record.set"].request.shape.expiryMs });
+const putQuery = object({ expiryMs: verbSchemas["record.set"].request.shape.expiryMs });
 
 function putRoute(requests: Requests): Route {
   return {

@@ -6,8 +6,8 @@ import type { Requests } from "../../../node/requests.ts";
 import { Refusal } from "../problem.ts";
 import { type Answer, type HttpCall, type Route, jsonAnswer } from "../route.ts";
 import type { Subscribed, Subscriptions } from "../subscriptions.ts";
-import { verbSchemas } from "../verb-schemas.ts";
-import { count, kindName, object, queueName } from "../wire-fields.ts";
+import { kindName, queueName, verbSchemas } from "../verb-schemas.ts";
+import { count, object } from "../wire-fields.ts";
 
 const events = "text/event-stream";
 
