@@ -19,6 +19,7 @@ suite("docs/configuration.md", () => {
       "/etc/truba/node.key does not exist",
       "/etc/truba/ca.crt does not exist",
       "/etc/truba/peer-token does not exist",
+      "/etc/truba/peer-token does not exist",
     ]);
     assert.deepEqual(load({ file: withoutFiles }).problems, []);
   });

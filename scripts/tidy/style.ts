@@ -4,10 +4,12 @@ import { Visitor } from "oxc-parser";
 import type { Finding, Source } from "./source.ts";
 
 const fileMaxLines = 400;
-/** They own state that is worse apart than long. */
+/** They own state, or are one table, that is worse apart than long. */
 const stateOwners: ReadonlySet<string> = new Set([
   "src/documents/document.ts",
   "src/node/node.ts",
+  "src/base/limits.ts",
+  "src/base/error-table.ts",
   "src/partition/partition.ts",
 ]);
 const stateOwnerMaxLines = 700;

@@ -343,6 +343,24 @@ export const limits = {
   partitionsMaxCount: 1_024,
   /** Full copies of a partition. */
   replicationFactorMax: 7,
+  /** The replication factor grows with the nodes up to here, unless somebody names one. */
+  replicationFactorUnnamedMax: 3,
+  /** Members of a cluster, dead ones included. */
+  membersMaxCount: 64,
+  /** One frame between two nodes. */
+  peerFrameMaxBytes: 10_485_760,
+  /** Bytes that wait for a node that reads slowly; further messages are dropped and sent again. */
+  peerOutputMaxBytes: 16_777_216,
+  /** Silence after which the link to a node ends, and the node counts as down. */
+  peerSilenceMaxMs: 3_000,
+  /** Longest pause between two attempts to reach a node. */
+  peerRedialMaxMs: 5_000,
+  /** Silence after which a node's leases and sessions return, unless `--dead-after` says otherwise. */
+  deadAfterMs: 10_000,
+  /** A leader whose sync takes longer hands the lead over. */
+  leaderSyncMaxMs: 500,
+  /** Segments of the log that a leader keeps while it sends a checkpoint. */
+  transferSegmentsMaxCount: 16,
   /** How often the groups of a node are told that time has passed; election and heartbeat are counted in it. */
   raftTickMs: 50,
   /** Ticks without a leader after which a copy campaigns, at least; up to twice as many, at random. */

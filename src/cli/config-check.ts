@@ -57,7 +57,9 @@ function valueText(value: Configuration[keyof Configuration]): string {
   if (value === undefined) return "-";
   if (typeof value !== "object") return String(value);
   if ("host" in value) return addressText(value);
-  return value.map((one) => (typeof one === "string" ? one : one.text)).join(",");
+  return value
+    .map((one) => (typeof one === "string" ? one : "text" in one ? one.text : addressText(one)))
+    .join(",");
 }
 
 function effectiveText(loaded: LoadedConfiguration): string {

@@ -57,6 +57,8 @@ export interface LoadedConfiguration {
   readonly tls: TlsFiles | undefined;
   /** What peers of documents are shown; `undefined`: nothing. */
   readonly peerToken: string | undefined;
+  /** The secret of `--peer-token-file`. */
+  readonly clusterSecret: string | undefined;
   /** In the order file, environment, flags, and what does not fit together last. */
   readonly problems: readonly Problem[];
   /** Where each value comes from: `default`, `truba.yaml:12`, `TRUBA_PARTITIONS`, `--partitions`. */
@@ -80,17 +82,20 @@ export function loadConfiguration(given: ConfigurationSources): LoadedConfigurat
   const tls = loadTls(layers, given.files);
   const tokenFile = layers.file("documentPeerTokenFile");
   const peerToken = tokenFile && readPeerToken(given.files, tokenFile, layers.problems);
+  const secretFile = layers.file("peerTokenFile");
+  const clusterSecret = secretFile && readPeerToken(given.files, secretFile, layers.problems);
   return {
     values: layers.problems.length === 0 ? layers.all() : undefined,
     sections,
     tls,
-    peerToken,
+    peerToken: peerToken ?? clusterSecret,
+    clusterSecret,
     problems: layers.problems,
     sources: layers.sources,
   };
 }
 
-type FileOption = "tlsCert" | "tlsKey" | "tlsClientCa" | "documentPeerTokenFile";
+type FileOption = "tlsCert" | "tlsKey" | "tlsClientCa" | "documentPeerTokenFile" | "peerTokenFile";
 
 /** The values gathered so far, each source over those before it. */
 class Layers {

@@ -7,7 +7,7 @@ import { documentUpgrades } from "../server/websocket/document-upgrades.ts";
 import { Upgrades } from "../server/websocket/upgrades.ts";
 import { WebSocketDialer } from "../server/websocket/web-socket-dialer.ts";
 import { isLoopback } from "./address.ts";
-import { knownAuthorities } from "./known-authorities.ts";
+import { peerTrust } from "./cluster-options.ts";
 import type { Configuration } from "./options.ts";
 
 export interface DocumentLinksParts {
@@ -16,7 +16,6 @@ export interface DocumentLinksParts {
   readonly peers: Configuration["documentPeers"];
   /** The secret that peers are shown. */
   readonly token: string | undefined;
-  /** The node's own certificate is shown to peers too; authorities of its clients are trusted as theirs. */
   readonly tls: TlsFiles | undefined;
 }
 
@@ -32,11 +31,7 @@ export function documentLinks(parts: DocumentLinksParts): {
     const names = exposed.map(({ text }) => text);
     logger.warn({ peers: names }, "the token for peers crosses the network in the clear");
   }
-  const trust = tls && {
-    authorities: tls.clientAuthorities && [...knownAuthorities(), tls.clientAuthorities].join("\n"),
-    certificate: tls.certificate,
-    key: tls.key,
-  };
+  const trust = tls && peerTrust(tls);
   const dialer = new WebSocketDialer({ token, trust });
   const links = new Links({ exchange: node.documents, dialer, clock, random, logger, peers });
   const upgrades = new Upgrades({ routes: documentUpgrades(links), clock, logger });

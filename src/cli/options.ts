@@ -11,6 +11,7 @@ import { limits } from "../base/limits.ts";
 import {
   address,
   addressOrOff,
+  addresses,
   choice,
   duration,
   humanName,
@@ -82,6 +83,27 @@ export const options = {
     argument: "HOST:PORT",
     default: undefined,
     help: "the address to tell others, where it differs from --listen",
+  },
+  join: {
+    ...common,
+    ...addresses(),
+    argument: "HOST:PORT",
+    default: undefined,
+    help: "client ports of nodes whose cluster this node joins, separated by commas",
+  },
+  deadAfter: {
+    ...common,
+    ...duration({ minMs: 1_000, maxMs: unitsMs.d, plain: "s" }),
+    argument: "SECONDS",
+    default: String(limits.deadAfterMs / 1_000),
+    help: "silence after which a node is taken for dead, and its leases and sessions return",
+  },
+  peerTokenFile: {
+    ...common,
+    ...path(),
+    argument: "FILE",
+    default: undefined,
+    help: "file with the secret that the nodes of a cluster show to each other",
   },
   insecure: {
     ...common,

@@ -19,13 +19,13 @@ import { SystemClock } from "../base/system-clock.ts";
 import { SystemRandom } from "../base/system-random.ts";
 import type { Links } from "../documents/links/links.ts";
 import { Node } from "../node/node.ts";
-import { Access } from "../server/access.ts";
 import { ClientPort } from "../server/client-port.ts";
 import { commandTable } from "../server/command-table.ts";
 import { CommandIndex } from "../server/command-index.ts";
 import { HttpPort } from "../server/http/http-port.ts";
 import { ServerContext } from "../server/server-context.ts";
 import { addressText, isLoopback } from "./address.ts";
+import { advertisedHttp, clientAccess, clusterOptions } from "./cluster-options.ts";
 import { systemConfigurationFiles } from "./configuration-file.ts";
 import { problemsText } from "./configuration-problem.ts";
 import { badConfigurationExitCode, loadConfiguration } from "./configuration.ts";
@@ -98,6 +98,7 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
       diskReserveBytes: values.diskReserveBytes,
       waitForDataMs: values.waitForData,
       requestIdsBytes: values.requestIdsBytes,
+      cluster: clusterOptions(values, loaded, version),
       kinds: loaded.sections.sessions,
       documents: { historyDays: values.documentHistoryDays },
     });
@@ -121,9 +122,9 @@ async function serve(parts: {
 }): Promise<void> {
   const { node, environment, values, loaded, version, signals } = parts;
   const { clock, logger, network } = environment;
-  const { tls, sections, peerToken } = loaded;
+  const { tls, peerToken } = loaded;
   const advertised = { ...(values.advertise ?? values.listen) };
-  const access = new Access(sections.tokens);
+  const access = clientAccess(loaded);
   const shared = { node, clock, logger, advertised, version, access };
   const filesMax = openFilesMax();
   const bounds = connectionBounds(filesMax);
@@ -165,6 +166,9 @@ async function serve(parts: {
       httpAddress = await http
         ?.listen(values.http)
         .catch(withAddressHint("--http HOST:PORT, or --http off for none"));
+    const reached = advertisedHttp({ address: advertised, http: httpAddress }, logger);
+    node.peers.start({ address: advertised, http: reached });
+    await node.peers.settled(limits.peerSilenceMaxMs);
   } catch (error) {
     links.stop();
     await port.close();

@@ -96,6 +96,19 @@ export function address({ portMin }: { portMin: number }) {
   };
 }
 
+/** Client ports of nodes. */
+export function addresses() {
+  const item = address({ portMin: 1 });
+  return {
+    item,
+    range: `addresses separated by commas, each ${item.range}`,
+    schema: fromText((given): readonly Address[] | undefined => {
+      const all = given.split(",").map((one) => item.schema.safeParse(one).data);
+      return all.every((one) => one !== undefined) ? all : undefined;
+    }),
+  };
+}
+
 /** Where to listen, or `off`. */
 export function addressOrOff() {
   const { range, schema } = address({ portMin: 0 });

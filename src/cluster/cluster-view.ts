@@ -22,10 +22,17 @@ export interface KnownNode {
 
 export interface ClusterView {
   readonly replicationFactor: number;
-  /** Nodes that hold an acknowledged write, at most the replication factor: the n of `Created (n replicas)`. */
+  /** Nodes that surely hold a write when it is acknowledged; at most the replication factor. */
   readonly replicas: number;
   /** All members in the order of joining, this node and dead ones included. */
   nodes(): readonly KnownNode[];
-  /** {@link replicas} nodes that hold a partition, its leader first. */
+  /** Nodes that are up and hold a partition, its leader first; at most the replication factor. */
   holders(partition: number): readonly KnownNode[];
+  /**
+   * Waits until `count` nodes, this one included, hold all that this node has answered, or until the
+   * time is over. Resolves with their number.
+   */
+  replicated(wanted: { readonly count: number; readonly timeoutMs: number }): Promise<number>;
+  /** Resolves when the factor is durable. Rejects with a TrubaError. */
+  setReplicationFactor(factor: number): Promise<void>;
 }

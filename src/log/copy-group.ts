@@ -96,6 +96,12 @@ export class CopyGroup implements RaftGroup {
     this.#copy.touch();
   }
 
+  leaderEnded(rank: number): void {
+    // Two ticks, so that the other voters have seen the end too.
+    this.#running()?.leaderEnded(2 + 3 * rank);
+    this.#copy.touch();
+  }
+
   status(): RaftStatus {
     return this.raft.status();
   }

@@ -50,6 +50,8 @@ export interface CoreHostParts {
   readonly entryMaxBytes: number;
   /** Whether a state with checkpoints stands on the log, whatever the configuration says of the copy now. Absent: a witness has none. */
   readonly keepsState?: boolean | undefined;
+  /** Whether entries that a member lacks stay in the log, although a checkpoint holds them. */
+  readonly keepsLog: () => boolean;
   readonly changes: PendingEntries<Configuration>;
   /** This copy is no member of its group any more. */
   readonly onRemoved: () => void;
@@ -181,7 +183,12 @@ export class CoreHost {
   /** Trims as far as other copies allow now. */
   trim(): void {
     if (this.checkpoint.position <= this.#raft.baseIndex) return;
-    const staged = this.#trimming.trim(this.#raft, this.#points, !this.waits);
+    const staged = this.#trimming.trim(
+      this.#raft,
+      this.#points,
+      !this.waits,
+      this.#parts.keepsLog(),
+    );
     if (staged === "entries") this.#staged();
   }
 

@@ -39,6 +39,8 @@ export interface RaftGroup {
   snapshotSent(to: ReplicaId, ok: boolean): void;
   /** A message to this copy was lost. */
   unreachable(to: ReplicaId): void;
+  /** The leader's process has ended. `rank`: this copy's place among those that may follow it, from 0. */
+  leaderEnded(rank: number): void;
   status(): RaftStatus;
   /** The newest durable checkpoint; position 0 when there is none. */
   checkpointToken(): CheckpointPoint;

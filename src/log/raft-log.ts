@@ -35,7 +35,7 @@ import type { Entry, LogStatus, Position, SharedLog } from "./shared-log.ts";
 
 export interface RaftLogParts extends Pick<
   CoreHostParts,
-  "wal" | "group" | "random" | "sender" | "priority" | "entryMaxBytes" | "keepsState"
+  "wal" | "group" | "random" | "sender" | "priority" | "entryMaxBytes" | "keepsState" | "keepsLog"
 > {
   readonly bootstrap: CopyIdentity | undefined;
   readonly stamp: Stamp | undefined;

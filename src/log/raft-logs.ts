@@ -27,6 +27,8 @@ export interface RaftLogsOptions {
   readonly onFlushed?: (() => void) | undefined;
   /** A copy's place in the order in which those of its group campaign, from 0; absent: 0. */
   readonly priorityOf?: ((group: number) => number) | undefined;
+  /** Whether entries that a member lacks stay behind a checkpoint; absent: they do not. */
+  readonly keepsLog?: (() => boolean) | undefined;
   readonly stamp?: Stamp | undefined;
   /** Largest batch; at most what a segment of this WAL can hold. */
   readonly entryMaxBytes?: number | undefined;
@@ -64,6 +66,7 @@ export class RaftLogs {
       priority: priorityOf?.(group) ?? 0,
       entryMaxBytes: entryMaxBytes ?? limits.raftEntryMaxBytes,
       keepsState,
+      keepsLog: this.#options.keepsLog ?? (() => false),
       stamp,
       onWork: (soon) => {
         this.#mark(log);
@@ -144,6 +147,7 @@ export class RaftLogs {
       log.marked = false;
       if (log.collect()) this.#waiting.add(log);
     }
+    this.#options.sender?.flush?.();
   }
 
   #write(): void {

@@ -80,8 +80,14 @@ export class Trimming {
    * Stages the trim as far as it may go now. Says what was staged: `entries` are entries of the copy, whose durability what follows depends on. `settled`: nothing of
    * the copy waits to be durable.
    */
-  trim(raft: Raft, points: ConfigurationPoints, settled: boolean): "nothing" | "trim" | "entries" {
-    const upTo = Math.min(this.#checkpoint, raft.trimLimit);
+  trim(
+    raft: Raft,
+    points: ConfigurationPoints,
+    settled: boolean,
+    keeps: boolean,
+  ): "nothing" | "trim" | "entries" {
+    const isKept = keeps || raft.configuration.witnesses.length > 0;
+    const upTo = isKept ? Math.min(this.#checkpoint, raft.trimLimit) : this.#checkpoint;
     if (upTo <= raft.baseIndex) return "nothing";
     const term = must(raft.termAt(upTo));
     let staged: "trim" | "entries" = "trim";

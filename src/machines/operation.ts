@@ -49,6 +49,7 @@ export const operationCodes = {
   sessionKinds: 80,
   sessionNameKinds: 81,
   sessionCloseKind: 82,
+  rosterSet: 96,
 } as const;
 
 /**

@@ -6,6 +6,7 @@ import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { State } from "../state/state.ts";
 import type { Machine, Moment } from "./machine.ts";
+import { Members } from "./members/members.ts";
 import { Once } from "./once/once.ts";
 import { ReleasedOutcomes } from "./once/released-outcomes.ts";
 import { OperationReader, operationCodes } from "./operation.ts";
@@ -32,6 +33,7 @@ export class MachineStack {
   readonly records: Records;
   readonly queues: Queues;
   readonly sessions: Sessions;
+  readonly members: Members;
   readonly once: Once;
   /** What batches of format 1 remember. */
   readonly releasedOnce: ReleasedOutcomes;
@@ -50,7 +52,8 @@ export class MachineStack {
     this.once = new Once(state, this.releasedOnce);
     this.queues = new Queues(state, moment);
     this.sessions = new Sessions(state);
-    this.#machines = [this.records, this.queues, this.sessions];
+    this.members = new Members(state);
+    this.#machines = [this.members, this.records, this.queues, this.sessions];
     this.#holders = [this.queues, this.sessions];
     for (const machine of this.#machines) {
       for (const code of machine.codes) this.#byCode[code] = machine;

@@ -61,7 +61,18 @@ export class CheckpointRounds {
     if (!isDue && !this.isDiskFull) return;
     if (this.#running !== undefined || this.#stopped) return;
     if (this.#clock.monotonicMs() < this.#notBeforeMs) return;
-    if (isDue || this.#hasNews) void this.run();
+    if (isDue ? !this.#isLogKept : this.#hasNews) void this.run();
+  }
+
+  /** The log is kept for a member that lags: another round would free nothing. */
+  get #isLogKept(): boolean {
+    const { groups } = this.#copies;
+    return groups.some(
+      (group) =>
+        group?.started === true &&
+        group.raft.configuration.witnesses.length === 0 &&
+        group.raft.baseIndex < group.checkpointToken().position,
+    );
   }
 
   /** Something was done since the last checkpoints. */

@@ -13,9 +13,12 @@ import type { FileSystem } from "../base/file-system.ts";
 import { bareText } from "../base/given-text.ts";
 import { limits } from "../base/limits.ts";
 import { randomHex, randomSafeInteger } from "../base/random.ts";
+import type { Membership } from "../cluster/cluster-parts.ts";
+import type { Welcome } from "../cluster/messages.ts";
 import {
   firstReplicationFactor,
   laterReplicationFactor,
+  memberReplicationFactor,
   ReplicationFactor,
   type StoredReplicationFactor,
 } from "./replication-factor.ts";
@@ -31,11 +34,15 @@ interface IdentityFacts {
 }
 
 /** The whole line of `node.json`. */
-export type StoredIdentity = IdentityFacts & StoredReplicationFactor;
+export type StoredIdentity = IdentityFacts &
+  StoredReplicationFactor & { readonly membership?: Membership };
 
 export interface Identity extends IdentityFacts {
-  /** The only part that may change. */
   readonly replicationFactor: ReplicationFactor;
+  /** `undefined` while the node is alone. */
+  readonly membership: Membership | undefined;
+  /** Durable on return; throws the system's error. */
+  storeMembership(membership: Membership): void;
 }
 
 /** What may be chosen when the directory is new; afterwards it must agree or be left out. */
@@ -50,34 +57,66 @@ const defaults = { clusterName: "Truba", partitions: 4 } as const;
 
 /**
  * Reads the directory's identity, or makes it: {@link confirmIdentity} must follow. Throws TrubaError DATADAMAGED, DATAVERSION, or BADCONFIG when an option
- * differs from what was chosen.
+ * differs from what was chosen. `joined`: the cluster that a new directory is to belong to.
  */
 export function readOrMakeIdentity(
   environment: Environment,
   directory: string,
   options: BootstrapOptions,
+  joined?: Welcome,
 ): StoredIdentity {
   const { files, random } = environment;
   const path = `${directory}/node.json`;
   if (files.existsSync(path)) {
     const identity = readIdentity(files, path);
     checkUnchanged(identity, options);
-    return { ...identity, ...laterReplicationFactor(identity, options.replicationFactor) };
+    const option = options.replicationFactor;
+    const named = identity.membership?.roster.factor;
+    if (named === undefined) return { ...identity, ...laterReplicationFactor(identity, option) };
+    return { ...identity, ...memberReplicationFactor(identity, { named, option }) };
   }
   const begun = readUnconfirmed(files, directory);
   if (begun === undefined) warnOfOthers(environment, directory);
   const identity: StoredIdentity = {
     format: 1,
-    clusterId: begun?.clusterId ?? randomHex(random, 16),
+    clusterId: (begun?.membership ? undefined : begun?.clusterId) ?? randomHex(random, 16),
     clusterName: options.clusterName ?? defaults.clusterName,
     nodeId: begun?.nodeId ?? randomSafeInteger(random),
     name: options.name ?? begun?.name ?? `node-${randomHex(random, 4)}`,
     partitions: options.partitions ?? defaults.partitions,
     ...firstReplicationFactor(options.replicationFactor),
+    ...(joined && joining(joined, options)),
   };
   // In one step, because a log may already be there that only this file explains.
   writeIdentity(files, `${directory}/node.json.new`, identity);
   return identity;
+}
+
+/** The cluster's part of a new identity. Throws TrubaError BADCONFIG when an option contradicts it. */
+function joining(cluster: Welcome, options: BootstrapOptions): Partial<StoredIdentity> {
+  const { clusterId, clusterName, partitions, roster } = cluster;
+  for (const name of ["clusterName", "partitions"] as const) {
+    const wanted = options[name];
+    if (wanted === undefined || isSame(wanted, cluster[name])) continue;
+    const text = `${name} is ${cluster[name]} in the cluster to join, and this node names ${wanted}`;
+    throw new TrubaError("BADCONFIG", text);
+  }
+  // Documents know their writers by name.
+  if (roster.members.some(({ name }) => name === options.name)) {
+    const text = `the cluster has a member named ${options.name}; a new data directory needs another --name`;
+    throw new TrubaError("BADCONFIG", text);
+  }
+  const factor = memberReplicationFactor(firstReplicationFactor(undefined), {
+    named: roster.factor,
+    option: options.replicationFactor,
+  });
+  return {
+    clusterId,
+    clusterName,
+    partitions,
+    ...factor,
+    membership: { roster, isReplaceable: true },
+  };
 }
 
 /** A folder that was named by mistake is used all the same, but not without a word. */
@@ -101,8 +140,11 @@ export function confirmIdentity(
   directory: string,
   stored: StoredIdentity,
 ): Identity {
-  const write = (factor: StoredReplicationFactor): void =>
-    writeIdentity(files, `${directory}/node.json`, { ...stored, ...factor });
+  let current = stored;
+  const write = (change: Partial<StoredIdentity>): void => {
+    writeIdentity(files, `${directory}/node.json`, { ...current, ...change });
+    current = { ...current, ...change };
+  };
   if (!isConfirmed(files, directory)) {
     syncParent(files, directory);
     files.renameSync(`${directory}/node.json.new`, `${directory}/node.json`);
@@ -112,7 +154,19 @@ export function confirmIdentity(
   files.syncDirectorySync(directory);
   const { format, clusterId, clusterName, nodeId, name, partitions } = stored;
   const replicationFactor = new ReplicationFactor(stored, write);
-  return { format, clusterId, clusterName, nodeId, name, partitions, replicationFactor };
+  return {
+    format,
+    clusterId,
+    clusterName,
+    nodeId,
+    name,
+    partitions,
+    replicationFactor,
+    get membership() {
+      return current.membership;
+    },
+    storeMembership: (membership) => write({ membership }),
+  };
 }
 
 /** Makes the data directory, and those above it that are missing, so that they last a power loss. Throws TrubaError BADCONFIG where a file is in the way. */

@@ -4,6 +4,8 @@ import type { Environment } from "../base/environment.ts";
 import { delay } from "../base/clock.ts";
 import type { FileSystem, LockListener } from "../base/file-system.ts";
 import { limits } from "../base/limits.ts";
+import type { ClusterOptions } from "../cluster/cluster-parts.ts";
+import { askCluster } from "../cluster/join.ts";
 import { type KindSettings, checkKinds } from "../machines/sessions/kinds.ts";
 import { listLog } from "../wal/segment.ts";
 import type { DiskSpace } from "../wal/wal-options.ts";
@@ -18,7 +20,7 @@ import {
   makeDataDirectory,
   readOrMakeIdentity,
 } from "./identity.ts";
-import { type CopyPlan, type Replication, soleCopy } from "./replication.ts";
+import { type CopyPlan, type Replication, memberCopy, soleCopy } from "./replication.ts";
 
 export interface DocumentOptions {
   /** How many days the history of documents is kept once all members have it; absent: for ever. */
@@ -38,7 +40,9 @@ export interface NodeOptions extends BootstrapOptions {
   readonly documents?: DocumentOptions | undefined;
   /** Memory for request ids. Default `limits.requestIdsBytes`. */
   readonly requestIdsBytes?: number | undefined;
-  /** Absent: one node by itself, of every partition the only copy. */
+  /** Absent: other nodes cannot join, and the directory of a member is refused. */
+  readonly cluster?: ClusterOptions | undefined;
+  /** Copies and their transport by the caller, in the place of a cluster: for the simulator. */
   readonly replication?: Replication | undefined;
 }
 
@@ -70,6 +74,8 @@ export interface OpenedDirectory {
   readonly historyDays: number | undefined;
   /** The copies that may be opened, by partition. */
   readonly plans: readonly (CopyPlan | undefined)[];
+  /** Other nodes can replace a damaged copy: it is retired, and the node starts. */
+  readonly mayRetire: boolean;
   /** Told what happens to the disk, and at once what has happened already. One listener. */
   watch(listener: (event: DiskEvent) => void): void;
   /** Lets the directory go without writing anything. */
@@ -148,18 +154,19 @@ async function openWritable(
     lock.release();
   };
   try {
-    const { replication } = options;
-    const stored = readOrMakeIdentity(environment, path, options);
+    const stored = await identify(environment, options);
+    const mayRetire =
+      options.replication !== undefined || stored.membership?.isReplaceable === true;
     if (isConfirmed(files, path)) mustHoldLog(files, path);
-    await disk.openStores(stored.partitions, replication !== undefined);
+    await disk.openStores(stored.partitions, mayRetire);
     const segmentBytes = segmentBytesOf(files, options);
-    wal = await openWal(environment, { ...options, segmentBytes }, stored, events);
+    wal = await openWal(environment, { ...options, segmentBytes, mayRetire }, stored, events);
     const identity = confirmIdentity(files, path, stored);
     let plans: (CopyPlan | undefined)[] = Array.from(
       { length: identity.partitions },
-      (_, partition) => (replication === undefined ? soleCopy : replication.copy(partition)),
+      (_, partition) => planOf(partition, stored, options),
     );
-    if (replication !== undefined) {
+    if (mayRetire || stored.membership !== undefined) {
       const damaged = new Map([...wal.damaged, ...damage]);
       plans = await disk.settle({
         wal,
@@ -171,11 +178,53 @@ async function openWritable(
     const watch = events.watch.bind(events);
     const entryMaxBytes = entryMaxBytesOf(segmentBytes);
     const historyDays = options.documents?.historyDays;
-    return { path, identity, lock, wal, disk, entryMaxBytes, historyDays, plans, watch, abandon };
+    return {
+      path,
+      identity,
+      lock,
+      wal,
+      disk,
+      entryMaxBytes,
+      historyDays,
+      plans,
+      mayRetire,
+      watch,
+      abandon,
+    };
   } catch (error) {
     await abandon();
     throw error;
   }
+}
+
+/** Reads or makes the identity, with the word of the cluster that the node is to join. */
+async function identify(environment: Environment, options: NodeOptions): Promise<StoredIdentity> {
+  const { dataDirectory: path, cluster } = options;
+  if (!isConfirmed(environment.files, path)) {
+    const joins = cluster !== undefined && cluster.join.length > 0;
+    const joined = joins ? await askCluster(environment, cluster, undefined) : undefined;
+    return readOrMakeIdentity(environment, path, options, joined);
+  }
+  const stored = readOrMakeIdentity(environment, path, options);
+  if (cluster !== undefined) await askCluster(environment, cluster, stored);
+  else if (stored.membership !== undefined) {
+    const text = `the data directory ${path} belongs to a node of a cluster: run it by "truba serve", and connect to that`;
+    throw new TrubaError("BADCONFIG", text);
+  }
+  return stored;
+}
+
+function planOf(
+  partition: number,
+  { membership, nodeId }: StoredIdentity,
+  { replication }: NodeOptions,
+): CopyPlan | undefined {
+  if (replication !== undefined) return replication.copy(partition);
+  if (membership === undefined) return soleCopy;
+  const { members } = membership.roster;
+  const order = members.findIndex(({ node }) => node === nodeId);
+  const replica = members[order]?.replicas[partition];
+  return replica === undefined ? undefined : memberCopy({ replica, order });
 }
 
 /** Takes the directory, if need be when its owner has gone. Throws TrubaError DATALOCKED. */
@@ -207,7 +256,7 @@ const lookAgainMs = 100;
 
 function openWal(
   { files, clock, logger }: Environment,
-  options: NodeOptions & { readonly segmentBytes: number },
+  options: NodeOptions & { readonly segmentBytes: number; readonly mayRetire: boolean },
   { nodeId }: StoredIdentity,
   events: DiskEvents,
 ): Promise<Wal> {
@@ -219,7 +268,7 @@ function openWal(
     segmentBytes: options.segmentBytes,
     nodeId,
     reserveBytes: options.diskReserveBytes,
-    onDamage: options.replication === undefined ? "refuse" : "retire",
+    onDamage: options.mayRetire ? "retire" : "refuse",
     onFailure: (error) => events.failed(error),
     onSpace: (space) => events.space(space),
   });

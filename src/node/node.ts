@@ -10,6 +10,9 @@ import type { Environment } from "../base/environment.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { randomSafeInteger } from "../base/random.ts";
+import type { ClusterOptions } from "../cluster/cluster-parts.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import { Cluster } from "../cluster/cluster.ts";
 import type { Documents } from "../documents/documents.ts";
 import type { RaftGroup } from "../log/raft-group.ts";
 import { RaftLogs } from "../log/raft-logs.ts";
@@ -33,7 +36,7 @@ import { Copies, CopyDamage } from "./copies.ts";
 import type { Identity } from "./identity.ts";
 import { openDocuments } from "./node-documents.ts";
 import { type NodeOptions, type OpenedDirectory, openDirectory } from "./node-start.ts";
-import type { CopyPlan, RetiredCopy } from "./replication.ts";
+import { type CopyPlan, type RetiredCopy, memberCopy } from "./replication.ts";
 import { Requests } from "./requests.ts";
 import { type TurningNode, Turns } from "./turns.ts";
 
@@ -51,9 +54,14 @@ export class Node {
   readonly load: PipelineLoad = { bytes: 0, operations: 0, confirmed: 0 };
   /** Copies that were here and are gone for good: others, under other ids, must take their places. */
   readonly retired: readonly RetiredCopy[];
+  /** The nodes that share the log, as the surfaces show them. */
+  readonly cluster: ClusterView;
+  /** The links to the other nodes; the owner of the client port starts them. */
+  readonly peers: Cluster;
   readonly #environment: Environment;
   readonly #directory: OpenedDirectory;
-  readonly #replicated: boolean;
+  /** Other nodes have copies too. */
+  #replicated: boolean;
   readonly #logs: RaftLogs;
   readonly #copies: Copies;
   readonly #turns: Turns;
@@ -70,7 +78,8 @@ export class Node {
     const plans = [...directory.plans];
     this.#environment = environment;
     this.#directory = directory;
-    this.#replicated = options.replication !== undefined;
+    this.#replicated =
+      options.replication !== undefined || directory.identity.membership !== undefined;
     this.identity = directory.identity;
     this.wal = wal;
     this.retired = disk.retired;
@@ -83,14 +92,17 @@ export class Node {
       this.requests.room.serve();
     });
     const idRoom = new RequestIdRoom(clock, options.requestIdsBytes);
-    const logClock = new LogClock(clock);
+    const logClock = new LogClock(clock, this.identity.membership !== undefined);
+    this.peers = this.#makePeers(options.cluster ?? closedCluster(environment), logClock);
+    this.cluster = this.peers.view;
     const wake = (): void => this.#turns.wake();
     const guest = (): Documents | undefined => this.#documents;
     this.#logs = new RaftLogs({
       wal,
       entryMaxBytes: directory.entryMaxBytes,
       random,
-      sender: options.replication?.sender,
+      sender: options.replication?.sender ?? this.peers,
+      keepsLog: () => this.peers.keepsLog,
       stamp: (batch, isOwn) => {
         if (!isOwn || !isStamped(batch)) stampBatch(batch, logClock.now());
       },
@@ -112,7 +124,7 @@ export class Node {
         node: this.identity.nodeId,
         run: this.run,
         kinds: options.kinds,
-        watch: options.replication?.watch,
+        watch: options.replication === undefined ? this.peers : options.replication.watch,
         idRoom,
         wake,
       },
@@ -129,13 +141,13 @@ export class Node {
     this.#rounds = new CheckpointRounds({ copies: this.#copies, wal, clock, logger, wake, guest });
     const { run, identity, load } = this;
     const shared = { clock, random, load, idRoom, identity, run };
-    const isAlone = !this.#replicated;
+    const isAlone = (): boolean => !this.#replicated;
     this.requests = new Requests({ ...shared, copies: this.#copies, isAlone });
   }
 
   /**
    * Opens the data directory and recovers what is in it. Alone it serves when this resolves. Throws TrubaError DATALOCKED, DATADAMAGED, DATAVERSION
-   * or BADCONFIG; a node alone that refuses to start changes nothing. With `replication` a damaged copy is retired instead: see {@link retired}.
+   * or BADCONFIG; a node alone that refuses to start changes nothing. Among others a damaged copy is retired instead: see {@link retired}.
    */
   static async open(environment: Environment, options: NodeOptions): Promise<Node> {
     const damage = new Map<number, string>();
@@ -144,7 +156,6 @@ export class Node {
         return await Node.#open(environment, options, damage);
       } catch (error) {
         if (!(error instanceof CopyDamage)) throw error;
-        if (options.replication === undefined) throw error.damage;
         // Begins again without the copy.
         assert(!damage.has(error.partition), "a copy is retired once");
         damage.set(error.partition, error.message);
@@ -169,7 +180,7 @@ export class Node {
       return node;
     } catch (error) {
       await directory.abandon();
-      throw error;
+      throw error instanceof CopyDamage && !directory.mayRetire ? error.damage : error;
     }
   }
 
@@ -227,7 +238,9 @@ export class Node {
     for (const partition of this.partitions) partition.takers.refuseAll(outcome);
     const isIdle = (): boolean =>
       this.partitions.every((partition) => partition.idle) && this.#documents?.idle !== false;
-    while (this.#failure === undefined && !isIdle()) {
+    // Without a majority nothing is confirmed any more: `stop` gives it up.
+    const endMs = clock.monotonicMs() + (this.#replicated ? limits.peerSilenceMaxMs : Infinity);
+    while (this.#failure === undefined && !isIdle() && clock.monotonicMs() < endMs) {
       // A write that waits for space would wait for ever: `stop` gives it up.
       if (this.wal.statistics.waits && this.#logs.busy) return;
       this.#turns.wake();
@@ -238,6 +251,7 @@ export class Node {
 
   /** Makes all durable and lets the directory go. What is in hand, if it was not drained, is answered. */
   async stop(): Promise<void> {
+    this.peers.stop();
     this.#turns.end();
     for (const partition of this.partitions) partition.stop();
     this.#condition.stop();
@@ -309,10 +323,12 @@ export class Node {
   fail(error: Error): void {
     if (this.#failure !== undefined) return;
     this.#failure = error;
-    const why = "the node stops: it can no longer make writes durable";
+    const isRefused = error instanceof TrubaError && error.code === "BADCONFIG";
+    const why = `the node stops: it ${isRefused ? "is refused" : "can no longer make writes durable"}`;
     this.#environment.logger.error({ error: errorText(error) }, why);
     this.#condition.stop();
     this.#logs.fail(error);
+    this.#environment.clock.soon(() => this.peers.stop());
     for (const partition of this.partitions) partition.fail();
     this.#documents?.fail(error);
     // A state that may be wrong must not become a checkpoint.
@@ -335,6 +351,18 @@ export class Node {
     } finally {
       this.#turns.wake();
     }
+  }
+
+  #makePeers(options: ClusterOptions, logClock: LogClock): Cluster {
+    return new Cluster(this.#environment, options, {
+      node: this,
+      joined: () => {
+        this.#replicated = true;
+        this.#turns.beginTicks();
+      },
+      addCopy: (partition, seat) => this.addCopy(partition, memberCopy(seat)),
+      boundClock: (wallMs) => logClock.bound(wallMs),
+    });
   }
 
   async #start(): Promise<void> {
@@ -401,8 +429,15 @@ export class Node {
       turnEnded: () => {
         for (const listener of node.#turnEnded) listener();
         node.requests.room.serve();
+        node.peers.turnEnded();
         node.#rounds.maybeRun();
       },
     };
   }
+}
+
+/** Of a node that nobody can join. */
+function closedCluster({ network }: Environment): ClusterOptions {
+  const { deadAfterMs } = limits;
+  return { join: [], deadAfterMs, network, version: "", secret: undefined, admits: () => false };
 }

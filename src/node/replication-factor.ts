@@ -6,8 +6,7 @@ import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
 
-/** Copies that outlive the loss of one node, where nobody says otherwise. */
-const unnamedMax = 3;
+const unnamedMax = limits.replicationFactorUnnamedMax;
 
 /** What `node.json` has of it. Folders of the first version have the number alone, which was 3 if nobody had named one. */
 export interface StoredReplicationFactor {
@@ -51,7 +50,35 @@ function isNamed({ replicationFactor, replicationFactorNamed }: StoredReplicatio
   return replicationFactorNamed ?? replicationFactor !== unnamedMax;
 }
 
-/** The replication factor of a node that runs. */
+/** Throws TrubaError BADVALUE. */
+export function readReplicationFactor(text: string): number {
+  const max = limits.replicationFactorMax;
+  const count = /^\d{1,3}$/.test(text) ? Number(text) : 0;
+  if (count >= 1 && count <= max) return count;
+  throw new TrubaError(
+    "BADVALUE",
+    `replication-factor is ${shown(text)}; it must be a whole number from 1 to ${max}`,
+  );
+}
+
+/**
+ * As {@link laterReplicationFactor}, for a member of a cluster: there the roster has the number,
+ * `named` (0 = none), and no option changes it.
+ */
+export function memberReplicationFactor(
+  stored: StoredReplicationFactor,
+  { named, option }: { readonly named: number; readonly option: number | undefined },
+): StoredReplicationFactor {
+  if (option === undefined || option === stored.replicationFactorOption) return stored;
+  if (option === (named || unnamedMax)) return firstReplicationFactor(option);
+  throw new TrubaError(
+    "BADCONFIG",
+    `the replication factor of the cluster is ${named || `up to ${unnamedMax}`}, and this node names ${option}; ` +
+      `leave --replication-factor out, or change the cluster's: truba set replication-factor ${option}`,
+  );
+}
+
+/** The replication factor of a node that runs alone. */
 export class ReplicationFactor {
   #stored: StoredReplicationFactor;
   readonly #write: (stored: StoredReplicationFactor) => void;
@@ -67,15 +94,13 @@ export class ReplicationFactor {
     return isNamed(this.#stored) ? this.#stored.replicationFactor : Math.min(nodes, unnamedMax);
   }
 
-  /** Names another number, given as text; it is durable on return. Throws TrubaError BADVALUE, or DISKFULL. */
-  set(text: string): void {
-    const max = limits.replicationFactorMax;
-    const count = /^\d{1,3}$/.test(text) ? Number(text) : 0;
-    if (count < 1 || count > max)
-      throw new TrubaError(
-        "BADVALUE",
-        `replication-factor is ${shown(text)}; it must be a whole number from 1 to ${max}`,
-      );
+  /** `undefined`: nobody has named one. */
+  get named(): number | undefined {
+    return isNamed(this.#stored) ? this.#stored.replicationFactor : undefined;
+  }
+
+  /** Names another number; it is durable on return. Throws TrubaError DISKFULL. */
+  set(count: number): void {
     const stored = { ...this.#stored, replicationFactor: count, replicationFactorNamed: true };
     try {
       this.#write(stored);

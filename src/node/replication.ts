@@ -29,6 +29,11 @@ export interface RetiredCopy {
   readonly reason: string;
 }
 
+/** A member's copy. Every group began as the first node's alone; its log tells the rest. */
+export function memberCopy({ replica, order }: { replica: ReplicaId; order: number }): CopyPlan {
+  return { ...soleCopy, bootstrap: { ...soleCopy.bootstrap, replica }, priority: order };
+}
+
 /** One node by itself: of every partition the only copy. */
 export const soleCopy: CopyPlan = {
   bootstrap: {

@@ -49,7 +49,7 @@ export interface RequestedNode {
   /** What all partitions have in hand. */
   readonly load: PipelineLoad;
   /** No other node takes writes: what is applied here is all that was acknowledged. */
-  readonly isAlone: boolean;
+  isAlone(): boolean;
 }
 
 export class Requests {
@@ -73,7 +73,7 @@ export class Requests {
   }
 
   get isAlone(): boolean {
-    return this.#node.isAlone;
+    return this.#node.isAlone();
   }
 
   /** Log time: by it leases and expiries are measured, and clients are told it. */
@@ -270,7 +270,7 @@ export class Requests {
    * When it resolves, the state as it lies here has all that was acknowledged before the call; `undefined`: it has now. Rejects with TrubaError NOTLEADER, NOQUORUM or STOPPED.
    */
   barrier(slot: number | "all"): Promise<void> | undefined {
-    if (this.#node.isAlone) return undefined;
+    if (this.isAlone) return undefined;
     if (slot !== "all") return this.#partitionOf(slot).barrier();
     const barriers = this.#node.copies.partitions.map((partition) => partition.barrier());
     return Promise.all(barriers).then(() => {});

@@ -83,7 +83,12 @@ export class Turns {
     this.#asked = false;
     this.wake();
     this.#everySecond();
-    if (ticking) this.#everyTick();
+    if (ticking) this.beginTicks();
+  }
+
+  /** The groups have other copies from now on. */
+  beginTicks(): void {
+    if (!this.#timers.has("tick")) this.#everyTick();
   }
 
   end(): void {
@@ -160,8 +165,12 @@ export class Turns {
       if (this.#node.ended) return;
       this.#copies.logClock.now();
       for (const partition of this.#copies.partitions) partition.look();
-      const waiting = this.#copies.partitions.some(({ ledTerm, idle }) => ledTerm > 0 && !idle);
-      const { confirmed } = this.#load;
+      // Among others only the own disk counts: their absence is no reason to stop.
+      const hasOthers = this.#timers.has("tick");
+      const waiting = hasOthers
+        ? this.#logs.busy
+        : this.#copies.partitions.some(({ ledTerm, idle }) => ledTerm > 0 && !idle);
+      const confirmed = hasOthers ? this.#wal.flushes : this.#load.confirmed;
       // A write that waits for disk space has not failed.
       const isSilent = confirmed === this.#confirmed && waiting && !this.#node.diskFull;
       this.#confirmed = confirmed;

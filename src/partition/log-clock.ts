@@ -22,9 +22,14 @@ export class LogClock {
   #restEndsMs = 0;
   #ahead = false;
 
-  constructor(clock: Clock) {
+  /** The wall clock counts up to monotonic time plus this. */
+  #boundOffsetMs: number;
+
+  /** `isAmongOthers`: the wall clock counts only from the first {@link bound} on. */
+  constructor(clock: Clock, isAmongOthers = false) {
     this.#clock = clock;
-    this.#time = clock.wallMs();
+    this.#boundOffsetMs = isAmongOthers ? -Infinity : Infinity;
+    this.#time = isAmongOthers ? 1 : clock.wallMs();
     this.#monotonic = clock.monotonicMs();
   }
 
@@ -34,11 +39,15 @@ export class LogClock {
     const elapsed = Math.max(0, monotonic - this.#monotonic);
     this.#monotonic = monotonic;
     const before = this.#time;
-    // A cluster will bound the wall clock here, by the median of its nodes' clocks.
-    const wall = this.#clock.wallMs();
+    const wall = Math.min(this.#clock.wallMs(), monotonic + this.#boundOffsetMs);
     this.#time = Math.max(wall, before + elapsed * (1 - limits.logTimeSlewRatio));
     this.#look(before + Math.min(elapsed, logClockLookMs), wall);
     return Math.floor(this.#time);
+  }
+
+  /** The other nodes' clocks allow `wallMs` now, and no more: one wrong clock ends no lease. */
+  bound(wallMs: number): void {
+    this.#boundOffsetMs = wallMs - this.#clock.monotonicMs();
   }
 
   /** The log has a stamp of this time: log time goes on from there if it is behind. */

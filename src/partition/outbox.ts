@@ -117,6 +117,8 @@ export class Outbox {
     if (number === this.#writer)
       while (this.#batches.length > 0 && this.#sequence - this.#batches.length < sequence)
         this.applied().settleFrom(0, lost);
+    // Its writer has ended meanwhile, and the state does not say which batches came before the end.
+    else if (this.#writer > 0) this.giveUp(lost);
     this.#term = 0;
   }
 

@@ -8,6 +8,8 @@ import type { Silent, Writer } from "./writers.ts";
 export interface NodeWatch {
   /** Whether another node was heard of lately, by whatever way. */
   heard(node: number): boolean;
+  /** Whether it has said that it stops: then nobody waits for it. */
+  hasStopped?(node: number): boolean;
   /** Looks without a word after which it is taken for dead. */
   readonly deadAfterLooks: number;
 }
@@ -38,7 +40,8 @@ export class Silence {
       const before = this.#silent.get(number);
       const looks = before?.sequence === sequence ? before.looks + 1 : 1;
       silent.set(number, { sequence, looks });
-      if (looks % this.#watch.deadAfterLooks === 0) dead.push({ number, node, sequence });
+      if (looks % this.#watch.deadAfterLooks === 0 || this.#watch.hasStopped?.(node) === true)
+        dead.push({ number, node, sequence });
     }
     this.#silent = silent;
     return dead;

@@ -59,7 +59,7 @@ export class Copy {
   electionTimeout = 0;
   /** It has campaigned and no leader was heard of since. */
   electionFailed = false;
-  /** As the leader said last; a witness's group only. */
+  /** As the leader said last. */
   toldTrimLimit: Index;
   /** The newest checkpoint that can be sent. */
   checkpoint: SnapshotMeta | undefined;
@@ -266,9 +266,9 @@ function chooseElectionTimeout(copy: Copy): void {
   copy.electionTimeout = electionTicks + place * step + randomBelow(random, step);
 }
 
-/** Up to here copies may trim: what full copies do not hold durably the witness's log must keep for them (docs/raft.md#what-is-decided-beyond-the-thesis). */
+/** All members hold the log up to here: one that lags needs a checkpoint if more is trimmed. */
 export function trimLimitOf(copy: Copy): Index {
-  if (copy.members.witnesses.length === 0) return unlimited;
+  if (copy.members.ids.length <= 1) return unlimited;
   if (copy.role !== roles.leader) return copy.toldTrimLimit;
   let limit = unlimited;
   for (const id of copy.members.ids) {

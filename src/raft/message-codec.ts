@@ -54,21 +54,27 @@ export function messageBytes({ entries, snapshot }: Message): number {
 }
 
 export function encodeMessage(message: Message): Buffer {
-  const { entries, snapshot } = message;
   const bytes = Buffer.allocUnsafe(messageBytes(message));
-  bytes[0] = version;
-  bytes[1] = message.type;
-  bytes[2] = (message.reject ? rejectedFlag : 0) | (snapshot === undefined ? 0 : snapshotFlag);
-  bytes[3] = 0;
-  bytes.writeUInt32LE(entries.length, 4);
-  let at = 8;
+  writeMessage(message, bytes, 0);
+  return bytes;
+}
+
+/** Writes {@link messageBytes} bytes from `start` on. */
+export function writeMessage(message: Message, bytes: Buffer, start: number): void {
+  const { entries, snapshot } = message;
+  bytes[start] = version;
+  bytes[start + 1] = message.type;
+  bytes[start + 2] =
+    (message.reject ? rejectedFlag : 0) | (snapshot === undefined ? 0 : snapshotFlag);
+  bytes[start + 3] = 0;
+  bytes.writeUInt32LE(entries.length, start + 4);
+  let at = start + 8;
   for (const name of numbers) {
     writeU64(bytes, message[name], at);
     at += 8;
   }
   for (const entry of entries) at = writeEntry(bytes, entry, at);
   if (snapshot !== undefined) writeSnapshot(bytes, snapshot, at);
-  return bytes;
 }
 
 /** The data of the entries are views into `bytes`. Throws TrubaError DATADAMAGED or DATAVERSION on anything that {@link encodeMessage} does not make. */

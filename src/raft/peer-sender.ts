@@ -6,4 +6,6 @@ import type { Message } from "./vocabulary.ts";
  */
 export interface PeerSender {
   send(group: number, messages: readonly Message[]): void;
+  /** Gathered messages leave now: called behind the sends of a turn, before the disk is written. */
+  flush?(): void;
 }

@@ -83,6 +83,14 @@ export class Raft {
     if (copy.role === roles.follower && copy.options.readMode === "safe") copy.leader = nobody;
   }
 
+  /** The leader's process has ended: a follower campaigns after so many ticks, unless it hears of a leader. */
+  leaderEnded(ticks: number): void {
+    const copy = this.#copy;
+    if (copy.role !== roles.follower) return;
+    this.forgetLeader();
+    copy.electionElapsed = Math.max(0, copy.electionTimeout - ticks);
+  }
+
   /** Asks for leadership to go to a voter; a follower passes that on. The transfer is given up after an election timeout (thesis 3.10). */
   transferLeader(to: ReplicaId): void {
     const copy = this.#copy;
@@ -233,6 +241,11 @@ export class Raft {
     return this.#copy.members.isVoter(this.id);
   }
 
+  /** Voters that hold every committed entry, at least. */
+  get majority(): number {
+    return Math.floor(this.#copy.members.voters.length / 2) + 1;
+  }
+
   /** The only voter: nobody else is needed for anything. */
   get isAlone(): boolean {
     const { members } = this.#copy;
@@ -244,7 +257,7 @@ export class Raft {
     return this.#copy.hasCommittedInTerm;
   }
 
-  /** The log must be kept above here. */
+  /** A member may need the log above here. */
   get trimLimit(): Index {
     return trimLimitOf(this.#copy);
   }

@@ -4,7 +4,14 @@
 import { type Clock, type Timer, delay, standstillMs } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
 import { isFromThisMachine } from "../base/network.ts";
-import type { Address, Connection, Encryption, Listener, Network } from "../base/network.ts";
+import type {
+  Address,
+  Connection,
+  ConnectionEvents,
+  Encryption,
+  Listener,
+  Network,
+} from "../base/network.ts";
 import { type ClientProtocol, protocolOf } from "../protocol/first-bytes.ts";
 import type { CommandIndex } from "./command-index.ts";
 import { LineSession } from "./line-session.ts";
@@ -22,6 +29,8 @@ interface Client {
   /** When it was accepted (monotonic ms). */
   readonly acceptedMs: number;
   session: ClientSession | undefined;
+  /** It is another node, and no client. */
+  peer: ConnectionEvents | undefined;
   /** Bytes that came before the protocol was known. */
   first: Buffer;
   /** Its part of the context's held bytes. */
@@ -45,6 +54,8 @@ export class ClientPort {
   readonly #clients = new Set<Client>();
   /** Told why and ended; what they send is dropped, and the next sweep closes those that do not close themselves. */
   readonly #refused = new Set<Connection>();
+  /** Over the limit, and perhaps nodes. The next sweep refuses those that have said nothing. */
+  readonly #surplus = new Set<Client>();
   #answered: ClientSession[] = [];
   #listener: Listener | undefined;
   #sweep: Timer | undefined;
@@ -90,7 +101,7 @@ export class ClientPort {
     const { clock } = this.#context;
     const deadline = clock.monotonicMs() + lastAnswersMs;
     while (this.#clients.size > 0 && clock.monotonicMs() < deadline) await delay(clock, 5);
-    for (const { connection } of this.#clients) connection.destroy();
+    for (const { connection } of [...this.#clients, ...this.#surplus]) connection.destroy();
     for (const connection of this.#refused) connection.destroy();
     this.#leaveTurns();
   }
@@ -103,6 +114,7 @@ export class ClientPort {
       encrypted: false,
       acceptedMs: this.#context.clock.monotonicMs(),
       session: undefined,
+      peer: undefined,
       first: Buffer.alloc(0),
       heldBytes: 0,
       firstMs: 0,
@@ -113,9 +125,18 @@ export class ClientPort {
       this.#clients.add(client);
       return;
     }
+    // A flood of clients must not cut the cluster: its first bytes tell whether this is a node.
+    const hasPeers = this.#context.node.identity.membership !== undefined;
+    if (hasPeers && this.#surplus.size < limits.membersMaxCount) this.#surplus.add(client);
+    else this.#refuseSurplus(client);
+  }
+
+  #refuseSurplus(client: Client): void {
+    const { counters, connectionsMaxCount } = this.#context;
+    this.#surplus.delete(client);
     counters.connectionsRefused++;
     this.#refuse(
-      connection,
+      client.connection,
       `MAXCONNECTIONS the node has ${this.#clients.size} connections; the limit is ${connectionsMaxCount}`,
     );
   }
@@ -124,7 +145,8 @@ export class ClientPort {
     client.connection.bind({
       data: (chunk) => this.#data(client, chunk),
       ended: () => {
-        if (client.session === undefined) client.connection.end();
+        if (client.peer !== undefined) client.peer.ended();
+        else if (client.session === undefined) client.connection.end();
         else client.session.ended();
       },
       drained: () => client.session?.drained(),
@@ -144,6 +166,8 @@ export class ClientPort {
   #forget(client: Client): void {
     this.#clients.delete(client);
     this.#refused.delete(client.connection);
+    this.#surplus.delete(client);
+    client.peer?.closed();
     if (client.session === undefined) return;
     this.#context.sessions.delete(client.session.id);
     this.#context.heldBytes -= client.heldBytes;
@@ -152,6 +176,10 @@ export class ClientPort {
   }
 
   #data(client: Client, chunk: Uint8Array): void {
+    if (client.peer !== undefined) {
+      client.peer.data(chunk);
+      return;
+    }
     this.#context.counters.bytesReceived += chunk.length;
     if (this.#refused.has(client.connection)) return;
     if (client.session !== undefined) {
@@ -178,6 +206,10 @@ export class ClientPort {
       this.#refuse(connection, "NOTSUPPORTED from other machines this node takes TLS only");
       return;
     }
+    if (this.#surplus.has(client) && protocol !== "peer" && protocol !== "tls") {
+      this.#refuseSurplus(client);
+      return;
+    }
     switch (protocol) {
       case "resp":
       case "inline":
@@ -202,7 +234,7 @@ export class ClientPort {
         connection.destroy();
         return;
       case "peer":
-        this.#refuse(connection, "NOTSUPPORTED this node takes no peers");
+        this.#handOn(client, first);
         return;
       case "tls":
         this.#encrypt(client, first);
@@ -210,6 +242,19 @@ export class ClientPort {
       default:
         protocol satisfies never;
     }
+  }
+
+  /** A link to another node is not counted among the clients, and outlives their stop. */
+  #handOn(client: Client, first: Buffer): void {
+    const { peers } = this.#context.node;
+    this.#surplus.delete(client);
+    if (!peers.isJoinable) {
+      this.#refuse(client.connection, "NOTSUPPORTED this node takes no peers");
+      return;
+    }
+    this.#clients.delete(client);
+    client.peer = peers.accept(client.connection);
+    client.peer.data(first);
   }
 
   /** The protocol is then told from what the client says inside TLS, once. */
@@ -267,6 +312,7 @@ export class ClientPort {
       if (this.#context.access.required)
         this.#closeUnauthenticated(before(limits.authenticationMaxMs));
       for (const connection of this.#refused) connection.destroy();
+      for (const client of this.#surplus) this.#refuseSurplus(client);
       this.#scheduleSweep(clock);
     });
   }

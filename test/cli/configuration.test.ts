@@ -17,6 +17,9 @@ suite("configuration", () => {
       listen: { host: "127.0.0.1", port: 8765 },
       http: { host: "127.0.0.1", port: 8080 },
       advertise: undefined,
+      join: undefined,
+      deadAfter: 10_000,
+      peerTokenFile: undefined,
       insecure: false,
       tlsCert: undefined,
       tlsKey: undefined,
@@ -247,7 +250,7 @@ suite("options", () => {
   });
 
   test("what is not built is not offered", () => {
-    for (const name of ["webhooks", "join", "dead-after", "document-peers"]) {
+    for (const name of ["webhooks", "document-peers"]) {
       const variable = `TRUBA_${name.toUpperCase().replaceAll("-", "_")}`;
       assert.equal(problems({ file: `${name}: "1"` }).length, 1);
       assert.equal(problems({ environment: { [variable]: "1" } }).length, 1);

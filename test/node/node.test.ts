@@ -196,7 +196,7 @@ suite("one process, one identity", () => {
       });
     }
     const node = await openDirectly(simulation, { partitions: 2, replicationFactor: 1 });
-    assert.deepEqual(node.identity, identity);
+    assert.equal(JSON.stringify(node.identity), JSON.stringify(identity));
     await simulation.clock.drive(node.stop());
   });
 

@@ -5,6 +5,7 @@ import { TrubaError } from "../../src/base/errors.ts";
 import {
   firstReplicationFactor,
   laterReplicationFactor,
+  readReplicationFactor,
   ReplicationFactor,
   type StoredReplicationFactor,
 } from "../../src/node/replication-factor.ts";
@@ -46,10 +47,10 @@ suite("the replication factor", () => {
       if (full) throw Object.assign(new Error("no space"), { code: "ENOSPC" });
       stored = changed;
     });
-    assert.throws(() => factor.set("5"), { code: "DISKFULL" });
+    assert.throws(() => factor.set(readReplicationFactor("5")), { code: "DISKFULL" });
     assert.equal(factor.among(1), 2);
     full = false;
-    factor.set("5");
+    factor.set(readReplicationFactor("5"));
     assert.equal(factor.among(1), 5);
     assert.deepEqual(among(laterReplicationFactor(stored, 2)), [5, 5, 5, 5, 5]);
     assert.deepEqual(among(laterReplicationFactor(stored, undefined)), [5, 5, 5, 5, 5]);
@@ -62,7 +63,9 @@ suite("the replication factor", () => {
       { ...firstReplicationFactor(4), replicationFactor: 2 },
     ]) {
       let stored = laterReplicationFactor(before, 2);
-      new ReplicationFactor(stored, (changed) => (stored = changed)).set("1");
+      new ReplicationFactor(stored, (changed) => (stored = changed)).set(
+        readReplicationFactor("1"),
+      );
       assert.deepEqual(among(laterReplicationFactor(stored, 2)), [1, 1, 1, 1, 1]);
     }
   });
@@ -71,7 +74,7 @@ suite("the replication factor", () => {
     const factor = new ReplicationFactor(firstReplicationFactor(undefined), () => assert.fail());
     for (const text of ["0", "8", "-1", "3.5", "", "three", "99999999999999999999"])
       assert.throws(
-        () => factor.set(text),
+        () => factor.set(readReplicationFactor(text)),
         (error) =>
           error instanceof TrubaError &&
           error.code === "BADVALUE" &&

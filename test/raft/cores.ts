@@ -229,7 +229,7 @@ export class Cores {
     const term = must(raft.termAt(index));
     const { configuration, configurationIndex } = raft;
     raft.snapshotAvailable({ index, term, configuration, configurationIndex });
-    if (raft.trimLimit < index) return;
+    if (raft.configuration.witnesses.length > 0 && raft.trimLimit < index) return;
     raft.compact(index);
     disk.base = index;
     disk.baseTerm = term;

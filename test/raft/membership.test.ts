@@ -7,7 +7,6 @@ import {
   encodeChange,
   leaveJoint,
 } from "../../src/raft/membership-change.ts";
-import { unlimited } from "../../src/raft/vocabulary.ts";
 import { Cores, type CoresOptions, messageTypes, roles } from "./cores.ts";
 
 function change(
@@ -262,7 +261,6 @@ suite("raft: witnesses", () => {
     cores.heal();
     cores.tick(undefined, 5);
     assert.equal(cores.raft(3).trimLimit, 6);
-    assert.equal(new Cores().raft(1).trimLimit, unlimited);
   });
 
   test("a witness that has started again trims nothing before it has heard from a leader", () => {

@@ -1,5 +1,6 @@
 /** CONFIG: the settings of Redis that mean something here, with the values that hold, and the replication factor, which can be changed while the node runs. */
 import { limits } from "../../base/limits.ts";
+import { readReplicationFactor } from "../../node/replication-factor.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { errorOutcome, outcomeOf } from "../../machines/outcome.ts";
 import { type Call, textOf } from "../call.ts";
@@ -41,7 +42,7 @@ function setReplicationFactor(call: Call, session: Session, reply: RespWriter): 
   }
   const { node, logger } = session.context;
   try {
-    node.identity.replicationFactor.set(textOf(call, 3));
+    node.identity.replicationFactor.set(readReplicationFactor(textOf(call, 3)));
   } catch (error) {
     writeError(reply, outcomeOf(error));
     return;

@@ -1,0 +1,61 @@
+/** The configuration's part for other nodes: how they are reached, and how they are recognised. */
+import type { Logger } from "../base/logger.ts";
+import type { Address } from "../base/network.ts";
+import { NodeNetwork } from "../base/node-network.ts";
+import { NodeTlsNetwork, type TlsTrust } from "../base/node-tls-network.ts";
+import type { TlsFiles } from "../base/node-tls.ts";
+import type { ClusterOptions } from "../cluster/cluster-parts.ts";
+import { isWildcard } from "../cluster/join.ts";
+import { Access, type TokenSettings, hashOf } from "../server/access.ts";
+import { addressText, isLoopback } from "./address.ts";
+import type { LoadedConfiguration } from "./configuration.ts";
+import { knownAuthorities } from "./known-authorities.ts";
+import type { Configuration } from "./options.ts";
+
+export function clusterOptions(
+  values: Configuration,
+  loaded: LoadedConfiguration,
+  version: string,
+): ClusterOptions {
+  const { tls, clusterSecret } = loaded;
+  const access = new Access(allTokens(loaded));
+  return {
+    version,
+    join: values.join ?? [],
+    deadAfterMs: values.deadAfter,
+    network: tls === undefined ? new NodeNetwork() : new NodeTlsNetwork(peerTrust(tls)),
+    secret: clusterSecret,
+    admits: (secret) =>
+      !access.required || access.authenticate(Buffer.from(secret))?.role === "peer",
+  };
+}
+
+/** The secret of the cluster alone makes no client need a token. */
+export function clientAccess(loaded: LoadedConfiguration): Access {
+  return new Access(loaded.sections.tokens.length === 0 ? [] : allTokens(loaded));
+}
+
+/** The node's own certificate is shown to peers too; authorities of its clients are trusted as theirs. */
+export function peerTrust({ certificate, key, clientAuthorities }: TlsFiles): TlsTrust {
+  const authorities = clientAuthorities && [...knownAuthorities(), clientAuthorities].join("\n");
+  return { authorities, certificate, key };
+}
+
+/** The HTTP port as others reach it, if they do. */
+export function advertisedHttp(
+  { address, http }: { readonly address: Address; readonly http: Address | undefined },
+  logger: Logger,
+): Address | undefined {
+  if (http === undefined) return undefined;
+  if (isWildcard(http)) return { host: address.host, port: http.port };
+  if (!isLoopback(http.host) || isLoopback(address.host) || isWildcard(address)) return http;
+  const text = "other machines cannot reach this HTTP port, over which nodes exchange documents";
+  logger.info({ http: addressText(http) }, text);
+  return undefined;
+}
+
+function allTokens({ sections, clusterSecret }: LoadedConfiguration): readonly TokenSettings[] {
+  if (clusterSecret === undefined) return sections.tokens;
+  const sha256 = hashOf(Buffer.from(clusterSecret)).toString("hex");
+  return [{ name: "cluster", role: "peer", sha256 }, ...sections.tokens];
+}

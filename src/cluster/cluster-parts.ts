@@ -1,0 +1,63 @@
+/** The options of a node among others, and the node as its cluster sees it. */
+import type { Address, Network } from "../base/network.ts";
+import type { RaftGroup } from "../log/raft-group.ts";
+import type { Partition } from "../partition/partition.ts";
+import type { Message, ReplicaId } from "../raft/vocabulary.ts";
+import type {
+  CheckpointReceiver,
+  ExportedCheckpoint,
+  ReceivedCheckpoint,
+} from "../state/checkpoint-transfer.ts";
+import type { Credentials } from "./peers.ts";
+import type { LostCopy, Roster } from "./roster.ts";
+
+export interface ClusterOptions extends Credentials {
+  /** Nodes of the cluster to begin with. */
+  readonly join: readonly Address[];
+  /** After so long a silence, the leases and sessions of a node's clients return. */
+  readonly deadAfterMs: number;
+  /** Dials other nodes: plain, or by TLS. */
+  readonly network: Network;
+}
+
+/** The part of `node.json` that a node has from its first contact with another one. */
+export interface Membership {
+  readonly roster: Roster;
+  /** The others can go on without this node's copies, so damaged ones may be retired. */
+  readonly isReplaceable: boolean;
+}
+
+/** `Node` says what these do. */
+export interface ClusterNode {
+  readonly identity: {
+    readonly clusterId: string;
+    readonly clusterName: string;
+    readonly nodeId: number;
+    readonly name: string;
+    readonly partitions: number;
+    readonly replicationFactor: { readonly named: number | undefined; set(count: number): void };
+    readonly membership: Membership | undefined;
+    storeMembership(membership: Membership): void;
+  };
+  readonly run: number;
+  readonly condition: string;
+  readonly wal: { readonly busy: boolean; readonly flushes: number; readonly liveSegments: number };
+  readonly partitions: readonly Partition[];
+  readonly groups: readonly (RaftGroup | undefined)[];
+  readonly retired: readonly LostCopy[];
+  exportCheckpoint(partition: number): Promise<ExportedCheckpoint>;
+  receiveCheckpoint(partition: number): CheckpointReceiver;
+  installCheckpoint(partition: number, it: ReceivedCheckpoint, message: Message): Promise<boolean>;
+  removeCopy(partition: number): Promise<void>;
+  fail(error: Error): void;
+}
+
+export interface ClusterParts {
+  readonly node: ClusterNode;
+  /** The node has others from now on: its copies need ticks, its reads barriers. */
+  joined(): void;
+  /** A new copy begins here, empty. `order`: the node's place in the order of joining. */
+  addCopy(partition: number, seat: { replica: ReplicaId; order: number }): Promise<void>;
+  /** See `LogClock.bound`. */
+  boundClock(wallMs: number): void;
+}

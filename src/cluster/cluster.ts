@@ -1,0 +1,319 @@
+/**
+ * A node among others (docs/cluster.md): it carries Raft's messages over the links, tells the
+ * others its status, and looks regularly for the next thing to do.
+ *
+ *     look   follow the roster → dial → propose the next roster → the duties of a leader
+ *
+ * A node that is alone has no timer here, until another one calls.
+ */
+import { must } from "../base/assert.ts";
+import { type Timer, delay } from "../base/clock.ts";
+import type { Environment } from "../base/environment.ts";
+import { TrubaError } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
+import type { Address, Connection, ConnectionEvents } from "../base/network.ts";
+import { addressText } from "../client/addresses.ts";
+import type { NodeWatch } from "../partition/silence.ts";
+import { decodeMessage } from "../raft/message-codec.ts";
+import type { PeerSender } from "../raft/peer-sender.ts";
+import { type Message, messageTypes } from "../raft/vocabulary.ts";
+import { Checkpoints } from "./checkpoints.ts";
+import type { ClusterNode, ClusterOptions, ClusterParts } from "./cluster-parts.ts";
+import { sectionKinds } from "./frames.ts";
+import { isWildcard, refusedAt } from "./join.ts";
+import { LeaderDuties } from "./leader-duties.ts";
+import type { Link } from "./link.ts";
+import {
+  type PeerRefusal,
+  type Status,
+  readPositions,
+  readRoster,
+  readStatus,
+} from "./messages.ts";
+import { Peers, type Target } from "./peers.ts";
+import { RosterView } from "./roster-view.ts";
+import { type Member, memberOf, nextRoster, noAddress, votersWanted } from "./roster.ts";
+import { Seats } from "./seats.ts";
+import { Statuses, lagOf } from "./statuses.ts";
+
+const lookEveryMs = 100;
+const looksPerStatus = 5;
+
+export class Cluster implements PeerSender, NodeWatch {
+  readonly view: RosterView;
+  readonly checkpoints: Checkpoints;
+  readonly deadAfterLooks: number;
+  /** Not a database in a program. */
+  readonly isJoinable: boolean;
+  readonly #environment: Environment;
+  readonly #parts: ClusterParts;
+  readonly #node: ClusterNode;
+  readonly #join: readonly Address[];
+  readonly #seats: Seats;
+  readonly #peers: Peers;
+  readonly #statuses: Statuses;
+  readonly #duties: LeaderDuties;
+  /** By node: it waits for a status that has reached the first positions, then the second. */
+  readonly #awaited = new Map<number, (readonly number[])[]>();
+  #state: "new" | "started" | "stopped" = "new";
+  #timer: Timer | undefined;
+  #looks = 0;
+  #isProposing = false;
+  /** The last refusal that only another configuration can end. */
+  #refusal: TrubaError | undefined;
+
+  constructor(environment: Environment, options: ClusterOptions, parts: ClusterParts) {
+    const { node } = parts;
+    const { deadAfterMs, network } = options;
+    const { nodeId, clusterId, clusterName, partitions } = node.identity;
+    const self = { node: nodeId, run: node.run, clusterId, clusterName, partitions };
+    const seats = new Seats(parts, environment.logger);
+    const statuses = new Statuses(environment.clock);
+    this.#environment = environment;
+    this.#parts = parts;
+    this.#node = node;
+    this.#join = options.join;
+    this.isJoinable = options.version !== "";
+    this.#seats = seats;
+    this.#statuses = statuses;
+    this.deadAfterLooks = Math.ceil(deadAfterMs / 1_000);
+    this.checkpoints = new Checkpoints(environment, node);
+    this.#duties = new LeaderDuties(environment, { node, seats, statuses, deadAfterMs });
+    this.#peers = new Peers({ ...environment, network }, options, {
+      welcome: () => ({ ...self, roster: seats.roster }),
+      up: (_node, link) => this.#up(link),
+      down: (other, byPeer) => this.#down(other, byPeer),
+      section: (from, kind, partition, body) => this.#section(from, kind, partition, body),
+      checkpoint: (link) => void this.checkpoints.receive(link),
+      refused: (refusal, address) => this.#refused(refusal, address),
+    });
+    this.view = new RosterView({ node, seats, statuses, peers: this.#peers });
+  }
+
+  get #isStarted(): boolean {
+    return this.#state === "started";
+  }
+
+  /**
+   * The node listens at these addresses. Throws TrubaError BADCONFIG when the other members could
+   * not dial the first.
+   */
+  start({ address, http }: { address: Address; http: Address | undefined }): void {
+    const seats = this.#seats;
+    if (this.#state === "stopped") return;
+    if (!seats.isAlone && isWildcard(address)) {
+      const text = `other nodes cannot reach ${addressText(address)}; name this node's address by --advertise HOST:PORT`;
+      throw new TrubaError("BADCONFIG", text);
+    }
+    seats.facts = { ...seats.facts, address, http: http ?? noAddress };
+    this.#state = "started";
+    this.#peers.start();
+    seats.follow();
+    if (!seats.isAlone) this.#look();
+  }
+
+  /**
+   * Resolves when the node serves and the voters are complete, or after `maxMs`. Rejects with
+   * TrubaError BADCONFIG when the only answers of the others were refusals.
+   */
+  async settled(maxMs: number): Promise<void> {
+    const { clock } = this.#environment;
+    const endMs = clock.monotonicMs() + maxMs;
+    while (this.#isStarted && !this.#isSettled && clock.monotonicMs() < endMs)
+      await delay(clock, 10);
+    if (this.#refusal !== undefined && this.#peers.count === 0) throw this.#refusal;
+  }
+
+  /** A connection that begins with a hello. The caller hands its events on, from the first byte. */
+  accept(connection: Connection): ConnectionEvents {
+    return this.#peers.accept(connection);
+  }
+
+  stop(): void {
+    if (this.#state === "stopped") return;
+    this.#state = "stopped";
+    this.#timer?.cancel();
+    this.#peers.broadcast(sectionKinds.status, this.#status());
+    this.#peers.stop();
+    this.checkpoints.stop();
+  }
+
+  /** Entries may have been applied. */
+  turnEnded(): void {
+    if (this.#awaited.size === 0) return;
+    const { applied } = this.view;
+    for (const [node, awaited] of this.#awaited) {
+      const left = awaited.filter((positions) => lagOf(applied, positions) > 0);
+      if (left.length < awaited.length)
+        this.#peers.linkTo(node)?.send(sectionKinds.status, this.#status());
+      if (left.length === 0) this.#awaited.delete(node);
+      else this.#awaited.set(node, left);
+    }
+  }
+
+  /** Whether the log has room to keep entries for members that lag, behind its checkpoints. */
+  get keepsLog(): boolean {
+    const { wal, condition } = this.#node;
+    const { checkpointSegmentsCount, transferSegmentsMaxCount } = limits;
+    const max = this.checkpoints.isSending ? transferSegmentsMaxCount : checkpointSegmentsCount;
+    return !this.#seats.isAlone && condition !== "diskfull" && wal.liveSegments <= max;
+  }
+
+  // PeerSender
+
+  send(partition: number, messages: readonly Message[]): void {
+    for (const message of messages) {
+      const member = this.#seats.holderOf(partition, message.to);
+      if (message.type === messageTypes.snapshot)
+        void this.checkpoints.send(partition, message, () => this.#dialApart(member));
+      else if (member !== undefined) this.#peers.linkTo(member.node)?.gather(partition, message);
+    }
+  }
+
+  flush(): void {
+    if (this.#peers.count > 0) this.#peers.flush();
+  }
+
+  // NodeWatch
+
+  heard(node: number): boolean {
+    return (this.#peers.linkTo(node)?.silentMs ?? Infinity) <= 1_000;
+  }
+
+  hasStopped(node: number): boolean {
+    return this.#statuses.last(node)?.stops === true;
+  }
+
+  get #isSettled(): boolean {
+    const { roster, isAlone } = this.#seats;
+    if (isAlone) return true;
+    const voters = Math.min(votersWanted(roster), (roster.members.length - 1) | 1);
+    const isComplete = (partition: number): boolean =>
+      2 * (this.#seats.group(partition)?.raft.majority ?? 0) > voters;
+    const { partitions } = this.#node;
+    return this.#peers.count > 0 && partitions.every(({ id, serves }) => serves && isComplete(id));
+  }
+
+  #look(): void {
+    this.#timer = this.#environment.clock.after(lookEveryMs, () => this.#look());
+    this.#duties.pass(lookEveryMs);
+    this.#seats.follow();
+    this.#peers.reach(this.#targets());
+    this.#proposeRoster();
+    this.#duties.perform();
+    this.#boundClock();
+    if (++this.#looks % looksPerStatus === 0)
+      this.#peers.broadcast(sectionKinds.status, this.#status());
+  }
+
+  /** The addresses of `--join` matter when those of the roster are out of date. */
+  #targets(): Target[] {
+    const { roster, facts } = this.#seats;
+    const others = roster.members.filter(({ node }) => node !== facts.node);
+    if (this.#peers.count > 0) return others;
+    const known = new Set([facts, ...others].map(({ address }) => addressText(address)));
+    const further = this.#join.filter((address) => !known.has(addressText(address)));
+    return [...others, ...further.map((address) => ({ node: 0, address }))];
+  }
+
+  /** The leader of the first partition brings the roster to the statuses of the nodes. */
+  #proposeRoster(): void {
+    const seats = this.#seats;
+    if (this.#isProposing || must(this.#node.partitions[0]).ledTerm === 0) return;
+    const next = nextRoster(seats.roster, [seats, ...this.#statuses.current]);
+    if (next === undefined) return;
+    this.#isProposing = true;
+    const ended = (): void => {
+      this.#isProposing = false;
+      if (!this.#isStarted) return;
+      seats.follow();
+      this.#peers.broadcast(sectionKinds.roster, JSON.stringify(seats.roster));
+    };
+    seats.propose(next).then(ended, ended);
+  }
+
+  /** A node that hears no other clock trusts its own only if it needs no other node to lead. */
+  #boundClock(): void {
+    const unheard = this.#seats.group(0)?.raft.isAlone === true ? Infinity : -Infinity;
+    this.#parts.boundClock((this.#statuses.medianWallMs ?? unheard) + limits.logTimeJumpMs);
+  }
+
+  #status(): string {
+    const { facts, lost, roster } = this.#seats;
+    const { term, applied } = this.view;
+    return JSON.stringify({
+      facts,
+      lost,
+      wallMs: this.#environment.clock.wallMs(),
+      roster: roster.version,
+      term,
+      applied,
+      mayLead: this.#duties.mayLead,
+      stops: this.#state === "stopped",
+    } satisfies Status);
+  }
+
+  async #dialApart(member: Member | undefined): Promise<Link> {
+    if (member === undefined) throw new Error("the roster does not name the copy");
+    return (await this.#peers.dial(this.view.factsOf(member), "checkpoint")).link;
+  }
+
+  #up(link: Link): void {
+    link.send(sectionKinds.status, this.#status());
+    if (this.#timer === undefined) this.#look();
+  }
+
+  /** The followers of a process that has ended do not wait for the election timeout. */
+  #down(node: number, byPeer: boolean): void {
+    const { roster } = this.#seats;
+    this.#statuses.down(node);
+    this.#awaited.delete(node);
+    for (const [partition, replica] of memberOf(roster, node)?.replicas.entries() ?? []) {
+      const group = this.#seats.group(partition);
+      group?.unreachable(replica);
+      if (!byPeer || group?.raft.leader !== replica) continue;
+      const { voters } = group.raft.configuration;
+      const heirs = roster.members
+        .map(({ replicas }) => must(replicas[partition]))
+        .filter((id) => id !== replica && voters.includes(id));
+      group.leaderEnded(Math.max(0, heirs.indexOf(group.replica)));
+    }
+  }
+
+  #refused(refusal: PeerRefusal, address: Address): void {
+    if (!["COPIED", "VERSION", "SECRET"].includes(refusal.code)) return;
+    this.#refusal = refusedAt(address, refusal);
+    // Two processes would vote as one.
+    if (refusal.code === "COPIED") this.#node.fail(this.#refusal);
+  }
+
+  #section(from: number, kind: number, partition: number, body: Buffer): void {
+    if (kind === sectionKinds.raft) this.#step(partition, decodeMessage(body));
+    else if (kind === sectionKinds.status) this.#noteStatus(from, readStatus(body));
+    else if (kind === sectionKinds.roster) this.#seats.follow(readRoster(body));
+    else if (kind === sectionKinds.awaited) {
+      // The oldest and the newest stay, so that a stream of questions neither starves nor piles up.
+      const oldest = this.#awaited.get(from)?.slice(0, 1) ?? [];
+      this.#awaited.set(from, [...oldest, readPositions(body)]);
+      this.turnEnded();
+    } else
+      throw new TrubaError("DATADAMAGED", `a frame between nodes has a section of kind ${kind}`);
+  }
+
+  #noteStatus(from: number, status: Status): void {
+    const { roster } = this.#seats;
+    this.#statuses.note(from, status, this.view.applied);
+    this.#boundClock();
+    if (status.roster < roster.version)
+      this.#peers.linkTo(from)?.send(sectionKinds.roster, JSON.stringify(roster));
+  }
+
+  #step(partition: number, message: Message): void {
+    try {
+      this.#seats.group(partition)?.step(message);
+    } catch (error) {
+      if (!(error instanceof TrubaError)) throw error;
+      this.#seats.retire({ partition, replica: message.to }, error);
+    }
+  }
+}

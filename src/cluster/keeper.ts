@@ -1,0 +1,74 @@
+/**
+ * Brings the Raft configuration of a partition to the roster, one change at a time. Pure: it
+ * remembers no proposal, so a lost one is made again.
+ *
+ *     1. A new copy learns first, and votes only when it is level.
+ *     2. Voters are odd in number: from one to three in one joint change, never two.
+ *     3. A dead or lost voter is replaced, never merely removed.
+ */
+import {
+  type ConfigurationChange,
+  type MemberChange,
+  changeKinds,
+} from "../raft/membership-change.ts";
+import type { RaftStatus } from "../raft/options.ts";
+import type { ReplicaId } from "../raft/vocabulary.ts";
+
+/** A copy that the roster names. */
+export interface Seat {
+  readonly replica: ReplicaId;
+  /** `silent`: its node is not heard, and `dead-after` is not over yet. */
+  readonly state: "up" | "silent" | "dead";
+}
+
+export interface Seating {
+  /** In the order of joining. */
+  readonly seats: readonly Seat[];
+  readonly voters: number;
+  /** Ids from here on belong to a later roster. */
+  readonly nextReplica: ReplicaId;
+}
+
+/** A copy that lacks no more committed entries than these counts as level. */
+const levelEntries = 16;
+
+/** `status` is the leader's. */
+export function nextChange(status: RaftStatus, seating: Seating): ConfigurationChange | undefined {
+  const { voters, learners, outgoing } = status.configuration;
+  const present = [...voters, ...learners];
+  if (outgoing.length > 0 || present.some((id) => id >= seating.nextReplica)) return undefined;
+  const seated = seating.seats.map(({ replica }) => replica);
+  const missing = seated.find((id) => !present.includes(id));
+  if (missing !== undefined)
+    return { transition: "auto", changes: [{ kind: changeKinds.addLearner, replica: missing }] };
+  const chosen = chooseVoters(status, seating);
+  const changes = present.flatMap((replica): MemberChange[] => {
+    const votes = voters.includes(replica);
+    if (chosen.includes(replica)) return votes ? [] : [{ kind: changeKinds.addVoter, replica }];
+    if (!seated.includes(replica)) return [{ kind: changeKinds.remove, replica }];
+    return votes ? [{ kind: changeKinds.addLearner, replica }] : [];
+  });
+  return changes.length === 0 ? undefined : { transition: "auto", changes };
+}
+
+export function isLevel({ progress, hard }: RaftStatus, replica: ReplicaId): boolean {
+  const known = progress.get(replica);
+  return known?.state === "replicate" && known.match + levelEntries >= hard.commit;
+}
+
+function chooseVoters(status: RaftStatus, seating: Seating): ReplicaId[] {
+  const { voters } = status.configuration;
+  const copies = (state: Seat["state"]): ReplicaId[] =>
+    seating.seats.filter((seat) => seat.state === state).map(({ replica }) => replica);
+  const votes = (id: ReplicaId): boolean => voters.includes(id);
+  const ranked = new Set([
+    status.id,
+    ...copies("up").filter(votes),
+    ...copies("silent").filter(votes),
+    ...copies("up").filter((id) => isLevel(status, id)),
+    ...copies("dead").filter(votes),
+    ...voters,
+  ]);
+  const count = Math.min(ranked.size, seating.voters);
+  return [...ranked].slice(0, count % 2 === 1 ? count : count - 1);
+}

@@ -1,0 +1,108 @@
+/**
+ * The duties of a node towards the partitions that it leads: their configurations follow the
+ * roster, and the lead goes to another node when that is better. One node leads all partitions,
+ * so that they share a turn, a sync and a frame.
+ */
+import { must } from "../base/assert.ts";
+import type { Environment } from "../base/environment.ts";
+import { limits } from "../base/limits.ts";
+import type { RaftGroup } from "../log/raft-group.ts";
+import { roles } from "../raft/vocabulary.ts";
+import type { ClusterNode } from "./cluster-parts.ts";
+import { type Seat, isLevel, nextChange } from "./keeper.ts";
+import { type Member, votersWanted } from "./roster.ts";
+import type { Seats } from "./seats.ts";
+import type { Statuses } from "./statuses.ts";
+
+/** A transfer holds writes up until it fails, so the next one waits this long. */
+const transferPauseMs = 3_000;
+
+interface DutyParts {
+  readonly node: ClusterNode;
+  readonly seats: Seats;
+  readonly statuses: Statuses;
+  readonly deadAfterMs: number;
+}
+
+export class LeaderDuties {
+  readonly #environment: Environment;
+  readonly #parts: DutyParts;
+  /** The sum of the times between looks: it stands still with the process. */
+  #awakeMs = 0;
+  /** By node, in {@link #awakeMs}, as are the next three. */
+  readonly #upAtMs = new Map<number, number>();
+  /** By partition. */
+  readonly #transferAtMs = new Map<number, number>();
+  #diskMovedAtMs = 0;
+  #stalledAtMs = -Infinity;
+  #flushes = 0;
+
+  constructor(environment: Environment, parts: DutyParts) {
+    this.#environment = environment;
+    this.#parts = parts;
+  }
+
+  /** The disk has room and has not stalled lately. */
+  get mayLead(): boolean {
+    const isCalm = this.#awakeMs - this.#stalledAtMs > limits.walSyncWaryMs;
+    return isCalm && this.#parts.node.condition === "serving";
+  }
+
+  /** Called regularly, `passedMs` apart. */
+  pass(passedMs: number): void {
+    const { node, seats, statuses } = this.#parts;
+    const { busy, flushes } = node.wal;
+    this.#awakeMs += passedMs;
+    if (!busy || flushes !== this.#flushes) this.#diskMovedAtMs = this.#awakeMs;
+    this.#flushes = flushes;
+    if (this.#awakeMs - this.#diskMovedAtMs >= limits.leaderSyncMaxMs)
+      this.#stalledAtMs = this.#awakeMs;
+    for (const { node: other } of seats.roster.members)
+      if (statuses.isUp(other)) this.#upAtMs.set(other, this.#awakeMs);
+  }
+
+  perform(): void {
+    const { node, seats } = this.#parts;
+    for (const partition of node.groups.keys()) {
+      const group = seats.group(partition);
+      if (group?.raft.role !== roles.leader) continue;
+      if (!this.#maybeHandOver(partition, group)) this.#keep(partition, group);
+    }
+  }
+
+  #keep(partition: number, group: RaftGroup): void {
+    const { roster } = this.#parts.seats;
+    const seats = roster.members.map(({ node, replicas }) => ({
+      replica: must(replicas[partition]),
+      state: this.#stateOf(node),
+    }));
+    const seating = { seats, voters: votersWanted(roster), nextReplica: roster.nextReplica };
+    const change = nextChange(group.status(), seating);
+    // While one change is under way, Raft refuses the next.
+    if (change !== undefined) group.propose(change).catch(() => {});
+  }
+
+  #stateOf(node: number): Seat["state"] {
+    const { seats, statuses, deadAfterMs } = this.#parts;
+    if (node === seats.facts.node || statuses.isUp(node)) return "up";
+    return this.#awakeMs - (this.#upAtMs.get(node) ?? 0) < deadAfterMs ? "silent" : "dead";
+  }
+
+  #maybeHandOver(partition: number, group: RaftGroup): boolean {
+    const { seats, statuses } = this.#parts;
+    const sinceMs = this.#awakeMs - (this.#transferAtMs.get(partition) ?? -Infinity);
+    if (sinceMs < transferPauseMs) return false;
+    const isFit = ({ node, replicas }: Member): boolean =>
+      statuses.isUp(node) &&
+      statuses.last(node)?.mayLead === true &&
+      group.raft.configuration.voters.includes(must(replicas[partition])) &&
+      isLevel(group.status(), must(replicas[partition]));
+    const candidates = [seats.leaderOf(0), ...(this.mayLead ? [] : seats.roster.members)];
+    const heir = candidates.find((member) => member !== undefined && isFit(member));
+    if (heir === undefined) return false;
+    this.#transferAtMs.set(partition, this.#awakeMs);
+    this.#environment.logger.info({ partition, to: heir.name }, "the lead is handed over");
+    group.transferLeadership(must(heir.replicas[partition]));
+    return true;
+  }
+}

@@ -1,0 +1,126 @@
+/**
+ * The messages between nodes that are JSON. Raft's own are bytes: raft/message-codec.ts.
+ *
+ *     dialer     PEER 1 {hello}\r\n
+ *     answer     OK {welcome}\r\n      or      NO CODE text\r\n and the end
+ *
+ * Frames follow: frames.ts.
+ */
+import { TrubaError } from "../base/errors.ts";
+import { type Claim, type NodeFacts, type Roster, noAddress } from "./roster.ts";
+
+export const helloStart = "PEER 1 ";
+
+export interface Hello {
+  /** `ask`: only for the welcome, before a join. `link`, or `checkpoint`: frames follow. */
+  readonly purpose: string;
+  readonly version: string;
+  /** Empty for a folder that belongs to no cluster yet. */
+  readonly cluster: string;
+  readonly from: number;
+  readonly run: number;
+  /** 0 = any node. */
+  readonly to: number;
+  /** Version of the dialer's roster. */
+  readonly roster: number;
+  readonly secret: string;
+}
+
+export interface Welcome {
+  readonly node: number;
+  readonly run: number;
+  readonly clusterId: string;
+  readonly clusterName: string;
+  readonly partitions: number;
+  readonly roster: Roster;
+}
+
+/** Sent on every link twice a second. */
+export interface Status extends Claim {
+  readonly wallMs: number;
+  /** Version of the sender's roster. */
+  readonly roster: number;
+  readonly term: number;
+  /** By partition: the position of the last applied entry. */
+  readonly applied: readonly number[];
+  /** Its disk has room and has not stalled lately. */
+  readonly mayLead: boolean;
+  /** The process ends in order: its clients hold nothing any more. */
+  readonly stops: boolean;
+}
+
+/** The codes of `NO`. */
+export type RefusalCode = "HELLO" | "SECRET" | "VERSION" | "CLUSTER" | "NODE" | "BUSY" | "COPIED";
+
+/** A node has refused a connection. */
+export class PeerRefusal extends Error {
+  override readonly name = "PeerRefusal";
+  readonly code: string;
+
+  constructor(code: RefusalCode | (string & {}), text: string) {
+    super(text);
+    this.code = code;
+  }
+}
+
+const facts: NodeFacts = { node: 0, name: "", address: noAddress, http: noAddress };
+const roster: Roster = {
+  version: 0,
+  factor: 0,
+  nextReplica: 0,
+  members: [{ ...facts, replicas: [0] }],
+};
+
+export const readRoster = readerOf(roster);
+export const readPositions = readerOf<readonly number[]>([0]);
+export const readHello = readerOf<Hello>({
+  purpose: "",
+  version: "",
+  cluster: "",
+  from: 0,
+  run: 0,
+  to: 0,
+  roster: 0,
+  secret: "",
+});
+export const readWelcome = readerOf<Welcome>({
+  node: 0,
+  run: 0,
+  clusterId: "",
+  clusterName: "",
+  partitions: 0,
+  roster,
+});
+export const readStatus = readerOf<Status>({
+  facts,
+  lost: [{ partition: 0, replica: 0 }],
+  wallMs: 0,
+  roster: 0,
+  term: 0,
+  applied: [0],
+  mayLead: false,
+  stops: false,
+});
+
+/** Reads JSON that has the shape of `sample`. The reader throws TrubaError DATADAMAGED. */
+function readerOf<T>(sample: T): (text: string | Buffer) => T {
+  return (text) => {
+    let value: unknown;
+    try {
+      value = JSON.parse(text.toString());
+    } catch {
+      throw new TrubaError("DATADAMAGED", "a message between nodes is no JSON");
+    }
+    if (isLike(value, sample)) return value;
+    throw new TrubaError("DATADAMAGED", "a message between nodes lacks a field");
+  };
+}
+
+function isLike<T>(value: unknown, sample: T): value is T {
+  if (Array.isArray(sample))
+    return Array.isArray(value) && value.every((item) => isLike(item, sample[0]));
+  if (typeof sample === "number") return Number.isSafeInteger(value);
+  if (typeof sample !== "object" || sample === null) return typeof value === typeof sample;
+  if (typeof value !== "object" || value === null) return false;
+  return Object.entries(sample).every(([name, field]) => isLike(Reflect.get(value, name), field));
+}

@@ -1,0 +1,114 @@
+/** The cluster of Truba's own nodes as the surfaces show it; a node alone is its only member. */
+import { must } from "../base/assert.ts";
+import type { Address } from "../base/network.ts";
+import type { ClusterNode } from "./cluster-parts.ts";
+import type { ClusterView, KnownNode } from "./cluster-view.ts";
+import { sectionKinds } from "./frames.ts";
+import { readRoster } from "./messages.ts";
+import type { Peers } from "./peers.ts";
+import { type NodeFacts, factorOf, memberOf } from "./roster.ts";
+import type { Seats } from "./seats.ts";
+import { type Statuses, lagOf } from "./statuses.ts";
+
+interface ViewParts {
+  readonly node: ClusterNode;
+  readonly seats: Seats;
+  readonly statuses: Statuses;
+  readonly peers: Peers;
+}
+
+export class RosterView implements ClusterView {
+  readonly #parts: ViewParts;
+
+  constructor(parts: ViewParts) {
+    this.#parts = parts;
+  }
+
+  get replicationFactor(): number {
+    return factorOf(this.#parts.seats.roster);
+  }
+
+  get replicas(): number {
+    const { node, seats } = this.#parts;
+    if (seats.isAlone) return 1;
+    let least = this.replicationFactor;
+    for (const partition of node.groups.keys())
+      least = Math.min(least, seats.group(partition)?.raft.majority ?? 1);
+    return least;
+  }
+
+  /** This node's positions, by partition. */
+  get applied(): number[] {
+    return this.#parts.node.partitions.map(({ position }) => position);
+  }
+
+  get term(): number {
+    const { node, seats } = this.#parts;
+    return Math.max(...node.groups.map((_, partition) => seats.group(partition)?.raft.term ?? 0));
+  }
+
+  nodes(): KnownNode[] {
+    const { node: own, seats, statuses } = this.#parts;
+    const { roster, facts } = seats;
+    const { applied } = this;
+    const leaders = own.groups.map((_, partition) => seats.leaderOf(partition)?.node);
+    const voters = own.groups.map((_, at) => seats.group(at)?.raft.configuration.voters ?? []);
+    const joining = memberOf(roster, facts.node) === undefined ? [{ ...facts, replicas: [0] }] : [];
+    const ownLag = Math.max(0, ...statuses.current.map((other) => lagOf(applied, other.applied)));
+    return [...roster.members, ...joining].map((member) => {
+      const { node, replicas } = member;
+      const isSelf = node === facts.node;
+      const isUp = isSelf || statuses.isUp(node);
+      const { name, address, http } = isSelf ? facts : this.factsOf(member);
+      return {
+        node,
+        name,
+        address: given(address),
+        http: given(http),
+        isSelf,
+        isUp,
+        role: isUp && leaders.includes(node) ? "leader" : "follower",
+        votes: replicas.every((replica, at) => must(voters[at]).includes(replica)),
+        term: isSelf ? this.term : (statuses.last(node)?.term ?? 0),
+        lag: isSelf ? ownLag : statuses.lag(node, applied),
+      };
+    });
+  }
+
+  /** A node that is up knows its addresses better than the roster. */
+  factsOf(member: NodeFacts): NodeFacts {
+    const { statuses } = this.#parts;
+    return statuses.isUp(member.node) ? must(statuses.last(member.node)).facts : member;
+  }
+
+  holders(partition: number): KnownNode[] {
+    const leader = this.#parts.seats.leaderOf(partition)?.node;
+    const rank = ({ node, votes }: KnownNode): number => (node === leader ? 0 : votes ? 1 : 2);
+    const up = this.nodes().filter(({ isUp }) => isUp);
+    return up.sort((a, b) => rank(a) - rank(b)).slice(0, this.replicationFactor);
+  }
+
+  async replicated(wanted: { count: number; timeoutMs: number }): Promise<number> {
+    const { peers, statuses } = this.#parts;
+    const { applied } = this;
+    peers.broadcast(sectionKinds.awaited, JSON.stringify(applied));
+    return 1 + (await statuses.reached(applied, { ...wanted, count: wanted.count - 1 }));
+  }
+
+  async setReplicationFactor(factor: number): Promise<void> {
+    const { node, seats } = this.#parts;
+    if (seats.isAlone) {
+      node.identity.replicationFactor.set(factor);
+      return;
+    }
+    await must(node.partitions[0]).barrier();
+    for (let isDone = false; !isDone; seats.follow()) {
+      const roster = readRoster(must(node.partitions[0]).stack.members.text);
+      isDone = await seats.propose({ ...roster, version: roster.version + 1, factor });
+    }
+  }
+}
+
+function given(address: Address): Address | undefined {
+  return address.port === 0 ? undefined : address;
+}

@@ -1,0 +1,141 @@
+/**
+ * This node's roster, and its own copies. A roster is on disk before anything follows from it.
+ * Copies come and go because the roster names them, never because a message came.
+ */
+import { must } from "../base/assert.ts";
+import { type TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
+import type { Logger } from "../base/logger.ts";
+import type { RaftGroup } from "../log/raft-group.ts";
+import { rosterOperation } from "../machines/members/members.ts";
+import { type Outcome, errorOf } from "../machines/outcome.ts";
+import type { ReplicaId } from "../raft/vocabulary.ts";
+import type { ClusterNode, ClusterParts } from "./cluster-parts.ts";
+import { readRoster } from "./messages.ts";
+import {
+  type LostCopy,
+  type Member,
+  type NodeFacts,
+  type Roster,
+  loneRoster,
+  memberOf,
+  noAddress,
+  votersWanted,
+} from "./roster.ts";
+
+export class Seats {
+  /** It has addresses from when the node listens. */
+  facts: NodeFacts;
+  /** Copies that were here and have lost entries or votes: they never take part again. */
+  readonly lost: LostCopy[];
+  readonly #parts: ClusterParts;
+  readonly #node: ClusterNode;
+  readonly #logger: Logger;
+  /** Partitions whose copy is coming or going. */
+  readonly #changing = new Set<number>();
+  #hasWarned = false;
+
+  constructor(parts: ClusterParts, logger: Logger) {
+    const { identity, retired } = parts.node;
+    this.#parts = parts;
+    this.#node = parts.node;
+    this.#logger = logger;
+    const { nodeId: node, name } = identity;
+    this.facts = { node, name, address: noAddress, http: noAddress };
+    this.lost = retired.map(({ partition, replica }) => ({ partition, replica }));
+  }
+
+  get isAlone(): boolean {
+    return this.#node.identity.membership === undefined;
+  }
+
+  get roster(): Roster {
+    const { membership, partitions, replicationFactor } = this.#node.identity;
+    const factor = replicationFactor.named ?? 0;
+    return membership?.roster ?? loneRoster(this.facts, { partitions, factor });
+  }
+
+  /** The copy that is here, unless it is coming or going. */
+  group(partition: number): RaftGroup | undefined {
+    const group = this.#node.groups[partition];
+    return group?.started === true && !this.#changing.has(partition) ? group : undefined;
+  }
+
+  holderOf(partition: number, replica: ReplicaId): Member | undefined {
+    for (const member of this.roster.members)
+      if (member.replicas[partition] === replica) return member;
+    return undefined;
+  }
+
+  leaderOf(partition: number): Member | undefined {
+    return this.holderOf(partition, this.group(partition)?.raft.leader ?? 0);
+  }
+
+  /** Takes the newest of the rosters on disk, in the log and `heard`, and follows it. */
+  follow(heard?: Roster): void {
+    let { roster } = this;
+    const logged = must(this.#node.partitions[0]).stack.members;
+    if (logged.version > roster.version) roster = readRoster(logged.text);
+    if (heard !== undefined && heard.version > roster.version) roster = heard;
+    if (roster.version === 0 || !this.#store(roster)) return;
+    const self = memberOf(roster, this.facts.node);
+    if (self === undefined) return;
+    const order = roster.members.indexOf(self);
+    for (const [partition, replica] of self.replicas.entries()) {
+      const here = this.#node.groups[partition]?.replica;
+      if (here === replica || this.#changing.has(partition)) continue;
+      if (here !== undefined) this.#change(partition, this.#node.removeCopy(partition));
+      else if (!this.lost.some((copy) => copy.partition === partition && copy.replica === replica))
+        this.#change(partition, this.#parts.addCopy(partition, { replica, order }));
+    }
+  }
+
+  /** Resolves with whether it is the roster now; another one may have come first. */
+  async propose(roster: Roster): Promise<boolean> {
+    const outcome = await new Promise<Outcome>((resolve) => {
+      const sink = { settle: (_tag: number, settled: Outcome) => resolve(settled) };
+      must(this.#node.partitions[0]).submit(rosterOperation(roster), sink, 0);
+    });
+    if (outcome.kind === "error") throw errorOf(outcome);
+    return outcome.kind === "count" && outcome.count === 1;
+  }
+
+  /** The copy has less than it has promised, as in a folder that came back from a backup. */
+  retire(copy: LostCopy, why: TrubaError): void {
+    this.#logger.error({ ...copy, reason: why.message }, "a copy is retired");
+    this.lost.push(copy);
+    this.#change(copy.partition, this.#node.removeCopy(copy.partition));
+  }
+
+  /** Returns whether the roster is on disk. */
+  #store(roster: Roster): boolean {
+    const { identity, groups } = this.#node;
+    const isReplaceable = groups.every((_, partition) => {
+      const raft = this.group(partition)?.raft;
+      if (raft?.isVoter !== true) return true;
+      const { voters, outgoing } = raft.configuration;
+      return votersWanted(roster) > 1 && voters.length > 1 && outgoing.length !== 1;
+    });
+    const before = identity.membership;
+    if (before?.roster === roster && before.isReplaceable === isReplaceable) return true;
+    try {
+      identity.storeMembership({ roster, isReplaceable });
+    } catch (error) {
+      if (systemErrorCode(error) === undefined) throw error;
+      if (!this.#hasWarned)
+        this.#logger.warn({ why: errorText(error) }, "node.json is not written");
+      this.#hasWarned = true;
+      return false;
+    }
+    this.#hasWarned = false;
+    if (before === undefined) this.#parts.joined();
+    if (before?.roster.members.length !== roster.members.length)
+      this.#logger.info({ members: roster.members.map(({ name }) => name) }, "a node has joined");
+    return true;
+  }
+
+  /** A refused change is tried again by the next look; any other failure has ended the node. */
+  #change(partition: number, change: Promise<void>): void {
+    this.#changing.add(partition);
+    void change.catch(() => {}).then(() => this.#changing.delete(partition));
+  }
+}
