@@ -43,7 +43,6 @@ function core(id: number): Raft {
         outgoing: [],
         learners: [],
         learnersNext: [],
-        witnesses: [],
         autoLeave: false,
       },
       configurationIndex: 0,

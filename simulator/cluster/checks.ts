@@ -87,7 +87,7 @@ export class Checks {
       compareDisk(node, partition, raft);
       this.#reigns.look(host, node, partition);
       this.#noteRole(host, partition, raft, must(seen[partition]));
-      if (!raft.isWitness) this.#compareState(host, node, partition, must(seen[partition]));
+      this.#compareState(host, node, partition, must(seen[partition]));
     }
   }
 
@@ -209,11 +209,10 @@ function checkLeader(node: Node, partition: number, { id, term }: RaftGroup["raf
 }
 
 export function textOfConfiguration(configuration: Configuration): string {
-  const { voters, outgoing, learners, learnersNext, witnesses } = configuration;
+  const { voters, outgoing, learners, learnersNext } = configuration;
   const words = [`voters ${voters.join(" ")}`];
   if (outgoing.length > 0) words.push(`outgoing ${outgoing.join(" ")}`);
   if (learners.length > 0) words.push(`learners ${learners.join(" ")}`);
   if (learnersNext.length > 0) words.push(`learners next ${learnersNext.join(" ")}`);
-  if (witnesses.length > 0) words.push(`witnesses ${witnesses.join(" ")}`);
   return words.join(", ");
 }

@@ -12,7 +12,6 @@ export interface Copy {
   readonly partition: number;
   readonly replica: ReplicaId;
   readonly host: number;
-  readonly witness: boolean;
   /** 0 = campaigns first. */
   readonly priority: number;
   /**
@@ -37,16 +36,13 @@ export class Directory {
       const copies: Copy[] = [];
       this.#copies.push(copies);
       const hosts = shuffled(random, swarm.hosts);
-      const count = swarm.replicationFactor + (swarm.witness ? 1 : 0);
-      for (const host of hosts.slice(0, count)) {
-        this.add(partition, host, copies.length >= swarm.replicationFactor).memberAt = 1;
-      }
+      for (const host of hosts.slice(0, swarm.replicationFactor))
+        this.add(partition, host).memberAt = 1;
       this.#initial.push({
         voters: copies.map(({ replica }) => replica),
         outgoing: [],
         learners: [],
         learnersNext: [],
-        witnesses: copies.filter(({ witness }) => witness).map(({ replica }) => replica),
         autoLeave: false,
       });
     }
@@ -77,7 +73,7 @@ export class Directory {
   }
 
   /** Another copy, under an id that no copy of the partition ever had. */
-  add(partition: number, host: number, witness: boolean): Copy {
+  add(partition: number, host: number): Copy {
     const copies = must(this.#copies[partition]);
     assert(this.on(partition, host) === undefined, "a host has one copy of a partition");
     const replica = copies.length + 1;
@@ -85,7 +81,6 @@ export class Directory {
       partition,
       replica,
       host,
-      witness,
       priority: Math.min(replica - 1, 4),
       state: "alive",
       memberAt: 0,

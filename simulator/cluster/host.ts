@@ -250,9 +250,9 @@ export class Host {
     const { directory } = this.#world;
     const copy = directory.on(partition, this.number);
     if (copy === undefined) return undefined;
-    const { replica, witness, priority } = copy;
+    const { replica, priority } = copy;
     const configuration = directory.initial(partition);
-    return { bootstrap: { replica, configuration }, witness, priority };
+    return { bootstrap: { replica, configuration }, priority };
   }
 
   #opened(life: number, node: Node): void {

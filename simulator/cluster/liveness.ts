@@ -139,7 +139,7 @@ export class Liveness {
         raft.committed === leader.lastIndex &&
         raft.configurationIndex === leader.configurationIndex;
       if (!agrees) return false;
-      if (!raft.isWitness) states.add(stateOf(node, partition));
+      states.add(stateOf(node, partition));
     }
     return states.size === 1;
   }
@@ -153,7 +153,7 @@ export class Liveness {
     for (const copy of directory.copies(partition)) {
       const host = must(machines[copy.host]);
       const raft = host.group(partition)?.raft;
-      const place = `  r${copy.replica} on h${copy.host} (${host.state}, ${copy.state}${copy.witness ? ", witness" : ""})`;
+      const place = `  r${copy.replica} on h${copy.host} (${host.state}, ${copy.state})`;
       if (raft === undefined || raft.id !== copy.replica) {
         if (copy.state !== "removed") lines.push(`${place}: not there`);
         continue;

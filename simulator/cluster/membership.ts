@@ -4,7 +4,6 @@
  *
  *     lost learner           remove it
  *     lost or unwanted voter a copy elsewhere joins as learner → catches up → takes the voter's place by one joint change
- *     lost witness           another one takes its place at once
  *     joint                  wait, or leave it if the leader does not by itself
  */
 import { must } from "../../src/base/assert.ts";
@@ -119,21 +118,8 @@ export class Membership {
       if (configuration.voters.length < 3) return false;
       const others = configuration.voters.map((id) => this.#directory.copy(partition, id));
       if (others.some((other) => other?.state !== "alive" || other.doubtful)) return false;
-      if (!this.#mayRelyOnWitness(copy, configuration)) return false;
     }
     return true;
-  }
-
-  /** A witness holds the end of the log only: without the copy that is lost, the other full ones must reach up to where it begins. */
-  #mayRelyOnWitness({ partition, replica }: Copy, { voters, witnesses }: Configuration): boolean {
-    const rafts = voters
-      .filter((id) => id !== replica)
-      .map((id) => this.copies.group(must(this.#directory.copy(partition, id)))?.raft);
-    const keptFrom = rafts.map((raft) =>
-      raft !== undefined && witnesses.includes(raft.id) ? raft.baseIndex : 0,
-    );
-    if (!voters.some((id) => witnesses.includes(id))) return true;
-    return rafts.every((raft) => raft !== undefined && raft.durable >= Math.max(...keptFrom));
   }
 
   /** The configuration, if nothing can come between: no change of it is in the leader's log, which has an entry of its own term, and nobody knows of a later term. */
@@ -222,15 +208,7 @@ export class Membership {
   }
 
   #replace(partition: number, plan: Plan, group: RaftGroup, leaving: Copy): void {
-    if (leaving.witness) {
-      const spare = this.#spare(partition, true);
-      if (spare === undefined || !this.copies.isOpen(spare)) return;
-      const added = { kind: changeKinds.addWitness, replica: spare.replica };
-      this.#change(partition, plan, group, [added, remove(leaving)]);
-      return;
-    }
-    const { learners, witnesses } = group.raft.configuration;
-    const id = learners.find((learner) => !witnesses.includes(learner));
+    const [id] = group.raft.configuration.learners;
     if (id === undefined) {
       this.#join(partition, plan, group);
       return;
@@ -249,7 +227,7 @@ export class Membership {
 
   /** A new copy begins as a learner. */
   #join(partition: number, plan: Plan, group: RaftGroup): void {
-    const spare = this.#spare(partition, false);
+    const spare = this.#spare(partition);
     if (spare === undefined) {
       plan.victim = undefined;
       return;
@@ -260,17 +238,17 @@ export class Membership {
   }
 
   /** A copy that is no member yet: one that was placed before, or a new one on a host that runs. */
-  #spare(partition: number, witness: boolean): Copy | undefined {
+  #spare(partition: number): Copy | undefined {
     const waiting = this.#directory
       .copies(partition)
-      .find((copy) => copy.state === "alive" && copy.memberAt === 0 && copy.witness === witness);
+      .find((copy) => copy.state === "alive" && copy.memberAt === 0);
     if (waiting !== undefined) return waiting;
     const free = this.#hosts.filter(
       (host) => host.node !== undefined && this.#directory.on(partition, host.number) === undefined,
     );
     if (free.length === 0) return undefined;
     const host = pick(this.#random, free);
-    const copy = this.#directory.add(partition, host.number, witness);
+    const copy = this.#directory.add(partition, host.number);
     this.#trace.say("members", partition, `r${copy.replica} is placed on h${host.number}`);
     this.#maybeRestart(host);
     return copy;
@@ -292,23 +270,22 @@ export class Membership {
 
   /** Something that nobody needs. */
   #whim(partition: number, plan: Plan, group: RaftGroup): void {
-    const { voters, learners, witnesses } = group.raft.configuration;
+    const { voters, learners } = group.raft.configuration;
     const copies = voters.map((id) => must(this.#directory.copy(partition, id)));
     if (copies.some(({ state, doubtful }) => state !== "alive" || doubtful)) return;
-    const full = copies.filter(({ witness }) => !witness);
-    const anyFull = pick(this.#random, full);
-    const learner = learners.find((id) => !witnesses.includes(id));
+    const voter = pick(this.#random, copies);
+    const [learner] = learners;
     const whims: (() => void)[] = [
       () => (plan.victim = pick(this.#random, copies)),
-      () => group.transferLeadership(anyFull.replica),
-      () => this.#change(partition, plan, group, [{ ...remove(anyFull), kind: changeKinds.touch }]),
+      () => group.transferLeadership(voter.replica),
+      () => this.#change(partition, plan, group, [{ ...remove(voter), kind: changeKinds.touch }]),
     ];
     if (voters.length + learners.length < membersMaxCount)
       whims.push(() => this.#join(partition, plan, group));
-    if (full.length > 1) {
-      const demoted = { kind: changeKinds.addLearner, replica: anyFull.replica };
+    if (voters.length > 1) {
+      const demoted = { kind: changeKinds.addLearner, replica: voter.replica };
       whims.push(
-        () => this.#change(partition, plan, group, [remove(anyFull)]),
+        () => this.#change(partition, plan, group, [remove(voter)]),
         () => this.#change(partition, plan, group, [demoted]),
       );
     }
@@ -318,22 +295,10 @@ export class Membership {
         () => this.#change(partition, plan, group, [promoted]),
         () => this.#change(partition, plan, group, [{ ...promoted, kind: changeKinds.remove }]),
       );
-      if (full.length > 1)
-        whims.push(() => this.#change(partition, plan, group, [promoted, remove(anyFull)]));
+      if (voters.length > 1)
+        whims.push(() => this.#change(partition, plan, group, [promoted, remove(voter)]));
     }
-    const witness = copies.find((copy) => copy.witness);
-    if (witness !== undefined && voters.length > 2)
-      whims.push(() => this.#change(partition, plan, group, [remove(witness)]));
-    if (witness === undefined && full.length % 2 === 0)
-      whims.push(() => this.#addWitness(partition, plan, group));
     pick(this.#random, whims)();
-  }
-
-  #addWitness(partition: number, plan: Plan, group: RaftGroup): void {
-    const spare = this.#spare(partition, true);
-    if (spare === undefined || !this.copies.isOpen(spare)) return;
-    const added = { kind: changeKinds.addWitness, replica: spare.replica };
-    this.#change(partition, plan, group, [added]);
   }
 
   #change(partition: number, plan: Plan, group: RaftGroup, changes: readonly MemberChange[]): void {
@@ -362,9 +327,7 @@ export class Membership {
     if (rest.length === changes.length || voters.length > 2) return changes;
     const heir = voters
       .map((id) => must(this.#directory.copy(partition, id)))
-      .find(
-        ({ replica, state, witness }) => replica !== group.replica && state === "alive" && !witness,
-      );
+      .find(({ replica, state }) => replica !== group.replica && state === "alive");
     if (heir === undefined) return rest;
     group.transferLeadership(heir.replica);
     return [];

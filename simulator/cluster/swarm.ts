@@ -35,10 +35,8 @@ export type FaultName = (typeof faultNames)[number];
 export interface Swarm {
   readonly hosts: number;
   readonly partitions: number;
-  /** Full copies of each partition at the start. */
+  /** Voters of each partition at the start. */
   readonly replicationFactor: number;
-  /** One voter more that keeps no state. */
-  readonly witness: boolean;
   /** Small ones are soon full, and bound what clients may send at once: see {@link recordLimits}. */
   readonly segmentBytes: number;
   readonly weather: Weather;
@@ -90,12 +88,10 @@ const ranges: Readonly<
 export function drawSwarm(random: Random, sizes: Random): Swarm {
   const hosts = pick(random, [1, 2, 3, 3, 3, 4, 4, 5, 5, 6, 7]);
   const replicationFactor = Math.min(hosts, pick(random, [1, 2, 2, 3, 3, 3, 4, 5]));
-  const mayHaveWitness = replicationFactor % 2 === 0 && hosts > replicationFactor;
   return {
     hosts,
     partitions: pick(random, [1, 1, 2, 3]),
     replicationFactor,
-    witness: mayHaveWitness && chance(random, 0.8),
     segmentBytes: pick(random, [32_768, 262_144, 4_194_304]),
     weather: drawWeather(random),
     turnMs: pick(sizes, [0, 0, 0, 0, 0.1, 0.25, 1]),

@@ -135,19 +135,8 @@ export class Transport implements PeerSender {
     const group = this.#node?.group(partition);
     // It was for a copy that was here before, or will be.
     if (group === undefined || group.replica !== message.to) return;
-    if (message.type === messageTypes.snapshot && !group.raft.isWitness) {
-      if (this.#isMember(group, message)) this.#fetch(partition, message, from);
-      return;
-    }
-    group.step(message);
-  }
-
-  /** A copy that the announced configuration makes a witness needs no bytes. */
-  #isMember(group: RaftGroup, message: Message): boolean {
-    const witnesses = message.snapshot?.configuration.witnesses ?? [];
-    if (!witnesses.includes(group.replica)) return true;
-    group.step(message);
-    return false;
+    if (message.type === messageTypes.snapshot) this.#fetch(partition, message, from);
+    else group.step(message);
   }
 
   #fetch(partition: number, message: Message, from: number): void {

@@ -258,7 +258,7 @@ function newestCopies(cluster: ClusterPort, partition: number): Partition[] {
     const node = cluster.nodeOn(host);
     const copy = node?.partitions[partition];
     if (copy === undefined || copy.log instanceof AbsentLog) continue;
-    if (node?.groups[partition]?.raft.isWitness !== true) copies.push(copy);
+    copies.push(copy);
   }
   const newest = Math.max(...copies.map(({ position }) => position));
   return copies.filter(({ position }) => position === newest);

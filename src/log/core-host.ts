@@ -48,8 +48,6 @@ export interface CoreHostParts {
   /** Place in the order in which the copies of the group campaign, from 0. */
   readonly priority: number;
   readonly entryMaxBytes: number;
-  /** Whether a state with checkpoints stands on the log, whatever the configuration says of the copy now. Absent: a witness has none. */
-  readonly keepsState?: boolean | undefined;
   /** Whether entries that a member lacks stay in the log, although a checkpoint holds them. */
   readonly keepsLog: () => boolean;
   readonly changes: PendingEntries<Configuration>;
@@ -101,17 +99,16 @@ export class CoreHost {
 
   /** Stages what must be durable before the copy says anything. An only voter campaigns at once. */
   constructor(parts: CoreHostParts, recovered: RecoveredCopy) {
-    const { wal, group, entryMaxBytes, keepsState } = parts;
+    const { wal, group } = parts;
     const { replica, points } = recovered;
     this.#parts = parts;
     this.#replica = replica;
     this.#staging = new Staging(wal, group);
-    this.#trimming = new Trimming({ wal, group, replica, entryMaxBytes, keepsState });
+    this.#trimming = new Trimming({ wal, group, replica });
     this.#points = points;
-    const { start, staged, checkpoint, resetPoint } = recovered.start();
+    const { start, staged, checkpoint } = recovered.start();
     this.#raft = this.#newCore(start);
     this.#reader = this.#newReader(start.applied, Math.min(recovered.read, start.applied));
-    this.#trimming.begins(resetPoint);
     this.#trimming.checkpointed(this.#raft, checkpoint, points);
     if (staged) this.#staged();
     if (this.#raft.isAlone) this.#raft.campaign();
@@ -183,13 +180,7 @@ export class CoreHost {
   /** Trims as far as other copies allow now. */
   trim(): void {
     if (this.checkpoint.position <= this.#raft.baseIndex) return;
-    const staged = this.#trimming.trim(
-      this.#raft,
-      this.#points,
-      !this.waits,
-      this.#parts.keepsLog(),
-    );
-    if (staged === "entries") this.#staged();
+    this.#trimming.trim(this.#raft, this.#points, this.#parts.keepsLog());
   }
 
   /** The core has taken a checkpoint, as `ready` says; the log follows it. Returns the flush that makes it durable. */
@@ -255,7 +246,6 @@ export class CoreHost {
     const { wal, group } = this.#parts;
     wal.stageReset(group, position, token.term, encodeToken(token));
     this.#points = pointsOf(token);
-    this.#trimming.begins(token.configurationIndex);
   }
 
   /** Something was staged, of which the core hears by `ready` when it is durable. Returns the flush that carries it. */

@@ -4,7 +4,7 @@
  *     0   u8   format (1)
  *     1   u8   1 = the leader leaves the joint configuration by itself
  *     2   u16  zero
- *     4   u16  voters   6 u16 outgoing   8 u16 learners   10 u16 learners next   12 u16 witnesses   14 u16 zero
+ *     4   u16  voters   6 u16 outgoing   8 u16 learners   10 u16 learners next   12 u16 witnesses (written as 0)   14 u16 zero
  *     16  u64  replica: the copy that made the token
  *     24  u64  term of the entry at the position
  *     32  u64  the configuration is the one after this entry
@@ -26,7 +26,7 @@ export interface LogToken {
 const format = 1;
 const countsStart = 4;
 const headerBytes = 40;
-const lists = ["voters", "outgoing", "learners", "learnersNext", "witnesses"] as const;
+const lists = ["voters", "outgoing", "learners", "learnersNext"] as const;
 
 export function encodeToken(token: LogToken): Buffer {
   const { configuration } = token;
@@ -68,9 +68,10 @@ export function decodeToken(token: Uint8Array): LogToken {
     outgoing: taken(1),
     learners: taken(2),
     learnersNext: taken(3),
-    witnesses: taken(4),
     autoLeave: bytes[1] === 1,
   };
+  // Witnesses stand among the voters too, and count as such.
+  taken(4);
   if (at !== bytes.length) throw damaged(bytes);
   const replica = readU64(bytes, 16);
   return {

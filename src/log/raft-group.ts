@@ -25,7 +25,7 @@ export interface RaftGroup {
   readonly raft: Raft;
   /**
    * A message from another copy; answers go out with the node's next turn. A `snapshot` goes to the listener of `RaftLog.onSnapshot`, who fetches
-   * the checkpoint; a witness, which needs none, takes it at once. Messages before the start or after the end are lost.
+   * the checkpoint. Messages before the start or after the end are lost.
    */
   step(message: Message): void;
   /**

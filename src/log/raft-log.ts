@@ -35,7 +35,7 @@ import type { Entry, LogStatus, Position, SharedLog } from "./shared-log.ts";
 
 export interface RaftLogParts extends Pick<
   CoreHostParts,
-  "wal" | "group" | "random" | "sender" | "priority" | "entryMaxBytes" | "keepsState" | "keepsLog"
+  "wal" | "group" | "random" | "sender" | "priority" | "entryMaxBytes" | "keepsLog"
 > {
   readonly bootstrap: CopyIdentity | undefined;
   readonly stamp: Stamp | undefined;
@@ -58,7 +58,6 @@ interface Leadership {
   readonly term: Term;
 }
 
-const noToken = Buffer.alloc(0);
 const noEntries: readonly Entry[] = [];
 
 export class RaftLog implements SharedLog, GroupCopy {
@@ -262,14 +261,7 @@ export class RaftLog implements SharedLog, GroupCopy {
   }
 
   snapshotArrived(message: Message): void {
-    const { snapshot } = message;
-    if (snapshot === undefined || this.#installing !== undefined) return;
-    if (!snapshot.configuration.witnesses.includes(this.replica)) {
-      this.#onSnapshot(message);
-      return;
-    }
-    // A failure of the disk ends the node by another way.
-    if (this.installing(message)) this.resetTo(snapshot.index, noToken).catch(() => {});
+    if (message.snapshot !== undefined && this.#installing === undefined) this.#onSnapshot(message);
   }
 
   touch(): void {

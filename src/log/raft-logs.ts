@@ -54,7 +54,7 @@ export class RaftLogs {
    * The log of a group, to be read. `bootstrap` says who the copy is as long as its log does not: absent, replica 1 and only voter. Throws TrubaError
    * BADCONFIG when the log belongs to another copy, DATADAMAGED or DATAVERSION when it does not say to whom.
    */
-  open(group: number, bootstrap?: CopyIdentity, keepsState?: boolean): RaftLog {
+  open(group: number, bootstrap?: CopyIdentity): RaftLog {
     assert(!this.#logs.has(group), "a log is opened twice");
     const { wal, random, sender, priorityOf, entryMaxBytes, stamp } = this.#options;
     const log: RaftLog = new RaftLog({
@@ -65,7 +65,6 @@ export class RaftLogs {
       sender,
       priority: priorityOf?.(group) ?? 0,
       entryMaxBytes: entryMaxBytes ?? limits.raftEntryMaxBytes,
-      keepsState,
       keepsLog: this.#options.keepsLog ?? (() => false),
       stamp,
       onWork: (soon) => {

@@ -39,7 +39,6 @@ const loneConfiguration: Configuration = {
   outgoing: [],
   learners: [],
   learnersNext: [],
-  witnesses: [],
   autoLeave: false,
 };
 
@@ -51,8 +50,6 @@ interface LogBeginning {
 export class RecoveredCopy {
   readonly replica: ReplicaId;
   points: ConfigurationPoints;
-  /** The configuration that stands beside the reset which the log begins with is the one after this entry; later ones stand in the log only. */
-  #resetPoint: Index;
   readonly #wal: Wal;
   readonly #group: WalGroup;
   /** The log must begin anew here before this copy says anything. */
@@ -81,7 +78,6 @@ export class RecoveredCopy {
     }
     this.replica = found.replica;
     this.points = pointsOf(found);
-    this.#resetPoint = found.configurationIndex;
   }
 
   /** See `SharedLog.readFrom`. */
@@ -155,14 +151,12 @@ export class RecoveredCopy {
     readonly start: RaftStart;
     readonly staged: boolean;
     readonly checkpoint: Position;
-    readonly resetPoint: Index;
   } {
     const { id, terms, hardState, lastIndex } = this.#group;
     const staged = this.#beginning !== undefined;
     if (this.#beginning !== undefined) {
       const { index, term } = this.#beginning;
       this.#wal.stageReset(id, index, term, this.#tokenOf(term));
-      this.#resetPoint = this.points.newest.index;
     }
     const base = this.first - 1;
     const applied = Math.max(this.#read, base);
@@ -184,7 +178,7 @@ export class RecoveredCopy {
       applied,
     };
     const checkpoint = Math.max(this.#checkpoint, base);
-    return { start, staged, checkpoint, resetPoint: this.#resetPoint };
+    return { start, staged, checkpoint };
   }
 
   /** The term of an entry of the log. */
@@ -242,7 +236,7 @@ function isNew({ lastIndex, hardState, reset }: WalGroup): boolean {
 }
 
 function isLone({ replica, configuration }: LogToken): boolean {
-  const { outgoing, learners, learnersNext, witnesses } = configuration;
-  const others = outgoing.length + learners.length + learnersNext.length + witnesses.length;
+  const { outgoing, learners, learnersNext } = configuration;
+  const others = outgoing.length + learners.length + learnersNext.length;
   return replica === loneReplica && isSoleVoter(configuration, loneReplica) && others === 0;
 }

@@ -10,7 +10,6 @@ const texts: Readonly<Record<Exclude<Refusal, "too much uncommitted">, string>> 
   "not the leader": "this copy does not lead",
   transferring: "this copy is handing leadership to another one",
   "not a member": "this copy is no member of its group",
-  witness: "this copy keeps no state: it leads only until another one can",
 };
 
 export function refusedBy(refusal: Refusal): TrubaError {

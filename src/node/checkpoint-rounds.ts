@@ -68,10 +68,7 @@ export class CheckpointRounds {
   get #isLogKept(): boolean {
     const { groups } = this.#copies;
     return groups.some(
-      (group) =>
-        group?.started === true &&
-        group.raft.configuration.witnesses.length === 0 &&
-        group.raft.baseIndex < group.checkpointToken().position,
+      (group) => group?.started === true && group.raft.baseIndex < group.checkpointToken().position,
     );
   }
 
@@ -99,7 +96,6 @@ export class CheckpointRounds {
   async #round(): Promise<boolean> {
     const started = this.#clock.monotonicMs();
     let durable = true;
-    for (const witness of this.#copies.witnesses.values()) witness.trim();
     // By number: another object may take the place of one meanwhile.
     for (let id = 0; id < this.#copies.partitions.length; id++) {
       if (this.#stopped) return false;

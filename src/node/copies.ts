@@ -1,5 +1,5 @@
 /**
- * What a node has of each partition while it runs: a full copy, a witness, or nothing. `partitions` has an object for every partition, so that whoever goes
+ * What a node has of each partition while it runs: a copy, or nothing. `partitions` has an object for every partition, so that whoever goes
  * through them needs no special case; where this node has no full copy it is empty and takes nothing.
  *
  * A full copy's state is replaced as a whole when a checkpoint of a peer is installed: then another {@link Partition} stands in its place.
@@ -16,7 +16,6 @@ import { readManifestState } from "../partition/manifest-state.ts";
 import type { LogClock } from "../partition/log-clock.ts";
 import type { PartitionParts } from "../partition/partition-parts.ts";
 import { Partition } from "../partition/partition.ts";
-import { Witness } from "../partition/witness.ts";
 import type { Message } from "../raft/vocabulary.ts";
 import type { ExportedCheckpoint, ReceivedCheckpoint } from "../state/checkpoint-transfer.ts";
 import type { Wal } from "../wal/wal.ts";
@@ -59,8 +58,6 @@ export class Copies {
   readonly logClock: LogClock;
   readonly partitions: Partition[] = [];
   readonly groups: (RaftGroup | undefined)[] = [];
-  readonly witnesses = new Map<number, Witness>();
-  /** Of full copies. */
   readonly #logs: (RaftLog | undefined)[] = [];
   readonly #parts: CopiesParts;
   /** Partitions whose copy is coming, going, or getting another state, and when that is over. */
@@ -190,7 +187,6 @@ export class Copies {
     plans[id] = undefined;
     this.groups[id] = undefined;
     this.#logs[id] = undefined;
-    this.witnesses.delete(id);
     this.#retire(before, "the copy left this node");
     logs.remove(id);
     stageMark(wal, id, replica);
@@ -218,13 +214,11 @@ export class Copies {
   }
 
   #open(id: number): void {
-    const { plans, logs, shared } = this.#parts;
+    const { plans, logs } = this.#parts;
     const plan = plans[id];
-    const log = plan === undefined ? undefined : logs.open(id, plan.bootstrap, !plan.witness);
+    const log = plan === undefined ? undefined : logs.open(id, plan.bootstrap);
     this.groups[id] = log?.group;
-    this.#logs[id] = plan?.witness === true ? undefined : log;
-    if (plan?.witness === true)
-      this.witnesses.set(id, new Witness({ id, log: must(log), wake: shared.wake }));
+    this.#logs[id] = log;
   }
 
   #put(partition: Partition): void {

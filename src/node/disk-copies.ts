@@ -27,7 +27,6 @@ const noMembers: Configuration = {
   outgoing: [],
   learners: [],
   learnersNext: [],
-  witnesses: [],
   autoLeave: false,
 };
 

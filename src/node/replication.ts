@@ -8,8 +8,6 @@ import type { ReplicaId } from "../raft/vocabulary.ts";
 export interface CopyPlan {
   /** Who it is, and who took part when the partition began: where a copy without a log starts. */
   readonly bootstrap: CopyIdentity;
-  /** It votes and keeps the log, but no state. */
-  readonly witness: boolean;
   /** 0 = campaigns first. */
   readonly priority: number;
 }
@@ -43,10 +41,8 @@ export const soleCopy: CopyPlan = {
       outgoing: [],
       learners: [],
       learnersNext: [],
-      witnesses: [],
       autoLeave: false,
     },
   },
-  witness: false,
   priority: 0,
 };

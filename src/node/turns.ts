@@ -107,7 +107,7 @@ export class Turns {
 
   #turn(): void {
     if (this.#node.ended) return;
-    const { partitions, witnesses } = this.#copies;
+    const { partitions } = this.#copies;
     const guest = this.#guest();
     try {
       if (!this.#logs.busy) {
@@ -126,7 +126,6 @@ export class Turns {
       guest?.confirm();
       const deadline = this.#clock.monotonicMs() + limits.applyTurnMaxMs;
       this.#apply(partitions, deadline);
-      for (const witness of witnesses.values()) if (!witness.consume()) this.wake();
     } catch (error) {
       this.#node.fail(error instanceof Error ? error : new Error(String(error)));
       return;

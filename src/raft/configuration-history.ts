@@ -78,13 +78,12 @@ function difference(a: readonly ReplicaId[], b: readonly ReplicaId[]): number {
 }
 
 function textOf(configuration: Configuration): string {
-  const { voters, outgoing, learners, learnersNext, witnesses, autoLeave } = configuration;
+  const { voters, outgoing, learners, learnersNext, autoLeave } = configuration;
   const lists = [
     ["voters", voters],
     ["outgoing", outgoing],
     ["learners", learners],
     ["learners next", learnersNext],
-    ["witnesses", witnesses],
   ] as const;
   const parts = lists
     .filter(([, members]) => members.length > 0)

@@ -111,10 +111,6 @@ export class Copy {
     return this.members.progress.get(this.id);
   }
 
-  get isWitness(): boolean {
-    return this.self?.isWitness ?? false;
-  }
-
   /** May campaign: a voter whose log is not about to be replaced. */
   get isPromotable(): boolean {
     const { self } = this;
@@ -253,7 +249,7 @@ function reset(copy: Copy, term: Term): void {
 
 /**
  * Between one and two election timeouts, at random, so that votes are not split (thesis 3.4). Who stands earlier in the group's order waits less, unless an
- * election has just failed; a witness waits for all others.
+ * election has just failed.
  */
 function chooseElectionTimeout(copy: Copy): void {
   const { electionTicks, random, priority } = copy.options;
@@ -262,7 +258,7 @@ function chooseElectionTimeout(copy: Copy): void {
     return;
   }
   const step = Math.max(1, Math.floor(electionTicks / prioritySteps));
-  const place = copy.isWitness ? prioritySteps : Math.min(priority, prioritySteps - 1);
+  const place = Math.min(priority, prioritySteps - 1);
   copy.electionTimeout = electionTicks + place * step + randomBelow(random, step);
 }
 
@@ -273,7 +269,7 @@ export function trimLimitOf(copy: Copy): Index {
   let limit = unlimited;
   for (const id of copy.members.ids) {
     const progress = copy.members.progress.get(id);
-    if (progress !== undefined && !progress.isWitness) limit = Math.min(limit, progress.match);
+    if (progress !== undefined) limit = Math.min(limit, progress.match);
   }
   return limit;
 }

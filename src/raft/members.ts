@@ -1,12 +1,12 @@
 /**
  * The configuration in force, and how far each member is (thesis chapter 4). A change makes new Members. The Progress objects of those who stay are shared, and
- * their learner and witness marks follow the newest Members: who takes the new ones drops the old ones.
+ * their learner marks follow the newest Members: who takes the new ones drops the old ones.
  *
  * Invariants, checked whenever Members are made:
  *   1. No learner is a voter, incoming or outgoing.
  *   2. learnersNext are outgoing voters, and not incoming ones.
  *   3. Without outgoing voters there are no learnersNext, and autoLeave is false.
- *   4. The members are exactly those that have a Progress; witnesses are members.
+ *   4. The members are exactly those that have a Progress.
  *
  * All lists are sorted, and members are always gone through in rising order, so that equal inputs give equal messages.
  */
@@ -25,7 +25,6 @@ export class Members implements Configuration {
   readonly outgoing: readonly ReplicaId[];
   readonly learners: readonly ReplicaId[];
   readonly learnersNext: readonly ReplicaId[];
-  readonly witnesses: readonly ReplicaId[];
   readonly autoLeave: boolean;
   /** All members. */
   readonly ids: readonly ReplicaId[];
@@ -43,14 +42,12 @@ export class Members implements Configuration {
     this.outgoing = sorted(draft.outgoing);
     this.learners = sorted(draft.learners);
     this.learnersNext = sorted(draft.learnersNext);
-    this.witnesses = sorted(draft.witnesses);
     this.autoLeave = draft.autoLeave;
     this.ids = sorted(draft.progress.keys());
     const progress = new Map<ReplicaId, Progress>();
     for (const id of this.ids) {
       const one = must(draft.progress.get(id));
       one.isLearner = draft.learners.has(id);
-      one.isWitness = draft.witnesses.has(id);
       progress.set(id, one);
     }
     this.progress = progress;
@@ -74,8 +71,8 @@ export class Members implements Configuration {
   }
 
   toConfiguration(): Configuration {
-    const { voters, outgoing, learners, learnersNext, witnesses, autoLeave } = this;
-    return { voters, outgoing, learners, learnersNext, witnesses, autoLeave };
+    const { voters, outgoing, learners, learnersNext, autoLeave } = this;
+    return { voters, outgoing, learners, learnersNext, autoLeave };
   }
 
   /** Two sets of voters decide together. */
@@ -136,7 +133,6 @@ export class Members implements Configuration {
     if (this.isJoint) text += `&&${listText(this.outgoing)}`;
     if (this.learners.length > 0) text += ` learners=${listText(this.learners)}`;
     if (this.learnersNext.length > 0) text += ` learners_next=${listText(this.learnersNext)}`;
-    if (this.witnesses.length > 0) text += ` witnesses=${listText(this.witnesses)}`;
     if (this.autoLeave) text += " autoleave";
     return text;
   }
@@ -175,7 +171,7 @@ export class Members implements Configuration {
     const draft = this.#draft();
     for (const id of draft.learnersNext) draft.learners.add(id);
     for (const id of draft.outgoing) {
-      if (!draft.voters.has(id) && !draft.learners.has(id)) forget(draft, id);
+      if (!draft.voters.has(id) && !draft.learners.has(id)) draft.progress.delete(id);
     }
     draft.learnersNext = new Set();
     draft.outgoing = new Set();
@@ -196,7 +192,6 @@ interface Draft {
   outgoing: Set<ReplicaId>;
   readonly learners: Set<ReplicaId>;
   learnersNext: Set<ReplicaId>;
-  readonly witnesses: Set<ReplicaId>;
   autoLeave: boolean;
   readonly progress: Map<ReplicaId, Progress>;
 }
@@ -207,7 +202,6 @@ function draftOf(configuration: Configuration): Draft {
     outgoing: new Set(configuration.outgoing),
     learners: new Set(configuration.learners),
     learnersNext: new Set(configuration.learnersNext),
-    witnesses: new Set(configuration.witnesses),
     autoLeave: configuration.autoLeave,
     progress: new Map(),
   };
@@ -220,25 +214,15 @@ function applyAll(draft: Draft, changes: readonly MemberChange[], newProgress: N
     if (change.replica !== nobody) applyOne(draft, change, newProgress);
   }
   if (draft.voters.size === 0) throw refused("removed all voters");
-  if (isSubset(draft.voters, draft.witnesses)) {
-    throw refused("all voters would be witnesses, and nobody would keep the state");
-  }
 }
 
 function applyOne(draft: Draft, { kind, replica }: MemberChange, newProgress: NewProgress): void {
   switch (kind) {
     case changeKinds.addVoter:
-      mustBeFull(draft, replica);
-      makeVoter(draft, replica, newProgress);
-      break;
     case changeKinds.addWitness:
-      if (draft.progress.has(replica) && !draft.witnesses.has(replica))
-        throw refused(`copy ${replica} keeps the state; a witness must be another copy`);
       makeVoter(draft, replica, newProgress);
-      draft.witnesses.add(replica);
       break;
     case changeKinds.addLearner:
-      mustBeFull(draft, replica);
       makeLearner(draft, replica, newProgress);
       break;
     case changeKinds.remove:
@@ -247,12 +231,6 @@ function applyOne(draft: Draft, { kind, replica }: MemberChange, newProgress: Ne
     case changeKinds.touch:
       break;
   }
-}
-
-/** A witness cannot become a full copy: it has the log's end and no state. */
-function mustBeFull(draft: Draft, id: ReplicaId): void {
-  if (draft.witnesses.has(id))
-    throw refused(`copy ${id} is a witness and has no state; a full copy must be another one`);
 }
 
 function makeVoter(draft: Draft, id: ReplicaId, newProgress: NewProgress): void {
@@ -275,17 +253,12 @@ function remove(draft: Draft, id: ReplicaId): void {
   draft.voters.delete(id);
   draft.learners.delete(id);
   draft.learnersNext.delete(id);
-  if (!draft.outgoing.has(id)) forget(draft, id);
-}
-
-function forget(draft: Draft, id: ReplicaId): void {
-  draft.progress.delete(id);
-  draft.witnesses.delete(id);
+  if (!draft.outgoing.has(id)) draft.progress.delete(id);
 }
 
 /** Which of the invariants does not hold, in words. */
 function problemOf(draft: Draft): string | undefined {
-  const { voters, outgoing, learners, learnersNext, witnesses, progress } = draft;
+  const { voters, outgoing, learners, learnersNext, progress } = draft;
   const members = new Set([...voters, ...outgoing, ...learners]);
   for (const id of members) {
     if (!Number.isSafeInteger(id) || id <= nobody) return `${id} is no id of a copy`;
@@ -301,13 +274,7 @@ function problemOf(draft: Draft): string | undefined {
   }
   if (outgoing.size > 0 && voters.size === 0) return "there are outgoing voters and no others";
   if (outgoing.size === 0 && draft.autoLeave) return "there is no joint configuration to leave";
-  if (!isSubset(witnesses, members)) return "a witness is no member";
   return undefined;
-}
-
-function isSubset(part: ReadonlySet<ReplicaId>, whole: ReadonlySet<ReplicaId>): boolean {
-  for (const id of part) if (!whole.has(id)) return false;
-  return true;
 }
 
 function sorted(ids: Iterable<ReplicaId>): readonly ReplicaId[] {

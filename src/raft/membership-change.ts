@@ -14,6 +14,7 @@ import type { ReplicaId } from "./vocabulary.ts";
 export const changeKinds = {
   addVoter: 1,
   addLearner: 2,
+  /** Of earlier versions: read as `addVoter`. */
   addWitness: 3,
   remove: 4,
   /** Changes nothing; goes through the log. */

@@ -49,7 +49,6 @@ export function admitChanges(copy: Copy, proposals: readonly Proposal[]): readon
 
 /** A configuration entry is applied. One that is impossible where it stands changes nothing, on every copy alike. */
 export function applyChange(copy: Copy, index: Index, change: ConfigurationChange): void {
-  // A witness may have been given a later configuration with its log's beginning.
   if (index <= copy.configurationIndex) return;
   copy.configurationIndex = index;
   let members: Members;

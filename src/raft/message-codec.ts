@@ -5,7 +5,7 @@
  *     4   u32 number of entries
  *     8   u64 from    16 to    24 term    32 index    40 term at the index    48 commit    56 its term    64 reject hint    72 context    80 trim limit
  *     88  entries: { u64 index, u64 term, u32 bytes, u8 kind, u8 zero ×3, data }
- *         snapshot: { u64 index, u64 term, u64 configuration's index, u8 auto leave, u8 zero, u16 × 5 numbers of members, u32 zero, u64 members … }
+ *         snapshot: { u64 index, u64 term, u64 configuration's index, u8 auto leave, u8 zero, u16 × 4 numbers of members, u16 zero, u32 zero, u64 members … }
  *
  * No checksum and no length: both are the frame's in which it goes.
  */
@@ -40,7 +40,7 @@ const numbers = [
   "context",
   "trimLimit",
 ] as const satisfies readonly (keyof Message)[];
-const lists = ["voters", "outgoing", "learners", "learnersNext", "witnesses"] as const;
+const lists = ["voters", "outgoing", "learners", "learnersNext"] as const;
 const types: ReadonlySet<number> = new Set(Object.values(messageTypes));
 
 /** Encoded size. */
@@ -146,7 +146,7 @@ function writeSnapshot(bytes: Buffer, snapshot: SnapshotMeta, start: number): vo
   bytes.writeUInt16LE(configuration.autoLeave ? 1 : 0, start + 24);
   for (const [i, list] of lists.entries())
     bytes.writeUInt16LE(configuration[list].length, start + 26 + 2 * i);
-  bytes.writeUInt32LE(0, start + 36);
+  bytes.writeUIntLE(0, start + 34, 6);
   let at = start + snapshotHeaderBytes;
   for (const list of lists) {
     for (const member of configuration[list]) {
@@ -188,8 +188,8 @@ class Reader {
     const configurationIndex = this.number();
     const autoLeave = this.#bytes.readUInt16LE(this.#take(2));
     if (autoLeave > 1) throw damaged(this.#bytes, "has a snapshot that it should not have");
-    const countsAt = this.#take(10);
-    if (this.#bytes.readUInt32LE(this.#take(4)) !== 0)
+    const countsAt = this.#take(8);
+    if (this.#bytes.readUIntLE(this.#take(6), 6) !== 0)
       throw damaged(this.#bytes, "has a snapshot that it should not have");
     const members = lists.map((_list, i) => {
       const count = this.#bytes.readUInt16LE(countsAt + 2 * i);
@@ -197,13 +197,12 @@ class Reader {
         throw damaged(this.#bytes, `has a snapshot with ${count} members`);
       return Array.from({ length: count }, () => this.number());
     });
-    const [voters = [], outgoing = [], learners = [], learnersNext = [], witnesses = []] = members;
+    const [voters = [], outgoing = [], learners = [], learnersNext = []] = members;
     const configuration: Configuration = {
       voters,
       outgoing,
       learners,
       learnersNext,
-      witnesses,
       autoLeave: autoLeave === 1,
     };
     return { index, term, configuration, configurationIndex };

@@ -63,8 +63,7 @@ export type Refusal =
   | "not the leader"
   | "transferring"
   | "too much uncommitted"
-  | "not a member"
-  | "witness";
+  | "not a member";
 
 export interface RaftStatus {
   readonly id: ReplicaId;

@@ -28,7 +28,6 @@ export interface ProgressView {
   readonly pendingSnapshot: Index;
   readonly recentActive: boolean;
   readonly isLearner: boolean;
-  readonly isWitness: boolean;
   readonly isPaused: boolean;
   describe(): string;
 }
@@ -57,7 +56,6 @@ export class Progress implements ProgressView {
   fetching = false;
   /** Kept in step with the configuration by {@link Members}. */
   isLearner = false;
-  isWitness = false;
 
   constructor({ next, maxInflightMessages, maxInflightBytes }: ProgressOptions) {
     assert(next >= 1, "the first entry has index 1");
@@ -181,7 +179,6 @@ export class Progress implements ProgressView {
     const { count, full } = this.inflights;
     const words = [stateNames[this.#state], `match=${this.#match}`, `next=${this.#next}`];
     if (this.isLearner) words.push("learner");
-    if (this.isWitness) words.push("witness");
     if (this.isPaused) words.push("paused");
     if (this.#pendingSnapshot > 0) words.push(`pendingSnap=${this.#pendingSnapshot}`);
     if (!this.recentActive) words.push("inactive");

@@ -103,7 +103,6 @@ export class Raft {
   readIndex(token: number): Refusal | undefined {
     const copy = this.#copy;
     if (copy.role === roles.leader) {
-      if (copy.isWitness) return "witness";
       read(copy, { from: copy.id, token });
       return undefined;
     }
@@ -231,10 +230,6 @@ export class Raft {
 
   get configurationIndex(): Index {
     return this.#copy.configurationIndex;
-  }
-
-  get isWitness(): boolean {
-    return this.#copy.isWitness;
   }
 
   get isVoter(): boolean {

@@ -96,21 +96,10 @@ export function entriesArrived(copy: Copy, entries: readonly Entry[]): void {
   copy.fetched = [];
 }
 
-/**
- * The entries that the member needs are gone: a checkpoint must replace them. A witness keeps no state, so for it the log's beginning is as good as a checkpoint,
- * and better: what full copies lack is behind it.
- */
+/** The entries that the member needs are gone: a checkpoint must replace them. */
 function sendSnapshot(copy: Copy, to: ReplicaId, progress: Progress): boolean {
   if (!progress.recentActive) return false;
-  const { log, members, configurationIndex } = copy;
-  const snapshot = progress.isWitness
-    ? {
-        index: log.base,
-        term: must(log.termAt(log.base)),
-        configuration: members.toConfiguration(),
-        configurationIndex,
-      }
-    : copy.checkpoint;
+  const { log, checkpoint: snapshot } = copy;
   if (snapshot === undefined || snapshot.index < log.base || snapshot.index === 0) return false;
   progress.becomeSnapshot(snapshot.index);
   copy.send(messageTypes.snapshot, to, { snapshot });
@@ -163,7 +152,6 @@ function accepted(copy: Copy, progress: Progress, message: Message): void {
   if (message.from !== copy.id) while (sendAppend(copy, message.from, false));
   if (message.from === copy.transferee && progress.match === copy.log.last)
     copy.send(messageTypes.timeoutNow, message.from, {});
-  maybeHandOver(copy);
 }
 
 export function handleHeartbeatResponse(copy: Copy, message: Message): void {
@@ -173,7 +161,6 @@ export function handleHeartbeatResponse(copy: Copy, message: Message): void {
   progress.awaitsAnswer = false;
   if (progress.match < copy.log.last || progress.state === "probe")
     sendAppend(copy, message.from, true);
-  maybeHandOver(copy);
   if (message.context > 0) confirmReads(copy, message.from, message.context);
 }
 
@@ -199,15 +186,4 @@ export function transferTo(copy: Copy, to: ReplicaId): void {
   copy.transferee = to;
   if (progress.match === copy.log.last) copy.send(messageTypes.timeoutNow, to, {});
   else sendAppend(copy, to, true);
-}
-
-/** A witness leads only until a full copy holds all that it holds (docs/raft.md#what-is-decided-beyond-the-thesis). */
-function maybeHandOver(copy: Copy): void {
-  if (!copy.isWitness || copy.transferee !== nobody || copy.role !== roles.leader) return;
-  for (const id of copy.members.voters) {
-    const progress = copy.members.progress.get(id);
-    if (progress === undefined || progress.isWitness || progress.match !== copy.log.last) continue;
-    transferTo(copy, id);
-    return;
-  }
 }

@@ -41,7 +41,6 @@ export function step(copy: Copy, message: Message): void {
 export function propose(copy: Copy, proposals: readonly Proposal[]): Refusal | undefined {
   if (copy.role !== roles.leader) return forward(copy, proposals);
   if (copy.self === undefined) return "not a member";
-  if (copy.isWitness) return "witness";
   if (copy.transferee !== nobody) return "transferring";
   const bytes = dataBytesOf(proposals);
   // One that is larger than the limit by itself is taken when nothing else is under way.
@@ -106,7 +105,7 @@ function stepLeader(copy: Copy, message: Message): void {
   else if (type === messageTypes.heartbeatResponse) handleHeartbeatResponse(copy, message);
   else if (type === messageTypes.propose) propose(copy, message.entries);
   else if (type === messageTypes.transferLeader) transferTo(copy, message.from);
-  else if (type === messageTypes.readIndex && !copy.isWitness)
+  else if (type === messageTypes.readIndex)
     read(copy, { from: message.from, token: message.context });
 }
 

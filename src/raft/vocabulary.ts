@@ -45,8 +45,6 @@ export interface Configuration {
   readonly learners: readonly ReplicaId[];
   /** Voters of the outgoing configuration that become learners when it is left. */
   readonly learnersNext: readonly ReplicaId[];
-  /** Those among all the above that keep the log but no state. */
-  readonly witnesses: readonly ReplicaId[];
   /** The leader leaves the joint configuration by itself. */
   readonly autoLeave: boolean;
 }
@@ -56,7 +54,7 @@ export interface SnapshotMeta {
   readonly index: Index;
   readonly term: Term;
   readonly configuration: Configuration;
-  /** The configuration is the one after this entry; not below `index` only for a witness, which needs no state. */
+  /** The configuration is the one after this entry. */
   readonly configurationIndex: Index;
 }
 

@@ -5,7 +5,6 @@ import { decodeToken } from "../../src/log/log-token.ts";
 import type { RaftLog } from "../../src/log/raft-log.ts";
 import { changeKinds } from "../../src/raft/membership-change.ts";
 import type { ReplicaId } from "../../src/raft/vocabulary.ts";
-import { loseAll } from "../../simulator/crash-chooser.ts";
 import { batch, codeOf, put } from "../contract/shared-log.ts";
 import { LogCluster, configurationOf } from "./log-cluster.ts";
 import { LogDisk } from "./log-disk.ts";
@@ -248,93 +247,6 @@ suite("RaftLog: membership", () => {
     assert.deepEqual(disk.log(1).group.status().configuration.voters, [1, 2]);
     assert.equal(disk.log(1).group.status().soft.leader, 0);
     await disk.close();
-  });
-});
-
-suite("RaftLog: a witness", () => {
-  const configuration = configurationOf([1, 2, 3], { witnesses: [3] });
-
-  test("nothing is trimmed that a full copy lacks, on any copy", async () => {
-    const cluster = await LogCluster.open({ configuration });
-    const leader = await cluster.elect([1, 2]);
-    const away = leader === 1 ? 2 : 1;
-    await write(cluster, leader, 0, 3);
-    await cluster.tick(3);
-    const held = cluster.log(away).status().last;
-    cluster.isolate(away);
-    await write(cluster, leader, 3, 5);
-    for (const replica of [leader, 3]) checkpoint(cluster.log(replica));
-    await cluster.tick(3);
-    for (const replica of [leader, 3]) {
-      const { first } = cluster.log(replica).status();
-      assert.ok(first <= held + 1, `copy ${replica} begins at ${first}; ${held} is held by all`);
-    }
-    cluster.heal();
-    await cluster.tick(10);
-    for (const replica of [leader, 3]) {
-      const { first, last } = cluster.log(replica).status();
-      assert.equal(first, last + 1, `copy ${replica}`);
-    }
-    await cluster.read(away);
-    assert.deepEqual(cluster.installed, []);
-    assert.equal(cluster.history.get(away)?.length, 8);
-  });
-
-  test("keeps its configuration beside the reset of its log when it trims", async () => {
-    const cluster = await LogCluster.open({ configuration });
-    const leader = await cluster.elect([1, 2]);
-    const added = cluster.log(leader).group.propose({
-      transition: "auto",
-      changes: [{ kind: changeKinds.addLearner, replica: 4 }],
-    });
-    await cluster.settle();
-    for (const replica of [1, 2, 3]) await cluster.read(replica);
-    await added;
-    await cluster.add(4);
-    await cluster.tick(5);
-    await write(cluster, leader, 0, 4);
-    const witness = cluster.log(3);
-    await cluster.tick(3);
-    const { committed } = witness.status();
-    witness.trim(committed - 2);
-    await cluster.tick(5);
-    assert.equal(cluster.disk(3).wal.group(1).reset?.index, committed - 2);
-    assert.equal(witness.status().last, cluster.log(leader).status().last);
-    await cluster.stop(3);
-    cluster.disk(3).files.crash(loseAll);
-    cluster.disk(3).files.restart();
-    await cluster.start(3, { position: committed - 2 });
-    const { configuration: found } = cluster.log(3).group.status();
-    assert.deepEqual(found, configurationOf([1, 2, 3], { witnesses: [3], learners: [4] }));
-    await cluster.tick(3);
-    await write(cluster, leader, 4, 1);
-    assert.equal(cluster.log(3).status().last, cluster.log(leader).status().last);
-  });
-
-  test("that is new takes the beginning of the log at once", async () => {
-    const cluster = await LogCluster.open({
-      configuration: configurationOf([1, 2]),
-      replicas: [1, 2],
-    });
-    const leader = await cluster.elect();
-    await write(cluster, leader, 0, 5);
-    await cluster.tick(2);
-    checkpoint(cluster.log(leader));
-    await cluster.settle();
-    await cluster.add(3);
-    const added = cluster.log(leader).group.propose({
-      transition: "auto",
-      changes: [{ kind: changeKinds.addWitness, replica: 3 }],
-    });
-    await cluster.settle();
-    for (const replica of [1, 2]) await cluster.read(replica);
-    await cluster.tick(20);
-    await added;
-    assert.equal(cluster.log(3).status().last, cluster.log(leader).status().last);
-    assert.deepEqual(cluster.installed, []);
-    cluster.isolate(leader);
-    const other = leader === 1 ? 2 : 1;
-    assert.equal(await cluster.elect([other, 3]), other);
   });
 });
 

@@ -23,7 +23,6 @@ export function configurationOf(
     outgoing: [],
     learners: [],
     learnersNext: [],
-    witnesses: [],
     autoLeave: false,
     ...rest,
   };

@@ -65,7 +65,6 @@ suite("the token of a log", () => {
       outgoing: [1, 4],
       learners: [9],
       learnersNext: [4],
-      witnesses: [3],
       autoLeave: true,
     },
     configurationIndex: 12,
@@ -75,20 +74,18 @@ suite("the token of a log", () => {
     assert.deepEqual(decodeToken(encodeToken(token)), token);
   });
 
-  test("stands in these bytes", () => {
+  test("stands in these bytes; one that names a witness is read with that among the voters", () => {
     const configuration = { ...token.configuration, outgoing: [], learners: [], learnersNext: [] };
     const bytes = encodeToken({ ...token, configuration });
-    assert.equal(
-      bytes.toString("hex"),
-      "01010000" +
-        "03000000000000000100" +
-        "0000" +
-        "0700000000000000" +
-        "0000000000010000" +
-        "0c00000000000000" +
-        "010000000000000002000000000000000300000000000000" +
-        "0300000000000000",
-    );
+    const rest =
+      "0000" +
+      "0700000000000000" +
+      "0000000000010000" +
+      "0c00000000000000" +
+      "010000000000000002000000000000000300000000000000";
+    assert.equal(bytes.toString("hex"), `0101000003000000000000000000${rest}`);
+    const withWitness = Buffer.from(`0101000003000000000000000100${rest}0300000000000000`, "hex");
+    assert.deepEqual(decodeToken(withWitness), { ...token, configuration });
   });
 
   test("one that is cut, too long or of another format is refused", () => {

@@ -30,8 +30,6 @@ export interface Asked {
 export interface ClusterOptions {
   readonly hosts?: number;
   readonly partitions?: number;
-  /** Number of the host whose copies are witnesses. */
-  readonly witness?: number;
   readonly segmentBytes?: number;
   /** The kinds of sessions that each host's configuration names. */
   readonly kinds?: readonly (readonly KindSettings[])[];
@@ -150,8 +148,7 @@ export class Host {
     this.#process?.soon(() => {
       const copy = this.#node?.groups[group];
       if (copy === undefined || copy.replica !== message.to) return;
-      const fetches = message.type === messageTypes.snapshot && this.plans[group]?.witness !== true;
-      if (fetches) void this.#fetch(from, group, message);
+      if (message.type === messageTypes.snapshot) void this.#fetch(from, group, message);
       else copy.step(message);
     });
   }
@@ -208,16 +205,14 @@ export class Cluster {
 
   planFor(host: Host, replica = host.number + 1): CopyPlan {
     const voters = this.hosts.map(({ number }) => number + 1);
-    const witness = host.number === this.options.witness;
     const configuration: Configuration = {
       voters,
       outgoing: [],
       learners: [],
       learnersNext: [],
-      witnesses: this.options.witness === undefined ? [] : [this.options.witness + 1],
       autoLeave: false,
     };
-    return { bootstrap: { replica, configuration }, witness, priority: host.number };
+    return { bootstrap: { replica, configuration }, priority: host.number };
   }
 
   nextSeed(): number {

@@ -4,7 +4,6 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { type KindSettings, kindDefaults } from "../../src/machines/sessions/kinds.ts";
-import { changeKinds } from "../../src/raft/membership-change.ts";
 import { Cluster, summaryOf } from "./cluster-world.ts";
 import { codeOf as codeOfOutcome, set } from "./node-world.ts";
 import type { Asked, Host } from "./cluster-world.ts";
@@ -207,67 +206,6 @@ suite("all nodes stop and start", () => {
       await cluster.stop();
     });
   }
-});
-
-function membersOf(host: Host): unknown {
-  return must(host.node.groups[0]).status().configuration;
-}
-
-suite("two full copies and a witness", () => {
-  test("survive one failure, and the witness has no state", async () => {
-    const cluster = await Cluster.open({ witness: 2 });
-    const witness = must(cluster.hosts[2]);
-    for (let i = 0; i < 10; i++) await cluster.ask(set(i));
-    const first = await cluster.leader();
-    assert.notEqual(first, witness);
-    assert.equal(recordsOf(witness), 0);
-    assert.equal(codeOf(witness.ask(set(1))), "NOTLEADER");
-    await first.die();
-    const second = await cluster.leader();
-    assert.notEqual(second, witness);
-    assert.equal(recordsOf(second), 10);
-    await cluster.ask(set(20));
-    await cluster.stop();
-  });
-
-  test("the witness's log is trimmed once all full copies have checkpoints, and goes on after a restart", async () => {
-    const cluster = await Cluster.open({ witness: 2 });
-    const witness = must(cluster.hosts[2]);
-    for (let i = 0; i < 30; i++) await cluster.ask(set(i));
-    await cluster.run(500);
-    for (const host of cluster.hosts) await cluster.clock.drive(host.node.checkpoint());
-    await cluster.run(500);
-    for (const host of cluster.hosts) await cluster.clock.drive(host.node.checkpoint());
-    await cluster.run(100);
-    assert.ok(witness.node.wal.group(0).firstIndex > 20);
-    await witness.die();
-    await witness.start();
-    await (await cluster.leader()).die();
-    await cluster.ask(set(99));
-    await cluster.stop();
-  });
-
-  test("a witness that was removed still knows it after a restart, although it trims that change and has no checkpoint", async () => {
-    const cluster = await Cluster.open({ witness: 2 });
-    const witness = must(cluster.hosts[2]);
-    const { replica } = must(witness.node.groups[0]);
-    for (let i = 0; i < 10; i++) await cluster.ask(set(i));
-    const changes = [{ kind: changeKinds.remove, replica }];
-    const group = must((await cluster.leader()).node.groups[0]);
-    await cluster.clock.drive(group.propose({ transition: "implicit", changes }));
-    await cluster.run(500);
-    const changed = membersOf(witness);
-    for (const round of [1, 2, 3]) {
-      for (const host of cluster.hosts) await cluster.clock.drive(host.node.checkpoint());
-      await cluster.ask(set(20 + round));
-      await cluster.run(500);
-    }
-    assert.ok(witness.node.wal.group(0).firstIndex > 10, "the change is trimmed");
-    await witness.die();
-    await witness.start();
-    assert.deepEqual(membersOf(witness), changed);
-    await cluster.stop();
-  });
 });
 
 suite("a partition without a copy here", () => {

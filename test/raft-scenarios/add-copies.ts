@@ -47,7 +47,6 @@ export function addCopies(world: Environment, args: Arguments): void {
 function bootstrapOf(args: Arguments): SnapshotMeta {
   const voters = sorted(args.counts("voters"));
   const learners = sorted(args.counts("learners"));
-  const witnesses = sorted(args.counts("witnesses"));
   const index = args.countOf("index", 0);
   const known = voters.length > 0 || learners.length > 0 || args.values("content").length > 0;
   if ((known || index > 0) && index <= 1) {
@@ -58,7 +57,6 @@ function bootstrapOf(args: Arguments): SnapshotMeta {
     outgoing: [],
     learners,
     learnersNext: [],
-    witnesses,
     autoLeave: false,
   };
   return { index, term: index > 0 ? 1 : 0, configuration, configurationIndex: index };

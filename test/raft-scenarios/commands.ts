@@ -1,6 +1,6 @@
 /**
  * The command language of the published scenarios, as data: name, what it does. Ours are `read-index`, `restart`, changes that begin with `w`, and of
- * `add-nodes` `witnesses=` and `max-message-bytes=`.
+ * `add-nodes` `max-message-bytes=`.
  *
  * Input lines below a command are more commands, done one after the other; below `propose-conf-change` they are the changes.
  */

@@ -5,7 +5,7 @@
  *     enter-joint [autoleave=true]    any changes
  *     leave-joint
  *
- * Input: v1 = add voter 1, l1 = learner, r1 = remove, u1 = touch; and w1 = witness, which the published ones do not have. The last index is 0 at first and
+ * Input: v1 = add voter 1, l1 = learner, r1 = remove, u1 = touch. The last index is 0 at first and
  * grows by one with every case, so that `next` shows when a progress began.
  */
 import { TrubaError } from "../../src/base/errors.ts";
@@ -18,7 +18,7 @@ import { ScenarioError } from "./transcript.ts";
 export function runFile(path: string): FileResult {
   let lastIndex = 0;
   let members = Members.fromConfiguration(
-    { voters: [], outgoing: [], learners: [], learnersNext: [], witnesses: [], autoLeave: false },
+    { voters: [], outgoing: [], learners: [], learnersNext: [], autoLeave: false },
     () =>
       new Progress({
         next: Math.max(lastIndex, 1),

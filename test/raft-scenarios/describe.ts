@@ -246,7 +246,7 @@ function describeSnapshot({ index, term, configuration }: SnapshotMeta): string 
 }
 
 function describeConfiguration(configuration: Configuration): string {
-  const { voters, outgoing, learners, learnersNext, witnesses, autoLeave } = configuration;
+  const { voters, outgoing, learners, learnersNext, autoLeave } = configuration;
   const parts = [
     `Voters:[${voters.join(" ")}]`,
     `VotersOutgoing:[${outgoing.join(" ")}]`,
@@ -254,8 +254,6 @@ function describeConfiguration(configuration: Configuration): string {
     `LearnersNext:[${learnersNext.join(" ")}]`,
     `AutoLeave:${autoLeave}`,
   ];
-  // Ours alone: the published form knows no witnesses.
-  if (witnesses.length > 0) parts.push(`Witnesses:[${witnesses.join(" ")}]`);
   return parts.join(" ");
 }
 
@@ -265,7 +263,6 @@ export const changeLetters: ReadonlyMap<string, ChangeKind> = new Map([
   ["l", changeKinds.addLearner],
   ["r", changeKinds.remove],
   ["u", changeKinds.touch],
-  ["w", changeKinds.addWitness],
 ]);
 
 function describeChange({ kind, replica }: MemberChange): string {

@@ -40,7 +40,6 @@ interface Disk {
 export interface CoresOptions extends Partial<Omit<RaftOptions, "id" | "start" | "random">> {
   readonly voters?: readonly ReplicaId[];
   readonly learners?: readonly ReplicaId[];
-  readonly witnesses?: readonly ReplicaId[];
   readonly seed?: number;
   /** Copies that exist beside the members. */
   readonly others?: readonly ReplicaId[];
@@ -52,7 +51,6 @@ export function configurationOf(options: CoresOptions): Configuration {
     outgoing: [],
     learners: options.learners ?? [],
     learnersNext: [],
-    witnesses: options.witnesses ?? [],
     autoLeave: false,
   };
 }
@@ -220,7 +218,7 @@ export class Cores {
     return messages.length > 0;
   }
 
-  /** Takes a checkpoint of all that is applied and trims the log, as far as a witness allows. */
+  /** Takes a checkpoint of all that is applied and trims the log. */
   compact(id: ReplicaId): void {
     const raft = this.raft(id);
     const disk = this.disk(id);
@@ -229,7 +227,6 @@ export class Cores {
     const term = must(raft.termAt(index));
     const { configuration, configurationIndex } = raft;
     raft.snapshotAvailable({ index, term, configuration, configurationIndex });
-    if (raft.configuration.witnesses.length > 0 && raft.trimLimit < index) return;
     raft.compact(index);
     disk.base = index;
     disk.baseTerm = term;

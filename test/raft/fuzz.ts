@@ -38,9 +38,9 @@ const shapes: readonly CoresOptions[] = [
   { voters: [1, 2], others: [3, 4, 5] },
   { voters: [1, 2, 3], others: [4, 5] },
   { voters: [1, 2, 3], others: [4, 5] },
-  { voters: [1, 2, 3], witnesses: [3], others: [4, 5] },
+  { voters: [1, 2, 3], others: [4, 5] },
   { voters: [1, 2, 3, 4, 5], others: [6] },
-  { voters: [1, 2, 3, 4, 5], witnesses: [5], others: [6, 7] },
+  { voters: [1, 2, 3, 4, 5], others: [6, 7] },
 ];
 
 export class CoreFuzz {
@@ -48,7 +48,6 @@ export class CoreFuzz {
   readonly #cores: Cores;
   readonly #rates: Rates;
   readonly #invariants = new RaftInvariants({ seesVotes: true });
-  readonly #witnesses: ReadonlySet<number>;
   #token = 0;
   /** Token → what was known to be committed when it was asked. */
   readonly #asked = new Map<number, number>();
@@ -75,7 +74,6 @@ export class CoreFuzz {
       compact: draw(0.03),
     };
     const shape = must(shapes[randomBelow(random, shapes.length)]);
-    this.#witnesses = new Set(shape.witnesses);
     this.#cores = new Cores({
       ...shape,
       seed,
@@ -193,7 +191,6 @@ export class CoreFuzz {
       return { kind: changeKinds.remove, replica };
     }
     if (this.#gone.has(replica)) return { kind: changeKinds.touch, replica };
-    if (this.#witnesses.has(replica)) return { kind: changeKinds.addWitness, replica };
     return { kind: draw === 1 ? changeKinds.addLearner : changeKinds.addVoter, replica };
   }
 

@@ -20,7 +20,6 @@ const empty: Configuration = {
   outgoing: [],
   learners: [],
   learnersNext: [],
-  witnesses: [],
   autoLeave: false,
 };
 
@@ -54,12 +53,12 @@ const commands = fc.array(
 /** The members after a change, or before it when it is refused. */
 function tried(members: Members, act: () => Members): Members {
   const before = members.toConfiguration();
-  const marks = [...members.progress].map(([id, one]) => [id, one.isLearner, one.isWitness]);
+  const marks = [...members.progress].map(([id, one]) => [id, one.isLearner]);
   try {
     return act();
   } catch (error) {
     assert.equal((error as { code?: unknown }).code, "BADCHANGE", String(error));
-    const marksAfter = [...members.progress].map(([id, one]) => [id, one.isLearner, one.isWitness]);
+    const marksAfter = [...members.progress].map(([id, one]) => [id, one.isLearner]);
     assert.deepEqual(marksAfter, marks, "a refused change leaves no mark");
     assert.deepEqual(members.toConfiguration(), before);
     return members;
@@ -67,8 +66,8 @@ function tried(members: Members, act: () => Members): Members {
 }
 
 function checkInvariants(members: Members): void {
-  const { voters, outgoing, learners, learnersNext, witnesses, ids, progress } = members;
-  for (const list of [voters, outgoing, learners, learnersNext, witnesses, ids]) {
+  const { voters, outgoing, learners, learnersNext, ids, progress } = members;
+  for (const list of [voters, outgoing, learners, learnersNext, ids]) {
     assert.deepEqual(
       list,
       [...new Set(list)].sort((a, b) => a - b),
@@ -82,10 +81,8 @@ function checkInvariants(members: Members): void {
   assert.deepEqual([...progress.keys()], ids, "every member has a progress, in order");
   for (const id of learners) assert.ok(!members.isVoter(id), `learner ${id} is a voter`);
   for (const id of learnersNext) assert.ok(outgoing.includes(id) && !voters.includes(id));
-  for (const id of witnesses) assert.ok(members.isVoter(id), `witness ${id} is no voter`);
   for (const [id, one] of progress) {
     assert.equal(one.isLearner, learners.includes(id));
-    assert.equal(one.isWitness, witnesses.includes(id));
   }
   assert.equal(members.isJoint, outgoing.length > 0);
   if (!members.isJoint) assert.deepEqual([learnersNext, members.autoLeave], [[], false]);
@@ -98,25 +95,13 @@ function majorities(voters: readonly ReplicaId[]): ReplicaId[][] {
   return subsets.filter((subset) => subset.length * 2 > voters.length);
 }
 
-/**
- * What each id is after the changes, were all done at once; the last word on an id counts. `undefined` when a copy would change between full and witness: an outgoing
- * voter stays what it is until the joint configuration is left.
- */
-function model(before: Configuration, changes: readonly MemberChange[]): Configuration | undefined {
+/** Each id after the changes, were all done at once; the last word on an id counts. A witness of an old log votes. */
+function model(before: Configuration, changes: readonly MemberChange[]): Configuration {
   const kindsOf = new Map<ReplicaId, string>();
   for (const id of before.voters) kindsOf.set(id, "voter");
-  for (const id of before.witnesses) kindsOf.set(id, "witness");
   for (const id of before.learners) kindsOf.set(id, "learner");
-  const natureOf = (id: ReplicaId): string | undefined => {
-    const kind = kindsOf.get(id);
-    if (kind !== undefined) return kind === "witness" ? "witness" : "full";
-    if (!before.voters.includes(id)) return undefined;
-    return before.witnesses.includes(id) ? "witness" : "full";
-  };
   for (const { kind, replica } of changes) {
     if (replica === 0 || kind === changeKinds.touch) continue;
-    const wanted = kind === changeKinds.addWitness ? "witness" : "full";
-    if (kind !== changeKinds.remove && (natureOf(replica) ?? wanted) !== wanted) return undefined;
     if (kind === changeKinds.remove) kindsOf.delete(replica);
     else if (kind === changeKinds.addVoter) kindsOf.set(replica, "voter");
     else if (kind === changeKinds.addWitness) kindsOf.set(replica, "witness");
@@ -128,7 +113,6 @@ function model(before: Configuration, changes: readonly MemberChange[]): Configu
     ...empty,
     voters: those("voter", "witness"),
     learners: those("learner"),
-    witnesses: those("witness"),
   };
 }
 
@@ -171,13 +155,13 @@ suite("members under random changes (thesis chapter 4)", () => {
         const before = members.toConfiguration();
         const held = new Map(members.progress);
         const expected = model(before, changes);
-        if (expected?.voters.every((id) => expected.witnesses.includes(id)) ?? true) {
+        if (expected.voters.length === 0) {
           assert.throws(() => members.enterJoint(false, changes), { code: "BADCHANGE" });
           return;
         }
         const joint = members.enterJoint(false, changes);
         assert.deepEqual(joint.outgoing, before.voters);
-        assert.deepEqual(joint.voters, expected?.voters);
+        assert.deepEqual(joint.voters, expected.voters);
         const left = joint.leaveJoint();
         assert.deepEqual(left.toConfiguration(), expected);
         for (const id of before.voters.filter((each) => left.ids.includes(each))) {
@@ -234,36 +218,6 @@ suite("members", () => {
     assert.equal(after(one, "v3", "implicit").describe(), "voters=(1 2 3)&&(1 2) autoleave");
     assert.equal(after(one, "v3", "explicit").describe(), "voters=(1 2 3)&&(1 2)");
     assert.equal(after(one, "", "explicit").describe(), "voters=(1 2)&&(1 2)");
-  });
-
-  test("a witness votes and is marked, and is never a full copy: it has no state", () => {
-    const members = after(membersOf({ voters: [1, 2] }), "w3");
-    assert.equal(members.describe(), "voters=(1 2 3) witnesses=(3)");
-    assert.equal(members.progress.get(3)?.describe(), "StateProbe match=0 next=1 witness");
-    for (const text of ["v3", "l3", "w2"]) {
-      assert.throws(() => after(members, text), { code: "BADCHANGE", message: /another/ });
-    }
-    assert.equal(after(members, "w3").describe(), members.describe());
-  });
-
-  test("removal forgets the mark, at once or with the joint configuration", () => {
-    const members = membersOf({ voters: [1, 2, 3], witnesses: [3] });
-    assert.equal(after(members, "r3").describe(), "voters=(1 2)");
-    const joint = after(members, "r3 v4");
-    assert.equal(joint.describe(), "voters=(1 2 4)&&(1 2 3) witnesses=(3) autoleave");
-    const left = joint.leaveJoint();
-    assert.equal(left.describe(), "voters=(1 2 4)");
-    assert.equal(after(left, "v3").describe(), "voters=(1 2 3 4)");
-  });
-
-  test("P7: voters that are all witnesses are refused, nobody would keep the state", () => {
-    const members = membersOf({ voters: [1, 2], witnesses: [2] });
-    for (const text of ["r1", "l1", "r1 w3", "v3 w4 r1 r3"]) {
-      assert.throws(() => after(members, text), {
-        code: "BADCHANGE",
-        message: "all voters would be witnesses, and nobody would keep the state",
-      });
-    }
   });
 
   test("ids are in the order of their numbers", () => {
@@ -326,7 +280,6 @@ suite("members", () => {
       ],
       [{ outgoing: [2] }, "there are outgoing voters and no others"],
       [{ voters: [1], autoLeave: true }, "there is no joint configuration to leave"],
-      [{ voters: [1], witnesses: [2] }, "a witness is no member"],
       [{ voters: [0] }, "0 is no id of a copy"],
       [{ voters: [1.5] }, "1.5 is no id of a copy"],
     ] as const) {

@@ -1,4 +1,4 @@
-/** Membership (thesis chapter 4, with configurations that take effect when applied), and witnesses (docs/raft.md). */
+/** Membership (thesis chapter 4, with configurations that take effect when applied), and the trim limit (docs/raft.md). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import {
@@ -7,7 +7,7 @@ import {
   encodeChange,
   leaveJoint,
 } from "../../src/raft/membership-change.ts";
-import { Cores, type CoresOptions, messageTypes, roles } from "./cores.ts";
+import { Cores, type CoresOptions, roles } from "./cores.ts";
 
 function change(
   cores: Cores,
@@ -70,7 +70,6 @@ suite("raft: membership", () => {
       outgoing: [],
       learners: [],
       learnersNext: [],
-      witnesses: [],
       autoLeave: false,
     });
     assert.deepEqual(cores.raft(5).configuration.voters, [1, 4, 5]);
@@ -194,62 +193,11 @@ suite("raft: membership", () => {
   });
 });
 
-suite("raft: witnesses", () => {
-  const twoAndWitness = { voters: [1, 2, 3], witnesses: [3], preVote: true, checkQuorum: true };
+suite("raft: the trim limit", () => {
+  const three = { voters: [1, 2, 3], preVote: true, checkQuorum: true };
 
-  test("a witness' vote and log count: one full copy and the witness go on without the other", () => {
-    const cores = new Cores(twoAndWitness);
-    cores.elect(1);
-    cores.isolate(2);
-    cores.propose(1, "a");
-    cores.settle();
-    assert.deepEqual(cores.texts(1), ["a"]);
-  });
-
-  test("a witness leads only to bring a full copy up to its own last entry, then hands over", () => {
-    const cores = new Cores(twoAndWitness);
-    cores.elect(1);
-    cores.isolate(2);
-    for (let i = 0; i < 5; i++) cores.propose(1, `${i}`);
-    cores.settle();
-    cores.isolate(1);
-    cores.heal();
-    cores.isolate(1);
-    cores.tick([2, 3], 60);
-    // Copy 2 could not have won without the entries that only the witness held.
-    assert.deepEqual(
-      cores.leaders.filter((id) => id !== 1),
-      [2],
-    );
-    assert.deepEqual(cores.texts(2), ["0", "1", "2", "3", "4"]);
-  });
-
-  test("a witness that leads takes no proposals and no reads", () => {
-    const cores = new Cores(twoAndWitness);
-    cores.elect(1);
-    cores.isolate(2);
-    cores.propose(1, "a");
-    cores.settle();
-    cores.heal();
-    cores.isolate(1);
-    cores.lost.add(messageTypes.timeoutNow);
-    cores.tick([2, 3], 40);
-    assert.deepEqual(
-      cores.leaders.filter((id) => id !== 1),
-      [3],
-    );
-    assert.equal(cores.propose(3, "b"), "witness");
-    assert.equal(cores.raft(3).readIndex(1), "witness");
-    cores.lost.clear();
-    cores.tick([2, 3], 40);
-    assert.deepEqual(
-      cores.leaders.filter((id) => id !== 1),
-      [2],
-    );
-  });
-
-  test("the log is kept above what every full copy holds durably, on the leader and on the witness", () => {
-    const cores = new Cores(twoAndWitness);
+  test("is the last entry that every member holds, on the leader and on a follower", () => {
+    const cores = new Cores(three);
     cores.elect(1);
     cores.settle();
     cores.isolate(2);
@@ -263,8 +211,8 @@ suite("raft: witnesses", () => {
     assert.equal(cores.raft(3).trimLimit, 6);
   });
 
-  test("a witness that has started again trims nothing before it has heard from a leader", () => {
-    const cores = new Cores(twoAndWitness);
+  test("of a follower that has started again is the beginning of its log, until a leader speaks", () => {
+    const cores = new Cores(three);
     cores.elect(1);
     cores.isolate(2);
     for (let i = 0; i < 5; i++) cores.propose(1, `${i}`);
@@ -274,25 +222,9 @@ suite("raft: witnesses", () => {
     cores.start(3);
     cores.settle();
     assert.equal(cores.raft(3).applied, 6);
-    cores.compact(3);
-    assert.equal(cores.raft(3).baseIndex, 0);
+    assert.equal(cores.raft(3).trimLimit, 0);
     cores.heal();
     cores.tick(undefined, 5);
-    cores.compact(3);
-    assert.equal(cores.raft(3).baseIndex, 6);
-  });
-
-  test("a witness that is new gets the log's beginning, not a state", () => {
-    const cores = new Cores({ voters: [1, 2], others: [3], preVote: true, checkQuorum: true });
-    cores.elect(1);
-    for (let i = 0; i < 6; i++) cores.propose(1, `${i}`);
-    cores.settle();
-    const leader = cores.raft(1);
-    leader.compact(4);
-    change(cores, 1, ["addWitness", 3]);
-    cores.tick(undefined, 5);
-    assert.equal(cores.raft(3).baseIndex, 4);
-    assert.equal(cores.raft(3).committed, leader.committed);
-    assert.deepEqual(cores.raft(3).configuration, leader.configuration);
+    assert.equal(cores.raft(3).trimLimit, 6);
   });
 });

@@ -27,7 +27,6 @@ const snapshot = plain({
     outgoing: ids,
     learners: ids,
     learnersNext: ids,
-    witnesses: ids,
     autoLeave: fc.boolean(),
   }),
 });

@@ -8,7 +8,6 @@ export const three: Configuration = {
   outgoing: [],
   learners: [],
   learnersNext: [],
-  witnesses: [],
   autoLeave: false,
 };
 

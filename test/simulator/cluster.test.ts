@@ -242,12 +242,10 @@ suite("the runs of a cluster", () => {
   test("the seeds draw every fault and every size of a cluster", () => {
     const faults = new Set<string>();
     const hosts = new Set<number>();
-    let witnesses = 0;
     for (let seed = 0; seed < 300; seed++) {
       const swarm = drawSwarm(new SeededRandom(seed), new SeededRandom(seed));
       for (const name of Object.keys(swarm.faultEveryMs)) faults.add(name);
       hosts.add(swarm.hosts);
-      if (swarm.witness) witnesses++;
       assert.ok(swarm.replicationFactor <= swarm.hosts, `seed ${seed}`);
     }
     assert.equal(faults.size, 17);
@@ -255,7 +253,6 @@ suite("the runs of a cluster", () => {
       [...hosts].toSorted((a, b) => a - b),
       [1, 2, 3, 4, 5, 6, 7],
     );
-    assert.ok(witnesses > 20);
   });
 
   test("P1, P2, P3, P5: some seeds, all faults, everything checked", async () => {
