@@ -39,12 +39,18 @@ function exportsOf(door: string): readonly string[] {
     .map((name) => `export ${door}: ${name}`);
 }
 
+function inheritedNames(part: object): string[] {
+  const prototype = Object.getPrototypeOf(part) as object;
+  if (prototype === Object.prototype) return [];
+  return [...Object.getOwnPropertyNames(prototype), ...inheritedNames(prototype)];
+}
+
 async function methods(): Promise<readonly string[]> {
   const db = await open({ memory: true } as Parameters<typeof open>[0]);
   try {
     const parts = { db, queue: db.queue("default"), document: db.document("notes") };
     return Object.entries(parts).flatMap(([name, part]) =>
-      Object.getOwnPropertyNames(Object.getPrototypeOf(part))
+      inheritedNames(part)
         .filter((method) => method !== "constructor")
         .map((method) => `method ${name}.${method}`),
     );
