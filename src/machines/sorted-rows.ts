@@ -109,6 +109,18 @@ export class SortedRows {
     return true;
   }
 
+  /** Rows whose first number is at most `most`. */
+  countUpTo(most: number): number {
+    let cellsCount = 0;
+    for (const { cells, from, to } of this.#blocks) {
+      let end = to;
+      while (end > from && (cells[end - this.#width] as number) > most) end -= this.#width;
+      cellsCount += end - from;
+      if (end < to) break;
+    }
+    return cellsCount / this.#width;
+  }
+
   /** The lowest first number above `after`; Infinity: there is none. */
   above(after: number): number {
     let found = Infinity;

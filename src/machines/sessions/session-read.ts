@@ -9,17 +9,19 @@ import type { KindRows } from "./kind-rows.ts";
 import { isKindName } from "./kinds.ts";
 import { parseSessionId, sessionIdText } from "./session-id.ts";
 import type { SessionIndex } from "./session-index.ts";
+import type { SessionNotes } from "./session-notes.ts";
 import type { SessionRecords } from "./session-records.ts";
 import { noKind, noSession } from "./session-refusals.ts";
 import type { Session, SessionRows } from "./session-row.ts";
 
 export type SessionReadVerb = "session.get" | "session.list" | "session.kinds";
 
-/** What reads look at. */
+/** The tables of the machine, and their index. */
 export interface SessionTables {
   readonly kinds: KindRows;
   readonly rows: SessionRows;
   readonly records: SessionRecords;
+  readonly notes: SessionNotes;
   readonly index: SessionIndex;
 }
 

@@ -4,18 +4,19 @@
  *     key of a row     f64 number of the session, u32 place of the record in it, from 0
  *     body of a row    the record
  */
-import { assert } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
 
-const tableId = 8;
+const recordsTableId = 8;
 const keyBytes = 12;
 
 export class SessionRecords {
   readonly #table: Table;
   readonly #key = Buffer.alloc(keyBytes);
 
-  constructor(state: State) {
+  /** `session-notes.ts` keeps another table of this form. */
+  constructor(state: State, tableId = recordsTableId) {
     this.#table = state.addTable(tableId);
   }
 
@@ -24,34 +25,37 @@ export class SessionRecords {
     return this.#table.count;
   }
 
-  put(
-    session: number,
-    place: number,
-    record: { source: Buffer; start: number; end: number },
-  ): void {
-    const { source, start, end } = record;
-    const address = this.#table.prepare(this.#keyOf(session, place), 0, keyBytes, end - start);
-    source.copy(this.#table.slab.buffer(address), this.#table.bodyStart(address), start, end);
+  put(session: number, place: number, record: Buffer): void {
+    const address = this.#table.prepare(this.#keyOf(session, place), 0, keyBytes, record.length);
+    record.copy(this.#table.slab.buffer(address), this.#table.bodyStart(address));
     this.#table.put(address);
+  }
+
+  /** A copy of one record. */
+  get(session: number, place: number): Buffer | undefined {
+    const table = this.#table;
+    const address = table.count === 0 ? 0 : table.find(this.#keyOf(session, place), 0, keyBytes);
+    if (address === 0) return undefined;
+    const start = table.bodyStart(address);
+    return Buffer.from(table.slab.buffer(address).subarray(start, table.bodyEnd(address)));
   }
 
   /** Copies of the records from 0 to `count` - 1. */
   read(session: number, count: number): Buffer[] {
     const records: Buffer[] = [];
-    for (let place = 0; place < count; place++) {
-      const address = this.#table.find(this.#keyOf(session, place), 0, keyBytes);
-      assert(address !== 0, "a record of a session is missing");
-      const start = this.#table.bodyStart(address);
-      const record = this.#table.slab.buffer(address).subarray(start, this.#table.bodyEnd(address));
-      records.push(Buffer.from(record));
-    }
+    for (let place = 0; place < count; place++)
+      records.push(must(this.get(session, place), "a record of a session is missing"));
     return records;
+  }
+
+  maybeRemove(session: number, place: number): boolean {
+    return this.count > 0 && this.#table.remove(this.#keyOf(session, place), 0, keyBytes);
   }
 
   /** Drops the records from `from` to `count` - 1. */
   drop(session: number, from: number, count: number): void {
     for (let place = from; place < count; place++) {
-      const removed = this.#table.remove(this.#keyOf(session, place), 0, keyBytes);
+      const removed = this.maybeRemove(session, place);
       assert(removed, "a record of a session is missing");
     }
   }

@@ -13,20 +13,14 @@ import type { DeliveredSession, RequestOf, ResponseOf } from "../../protocol/req
 import type { State } from "../../state/state.ts";
 import type { Machine, Moment } from "../machine.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";
-import {
-  type ErrorOutcome,
-  type Outcome,
-  type SessionOutcome,
-  type SessionStatus,
-  done,
-} from "../outcome.ts";
+import { type Outcome, done } from "../outcome.ts";
 import { type Holder, type Owner, detached, readOwner } from "../owner.ts";
 import type { SortedRows } from "../sorted-rows.ts";
 import { KindRows, decodeKinds } from "./kind-rows.ts";
 import type { KindSettings } from "./kinds.ts";
-import { dueAfter, kindDelayMs } from "./repeat-time.ts";
-import { sessionIdText } from "./session-id.ts";
 import { SessionIndex, type SessionTotals, firstOf } from "./session-index.ts";
+import { type Opening, SessionLife } from "./session-life.ts";
+import { SessionNotes } from "./session-notes.ts";
 import { flagData, flagDetached } from "./session-operation.ts";
 import {
   type SessionReadVerb,
@@ -37,18 +31,9 @@ import {
   listSessions,
 } from "./session-read.ts";
 import { SessionRecords } from "./session-records.ts";
-import {
-  fenced,
-  kindClosed,
-  noKind,
-  noSession,
-  notDead,
-  repeatLimit,
-  tooLong,
-  tooManyRecords,
-} from "./session-refusals.ts";
-import { type Session, SessionRows } from "./session-row.ts";
-import { asKindSays, notHandled } from "./store-times.ts";
+import { fenced, noKind, noSession, repeatLimit } from "./session-refusals.ts";
+import { SessionRows } from "./session-row.ts";
+import { asKindSays } from "./store-times.ts";
 
 export class Sessions implements Machine, Holder {
   readonly codes = [
@@ -68,15 +53,23 @@ export class Sessions implements Machine, Holder {
   onReady: (() => void) | undefined;
   readonly #kinds: KindRows;
   readonly #rows: SessionRows;
-  readonly #records: SessionRecords;
   readonly #index: SessionIndex;
+  readonly #tables: SessionTables;
+  readonly #life: SessionLife;
 
   constructor(state: State) {
     this.#kinds = new KindRows(state);
     this.#rows = new SessionRows(state);
-    this.#records = new SessionRecords(state);
     this.#index = new SessionIndex(this.#rows);
     this.#index.onStored = () => this.onReady?.();
+    this.#tables = {
+      kinds: this.#kinds,
+      rows: this.#rows,
+      records: new SessionRecords(state),
+      notes: new SessionNotes(state),
+      index: this.#index,
+    };
+    this.#life = new SessionLife(this.#tables);
   }
 
   /** Sessions by state. */
@@ -107,6 +100,19 @@ export class Sessions implements Machine, Holder {
     return next;
   }
 
+  /** Stored sessions of the kinds of this name that are due at this log time. */
+  dueCount(kind: string, nowMs: number): number {
+    let count = 0;
+    for (const number of this.#kinds.numbersOf(kind))
+      count += this.#index.storedOf(number)?.countUpTo(nowMs) ?? 0;
+    return count;
+  }
+
+  /** Opens a session that is stored and due at once. Its number is that of the moment. */
+  start(opening: Pick<Opening, "kind" | "tag" | "data">, moment: Moment): Outcome {
+    return this.#life.open({ ...opening, afterMs: 0 }, moment);
+  }
+
   /** Whether the kinds change when this node names these. */
   kindsDiffer(kinds: readonly KindSettings[], node: number): boolean {
     return this.#kinds.differ(node, kinds);
@@ -120,12 +126,7 @@ export class Sessions implements Machine, Holder {
   /** Throws TrubaError BADSESSION, NOSESSION, NOKIND, BADVALUE. */
   read<V extends SessionReadVerb>(verb: V, request: RequestOf<V>): ResponseOf<V>;
   read(verb: SessionReadVerb, request: object): object {
-    const tables: SessionTables = {
-      kinds: this.#kinds,
-      rows: this.#rows,
-      records: this.#records,
-      index: this.#index,
-    };
+    const tables = this.#tables;
     switch (verb) {
       case "session.get":
         return getSession(tables, request as RequestOf<"session.get">);
@@ -153,7 +154,7 @@ export class Sessions implements Machine, Holder {
     let rows = 0;
     for (; rows < maxRows && silences.first() <= moment.timestamp; rows++) {
       const session = this.#rows.read(this.#rows.find(silences.first(1)));
-      this.#putOff(session, moment, this.#kindDue(session, moment));
+      this.#life.putOff(session, asKindSays, moment);
     }
     return rows;
   }
@@ -200,27 +201,9 @@ export class Sessions implements Machine, Holder {
     const hasData = (flags & flagData) !== 0;
     const owner = (flags & flagDetached) === 0 ? asker : detached;
     const tag = text(operation, "utf8");
-    const kindName = text(operation, "latin1");
-    const kind = this.#kinds.forNew(kindName);
-    if (kind === undefined) return noKind(kindName);
-    if (kind.closed) return kindClosed(kindName);
-    const bytes = operation.end - operation.at;
-    if (bytes > kind.maxBytes) return tooLong("a new session", bytes, kind);
-    const { number, timestamp } = moment;
-    if (hasData) this.#records.put(number, 0, data(operation));
-    return this.#put("created", {
-      number,
-      epoch: number,
-      dueAtMs: timestamp + kind.silenceMs,
-      openedAtMs: timestamp,
-      kind: kind.number,
-      repeats: 0,
-      recordsCount: hasData ? 1 : 0,
-      bytes,
-      state: "active",
-      tag,
-      owner,
-    });
+    const kind = text(operation, "latin1");
+    const data = hasData ? rest(operation) : undefined;
+    return this.#life.open({ kind, tag, data, owner }, moment);
   }
 
   /** What names a session, and but for a revival an epoch. */
@@ -233,71 +216,22 @@ export class Sessions implements Machine, Holder {
     if (address === 0 || !this.#rows.hasTag(address, tag))
       return noSession(number, tag.toString("utf8"));
     const session = this.#rows.read(address);
-    if (operation.code === operationCodes.sessionRevive) return this.#revive(session, moment);
+    if (operation.code === operationCodes.sessionRevive) return this.#life.revive(session, moment);
     const epoch = operation.f64();
     if (session.state === "dead") return repeatLimit(session);
     if (session.state !== "active" || session.epoch !== epoch) return fenced(session, epoch);
     switch (operation.code) {
       case operationCodes.sessionAppend:
-        return this.#append(session, operation, moment);
+        return this.#life.append(session, rest(operation), moment);
       case operationCodes.sessionReplace:
-        return this.#replace(session, operation, moment);
+        return this.#life.replace(session, rest(operation), moment);
       case operationCodes.sessionDelete:
-        return this.#delete(session);
-      case operationCodes.sessionStore: {
-        const afterMs = operation.f64();
-        if (afterMs === notHandled)
-          return this.#putOff(
-            { ...session, repeats: session.repeats - 1 },
-            moment,
-            dueAfter(moment, 0),
-          );
-        const due =
-          afterMs === asKindSays ? this.#kindDue(session, moment) : dueAfter(moment, afterMs);
-        return this.#putOff(session, moment, due);
-      }
+        return this.#life.delete(session);
+      case operationCodes.sessionStore:
+        return this.#life.store(session, operation.f64(), rest(operation).toString(), moment);
       default:
-        return this.#put("touched", this.#alive(session, moment));
+        return this.#life.touch(session, moment);
     }
-  }
-
-  #append(session: Session, operation: OperationReader, moment: Moment): Outcome {
-    const kind = this.#kinds.of(session.kind);
-    const { recordsCount } = session;
-    const bytes = session.bytes + operation.end - operation.at;
-    if (bytes > kind.maxBytes) return tooLong(`session ${idOf(session)}`, bytes, kind);
-    if (recordsCount >= limits.sessionRecordsMaxCount) return tooManyRecords(session);
-    this.#records.put(session.number, recordsCount, data(operation));
-    const alive = this.#alive(session, moment);
-    return this.#put("appended", { ...alive, recordsCount: recordsCount + 1, bytes });
-  }
-
-  #replace(session: Session, operation: OperationReader, moment: Moment): Outcome {
-    const kind = this.#kinds.of(session.kind);
-    const bytes = operation.end - operation.at;
-    if (bytes > kind.maxBytes) return tooLong(`session ${idOf(session)}`, bytes, kind);
-    this.#records.put(session.number, 0, data(operation));
-    this.#records.drop(session.number, 1, session.recordsCount);
-    return this.#put("replaced", { ...this.#alive(session, moment), recordsCount: 1, bytes });
-  }
-
-  #delete(session: Session): SessionOutcome {
-    this.#records.drop(session.number, 0, session.recordsCount);
-    this.#rows.remove(session.number);
-    return outcomeOf("deleted", { ...session, dueAtMs: 0, recordsCount: 0, bytes: 0 });
-  }
-
-  /** Due at once, whatever it has been through. */
-  #revive(session: Session, moment: Moment): SessionOutcome | ErrorOutcome {
-    if (session.state !== "dead") return notDead(session);
-    const { number, timestamp } = moment;
-    return this.#put("stored", {
-      ...session,
-      state: "stored",
-      epoch: number,
-      dueAtMs: timestamp,
-      repeats: 0,
-    });
   }
 
   #take(operation: OperationReader, moment: Moment): Outcome {
@@ -321,66 +255,16 @@ export class Sessions implements Machine, Holder {
       const session = this.#rows.read(this.#rows.find(first.first(2)));
       bytes += session.bytes;
       if (sessions.length > 0 && bytes > limits.takeMaxBytes) break;
-      sessions.push(this.#deliver(session, owner, moment));
+      sessions.push(this.#life.deliver(session, owner, moment));
     }
     return { kind: "sessions", sessions };
   }
 
-  #deliver(session: Session, owner: Owner, moment: Moment): DeliveredSession {
-    const kind = this.#kinds.of(session.kind);
-    const repeats = session.repeats + 1;
-    const epoch = moment.number;
-    const dueAtMs = moment.timestamp + kind.silenceMs;
-    this.#rows.put({ ...session, state: "active", owner, epoch, dueAtMs, repeats });
-    return {
-      session: idOf(session),
-      epoch,
-      kind: kind.name,
-      repeats,
-      createdAtMs: session.openedAtMs,
-      records: this.#records.read(session.number, session.recordsCount),
-    };
-  }
-
-  /** Out of its owner's hands until `dueAtMs`; or it is dead. */
-  #putOff(session: Session, moment: Moment, dueAtMs: number): SessionOutcome {
-    const { maxRepeats } = this.#kinds.of(session.kind);
-    const epoch = moment.number;
-    const away = { ...session, epoch, owner: detached };
-    if (maxRepeats > 0 && session.repeats >= maxRepeats)
-      return this.#put("dead", { ...away, state: "dead", dueAtMs: 0 });
-    return this.#put("stored", { ...away, state: "stored", dueAtMs });
-  }
-
   #releaseAll(numbers: readonly number[], moment: Moment): number {
     for (const number of numbers)
-      this.#putOff(this.#rows.read(this.#rows.find(number)), moment, dueAfter(moment, 0));
+      this.#life.putOff(this.#rows.read(this.#rows.find(number)), 0, moment);
     return numbers.length;
   }
-
-  #kindDue(session: Session, moment: Moment): number {
-    const kind = this.#kinds.of(session.kind);
-    return dueAfter(moment, kindDelayMs(kind, moment, session.number));
-  }
-
-  /** Its silence begins anew. */
-  #alive(session: Session, moment: Moment): Session {
-    return { ...session, dueAtMs: moment.timestamp + this.#kinds.of(session.kind).silenceMs };
-  }
-
-  #put(status: SessionStatus, session: Session): SessionOutcome {
-    this.#rows.put(session);
-    return outcomeOf(status, session);
-  }
-}
-
-function outcomeOf(status: SessionStatus, session: Session): SessionOutcome {
-  const { epoch, dueAtMs, recordsCount, bytes } = session;
-  return { kind: "session", status, session: idOf(session), epoch, dueAtMs, recordsCount, bytes };
-}
-
-function idOf({ number, tag }: Session): string {
-  return sessionIdText(number, tag);
 }
 
 function text(operation: OperationReader, encoding: "utf8" | "latin1"): string {
@@ -389,10 +273,6 @@ function text(operation: OperationReader, encoding: "utf8" | "latin1"): string {
   return operation.buffer.toString(encoding, start, start + bytes);
 }
 
-function data({ buffer, at, end }: OperationReader): {
-  source: Buffer;
-  start: number;
-  end: number;
-} {
-  return { source: buffer, start: at, end };
+function rest({ buffer, at, end }: OperationReader): Buffer {
+  return buffer.subarray(at, end);
 }

@@ -1,0 +1,191 @@
+/** The changes in the life of one session. `sessions.ts` reads operations and checks the epoch. */
+import { limits } from "../../base/limits.ts";
+import type { DeliveredSession } from "../../protocol/requests.ts";
+import type { Moment } from "../machine.ts";
+import type { ErrorOutcome, SessionOutcome, SessionStatus } from "../outcome.ts";
+import { type Owner, detached } from "../owner.ts";
+import { dueAfter, kindDelayMs } from "./repeat-time.ts";
+import { sessionIdText } from "./session-id.ts";
+import type { RecordsSize } from "./session-notes.ts";
+import type { SessionTables } from "./session-read.ts";
+import { kindClosed, noKind, notDead, tooLong, tooManyRecords } from "./session-refusals.ts";
+import type { Session } from "./session-row.ts";
+import { asKindSays, notHandled } from "./store-times.ts";
+
+export interface Opening {
+  readonly kind: string;
+  readonly tag: string;
+  readonly data?: Buffer | undefined;
+  /** Default: nobody. */
+  readonly owner?: Owner;
+  /** With it the session begins stored, and is due after this time. */
+  readonly afterMs?: number | undefined;
+  readonly traceparent?: string;
+}
+
+type Result = SessionOutcome | ErrorOutcome;
+
+export class SessionLife {
+  readonly #tables: SessionTables;
+
+  constructor(tables: SessionTables) {
+    this.#tables = tables;
+  }
+
+  open(opening: Opening, moment: Moment): Result {
+    const { kinds, records, notes } = this.#tables;
+    const { tag, data, afterMs, owner = detached, traceparent = "" } = opening;
+    const kind = kinds.forNew(opening.kind);
+    if (kind === undefined) return noKind(opening.kind);
+    if (kind.closed) return kindClosed(opening.kind);
+    const bytes = data?.length ?? 0;
+    if (bytes > kind.maxBytes) return tooLong("a new session", bytes, kind);
+    const { number, timestamp } = moment;
+    if (data !== undefined) records.put(number, 0, data);
+    notes.setText(number, "traceparent", traceparent);
+    return this.#put("created", {
+      number,
+      epoch: number,
+      dueAtMs: afterMs === undefined ? timestamp + kind.silenceMs : dueAfter(moment, afterMs),
+      openedAtMs: timestamp,
+      kind: kind.number,
+      repeats: 0,
+      recordsCount: data === undefined ? 0 : 1,
+      bytes,
+      state: afterMs === undefined ? "active" : "stored",
+      tag,
+      owner,
+    });
+  }
+
+  append(session: Session, record: Buffer, moment: Moment): Result {
+    return (
+      this.#overflow(session, session, record) ??
+      this.#put("appended", this.#withRecord(this.#alive(session, moment), record))
+    );
+  }
+
+  replace(session: Session, record: Buffer, moment: Moment): Result {
+    const emptied = { ...this.#alive(session, moment), recordsCount: 0, bytes: 0 };
+    const refusal = this.#overflow(session, emptied, record);
+    if (refusal !== undefined) return refusal;
+    this.#tables.records.drop(session.number, 1, session.recordsCount);
+    return this.#put("replaced", this.#withRecord(emptied, record));
+  }
+
+  touch(session: Session, moment: Moment): SessionOutcome {
+    return this.#put("touched", this.#alive(session, moment));
+  }
+
+  delete(session: Session): SessionOutcome {
+    const { records, notes, rows } = this.#tables;
+    records.drop(session.number, 0, session.recordsCount);
+    notes.dropAll(session.number);
+    rows.remove(session.number);
+    return outcomeOf("deleted", { ...session, dueAtMs: 0, recordsCount: 0, bytes: 0 });
+  }
+
+  /** Its owner puts it off. `reason` replaces the last one; it is empty if nothing failed. */
+  store(session: Session, afterMs: number, reason: string, moment: Moment): SessionOutcome {
+    if (afterMs === notHandled)
+      return this.putOff({ ...session, repeats: session.repeats - 1 }, 0, moment);
+    this.#tables.notes.setText(session.number, "reason", reason);
+    return this.putOff(session, afterMs, moment);
+  }
+
+  /** Out of its owner's hands for `afterMs`, which may be {@link asKindSays}; or it is dead. */
+  putOff(session: Session, afterMs: number, moment: Moment): SessionOutcome {
+    const kind = this.#tables.kinds.of(session.kind);
+    const epoch = moment.number;
+    const away = { ...session, epoch, owner: detached };
+    const signals = this.#tables.notes.takeSignals(session.number);
+    if (signals !== undefined) return this.#wake(away, signals, moment.timestamp);
+    if (kind.maxRepeats > 0 && session.repeats >= kind.maxRepeats)
+      return this.#put("dead", { ...away, state: "dead", dueAtMs: 0 });
+    const delayMs = afterMs === asKindSays ? kindDelayMs(kind, moment, session.number) : afterMs;
+    return this.#put("stored", { ...away, state: "stored", dueAtMs: dueAfter(moment, delayMs) });
+  }
+
+  /**
+   * Wakes a stored session. An active one keeps the signal until it is put off, so that its owner
+   * can neither sleep through the signal nor replace a record that it has not seen.
+   */
+  signal(session: Session, record: Buffer | undefined, moment: Moment): Result {
+    const refusal = record && this.#overflow(session, session, record);
+    if (refusal !== undefined) return refusal;
+    if (session.state === "active") {
+      this.#tables.notes.addSignal(session.number, record);
+      return outcomeOf("touched", session);
+    }
+    // One that is due already keeps its place.
+    const dueAtMs = Math.min(session.dueAtMs, moment.timestamp);
+    return this.#wake(session, record === undefined ? [] : [record], dueAtMs);
+  }
+
+  revive(session: Session, moment: Moment): Result {
+    if (session.state !== "dead") return notDead(session);
+    return this.#wake({ ...session, epoch: moment.number }, [], moment.timestamp);
+  }
+
+  deliver(session: Session, owner: Owner, moment: Moment): DeliveredSession {
+    const { kinds, rows, records, notes } = this.#tables;
+    const kind = kinds.of(session.kind);
+    const repeats = session.repeats + 1;
+    const epoch = moment.number;
+    const dueAtMs = moment.timestamp + kind.silenceMs;
+    rows.put({ ...session, state: "active", owner, epoch, dueAtMs, repeats });
+    const traceparent = notes.text(session.number, "traceparent");
+    return {
+      session: idOf(session),
+      epoch,
+      kind: kind.name,
+      repeats,
+      createdAtMs: session.openedAtMs,
+      records: records.read(session.number, session.recordsCount),
+      ...(traceparent === undefined ? {} : { traceparent }),
+    };
+  }
+
+  /** Stored with more records, and with its repeats counted anew. */
+  #wake(session: Session, records: readonly Buffer[], dueAtMs: number): SessionOutcome {
+    const longer = records.reduce((each, record) => this.#withRecord(each, record), session);
+    return this.#put("stored", { ...longer, state: "stored", dueAtMs, repeats: 0 });
+  }
+
+  /** The refusal if a record has no room beside those that are `kept` and those of signals. */
+  #overflow(session: Session, kept: RecordsSize, record: Buffer): ErrorOutcome | undefined {
+    const kind = this.#tables.kinds.of(session.kind);
+    const waiting = this.#tables.notes.waiting(session.number);
+    const bytes = kept.bytes + waiting.bytes + record.length;
+    if (bytes > kind.maxBytes) return tooLong(`session ${idOf(session)}`, bytes, kind);
+    const recordsCount = kept.recordsCount + waiting.recordsCount;
+    if (recordsCount < limits.sessionRecordsMaxCount) return undefined;
+    return tooManyRecords({ ...session, recordsCount });
+  }
+
+  #withRecord(session: Session, record: Buffer): Session {
+    const { number, recordsCount, bytes } = session;
+    this.#tables.records.put(number, recordsCount, record);
+    return { ...session, recordsCount: recordsCount + 1, bytes: bytes + record.length };
+  }
+
+  /** Its silence begins anew. */
+  #alive(session: Session, moment: Moment): Session {
+    const { silenceMs } = this.#tables.kinds.of(session.kind);
+    return { ...session, dueAtMs: moment.timestamp + silenceMs };
+  }
+
+  #put(status: SessionStatus, session: Session): SessionOutcome {
+    this.#tables.rows.put(session);
+    return outcomeOf(status, session);
+  }
+}
+
+function outcomeOf(status: SessionStatus, session: Session): SessionOutcome {
+  const { epoch, dueAtMs, recordsCount, bytes } = session;
+  return { kind: "session", status, session: idOf(session), epoch, dueAtMs, recordsCount, bytes };
+}
+
+function idOf({ number, tag }: Session): string {
+  return sessionIdText(number, tag);
+}
