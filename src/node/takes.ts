@@ -8,6 +8,7 @@ import type { Operation } from "../machines/operation.ts";
 import { type Outcome, errorOf } from "../machines/outcome.ts";
 import { type Owner, detached } from "../machines/owner.ts";
 import { giveBackOperation } from "../machines/sessions/session-operation.ts";
+import { AbsentLog } from "../partition/absent-log.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
 import type { Partition } from "../partition/partition.ts";
 import { partitionOfSlot } from "../placement/slots.ts";
@@ -133,6 +134,9 @@ export class Takes {
     owner: Owner,
     sink: ItemsSink<DeliveredSession>,
   ): TakeSubscription {
+    // A subscription would leave out for good a copy that is still loading.
+    for (const partition of this.#parts.partitions())
+      if (!(partition.log instanceof AbsentLog)) partition.mustTake();
     return this.#subscribe(this.#sessions({ kinds: request.kinds }, owner), request.credit, {
       items: (outcome) => {
         if (outcome.kind === "sessions") sink.items(outcome.sessions);

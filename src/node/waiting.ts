@@ -26,8 +26,21 @@ export function itemsCount(outcome: Outcome): number {
   return outcome.kind === "sessions" ? outcome.sessions.length : 0;
 }
 
+/** The partition with the oldest due session first: in a fixed order, a backlog would starve the others. */
+function oldestFirst({ partitions, source }: WaitingParts): readonly Partition[] {
+  if (!("kinds" in source)) return partitions;
+  const dueMs = ({ takers }: Partition): number =>
+    Math.min(takers.nextStored(source.kinds), Number.MAX_SAFE_INTEGER);
+  return partitions.toSorted((a, b) => dueMs(a) - dueMs(b));
+}
+
 function enterLines(parts: WaitingParts, taker: Taker): void {
-  for (const { takers } of parts.partitions) takers.enter(parts.source, taker);
+  for (const { takers } of oldestFirst(parts)) takers.enter(parts.source, taker);
+}
+
+/** The taker wants more than it did. A partition sets no alarm for a taker that wants nothing. */
+function noteLines(parts: WaitingParts): void {
+  for (const { takers } of parts.partitions) takers.note(parts.source);
 }
 
 function leaveLines(parts: WaitingParts, taker: Taker): void {
@@ -98,7 +111,10 @@ export class WaitingTake implements Taker {
       return false;
     }
     // Somebody else was faster.
-    if (outcome.kind !== "error" && itemsCount(outcome) === 0 && !this.#late) return true;
+    if (outcome.kind !== "error" && itemsCount(outcome) === 0 && !this.#late) {
+      noteLines(this.#parts);
+      return true;
+    }
     this.#finish(outcome);
     return false;
   }
@@ -154,7 +170,9 @@ export class CreditTaker implements Taker {
   credit(count: number): void {
     if (this.#over) return;
     this.#credit += count;
-    for (const { takers } of this.#parts.partitions) takers.note(this.#parts.source);
+    const { source } = this.#parts;
+    if ("kinds" in source) for (const { takers } of oldestFirst(this.#parts)) takers.ask(source);
+    else noteLines(this.#parts);
   }
 
   close(): void {
@@ -185,6 +203,7 @@ export class CreditTaker implements Taker {
       return false;
     }
     this.#credit -= itemsCount(outcome);
+    if (itemsCount(outcome) < count) noteLines(this.#parts);
     if (itemsCount(outcome) > 0) this.#items(outcome);
     return !this.#over;
   }

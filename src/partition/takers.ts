@@ -104,9 +104,20 @@ export class Takers implements OutcomeSink {
     }
     if (!line.takers.has(taker)) this.#count++;
     line.takers.add(taker);
-    this.#serve(line, this.#partition.time.now());
+    this.ask(source);
+  }
+
+  /** Asks now for the takers of this source, before another partition does. */
+  ask(source: Source): void {
+    const line = this.#lines.get(keyOf(source));
+    if (line !== undefined) this.#serve(line, this.#partition.time.now());
     this.#setDue();
     this.#partition.wake();
+  }
+
+  /** Log time at which the first stored session of these kinds is due; Infinity if there is none. */
+  nextStored(kinds: readonly string[]): number {
+    return this.#stack.sessions.nextStored(kinds);
   }
 
   /** It waits no more. What was asked on its behalf is still settled. */
