@@ -1,21 +1,42 @@
 /** Addresses of nodes, as `connect` takes them. */
 import { TrubaError } from "../base/errors.ts";
 import type { Address } from "../base/network.ts";
+import { shown } from "../base/shown-value.ts";
 
 const defaultPort = 8_765;
 
+/** The addresses in a list, or in a text with commas between them. Throws TrubaError BADVALUE. */
+export function addressList(given: string | URL | readonly (string | URL)[]): [string, ...string[]] {
+  const list: readonly unknown[] = typeof given === "string" ? given.split(",") : [given].flat();
+  const [first, ...rest] = list.map((one) => {
+    if (typeof one === "string" || one instanceof URL) return String(one).trim();
+    throw new TrubaError("BADVALUE", `an address is ${shown(one)}; it must be text`);
+  });
+  if (first === undefined) throw new TrubaError("BADVALUE", "connect needs an address");
+  return [first, ...rest];
+}
+
 /** `HOST`, `HOST:PORT`, `[IPV6]:PORT`, each with `truba://` before it perhaps. Throws TrubaError BADVALUE. */
 export function parseAddress(text: string): Address {
-  const parts = /^(?:truba:\/\/)?(?:\[([0-9a-fA-F:.%]+)\]|([^\s:/[\]]+))(?::(\d{1,5}))?\/?$/.exec(
-    text,
-  );
-  const host = parts?.[1] ?? parts?.[2];
-  const port = parts?.[3] === undefined ? defaultPort : Number(parts[3]);
-  if (host !== undefined && port >= 1 && port <= 65_535) return { host, port };
+  const address = addressIn(text);
+  if (address !== undefined) return address;
   throw new TrubaError(
     "BADVALUE",
     `${JSON.stringify(text)} is no address of a node; it must be HOST, HOST:PORT or [IPV6]:PORT`,
   );
+}
+
+export function isAddress(text: string): boolean {
+  return addressIn(text) !== undefined;
+}
+
+function addressIn(text: string): Address | undefined {
+  const parts = /^(?:truba:\/\/)?(?:\[([0-9a-fA-F:.]+(?:%[\w.-]+)?)\]|([^\s:/[\]]+))(?::(\d{1,5}))?\/?$/.exec(
+    text,
+  );
+  const host = parts?.[1] ?? parts?.[2];
+  const port = parts?.[3] === undefined ? defaultPort : Number(parts[3]);
+  return host !== undefined && port >= 1 && port <= 65_535 ? { host, port } : undefined;
 }
 
 /** `HOST:PORT`. */

@@ -3,6 +3,7 @@ import { BrowserClock } from "../base/browser-clock.ts";
 import { browserFetch, type Fetch } from "../base/browser-fetch.ts";
 import { BrowserRandom } from "../base/browser-random.ts";
 import { TrubaError } from "../base/errors.ts";
+import { addressList } from "./addresses.ts";
 import { HttpChannel } from "./http-channel.ts";
 import { type NamesOf, optionsOf } from "./options.ts";
 import { clientTimeoutMs, Truba, trubaNames, type TrubaOptions } from "./truba.ts";
@@ -13,12 +14,15 @@ export interface HttpConnectOptions extends TrubaOptions {
   readonly token?: string;
   /** Instead of the platform's own. */
   readonly fetch?: Fetch;
+  /** Whether to learn the other nodes of the cluster, and to fail over to them. Default true. */
+  readonly discover?: boolean;
 }
 
-const connectNames: NamesOf<HttpConnectOptions> = { token: true, fetch: true, ...trubaNames };
+const connectNames: NamesOf<HttpConnectOptions> = { token: true, fetch: true, discover: true, ...trubaNames };
 
 /**
- * Connects to a node over HTTP; the node must allow the page's origin.
+ * Connects to a node over HTTP; the node must allow the page's origin. Several URLs are a list, or
+ * one text with commas. The client learns the other nodes of the cluster and fails over to them.
  *
  * ```ts
  * await using db = await connect("https://node.example:8080", { token });
@@ -28,8 +32,9 @@ const connectNames: NamesOf<HttpConnectOptions> = { token: true, fetch: true, ..
  * Rejects with TrubaError NOCONNECTION when the node does not answer, NOAUTH or WRONGPASS when it wants a token or another one, BADVALUE for what is no URL. A consumer
  * keeps one connection open for its stream.
  */
-export async function connect(url: string | URL, given?: HttpConnectOptions): Promise<Truba> {
+export async function connect(urls: string | URL | readonly (string | URL)[], given?: HttpConnectOptions): Promise<Truba> {
   const options = optionsOf(given, connectNames, "connect");
+  const [first, ...others] = addressList(urls);
   const clock = new BrowserClock();
   const random = new BrowserRandom();
   const timeoutMs = clientTimeoutMs(options);
@@ -37,7 +42,9 @@ export async function connect(url: string | URL, given?: HttpConnectOptions): Pr
     timeoutMs,
     fetch: options.fetch ?? browserFetch,
     clock,
-    url: originOf(url),
+    url: originOf(first),
+ others: others.map(originOf),
+ discover: options.discover,
     token: options.token,
   });
   const db = new Truba(channel, { clock, random }, options);
@@ -45,8 +52,7 @@ export async function connect(url: string | URL, given?: HttpConnectOptions): Pr
 }
 
 /** `https://host:port` and a path perhaps, without a slash at its end. */
-function originOf(url: string | URL): string {
-  const text = String(url);
+function originOf(text: string): string {
   const known = URL.canParse(text) ? new URL(text) : undefined;
   if (known === undefined || !/^https?:$/.test(known.protocol))
     throw new TrubaError("BADVALUE", `${JSON.stringify(text)} is no URL of http: or https:`);

@@ -1,10 +1,9 @@
 /** `connect` for Node: the client over TCP. */
-import { TrubaError } from "../base/errors.ts";
 import { NodeNetwork } from "../base/node-network.ts";
 import { NodeTlsNetwork, type TlsTrust } from "../base/node-tls-network.ts";
 import { SystemClock } from "../base/system-clock.ts";
 import { SystemRandom } from "../base/system-random.ts";
-import { parseAddress } from "./addresses.ts";
+import { addressList, parseAddress } from "./addresses.ts";
 import { type NamesOf, optionsOf } from "./options.ts";
 import { RespChannel } from "./resp-channel.ts";
 import { clientTimeoutMs, Truba, trubaNames, type TrubaOptions } from "./truba.ts";
@@ -17,9 +16,11 @@ export interface ConnectOptions extends TrubaOptions {
   readonly tls?: true | TlsTrust;
   /** What the connection calls itself in the node's list of clients. Printable ASCII without blanks. */
   readonly name?: string;
+  /** Whether to learn the other nodes of the cluster, and to fail over to them. Default true. */
+  readonly discover?: boolean;
 }
 
-const connectNames: NamesOf<ConnectOptions> = { token: true, tls: true, name: true, ...trubaNames };
+const connectNames: NamesOf<ConnectOptions> = { token: true, tls: true, name: true, discover: true, ...trubaNames };
 const trustNames: NamesOf<TlsTrust> = {
   authorities: true,
   certificate: true,
@@ -28,7 +29,8 @@ const trustNames: NamesOf<TlsTrust> = {
 };
 
 /**
- * Connects to a node, or to several of a cluster: each is tried in turn, and again whenever the connection is lost.
+ * Connects to the first of the nodes that answers, learns the others of its cluster, and goes to
+ * another when it is lost. Several addresses are a list, or one text with commas.
  *
  * ```ts
  * await using db = await connect("127.0.0.1:8765");
@@ -43,8 +45,6 @@ export async function connect(
   given?: ConnectOptions,
 ): Promise<Truba> {
   const options = optionsOf(given, connectNames, "connect");
-  const list = typeof addresses === "string" ? [addresses] : addresses;
-  if (list.length === 0) throw new TrubaError("BADVALUE", "connect needs an address");
   const clock = new SystemClock({ keepsAlive: true });
   const random = new SystemRandom();
   const timeoutMs = clientTimeoutMs(options);
@@ -53,7 +53,8 @@ export async function connect(
     network: options.tls === undefined ? new NodeNetwork() : tlsNetwork(options.tls),
     clock,
     random,
-    addresses: list.map(parseAddress),
+    addresses: addressList(addresses).map(parseAddress),
+ discover: options.discover,
     token: options.token,
     name: options.name,
   });

@@ -5,7 +5,7 @@
 import { offAbort, onAbort } from "../base/abort.ts";
 import type { Fetch } from "../base/browser-fetch.ts";
 import { type Clock, afterSilence } from "../base/clock.ts";
-import { errorText, TrubaError } from "../base/errors.ts";
+import { errorText, systemErrorCode, TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type {
   AnyDocumentRequest,
@@ -13,6 +13,7 @@ import type {
   DocumentResponseOf,
   DocumentVerb,
 } from "../protocol/document-requests.ts";
+import type { KeyPlace } from "../protocol/heartbeat.ts";
 import type {
   AnyRequest,
   DeliveredSession,
@@ -30,8 +31,10 @@ import type {
   WatchSink,
 } from "./channel.ts";
 import { answerOf, documentExchange, documentPath, wholeExchange } from "./http-documents.ts";
+import { HttpFailover, type NodeStatus } from "./http-failover.ts";
 import { HttpStream } from "./http-stream.ts";
 import { badAnswer, refusalIn, fromWire, toWire } from "./http-wire.ts";
+import { nodeTroubles } from "./known-nodes.ts";
 import { LogTime, type OwnMoment } from "./log-time.ts";
 import { SharedStreams } from "./shared-streams.ts";
 
@@ -42,6 +45,10 @@ export interface HttpChannelOptions {
   readonly timeoutMs?: number;
   /** `https://node.example`, without a slash at its end. */
   readonly url: string;
+  /** Further nodes, for when that one fails. */
+  readonly others?: readonly string[];
+  /** Whether to learn further nodes from the cluster. Default true. */
+  readonly discover?: boolean | undefined;
   /** For a node that wants one. */
   readonly token?: string | undefined;
 }
@@ -50,6 +57,8 @@ export interface HttpChannelOptions {
 interface Sent {
   readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   readonly path: string;
+  /** Of the node that is meant. Default: the one in use. */
+  readonly url?: string;
   /** Becomes JSON. */
   readonly body?: unknown;
   /** Instead of `body`: what is JSON already. */
@@ -64,11 +73,17 @@ interface Sent {
   readonly changes: boolean;
 }
 
+/** After these another node is looked for. */
+const failures = new Set([...nodeTroubles, "NOCONNECTION", "UNKNOWNOUTCOME", "SHUTTINGDOWN", "STOPPED"]);
+
 export class HttpChannel implements Channel {
   readonly comesAndGoes = true;
+  moves = 0;
   readonly #options: HttpChannelOptions;
   readonly #streams = new Set<HttpStream>();
-  readonly #shared: SharedStreams;
+  readonly #failover: HttpFailover;
+  /** Of the node in use. */
+  #shared: SharedStreams;
   readonly #inFlight = new Set<AbortController>();
   #closed = false;
   readonly #time: LogTime;
@@ -77,19 +92,17 @@ export class HttpChannel implements Channel {
 
   constructor(options: HttpChannelOptions) {
     this.#options = options;
-    this.#shared = new SharedStreams({
-      clock: options.clock,
-      fetch: (method, path, { signal, body }) =>
-        options.fetch(options.url + path, {
-          method,
-          headers: this.#headers(
-            method === "GET"
-              ? { accept: "text/event-stream" }
-              : { "content-type": "application/json" },
-          ),
-          ...(signal === undefined ? {} : { signal }),
-          ...(body === undefined ? {} : { body: JSON.stringify(body) }),
-        }),
+    this.#shared = this.#sharedStreams(options.url);
+    this.#failover = new HttpFailover({
+      urls: [options.url, ...(options.others ?? [])],
+      discover: options.discover,
+      status: (url) => this.#status(url, options.clock.monotonicMs() + limits.clientConnectMaxMs),
+      moved: () => {
+        this.moves++;
+        this.#shared = this.#sharedStreams(this.#failover.url);
+        const left = new TrubaError("NOCONNECTION", "the client has gone to another node");
+        for (const stream of Array.from(this.#streams)) stream.end(left);
+      },
     });
     this.#time = new LogTime(options.clock);
     this.#asked = this.#time.moment();
@@ -171,6 +184,11 @@ export class HttpChannel implements Channel {
     });
   }
 
+  where(key: string, { signal, untilMs }: CallOptions = {}): Promise<KeyPlace> {
+    const path = `/v1/where?${new URLSearchParams({ key }).toString()}`;
+    return this.#send({ method: "GET", path, signal, untilMs, changes: false }) as Promise<KeyPlace>;
+  }
+
   watch(document: string, sink: WatchSink): Watching {
     const stream = this.#stream(`${documentPath(document)}/events`, sink);
     // Nothing that it brought is held, so it need not stay.
@@ -197,11 +215,11 @@ export class HttpChannel implements Channel {
   async ready(untilMs?: number): Promise<void> {
     const asked = this.#time.moment();
     this.#asked = asked;
-    const sent = { method: "GET", path: "/v1/status", untilMs, changes: false } as const;
-    const status = await this.#send(sent);
-    const { timeMs } = status as { readonly timeMs?: unknown };
-    if (typeof timeMs !== "number") throw badAnswer("a status without its time");
-    this.#time.stamped(timeMs, asked);
+    const { url } = this.#failover;
+    const status = await this.#status(url, untilMs);
+    this.#time.stamped(status.timeMs, asked);
+    this.#failover.learn(url, status);
+    if (!status.ready) this.#failover.failed(url);
   }
 
   close(): Promise<void> {
@@ -212,6 +230,30 @@ export class HttpChannel implements Channel {
     return Promise.resolve();
   }
 
+  async #status(url: string, untilMs: number | undefined): Promise<NodeStatus> {
+    const sent = { method: "GET", url, path: "/v1/status", untilMs, changes: false } as const;
+    const status = (await this.#send(sent)) as NodeStatus | undefined;
+    if (typeof status?.timeMs !== "number") throw badAnswer("a status without its time");
+    return status;
+  }
+
+  #sharedStreams(url: string): SharedStreams {
+    return new SharedStreams({
+      clock: this.#options.clock,
+      fetch: (method, path, { signal, body }) =>
+        this.#options.fetch(url + path, {
+          method,
+          headers: this.#headers(
+            method === "GET"
+              ? { accept: "text/event-stream" }
+              : { "content-type": "application/json" },
+          ),
+          ...(signal === undefined ? {} : { signal }),
+          ...(body === undefined ? {} : { body: JSON.stringify(body) }),
+        }),
+    });
+  }
+
   #stream<Item>(path: string, sink: SubscriptionSink<Item>): HttpStream {
     if (this.#closed) throw closed();
     const stream = new HttpStream({
@@ -219,7 +261,14 @@ export class HttpChannel implements Channel {
       open: (signal) => this.#shared.open(path, signal),
       post: (suffix, body) => this.#tell("POST", `/v1/subscriptions/${suffix}`, body),
       remove: (id) => this.#tell("DELETE", `/v1/subscriptions/${id}`),
-      sink,
+      sink: {
+        items: (items: readonly Item[]) => sink.items(items),
+        ended: (error) => {
+          // The node's status shows whether more than this stream is lost.
+          if (error instanceof TrubaError && failures.has(error.code)) void this.askTime();
+          sink.ended(error);
+        },
+      },
       over: () => void this.#streams.delete(stream),
     });
     this.#streams.add(stream);
@@ -248,14 +297,18 @@ export class HttpChannel implements Channel {
       controller.abort(new Error(`no answer within ${Math.round(maxMs)} ms`)),
     );
     this.#inFlight.add(controller);
+    const { moving } = this.#failover;
+    if (moving !== undefined && sent.url === undefined)
+      await Promise.race([moving, new Promise<void>((end) => onAbort(controller.signal, end))]);
+    const { url = this.#failover.url } = sent;
     try {
-      return await this.#exchange(sent, controller.signal, read);
+      return await this.#exchange(url, sent, controller.signal, read);
     } catch (error) {
-      if (error instanceof TrubaError || sent.signal?.aborted === true) throw error;
-      const code = sent.changes ? "UNKNOWNOUTCOME" : "NOCONNECTION";
-      const why = controller.signal.aborted ? controller.signal.reason : error;
-      if (why instanceof TrubaError) throw why;
-      throw new TrubaError(code, `${this.#options.url}: ${errorText(why)}`, { cause: error });
+      if (sent.signal?.aborted === true) throw error;
+      const isCut = controller.signal.aborted && !(error instanceof TrubaError);
+      const failure = failureOf(isCut ? controller.signal.reason : error, url, sent);
+      if (failures.has(failure.code)) this.#failover.failed(url);
+      throw failure;
     } finally {
       timer.cancel();
       offAbort(sent.signal, abort);
@@ -271,6 +324,7 @@ export class HttpChannel implements Channel {
   }
 
   async #exchange(
+ url: string,
     sent: Sent,
     signal: AbortSignal,
     read: (response: Response) => Promise<unknown>,
@@ -284,7 +338,7 @@ export class HttpChannel implements Channel {
       body === undefined
         ? sent.text
         : { text: JSON.stringify(body), mediaType: "application/json" };
-    const response = await this.#options.fetch(this.#options.url + path, {
+    const response = await this.#options.fetch(url + path, {
       method,
       signal,
       headers: text === undefined ? headers : { ...headers, "content-type": text.mediaType },
@@ -312,6 +366,14 @@ export async function jsonOf(response: Response): Promise<unknown> {
   } catch {
     return undefined;
   }
+}
+
+function failureOf(cause: unknown, url: string, { changes }: Sent): TrubaError {
+  if (cause instanceof TrubaError) return cause;
+  // Node's fetch tells that nothing was sent; a browser's does not.
+  const isUnsent = cause instanceof Error && systemErrorCode(cause.cause) === "ECONNREFUSED";
+  const code = changes && !isUnsent ? "UNKNOWNOUTCOME" : "NOCONNECTION";
+  return new TrubaError(code, `${url}: ${errorText(cause)}`, { cause });
 }
 
 function closed(): TrubaError {

@@ -3,12 +3,9 @@
  * is told UNKNOWNOUTCOME, what has not been sent waits for the next connection, or is told NOCONNECTION when no address answers.
  */
 import { offAbort, onAbort } from "../base/abort.ts";
-import type { Clock } from "../base/clock.ts";
-import { assert, must } from "../base/assert.ts";
+import { must } from "../base/assert.ts";
 import type { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
-import type { Address, Network } from "../base/network.ts";
-import type { Random } from "../base/random.ts";
 import type {
   AnyDocumentRequest,
   DocumentRequestOf,
@@ -16,6 +13,7 @@ import type {
   DocumentVerb,
 } from "../protocol/document-requests.ts";
 import type { DocumentEvent } from "../protocol/documents.ts";
+import type { KeyPlace } from "../protocol/heartbeat.ts";
 import type { RespReply } from "../protocol/resp-reply.ts";
 import type {
   AnyRequest,
@@ -26,30 +24,20 @@ import type {
   Verb,
 } from "../protocol/requests.ts";
 import { AnswerWatch, type Unsent } from "./answer-watch.ts";
-import { Backoff } from "./backoff.ts";
 import type { CallOptions, Channel, SubscriptionSink, Watching, WatchSink } from "./channel.ts";
-import { LogTime } from "./log-time.ts";
+import { Failover, type FailoverOptions } from "./failover.ts";
 import { closed, lost, overloaded, unknownOutcome } from "./channel-failures.ts";
 import { RespCall } from "./resp-call.ts";
 import { documentAnswerIn } from "./resp-documents.ts";
 import { RespGroup } from "./resp-group.ts";
-import { type LinkOwner, RespLink } from "./resp-link.ts";
+import type { RespLink } from "./resp-link.ts";
 import { writeDocumentRequest, writeRequest } from "./resp-requests.ts";
 import { readPush, RespSubscription, type Subject } from "./resp-subscription.ts";
 import { takeWaiting } from "./resp-waiting.ts";
 
-export interface RespChannelOptions {
-  readonly network: Network;
-  readonly clock: Clock;
-  readonly random: Random;
+export interface RespChannelOptions extends FailoverOptions {
   /** How long a request may take. Default: as long as its connection lasts. */
   readonly timeoutMs?: number;
-  /** One or more; tried in turn. */
-  readonly addresses: readonly Address[];
-  /** For a node that wants one. */
-  readonly token?: string | undefined;
-  /** What the connection calls itself in lists of clients. */
-  readonly name?: string | undefined;
 }
 
 /** A subscription of any kind: pushes are handed to it as they come. */
@@ -60,30 +48,29 @@ type AnySubscription =
 
 export class RespChannel implements Channel {
   readonly #options: RespChannelOptions;
-  readonly #backoff: Backoff;
-  readonly #time: LogTime;
+  readonly #failover: Failover;
   readonly #subscriptions = new Set<AnySubscription>();
   /** Of the present connection, by the node's ids. */
   readonly #byId = new Map<number, AnySubscription>();
   readonly #unsent: Unsent[] = [];
-  #link: RespLink | undefined;
-  /** Index of the address that is tried next. */
-  #next = 0;
   #lossListeners: (() => void)[] = [];
   #closed = false;
-  #wakeConnecting: (() => void) | undefined;
   readonly #watch: AnswerWatch;
 
   constructor(options: RespChannelOptions) {
-    assert(options.addresses.length > 0, "a channel needs an address");
     this.#options = options;
-    this.#time = new LogTime(options.clock);
     this.#watch = new AnswerWatch(options.clock, options.timeoutMs, () => ({
       unsent: this.#unsent,
-      link: this.#link,
+      link: this.#failover.link,
     }));
-    this.#backoff = new Backoff(options.random, limits.clientRetryMinMs, limits.clientRetryMaxMs);
-    void this.#connect();
+    this.#failover = new Failover(options, {
+      connected: (link) => {
+        for (const unsent of this.#unsent.splice(0)) unsent.send(link);
+      },
+      lost: (_link, reason) => this.#lose(reason),
+      unreachable: (error) => this.#refuseUnsent(error),
+      push: (items) => this.#push(items),
+    });
   }
 
   call<V extends Verb>(
@@ -107,7 +94,7 @@ export class RespChannel implements Channel {
         call.heed(options.signal);
         if (call.isSettled) return;
       }
-      const link = this.#link;
+      const link = this.#failover.link;
       if (link !== undefined && this.#hasRoom(link)) {
         writeRequest(link.out, asked, options.requestId);
         link.expect(call);
@@ -146,6 +133,22 @@ export class RespChannel implements Channel {
         send(link) {
           if (call.isSettled) return;
           writeDocumentRequest(link.out, { verb, request } as AnyDocumentRequest);
+          link.expect(call);
+        },
+        refuse: (error) => call.refuse(error),
+      });
+    });
+  }
+
+  where(key: string, { signal, untilMs }: CallOptions = {}): Promise<KeyPlace> {
+    return new Promise((resolve, reject) => {
+      const endMs = this.#watch.endMs(untilMs);
+      const call = new RespCall(endMs, { resolve, reject, lost: () => reject(unknownOutcome()) });
+      if (signal !== undefined) call.heed(signal);
+      this.#later({
+        endMs,
+        send(link) {
+          link.write(["TRUBA.WHERE", key]);
           link.expect(call);
         },
         refuse: (error) => call.refuse(error),
@@ -214,15 +217,15 @@ export class RespChannel implements Channel {
   }
 
   serverNowMs(): number {
-    return this.#time.now();
+    return this.#failover.time.now();
   }
 
   askTime(): Promise<void> {
-    return this.#link?.askTime() ?? Promise.resolve();
+    return this.#failover.link?.askTime() ?? Promise.resolve();
   }
 
   onTimeJump(listener: () => void): void {
-    this.#time.onJump(listener);
+    this.#failover.time.onJump(listener);
   }
 
   /** Resolves when there is a connection. Rejects with the error of the last attempt once every address was tried, or with CLOSED. */
@@ -237,11 +240,8 @@ export class RespChannel implements Channel {
     if (this.#closed) return;
     this.#closed = true;
     this.#watch.end();
-    this.#wakeConnecting?.();
     this.#refuseUnsent(closed());
-    const link = this.#link;
-    this.#link = undefined;
-    const over = link?.close();
+    const over = this.#failover.close();
     this.#endSubscriptions(closed());
     await over;
   }
@@ -277,7 +277,7 @@ export class RespChannel implements Channel {
 
   /** Sends at once, or when there is a connection. */
   #later(unsent: Unsent): void {
-    const link = this.#link;
+    const link = this.#failover.link;
     this.#watch.on();
     if (this.#closed) unsent.refuse(closed());
     else if (link !== undefined) {
@@ -294,59 +294,10 @@ export class RespChannel implements Channel {
     );
   }
 
-  /** Tries the addresses in turn until one answers, round after round. */
-  async #connect(): Promise<void> {
-    const { addresses, clock } = this.#options;
-    for (let round = 1; !this.#closed; round++) {
-      let last: unknown;
-      for (let i = 0; i < addresses.length && !this.#closed; i++) {
-        const address = must(addresses[this.#next]);
-        try {
-          await this.#open(address);
-          return;
-        } catch (error) {
-          last = error;
-          this.#next = (this.#next + 1) % addresses.length;
-        }
-      }
-      if (this.#closed) return;
-      this.#refuseUnsent(last as TrubaError);
-      await new Promise<void>((resolve) => {
-        const timer = clock.after(this.#backoff.delayMs(round), resolve);
-        this.#wakeConnecting = () => {
-          timer.cancel();
-          resolve();
-        };
-      });
-    }
-  }
-
-  async #open(address: Address): Promise<void> {
-    let link: RespLink | undefined;
-    const owner: LinkOwner = {
-      push: (items) => this.#push(items),
-      lost: (reason) => {
-        if (link !== undefined && link === this.#link) this.#lose(reason);
-      },
-    };
-    const { network, clock, token, name } = this.#options;
-    const time = this.#time;
-    link = await RespLink.open({ network, clock, time, token, name, address, owner });
-    if (this.#closed) {
-      await link.close();
-      return;
-    }
-    if (!link.isOpen) throw lost("it was closed again at once");
-    this.#link = link;
-    for (const unsent of this.#unsent.splice(0)) unsent.send(link);
-  }
-
   #lose(reason: string): void {
-    this.#link = undefined;
     // Before anybody hears of an unknown outcome, all hear that what they hold is gone.
     for (const listener of this.#lossListeners) listener();
     this.#endSubscriptions(lost(reason));
-    void this.#connect();
   }
 
   #endSubscriptions(error: TrubaError): void {

@@ -4,12 +4,12 @@
  */
 import { type Clock, type Timer, afterSilence } from "../base/clock.ts";
 import { errorText, systemErrorCode, TrubaError } from "../base/errors.ts";
-import { limits } from "../base/limits.ts";
 import type { Address, Connection, Network } from "../base/network.ts";
+import type { Heartbeat } from "../protocol/heartbeat.ts";
 import { RespReplyDecoder } from "../protocol/resp-reply-decoder.ts";
 import { RespError, RespPush, type RespReply } from "../protocol/resp-reply.ts";
 import { addressText } from "./addresses.ts";
-import type { LogTime, OwnMoment } from "./log-time.ts";
+import type { LogTime } from "./log-time.ts";
 import { RequestBuffer } from "./request-buffer.ts";
 import { badAnswer, responseIn } from "./resp-responses.ts";
 
@@ -26,12 +26,27 @@ export interface ReplySink {
 
 export interface LinkOwner {
   /** The node sent this unasked. */
-  push(items: readonly RespReply[]): void;
+  push?(items: readonly RespReply[]): void;
+  /** A request was answered with an error of this code. */
+  refused(code: string): void;
+  /** {@link RespLink.heartbeat} is new. */
+  beat?(): void;
   /** Told once, before the sinks of what was in flight are; not after {@link RespLink.close}. */
   lost(reason: string): void;
 }
 
+/** How long a link waits for its node. */
+export interface Patience {
+  /** For the connection and its greeting. */
+  readonly connectMs: number;
+  /** Between two heartbeats; `Infinity`: none after the first. */
+  readonly beatMs: number;
+  /** After so many heartbeats without a byte from the node, the link is lost. */
+  readonly silentBeats: number;
+}
+
 export interface LinkOptions {
+  readonly patience: Patience;
   readonly network: Network;
   readonly clock: Clock;
   /** Told what the node says of its time. */
@@ -44,6 +59,11 @@ export interface LinkOptions {
 
 export class RespLink {
   readonly address: Address;
+  /** HOST:PORT as it was dialed, and with the host as a number. */
+  readonly spellings: readonly string[];
+  /** The node's last heartbeat; or else the reason why it gives none. */
+  heartbeat: Heartbeat | undefined;
+  heartbeatError: TrubaError | undefined;
   /** Where the next request is written; then {@link RespLink.expect}. */
   readonly out = new RequestBuffer();
   readonly #clock: Clock;
@@ -55,8 +75,8 @@ export class RespLink {
   #answered = 0;
   #sendingSoon = false;
   #open = true;
-  #heard = true;
-  #asked = false;
+  /** Heartbeats asked for since the last byte came. */
+  #silentBeats = 0;
   #watch: Timer | undefined;
   #onClosed: (() => void) | undefined;
   /** Why the other end is no node. */
@@ -67,6 +87,7 @@ export class RespLink {
 
   private constructor(options: LinkOptions, connection: Connection) {
     this.address = options.address;
+    this.spellings = [options.address, connection.remote].map(addressText);
     this.#clock = options.clock;
     this.#time = options.time;
     this.#owner = options.owner;
@@ -74,23 +95,23 @@ export class RespLink {
     connection.bind({
       data: (chunk) => this.#take(chunk),
       drained() {},
-      ended: () => this.#lose("the node closed the connection"),
+      ended: () => this.lose("the node closed the connection"),
       closed: () => {
         this.#onClosed?.();
-        this.#lose("the connection was closed");
+        this.lose("the connection was closed");
       },
     });
   }
 
   /** Connects and greets. Rejects with TrubaError: NOCONNECTION, or what the node says (NOAUTH, WRONGPASS, MAXCONNECTIONS, …). */
   static async open(options: LinkOptions): Promise<RespLink> {
-    const { clock, address } = options;
+    const { clock, address, patience } = options;
     let timer: Timer | undefined;
     let link: RespLink | undefined;
     const tooLate = new Promise<never>((_, reject) => {
-      timer = afterSilence(clock, limits.clientConnectMaxMs, () => {
+      timer = afterSilence(clock, patience.connectMs, () => {
         void link?.close();
-        reject(noConnection(address, `no answer within ${limits.clientConnectMaxMs} ms`));
+        reject(noConnection(address, `no answer within ${patience.connectMs} ms`));
       });
     });
     const connected = options.network.connect(address).then(
@@ -148,6 +169,36 @@ export class RespLink {
     this.#clock.soon(() => this.#send());
   }
 
+  /** Sends a request as words. Resolves with its reply, or `undefined` if the link is lost first. */
+  ask(words: readonly (string | Uint8Array)[]): Promise<RespReply | undefined> {
+    if (!this.#open) return Promise.resolve(undefined);
+    this.write(words);
+    return new Promise((resolve) => this.expect({ reply: resolve, lost: () => resolve(undefined) }));
+  }
+
+  /** Writes a request as words; then {@link RespLink.expect}. */
+  write(words: readonly (string | Uint8Array)[]): void {
+    this.out.begin(words.length);
+    for (const word of words) {
+      if (typeof word === "string") this.out.text(word);
+      else this.out.raw(word);
+    }
+  }
+
+  /** Breaks the connection, and tells the owner and then the sinks. */
+  lose(reason: string): void {
+    if (!this.#open) return;
+    this.#open = false;
+    this.#owner.lost(reason);
+    this.destroy();
+  }
+
+  /** Breaks the connection, and tells the sinks only. */
+  destroy(): void {
+    this.#end();
+    this.#connection.destroy();
+  }
+
   /** Tells those who wait for a reply longer than they wanted to. */
   refuseOverdue(nowMs: number, error: () => TrubaError): void {
     for (let i = this.#answered; i < this.#sinks.length; i++) {
@@ -174,20 +225,21 @@ export class RespLink {
     });
   }
 
-  #greet({ token, name }: LinkOptions): Promise<void> {
+  #greet({ token, name, patience }: LinkOptions): Promise<void> {
     const asked = this.#time.moment();
     const words = ["HELLO", "3"];
     if (token !== undefined) words.push("AUTH", "default", token);
     if (name !== undefined) words.push("SETNAME", name);
     return new Promise((resolve, reject) => {
-      this.out.begin(words.length);
-      for (const word of words) this.out.text(word);
+      this.write(words);
       this.expect({
         reply: (value) => {
           try {
-            this.#setTime(responseIn(value), "time_ms", asked);
-            this.#watchOn();
-            resolve();
+            const time: unknown = Reflect.get(responseIn(value), "time_ms");
+ if (typeof time !== "number") throw badAnswer("time_ms, its time,", time);
+ this.#time.stamped(time, asked);
+            if (patience.beatMs !== Infinity) this.#watchOn(patience);
+ resolve(this.askTime());
           } catch (error) {
             reject(error);
           }
@@ -200,21 +252,13 @@ export class RespLink {
     });
   }
 
-  /** Returns whether the time is fresh. */
-  #setTime(response: object, field: string, asked: OwnMoment, again = false): boolean {
-    const time = Reflect.get(response, field) as unknown;
-    if (typeof time !== "number") throw badAnswer(`${field}, its time,`, time);
-    return this.#time.stamped(time, asked, again);
-  }
-
   #send(): void {
     this.#sendingSoon = false;
     if (this.#open && this.out.bytes > 0) this.#connection.writeBytes(this.out.take());
   }
 
   #take(chunk: Uint8Array): void {
-    this.#heard = true;
-    this.#asked = false;
+    this.#silentBeats = 0;
     const decoder = this.#decoder;
     decoder.push(chunk);
     while (this.#open) {
@@ -222,11 +266,11 @@ export class RespLink {
       if (event === "none") break;
       if (event === "error") {
         this.#foreign = `what answers does not speak RESP: ${decoder.errorText}`;
-        this.#lose(this.#foreign);
+        this.lose(this.#foreign);
         return;
       }
       const { value } = decoder;
-      if (value instanceof RespPush) this.#owner.push(value.items);
+      if (value instanceof RespPush) this.#owner.push?.(value.items);
       else this.#answer(value);
     }
     // The sinks of this chunk are done with: room for the next ones.
@@ -241,36 +285,35 @@ export class RespLink {
       // Nothing was asked: the node says why it closes the connection.
       const why =
         value instanceof RespError ? `${value.code} ${value.text}` : "an answer to nothing";
-      this.#lose(`the node sent ${why}`);
+      this.lose(`the node sent ${why}`);
       return;
     }
     this.#answered++;
     sink.reply(value);
+    if (value instanceof RespError) this.#owner.refused(value.code);
   }
 
-  /** The node is asked for its time now and then; a connection over which nothing came since the last time is lost. */
-  #watchOn(): void {
-    this.#watch = afterSilence(this.#clock, limits.clientSilenceMs, () => {
+  /** Asks for a heartbeat now and then, and finds out when the node is silent. */
+  #watchOn(patience: Patience): void {
+    this.#watch = afterSilence(this.#clock, patience.beatMs, () => {
       if (!this.#open) return;
-      if (!this.#heard && this.#asked) {
-        this.#lose(`the node was silent for ${limits.clientSilenceMs} ms`);
+      if (this.#silentBeats++ === patience.silentBeats) {
+        this.lose(`the node was silent for ${patience.silentBeats * patience.beatMs} ms`);
         return;
       }
-      this.#heard = false;
       this.#askTime();
-      this.#watchOn();
+      this.#watchOn(patience);
     });
   }
 
   #askTime(again = false): void {
-    this.#asked = true;
     const asked = this.#time.moment();
-    this.out.begin(1);
-    this.out.text("HEARTBEAT");
+    this.write(["HEARTBEAT"]);
     this.expect({
       reply: (value) => {
+        const heartbeat = this.#takeHeartbeat(value);
         // An answer that lay here while the process stood still says nothing of now.
-        if (value instanceof Map && !this.#setTime(responseIn(value), "timeMs", asked, again))
+        if (heartbeat !== undefined && !this.#time.stamped(heartbeat.timeMs, asked, again))
           this.#askTime(true);
         else this.#timeTold();
       },
@@ -278,15 +321,22 @@ export class RespLink {
     });
   }
 
-  #timeTold(): void {
-    for (const resolve of this.#timeWaiters.splice(0)) resolve();
+  #takeHeartbeat(reply: RespReply): Heartbeat | undefined {
+    try {
+      const response: Partial<Heartbeat> = responseIn(reply);
+      if (typeof response.timeMs !== "number" || !Array.isArray(response.nodes))
+        throw badAnswer("a heartbeat", reply);
+      this.heartbeat = response as Heartbeat;
+    } catch (error) {
+      this.heartbeatError = error as TrubaError;
+      return undefined;
+    }
+    this.#owner.beat?.();
+    return this.heartbeat;
   }
 
-  #lose(reason: string): void {
-    if (!this.#open) return;
-    this.#connection.destroy();
-    this.#owner.lost(reason);
-    this.#end();
+  #timeTold(): void {
+    for (const resolve of this.#timeWaiters.splice(0)) resolve();
   }
 
   #end(): void {

@@ -2,7 +2,7 @@
 import { unreachable } from "../../base/assert.ts";
 import { RespError } from "../../protocol/resp-reply.ts";
 import { type Answer, answerOf, errorAnswer, type Screen } from "./answer-text.ts";
-import { type ClusterClient, Interrupted, NoNode } from "./cluster-client.ts";
+import { type CommandSender, Unanswered } from "./command-sender.ts";
 import { helpAnswer } from "./help-text.ts";
 import { readTypedLine, type TypedRequest } from "./typed-line.ts";
 
@@ -13,11 +13,11 @@ export type LineResult =
   | { readonly kind: "exit" };
 
 export class LineRunner {
-  readonly #client: ClusterClient;
+  readonly #client: CommandSender;
   readonly #screen: Screen;
   #running: AbortController | undefined;
 
-  constructor(client: ClusterClient, screen: Screen) {
+  constructor(client: CommandSender, screen: Screen) {
     this.#client = client;
     this.#screen = screen;
   }
@@ -54,7 +54,7 @@ export class LineRunner {
   }
 
   async #authenticate(secret: Uint8Array, signal: AbortSignal): Promise<Answer> {
-    const reply = await this.#client.authenticate(secret, signal);
+    const reply = await this.#client.authenticate(Buffer.from(secret).toString(), signal);
     return reply instanceof RespError ? errorAnswer(reply.text) : { text: "OK", succeeded: true };
   }
 
@@ -66,14 +66,10 @@ export class LineRunner {
     try {
       return answered(await work(this.#running.signal));
     } catch (error) {
-      const isOpen = request?.writes === true;
-      if (error instanceof Interrupted) {
-        const text = isOpen && error.wasSent ? `interrupted${maybeDone}` : "interrupted";
-        return answered(errorAnswer(text));
-      }
-      if (!(error instanceof NoNode)) throw error;
-      const text = isOpen ? "Failed to write an entry" : "Failed to read an entry";
-      const rest = isOpen && error.wasSent ? maybeDone : "";
+      if (!(error instanceof Unanswered)) throw error;
+      const rest = error.wasSent ? maybeDone : "";
+      if (error.reason === "interrupted") return answered(errorAnswer(`interrupted${rest}`));
+      const text = `Failed to ${request?.writes === true ? "write" : "read"} an entry`;
       return { kind: "unreachable", answer: { text: text + rest, succeeded: false } };
     } finally {
       this.#running = undefined;

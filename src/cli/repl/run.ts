@@ -3,22 +3,22 @@
  * answers only, one per command, and its exit code says how they went.
  */
 import { once } from "node:events";
-import { errorText } from "../../base/errors.ts";
+import { TrubaError } from "../../base/errors.ts";
 import type { Address, Network } from "../../base/network.ts";
 import { limits } from "../../base/limits.ts";
+import { SystemClock } from "../../base/system-clock.ts";
 import { SystemRandom } from "../../base/system-random.ts";
 import { LineDecoder } from "../../protocol/line-decoder.ts";
 import { badUsageExitCode, CommandFailure } from "../command-failure.ts";
 import { cellText } from "../output.ts";
 import { refusalHint, silenceHint } from "../reach-hint.ts";
 import { errorAnswer } from "./answer-text.ts";
-import { ClusterClient, type ClusterView } from "./cluster-client.ts";
+import { ClusterNews } from "./cluster-news.ts";
+import { CommandSender, personsPatience } from "./command-sender.ts";
 import { Completer } from "./completer.ts";
 import { historyPath, LineHistory } from "./line-history.ts";
 import { LineRunner } from "./line-runner.ts";
-import { NodeRefusal } from "./node-link.ts";
 import { Terminal } from "./terminal.ts";
-import { timings } from "./timings.ts";
 
 /** A command failed. */
 const failedExitCode = 1;
@@ -38,50 +38,40 @@ export interface ReplRun {
 /** Runs until the person leaves or the input ends; sets the exit code. Throws CommandFailure when the first node does not answer. */
 export async function runRepl(run: ReplRun): Promise<void> {
   const isTerminal = run.command === undefined && process.stdin.isTTY && process.stdout.isTTY;
-  const news = new News();
-  const client = new ClusterClient({
+  const news = new ClusterNews();
+  const options = {
     network: run.network,
+    clock: new SystemClock({ keepsAlive: true }),
     random: new SystemRandom(),
-    first: run.address,
+    addresses: [run.address],
     token: run.token,
-    timings,
-    listener: news,
-  });
+    name: "truba-repl",
+    patience: personsPatience,
+  };
+  const client = new CommandSender(options, news);
   try {
-    const view = await connected(client, run);
-    if (isTerminal) await atTerminal(client, view, news);
+    await connected(client, run);
+    if (isTerminal) await atTerminal(client, news);
     else process.exitCode = await fromPipe(client, run.command);
   } finally {
-    client.close();
+    await client.close();
   }
 }
 
-async function connected(client: ClusterClient, run: ReplRun): Promise<ClusterView> {
+async function connected(client: CommandSender, run: ReplRun): Promise<void> {
   try {
-    return await client.connect();
+    await client.connected;
   } catch (error) {
-    const text =
-      error instanceof NodeRefusal
-        ? `the node at ${run.addressText} refuses: ${cellText(error.message)}${refusalHint(error.code)}`
-        : `no node answers at ${run.addressText}: ${cellText(errorText(error))}\n${silenceHint(errorText(error))}`;
+    if (!(error instanceof TrubaError)) throw error;
+    const { code, message } = error;
+    let text = `the node at ${run.addressText} refuses: ${cellText(message)}${refusalHint(code)}`;
+    if (code === "NOCONNECTION") text = `no node answers at ${cellText(message)}\n${silenceHint(message)}`;
+    if (code === "BADANSWER") text = `${run.addressText} is a server of another kind, no node of Truba`;
     throw new CommandFailure(text, noConnectionExitCode);
   }
 }
 
-/** What the client tells unasked: for the terminal, once there is one. */
-class News {
-  print: (text: string) => void = () => {};
-
-  reconnected(view: ClusterView): void {
-    this.print(viewText("Reconnected", view));
-  }
-
-  warned(warning: string): void {
-    this.print(warningText(warning));
-  }
-}
-
-async function atTerminal(client: ClusterClient, view: ClusterView, news: News): Promise<void> {
+async function atTerminal(client: CommandSender, news: ClusterNews): Promise<void> {
   // https://no-color.org: an empty one does not count, which Node does not know.
   const { NO_COLOR: noColor, ...environment } = process.env;
   const hasColors = (noColor ?? "") === "" && process.stdout.hasColors(environment);
@@ -99,26 +89,13 @@ async function atTerminal(client: ClusterClient, view: ClusterView, news: News):
     },
   });
   news.print = (text) => terminal.print(text);
-  terminal.print(viewText("Connected", view));
+  terminal.print(news.greeting);
   terminal.prompt();
   await terminal.closed;
 }
 
-function viewText(done: "Connected" | "Reconnected", view: ClusterView): string {
-  return [
-    `${done} to a database of ${cellText(view.cluster)} at ${cellText(view.address)}`,
-    "Known nodes:",
-    ...view.nodes.map(cellText),
-    ...(view.warning === undefined ? [] : [warningText(view.warning)]),
-  ].join("\n");
-}
-
-function warningText(warning: string): string {
-  return `WARNING: ${cellText(warning)}`;
-}
-
 /** The exit code. */
-async function fromPipe(client: ClusterClient, command: string | undefined): Promise<number> {
+async function fromPipe(client: CommandSender, command: string | undefined): Promise<number> {
   const runner = new LineRunner(client, { isTerminal: false, hasColors: false });
   let code = 0;
   for await (const line of command === undefined ? inputLines() : [Buffer.from(command, "utf8")]) {

@@ -102,7 +102,7 @@ export class ScriptedNode implements AsyncDisposable {
           this.cluster.requests.push([this.text, ...words]);
           waits ||= words[0] === "QUEUE.POP";
           if (this.frozen || waits) continue;
-          known ||= words[0] === "AUTH" && words[1] === this.cluster.token;
+          known ||= words[2] === "AUTH" && words[4] === this.cluster.token;
           if (known) this.#do(connection, words);
           else connection.writeText("-NOAUTH the node wants a token\r\n");
         }
@@ -134,7 +134,7 @@ export class ScriptedNode implements AsyncDisposable {
   #reply(words: readonly string[]): string {
     const { cluster } = this;
     const [command = "", key = "", value = ""] = words;
-    if (command === "HELLO") return "%1\r\n+server\r\n+truba\r\n";
+    if (command === "HELLO") return `%1\r\n+time_ms\r\n:${Date.now()}\r\n`;
     if (command === "AUTH") return "+OK\r\n";
     if (command === "HEARTBEAT") return this.#heartbeat();
     if (command === "RECORD.GET") {
@@ -161,7 +161,7 @@ export class ScriptedNode implements AsyncDisposable {
     const { name, nodes, replicationFactor } = this.cluster;
     const list = nodes.map((node) => `%1\r\n${bulk("address")}${bulk(node)}`).join("");
     return (
-      `%4\r\n${bulk("cluster")}${bulk(name)}${bulk("nodes")}*${nodes.length}\r\n${list}` +
+      `%5\r\n+clusterId\r\n+13\r\n${bulk("cluster")}${bulk(name)}${bulk("nodes")}*${nodes.length}\r\n${list}` +
       `${bulk("replicationFactor")}:${replicationFactor}\r\n${bulk("timeMs")}:${Date.now()}\r\n`
     );
   }

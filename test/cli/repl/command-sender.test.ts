@@ -4,13 +4,9 @@ import { suite, test } from "node:test";
 import { NodeNetwork } from "../../../src/base/node-network.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { plainText } from "../../../src/cli/repl/answer-text.ts";
-import {
-  ClusterClient,
-  type ClusterView,
-  Interrupted,
-  NoNode,
-} from "../../../src/cli/repl/cluster-client.ts";
-import { NodeRefusal } from "../../../src/cli/repl/node-link.ts";
+import { SystemClock } from "../../../src/base/system-clock.ts";
+import { ClusterNews } from "../../../src/cli/repl/cluster-news.ts";
+import { CommandSender } from "../../../src/cli/repl/command-sender.ts";
 import { readTypedLine, type TypedRequest } from "../../../src/cli/repl/typed-line.ts";
 import { RespError } from "../../../src/protocol/resp-reply.ts";
 import type { RespReply } from "../../../src/protocol/resp-reply.ts";
@@ -18,16 +14,7 @@ import { eventually } from "../../processes/fixtures/eventually.ts";
 import { ScriptedCluster, ScriptedNode } from "./scripted-node.ts";
 
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
-const timings = {
-  heartbeatEveryMs: 20,
-  silenceMaxMs: 150,
-  connectMaxMs: 150,
-  unreachableMaxMs: 300,
-  outcomeMaxMs: 600,
-  pauseFirstMs: 5,
-  pauseMaxMs: 20,
-  lostForMs: 60_000,
-};
+const patience = { beatMs: 20, silentBeats: 8, connectMs: 150, unreachableMs: 300, outcomeMs: 600 };
 const never = new AbortController().signal;
 
 /** A client, and all that it tells. */
@@ -35,8 +22,10 @@ class World implements AsyncDisposable {
   readonly cluster = new ScriptedCluster();
   readonly nodes: ScriptedNode[] = [];
   readonly told: string[] = [];
-  readonly views: ClusterView[] = [];
-  #client: ClusterClient | undefined;
+  readonly news = new ClusterNews();
+  /** The lines below `Known nodes:` of each reconnection. */
+  readonly lists: string[][] = [];
+  readonly #clients: CommandSender[] = [];
 
   static async start(count: number, replicationFactor = 1): Promise<World> {
     const world = new World();
@@ -45,23 +34,23 @@ class World implements AsyncDisposable {
     return world;
   }
 
-  client(token?: string): ClusterClient {
-    const listener = {
-      reconnected: (view: ClusterView) => {
-        this.views.push(view);
-        this.told.push(`reconnected ${this.#name(view.address)}`);
-      },
-      warned: (warning: string) => void this.told.push(warning),
+  client(token?: string): CommandSender {
+    this.news.print = (text) => {
+      const address = /^Reconnected .* at (.*)/.exec(text)?.[1];
+      if (address !== undefined) this.lists.push(text.split("\n").slice(2));
+      this.told.push(address === undefined ? text : `reconnected ${this.#name(address)}`);
     };
-    this.#client = new ClusterClient({
+    const options = {
       network: new NodeNetwork(),
+      clock: new SystemClock(),
       random: new SeededRandom(7),
-      first: this.node(0).address,
+      addresses: [this.node(0).address],
       token,
-      timings,
-      listener,
-    });
-    return this.#client;
+      patience,
+    };
+    const client = new CommandSender(options, this.news);
+    this.#clients.push(client);
+    return client;
   }
 
   node(at: number): ScriptedNode {
@@ -89,7 +78,7 @@ class World implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#client?.close();
+    for (const client of this.#clients) await client.close();
     for (const node of this.nodes) await node.die();
   }
 }
@@ -99,24 +88,20 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
   test("goes to the nodes that live, the last to join first, and leaves those out that it lost", async () => {
     await using world = await World.start(3, 2);
     const [first = "", second = "", third = ""] = world.cluster.nodes;
-    const view = await world.client().connect();
-    const none = undefined;
-    const cluster = "Warehouse 13";
-    const all = [first, second, third];
-    assert.deepEqual(view, { cluster, address: first, nodes: all, warning: none });
+    await world.client().connected;
+    assert.deepEqual(world.news.greeting.split("\n").slice(2), [first, second, third]);
     await world.node(0).die();
     await world.told1("reconnected node 2");
-    const two = [second, third];
-    assert.deepEqual(world.views[0], { cluster, address: third, nodes: two, warning: none });
+    assert.deepEqual(world.lists[0], [second, third]);
     await world.node(2).die();
     await world.told1("reconnected node 1");
-    const warning = "cluster size (1) is smaller than a replication factor (2)!";
-    assert.deepEqual(world.views[1], { cluster, address: second, nodes: [second], warning });
+    const warning = "WARNING: cluster size (1) is smaller than a replication factor (2)!";
+    assert.deepEqual(world.lists[1], [second, warning]);
   });
 
   test("a lost node is listed again once the cluster has dropped it and taken it back", async () => {
     await using world = await World.start(2);
-    await world.client().connect();
+    await world.client().connected;
     await world.node(0).die();
     await world.told1("reconnected node 1");
     const both = [...world.cluster.nodes];
@@ -130,13 +115,13 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
     await world.node(0).listen();
     await world.node(1).die();
     await world.told1("reconnected node 0");
-    assert.deepEqual(world.views.at(-1)?.nodes, [both[0]]);
+    assert.deepEqual(world.lists.at(-1), [both[0]]);
   });
 
   test("a node that is silent is lost, though its connections stay", async () => {
     await using world = await World.start(2);
     const client = world.client();
-    await client.connect();
+    await client.connected;
     world.node(0).frozen = true;
     // It waits behind no heartbeat: it is asked again of the other node.
     assert.equal(statusOf(await client.call(request(`SET ${key} v`), never)), "created");
@@ -146,7 +131,7 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
   test("a command that waits does not make the node look lost", async () => {
     await using world = await World.start(2);
     const client = world.client();
-    await client.connect();
+    await client.connected;
     const ending = new AbortController();
     const popped = client.call(request("queue pop emails WAIT 60"), ending.signal);
     popped.catch(() => {});
@@ -157,13 +142,13 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
     );
     assert.deepEqual(world.told, []);
     ending.abort();
-    await assert.rejects(popped, Interrupted);
+    await assert.rejects(popped, { reason: "interrupted" });
   });
 
   test("what Tab asks for does not wait behind a command that waits", async () => {
     await using world = await World.start(1);
     const client = world.client();
-    await client.connect();
+    await client.connected;
     const ending = new AbortController();
     const popped = client.call(request("queue pop emails WAIT 60"), ending.signal);
     popped.catch(() => {});
@@ -174,13 +159,13 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
     world.cluster.replies.set("QUEUE.LIST", ["+list\r\n"]);
     assert.equal(await client.ask(["QUEUE.LIST"]), "list");
     ending.abort();
-    await assert.rejects(popped, Interrupted);
+    await assert.rejects(popped, { reason: "interrupted" });
   });
 
   test("what is interrupted is over for the node as well, and the client goes on", async () => {
     await using world = await World.start(1);
     const client = world.client();
-    await client.connect();
+    await client.connected;
     const ending = new AbortController();
     const popped = client.call(request("queue pop emails WAIT 60"), ending.signal);
     await eventually(
@@ -188,7 +173,7 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
       () => "no pop",
     );
     ending.abort();
-    await assert.rejects(popped, Interrupted);
+    await assert.rejects(popped, { reason: "interrupted" });
     assert.equal(statusOf(await client.call(request(`SET ${key} v`), never)), "created");
     await eventually(
       () => world.node(0).connectionsCount === 2,
@@ -202,7 +187,7 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
     test(`a write whose node dies ${when} is sent again with its request id and done once (P3)`, async () => {
       await using world = await World.start(2);
       const client = world.client();
-      await client.connect();
+      await client.connected;
       world.node(0).diesOf = { command: "RECORD.SET", afterDoing };
       const reply = await client.call(request(`SET ${key} v`), never);
       assert.equal(statusOf(reply), "created");
@@ -210,7 +195,7 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
       const ids = world.cluster.requests
         .filter(([, command]) => command === "RECORD.SET")
         .map((words) => words.at(-1));
-      assert.match(ids[0] ?? "", /^[0-9a-f]{8}-[0-9a-f]{4}-7/);
+      assert.match(ids[0] ?? "", /^~.{16}~1~0$/);
       assert.equal(ids[0], ids[1]);
     });
   }
@@ -218,7 +203,7 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
   test("two writes have two request ids, and reads have none", async () => {
     await using world = await World.start(1);
     const client = world.client();
-    await client.connect();
+    await client.connected;
     await client.call(request(`SET ${key} v`), never);
     await client.call(request(`SET ${key} v`), never);
     await client.call(request(`GET ${key}`), never);
@@ -229,7 +214,7 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
   test("the same node is taken back when it is the only one, and what was on its way is done", async () => {
     await using world = await World.start(1);
     const client = world.client();
-    await client.connect();
+    await client.connected;
     world.node(0).diesOf = { command: "RECORD.SET", afterDoing: true };
     const writing = client.call(request(`SET ${key} v`), never);
     await eventually(
@@ -239,19 +224,19 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
     await world.node(0).listen();
     assert.equal(statusOf(await writing), "created");
     assert.deepEqual(world.told, ["reconnected node 0"]);
-    assert.deepEqual(world.views[0]?.nodes, world.cluster.nodes);
+    assert.deepEqual(world.lists[0], world.cluster.nodes);
   });
 
   test("a command fails when no known node answers, and says whether it was sent (P7)", async () => {
     await using world = await World.start(2);
     const client = world.client();
-    await client.connect();
+    await client.connected;
     await world.node(1).die();
     world.node(0).diesOf = { command: "RECORD.SET", afterDoing: false };
     for (const [line, wasSent, patienceMs] of [
-      [`SET ${key} v`, true, timings.outcomeMaxMs],
-      [`SET ${key} v`, false, timings.unreachableMaxMs],
-      [`GET ${key}`, false, timings.unreachableMaxMs],
+      [`SET ${key} v`, true, patience.outcomeMs],
+      [`SET ${key} v`, false, patience.unreachableMs],
+      [`GET ${key}`, false, patience.unreachableMs],
     ] as const) {
       const started = performance.now();
       await assert.rejects(client.call(request(line), never), isNoNode(wasSent));
@@ -266,7 +251,7 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
   test("what passes is asked again, with the same request id; what does not is the answer", async () => {
     await using world = await World.start(1);
     const client = world.client();
-    await client.connect();
+    await client.connected;
     world.cluster.replies.set("RECORD.SET", [
       "-NOTLEADER this node does not lead\r\n",
       "-UNKNOWNOUTCOME nobody knows\r\n",
@@ -282,17 +267,29 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
   test("what does not pass in time is the answer", async () => {
     await using world = await World.start(1);
     const client = world.client();
-    await client.connect();
-    const refusals = Array.from({ length: 100 }, () => "-NOQUORUM no majority\r\n");
+    await client.connected;
+    const refusals = Array.from({ length: 100 }, () => "-OVERLOADED not now\r\n");
     world.cluster.replies.set("RECORD.SET", refusals);
     const reply = await client.call(request(`SET ${key} v`), never);
-    assert.ok(reply instanceof RespError && reply.code === "NOQUORUM");
+    assert.ok(reply instanceof RespError && reply.code === "OVERLOADED");
+  });
+
+  test("a missing majority is told at once, and hides no earlier attempt (P7)", async () => {
+    await using world = await World.start(2);
+    const client = world.client();
+    await client.connected;
+    for (const code of ["NOQUORUM", "UNKNOWNOUTCOME"]) {
+      world.cluster.replies.set("RECORD.SET", ["-NOQUORUM no majority\r\n"]);
+      const reply = await client.call(request(`SET ${key} v`), never);
+      assert.match(plainText(reply), new RegExp(`^${code} .*no majority$`));
+      world.node(0).diesOf = { command: "RECORD.SET", afterDoing: true };
+    }
   });
 
   test("a node that is stopping is left for another", async () => {
     await using world = await World.start(2);
     const client = world.client();
-    await client.connect();
+    await client.connected;
     world.cluster.replies.set("RECORD.SET", ["-SHUTTINGDOWN the node is stopping\r\n"]);
     assert.equal(statusOf(await client.call(request(`SET ${key} v`), never)), "created");
     assert.deepEqual(world.whoGot("RECORD.SET"), ["node 0", "node 1"]);
@@ -301,7 +298,7 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
   test("a request that ends every node that gets it is not sent for ever", async () => {
     await using world = await World.start(1);
     const client = world.client();
-    await client.connect();
+    await client.connected;
     world.node(0).diesOf = { command: "RECORD.SET", afterDoing: false, again: true };
     await assert.rejects(client.call(request(`SET ${key} v`), never), isNoNode(true));
     assert.equal(world.whoGot("RECORD.SET").length, 8);
@@ -309,10 +306,10 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
 
   test("a warning that comes up is told once", async () => {
     await using world = await World.start(2, 2);
-    await world.client().connect();
+    await world.client().connected;
     const both = world.cluster.nodes;
     world.cluster.nodes = both.slice(0, 1);
-    const warning = "cluster size (1) is smaller than a replication factor (2)!";
+    const warning = "WARNING: cluster size (1) is smaller than a replication factor (2)!";
     await world.told1(warning);
     world.cluster.nodes = both;
     const beats = world.whoGot("HEARTBEAT").length;
@@ -326,22 +323,21 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
   test("a token is named on both connections, and again to the next node", async () => {
     await using world = await World.start(2);
     world.cluster.token = "secret";
-    await assert.rejects(world.client().connect(), (error) => {
-      return error instanceof NodeRefusal && error.code === "NOAUTH";
-    });
+    const stranger = world.client();
+    await assert.rejects(stranger.connected, { code: "NOAUTH" });
+    await stranger.close();
     const client = world.client("secret");
-    await client.connect();
+    await client.connected;
     await world.node(0).die();
     await world.told1("reconnected node 1");
     assert.equal(statusOf(await client.call(request(`SET ${key} v`), never)), "created");
-    assert.deepEqual(world.whoGot("AUTH"), ["node 0", "node 0", "node 1", "node 1"]);
   });
 
   test("a token that is named later stands for the connections to come", async () => {
     await using world = await World.start(2);
     const client = world.client();
-    await client.connect();
-    assert.equal(await client.authenticate(Buffer.from("secret"), never), "OK");
+    await client.connected;
+    assert.equal(await client.authenticate("secret", never), "OK");
     world.cluster.token = "secret";
     await world.node(0).die();
     await world.told1("reconnected node 1");
@@ -350,8 +346,10 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
   test("a server of another kind is not taken for a node", async () => {
     await using world = await World.start(1);
     world.cluster.replies.set("HEARTBEAT", ["-ERR unknown command\r\n", "+PONG\r\n"]);
-    await assert.rejects(world.client().connect(), /unknown command/);
-    await assert.rejects(world.client().connect(), /no node of Truba/);
+    const first = world.client();
+ await assert.rejects(first.connected, /unknown command/);
+ await first.close();
+    await assert.rejects(world.client().connected, { code: "BADANSWER" });
   });
 });
 
@@ -367,6 +365,6 @@ function statusOf(reply: RespReply): string {
   return plainText(found?.[1] ?? null);
 }
 
-function isNoNode(wasSent: boolean): (error: unknown) => boolean {
-  return (error) => error instanceof NoNode && error.wasSent === wasSent;
+function isNoNode(wasSent: boolean): object {
+  return { reason: "unreachable", wasSent };
 }

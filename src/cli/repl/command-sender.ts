@@ -1,0 +1,173 @@
+/**
+ * Sends typed commands through the library's failover, with a person's patience. Commands have a
+ * connection of their own, so that a pop that waits holds up neither heartbeats nor Tab. A write is
+ * sent again under the same request id, so it is done once (P3).
+ */
+import type { TrubaError } from "../../base/errors.ts";
+import { pause } from "../../client/backoff.ts";
+import { Failover, type FailoverOptions } from "../../client/failover.ts";
+import { RequestIds } from "../../client/request-ids.ts";
+import type { Patience, RespLink } from "../../client/resp-link.ts";
+import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
+import type { ClusterNews } from "./cluster-news.ts";
+import type { TypedRequest } from "./typed-line.ts";
+
+export interface SenderPatience extends Patience {
+  /** A command fails when no node has taken it for so long. */
+  readonly unreachableMs: number;
+  /** The same for a write that was sent: its outcome is worth more patience. */
+  readonly outcomeMs: number;
+}
+
+export const personsPatience: SenderPatience = {
+  connectMs: 2_000,
+  beatMs: 1_000,
+  silentBeats: 3,
+  unreachableMs: 3_000,
+  outcomeMs: 10_000,
+};
+
+/** A command has no answer. */
+export class Unanswered extends Error {
+  override readonly name = "Unanswered";
+  readonly reason: "unreachable" | "interrupted";
+  /** It is a write that may have been done. */
+  readonly wasSent: boolean;
+
+  constructor(reason: Unanswered["reason"], wasSent: boolean) {
+    super(reason);
+    this.reason = reason;
+    this.wasSent = wasSent;
+  }
+}
+
+/** Refusals that pass soon. NOQUORUM is none: the node has waited for a majority already. */
+const passingCodes = new Set(["NOTLEADER", "LOADING", "OVERLOADED", "SHUTTINGDOWN"]);
+/** Errors that leave open whether a write was done. */
+const openCodes = new Set(["UNKNOWNOUTCOME", "STOPPED"]);
+const leavingCodes = new Set(["SHUTTINGDOWN", "STOPPED"]);
+
+const retryEveryMs = 50;
+/** A request that ends its node each time is not sent for ever. */
+const lossesMaxCount = 8;
+
+type Command = Omit<TypedRequest, "kind" | "verb">;
+type SenderOptions = FailoverOptions & { readonly patience: SenderPatience };
+
+export class CommandSender {
+  /** Rejects with TrubaError when the first node does not answer, or refuses. */
+  readonly connected: Promise<void>;
+  readonly #options: SenderOptions;
+  readonly #failover: Failover;
+  readonly #ids: RequestIds;
+  /** The connection for commands; tasks and sessions that they take go back when it ends. */
+  #line: RespLink | undefined;
+  /** Every known node was tried in vain since the last connection. */
+  #triedAll = false;
+
+  constructor(options: SenderOptions, news: ClusterNews) {
+    this.#options = options;
+    this.#ids = new RequestIds(options.random);
+    let settle: (error?: TrubaError) => void;
+    this.connected = new Promise((resolve, reject) => {
+      settle = (error) => (error === undefined ? resolve() : reject(error));
+    });
+    this.#failover = new Failover(options, {
+      connected: (link) => {
+        this.#triedAll = false;
+        news.connected(link);
+        settle(link.heartbeatError);
+      },
+      beat: (link) => news.beat(link),
+      lost: (link) => {
+        news.lost(link);
+        this.#hangUp();
+      },
+      unreachable: (error) => {
+        this.#triedAll = true;
+        settle(error);
+      },
+    });
+  }
+
+  /** Does a command on any node that answers, one at a time. Rejects with {@link Unanswered}. */
+  async call(command: Command, signal: AbortSignal): Promise<RespReply> {
+    const id = command.takesRequestId ? ["REQUEST", this.#ids.next()] : [];
+    const hangUp = (): void => this.#hangUp();
+    signal.addEventListener("abort", hangUp);
+    try {
+      return await this.#repeat({ ...command, words: [...command.words, ...id] }, signal);
+    } finally {
+      signal.removeEventListener("abort", hangUp);
+      if (command.takesRequestId) this.#ids.settle(this.#ids.last);
+    }
+  }
+
+  /** Asks beside the commands. Rejects when no node is connected, or when it goes. */
+  async ask(words: readonly string[]): Promise<RespReply> {
+    const reply = await this.#failover.link?.ask(words);
+    if (reply === undefined) throw new Unanswered("unreachable", false);
+    return reply;
+  }
+
+  /** Shows a token. If the node takes it, later connections show it too. */
+  async authenticate(token: string, signal: AbortSignal): Promise<RespReply> {
+    const command = { words: ["AUTH", token], writes: false, takesRequestId: false };
+    const reply = await this.call({ ...command, onlyOnce: false }, signal);
+    if (!(reply instanceof RespError)) this.#failover.token = token;
+    return reply;
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.#line?.close(), this.#failover.close()]);
+  }
+
+  async #repeat({ words, writes, onlyOnce }: Command, signal: AbortSignal): Promise<RespReply> {
+    const { clock, patience } = this.#options;
+    let sinceMs = clock.monotonicMs();
+    let wasSent = false;
+    let losses = 0;
+    const isLate = (maxMs: number): boolean => clock.monotonicMs() - sinceMs >= maxMs;
+    while (!signal.aborted) {
+      const line = await this.#openLine();
+      if (signal.aborted) break;
+      const reply = await line?.ask(words);
+      if (line === undefined) {
+        const mayCome = this.#failover.link === undefined && !this.#triedAll;
+        if (!mayCome && isLate(wasSent ? patience.outcomeMs : patience.unreachableMs)) break;
+      } else if (reply === undefined) {
+        wasSent = writes;
+        sinceMs = clock.monotonicMs();
+        if (onlyOnce || ++losses === lossesMaxCount) break;
+      } else if (reply instanceof RespError) {
+        const { code } = reply;
+        const passes = passingCodes.has(code) || (openCodes.has(code) && !onlyOnce);
+        if (!passes || isLate(patience.unreachableMs)) return wasSent ? afterSent(reply) : reply;
+        wasSent ||= writes && openCodes.has(code);
+        if (leavingCodes.has(code)) line.lose("the node is stopping");
+      } else return reply;
+      await pause(clock, retryEveryMs);
+    }
+    throw new Unanswered(signal.aborted ? "interrupted" : "unreachable", wasSent);
+  }
+
+  async #openLine(): Promise<RespLink | undefined> {
+    const { link } = this.#failover;
+    if (link === undefined || this.#line !== undefined) return this.#line;
+    this.#line = await this.#failover.openBeside(link).catch(() => undefined);
+    if (this.#failover.link !== link) this.#hangUp();
+    return this.#line;
+  }
+
+  #hangUp(): void {
+    this.#line?.destroy();
+    this.#line = undefined;
+  }
+}
+
+/** A refusal before the log says nothing about an earlier attempt (P7). */
+function afterSent(reply: RespError): RespError {
+  if (reply.code !== "NOQUORUM" && !passingCodes.has(reply.code)) return reply;
+  const text = `an earlier attempt may have been done, and the last was refused: ${reply.text}`;
+  return new RespError("UNKNOWNOUTCOME", text);
+}

@@ -1,0 +1,198 @@
+/**
+ * Keeps one connection to a cluster, for the library and the REPL. When it is lost, the known nodes
+ * are tried in turn, round after round, with back-off. A node that lives but cannot serve is left
+ * only when another one is ready.
+ */
+import { assert, must } from "../base/assert.ts";
+import type { Clock, Timer } from "../base/clock.ts";
+import type { TrubaError } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
+import type { Address, Network } from "../base/network.ts";
+import type { Random } from "../base/random.ts";
+import type { RespReply } from "../protocol/resp-reply.ts";
+import { addressText, isAddress, parseAddress } from "./addresses.ts";
+import { Backoff } from "./backoff.ts";
+import { lost } from "./channel-failures.ts";
+import { KnownNodes, nodeTroubles } from "./known-nodes.ts";
+import { LogTime } from "./log-time.ts";
+import { type LinkOwner, type Patience, RespLink } from "./resp-link.ts";
+
+export interface FailoverOptions {
+  readonly network: Network;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** One or more; tried in turn. */
+  readonly addresses: readonly Address[];
+  /** Whether to learn further nodes from heartbeats. Default true. */
+  readonly discover?: boolean | undefined;
+  /** For a node that wants one. */
+  readonly token?: string | undefined;
+  /** The connection's name in lists of clients. */
+  readonly name?: string | undefined;
+  /** Default: by the limits of clients. */
+  readonly patience?: Patience;
+}
+
+export interface FailoverEvents {
+  connected(link: RespLink): void;
+  /** Told before the requests in flight are. */
+  lost(link: RespLink, reason: string): void;
+  /** No node was reached in a whole round. The error is that of a given address. */
+  unreachable(error: TrubaError): void;
+  /** The link has a new heartbeat. */
+  beat?(link: RespLink): void;
+  push?(items: readonly RespReply[]): void;
+}
+
+const usualPatience: Patience = {
+  connectMs: limits.clientConnectMaxMs,
+  beatMs: limits.clientSilenceMs,
+  silentBeats: 1,
+};
+
+export class Failover {
+  readonly time: LogTime;
+  /** For the connections to come. */
+  token: string | undefined;
+  readonly #options: FailoverOptions;
+  readonly #events: FailoverEvents;
+  readonly #known: KnownNodes;
+  readonly #backoff: Backoff;
+  #link: RespLink | undefined;
+  #nextRound: Timer | undefined;
+  /** Before this moment of the monotonic clock no better node is looked for. */
+  #staysUntilMs = -Infinity;
+  #closed = false;
+
+  /** Begins to connect. */
+  constructor(options: FailoverOptions, events: FailoverEvents) {
+    assert(options.addresses.length > 0, "a client needs an address");
+    this.#options = options;
+    this.#events = events;
+    this.token = options.token;
+    this.time = new LogTime(options.clock);
+    this.#known = new KnownNodes(options.addresses.map(addressText), options.discover);
+    this.#backoff = new Backoff(options.random, limits.clientRetryMinMs, limits.clientRetryMaxMs);
+    void this.#connect(1);
+  }
+
+  get link(): RespLink | undefined {
+    return this.#link;
+  }
+
+  /**
+   * A second connection to the node of `link`, without heartbeats, for requests that block theirs.
+   * Its loss ends `link` too. The caller closes it.
+   */
+  openBeside(link: RespLink): Promise<RespLink> {
+    const { patience = usualPatience } = this.#options;
+    const owner: LinkOwner = {
+      lost: (reason) => link.lose(reason),
+      refused: (code) => this.#refused(code),
+    };
+    return this.#dial(link.address, owner, { ...patience, beatMs: Infinity });
+  }
+
+  /** Resolves when the connection is over. */
+  async close(): Promise<void> {
+    this.#closed = true;
+    this.#nextRound?.cancel();
+    const link = this.#link;
+    this.#link = undefined;
+    await link?.close();
+  }
+
+  async #connect(round: number): Promise<void> {
+    let failure: TrubaError | undefined;
+    for (const address of this.#known.candidates()) {
+      const isGiven = this.#known.isGiven(address);
+      try {
+        const link = await this.#open(address);
+        if (!link.isOpen) throw lost("it was closed again at once");
+        if (!this.#closed && (isGiven || this.#known.isSameCluster(link.heartbeat?.clusterId))) {
+          this.#adopt(link);
+          return;
+        }
+        void link.close();
+      } catch (error) {
+        if (isGiven) failure = error as TrubaError;
+      }
+      if (this.#closed) return;
+      this.#known.failed([address]);
+    }
+    const again = (): void => void this.#connect(round + 1);
+    this.#nextRound = this.#options.clock.after(this.#backoff.delayMs(round), again);
+    this.#events.unreachable(must(failure));
+  }
+
+  #refused(code: string): void {
+    if (nodeTroubles.has(code)) void this.#move();
+  }
+
+  /** Goes to another node of the cluster, if one is ready. */
+  async #move(): Promise<void> {
+    const { clock } = this.#options;
+    const from = this.#link;
+    if (from === undefined || clock.monotonicMs() < this.#staysUntilMs) return;
+    this.#staysUntilMs = Infinity;
+    for (const address of this.#known.candidates()) {
+      if (this.#link !== from) break;
+      if (from.spellings.includes(address)) continue;
+      const link = await this.#open(address).catch(() => undefined);
+      const { ready = false, clusterId } = link?.heartbeat ?? {};
+      if (link?.isOpen && ready && this.#known.isSameCluster(clusterId) && this.#link === from) {
+        const reason = "the node cannot serve, and another one can";
+        this.#drop(from, reason);
+        from.lose(reason);
+        this.#adopt(link);
+      } else void link?.close();
+    }
+    this.#staysUntilMs = clock.monotonicMs() + limits.clientRetryMaxMs;
+  }
+
+  async #open(address: string): Promise<RespLink> {
+    let link: RespLink | undefined;
+    const owner: LinkOwner = {
+      push: (items) => this.#events.push?.(items),
+      refused: (code) => this.#refused(code),
+      beat: () => {
+        if (link === undefined || link !== this.#link) return;
+        this.#learn(link);
+        this.#events.beat?.(link);
+      },
+      lost: (reason) => {
+        if (link === undefined || link !== this.#link) return;
+        this.#drop(link, reason);
+        void this.#connect(1);
+      },
+    };
+    link = await this.#dial(parseAddress(address), owner, this.#options.patience);
+    return link;
+  }
+
+  #dial(address: Address, owner: LinkOwner, patience = usualPatience): Promise<RespLink> {
+    const { network, clock, name } = this.#options;
+    const { time, token } = this;
+    return RespLink.open({ network, clock, time, token, name, address, owner, patience });
+  }
+
+  #adopt(link: RespLink): void {
+    this.#link = link;
+    this.#learn(link);
+    this.#events.connected(link);
+  }
+
+  #drop(link: RespLink, reason: string): void {
+    this.#link = undefined;
+    this.#known.failed(link.spellings);
+    this.#events.lost(link, reason);
+  }
+
+  #learn({ heartbeat, spellings }: RespLink): void {
+    if (heartbeat === undefined) return;
+    const listed = heartbeat.nodes.map(({ address }) => address).filter(isAddress);
+    this.#known.learn({ clusterId: heartbeat.clusterId, listed, reached: spellings });
+    // An idle worker gets no refusal from a node that is cut off.
+    if (heartbeat.ready === false) void this.#move();
+  }
+}

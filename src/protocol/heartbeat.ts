@@ -1,0 +1,42 @@
+/** A node's answers about its cluster. They come from memory and need no majority. */
+
+/** A node as clients see it. */
+export interface ListedNode {
+  /** HOST:PORT of its client port; empty if it has none. */
+  readonly address: string;
+  /** `leader`: it leads a partition. */
+  readonly role: "leader" | "follower";
+  readonly name: string;
+  /** HOST:PORT of its HTTP port, if it has one. */
+  readonly http?: string;
+}
+
+/** The answer to HEARTBEAT. */
+export interface Heartbeat {
+  readonly cluster: string;
+  /** The nodes that are up, in the order of joining, this one included. */
+  readonly nodes: readonly ListedNode[];
+  readonly replicationFactor: number;
+  /** Log time, ms since 1970: leases end by it. */
+  readonly timeMs: number;
+  /** Tells clusters of one name apart. Version 0.3.0 sends neither this nor `ready`. */
+  readonly clusterId?: string;
+  /** Whether this node takes writes now. */
+  readonly ready?: boolean;
+  readonly warning?: string;
+}
+
+/** The place of a key in a cluster. */
+export interface KeyPlace {
+  /** 0 to 16,383, as in Redis Cluster. */
+  readonly slot: number;
+  readonly partition: number;
+  /** The partition's leader first; as many as `Created (n replicas)` counts. */
+  readonly nodes: readonly ListedNode[];
+}
+
+/** Warehouse's warning, if fewer nodes are up than the replication factor. */
+export function sizeWarning(size: number, replicationFactor: number): string | undefined {
+  if (size >= replicationFactor) return undefined;
+  return `cluster size (${size}) is smaller than a replication factor (${replicationFactor})!`;
+}
