@@ -189,6 +189,7 @@ async function withNode(flags: DocFlags, work: (db: Truba) => Promise<unknown>):
     clock,
     random,
     addresses: [address],
+    discover: false,
     token: tokenOf(flags),
   });
   const db = new Truba(channel, { clock, random });

@@ -6,7 +6,9 @@ import { shown } from "../base/shown-value.ts";
 const defaultPort = 8_765;
 
 /** The addresses in a list, or in a text with commas between them. Throws TrubaError BADVALUE. */
-export function addressList(given: string | URL | readonly (string | URL)[]): [string, ...string[]] {
+export function addressList(
+  given: string | URL | readonly (string | URL)[],
+): [string, ...string[]] {
   const list: readonly unknown[] = typeof given === "string" ? given.split(",") : [given].flat();
   const [first, ...rest] = list.map((one) => {
     if (typeof one === "string" || one instanceof URL) return String(one).trim();
@@ -31,9 +33,10 @@ export function isAddress(text: string): boolean {
 }
 
 function addressIn(text: string): Address | undefined {
-  const parts = /^(?:truba:\/\/)?(?:\[([0-9a-fA-F:.]+(?:%[\w.-]+)?)\]|([^\s:/[\]]+))(?::(\d{1,5}))?\/?$/.exec(
-    text,
-  );
+  const parts =
+    /^(?:truba:\/\/)?(?:\[([0-9a-fA-F:.]+(?:%[\w.-]+)?)\]|([^\s:/[\]]+))(?::(\d{1,5}))?\/?$/.exec(
+      text,
+    );
   const host = parts?.[1] ?? parts?.[2];
   const port = parts?.[3] === undefined ? defaultPort : Number(parts[3]);
   return host !== undefined && port >= 1 && port <= 65_535 ? { host, port } : undefined;

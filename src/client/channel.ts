@@ -8,6 +8,7 @@ import type {
   DocumentVerb,
 } from "../protocol/document-requests.ts";
 import type { DocumentEvent } from "../protocol/documents.ts";
+import type { KeyPlace } from "../protocol/heartbeat.ts";
 import type {
   AnyRequest,
   DeliveredSession,
@@ -61,6 +62,8 @@ export interface Watching {
 export interface Channel {
   /** Its network comes and goes, as that of a page does: answers are lost in ordinary use. */
   readonly comesAndGoes?: boolean;
+  /** How often such a channel has gone to another node. */
+  readonly moves?: number;
   /**
    * Does one request. Rejects with TrubaError: the code of the error table that the node answered, NOCONNECTION when nothing was sent, UNKNOWNOUTCOME when it was sent and no answer came,
    * CLOSED after `close`; or with the signal's reason.
@@ -91,6 +94,8 @@ export interface Channel {
     request: DocumentRequestOf<V>,
     options?: Omit<CallOptions, "requestId">,
   ): Promise<DocumentResponseOf<V>>;
+  /** The nodes of a key. Rejects as `call`. */
+  where?(key: string, options?: Omit<CallOptions, "requestId">): Promise<KeyPlace>;
   /** Tells of a document as it changes. One that does not exist is told as `{}`. */
   watch(document: string, sink: WatchSink): Watching;
   /**

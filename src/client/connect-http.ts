@@ -18,7 +18,12 @@ export interface HttpConnectOptions extends TrubaOptions {
   readonly discover?: boolean;
 }
 
-const connectNames: NamesOf<HttpConnectOptions> = { token: true, fetch: true, discover: true, ...trubaNames };
+const connectNames: NamesOf<HttpConnectOptions> = {
+  token: true,
+  fetch: true,
+  discover: true,
+  ...trubaNames,
+};
 
 /**
  * Connects to a node over HTTP; the node must allow the page's origin. Several URLs are a list, or
@@ -32,7 +37,10 @@ const connectNames: NamesOf<HttpConnectOptions> = { token: true, fetch: true, di
  * Rejects with TrubaError NOCONNECTION when the node does not answer, NOAUTH or WRONGPASS when it wants a token or another one, BADVALUE for what is no URL. A consumer
  * keeps one connection open for its stream.
  */
-export async function connect(urls: string | URL | readonly (string | URL)[], given?: HttpConnectOptions): Promise<Truba> {
+export async function connect(
+  urls: string | URL | readonly (string | URL)[],
+  given?: HttpConnectOptions,
+): Promise<Truba> {
   const options = optionsOf(given, connectNames, "connect");
   const [first, ...others] = addressList(urls);
   const clock = new BrowserClock();
@@ -43,8 +51,8 @@ export async function connect(urls: string | URL | readonly (string | URL)[], gi
     fetch: options.fetch ?? browserFetch,
     clock,
     url: originOf(first),
- others: others.map(originOf),
- discover: options.discover,
+    others: others.map(originOf),
+    discover: options.discover,
     token: options.token,
   });
   const db = new Truba(channel, { clock, random }, options);

@@ -20,7 +20,13 @@ export interface ConnectOptions extends TrubaOptions {
   readonly discover?: boolean;
 }
 
-const connectNames: NamesOf<ConnectOptions> = { token: true, tls: true, name: true, discover: true, ...trubaNames };
+const connectNames: NamesOf<ConnectOptions> = {
+  token: true,
+  tls: true,
+  name: true,
+  discover: true,
+  ...trubaNames,
+};
 const trustNames: NamesOf<TlsTrust> = {
   authorities: true,
   certificate: true,
@@ -54,7 +60,7 @@ export async function connect(
     clock,
     random,
     addresses: addressList(addresses).map(parseAddress),
- discover: options.discover,
+    discover: options.discover,
     token: options.token,
     name: options.name,
   });

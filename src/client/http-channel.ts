@@ -74,7 +74,13 @@ interface Sent {
 }
 
 /** After these another node is looked for. */
-const failures = new Set([...nodeTroubles, "NOCONNECTION", "UNKNOWNOUTCOME", "SHUTTINGDOWN", "STOPPED"]);
+const failures = new Set([
+  ...nodeTroubles,
+  "NOCONNECTION",
+  "UNKNOWNOUTCOME",
+  "SHUTTINGDOWN",
+  "STOPPED",
+]);
 
 export class HttpChannel implements Channel {
   readonly comesAndGoes = true;
@@ -186,7 +192,13 @@ export class HttpChannel implements Channel {
 
   where(key: string, { signal, untilMs }: CallOptions = {}): Promise<KeyPlace> {
     const path = `/v1/where?${new URLSearchParams({ key }).toString()}`;
-    return this.#send({ method: "GET", path, signal, untilMs, changes: false }) as Promise<KeyPlace>;
+    return this.#send({
+      method: "GET",
+      path,
+      signal,
+      untilMs,
+      changes: false,
+    }) as Promise<KeyPlace>;
   }
 
   watch(document: string, sink: WatchSink): Watching {
@@ -324,7 +336,7 @@ export class HttpChannel implements Channel {
   }
 
   async #exchange(
- url: string,
+    url: string,
     sent: Sent,
     signal: AbortSignal,
     read: (response: Response) => Promise<unknown>,

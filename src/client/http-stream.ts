@@ -38,11 +38,11 @@ export class HttpStream implements Subscription {
 
   begin(): void {
     this.#run().then(
-      () => this.#end(new TrubaError("NOCONNECTION", "the node ended the stream")),
+      () => this.end(new TrubaError("NOCONNECTION", "the node ended the stream")),
       (error: unknown) => {
         const known =
           error instanceof TrubaError ? error : new TrubaError("NOCONNECTION", errorText(error));
-        this.#end(known);
+        this.end(known);
       },
     );
   }
@@ -107,7 +107,7 @@ export class HttpStream implements Subscription {
     const begunAnew = error.retryable
       ? new TrubaError("NOCONNECTION", `${error.code} ${error.message}`)
       : error;
-    this.#end(begunAnew);
+    this.end(begunAnew);
   }
 
   #items(items: readonly object[]): void {
@@ -125,11 +125,12 @@ export class HttpStream implements Subscription {
   #listen(): void {
     this.#watch?.cancel();
     this.#watch = afterSilence(this.#parts.clock, silenceMaxMs, () => {
-      this.#end(new TrubaError("NOCONNECTION", `the stream was silent for ${silenceMaxMs} ms`));
+      this.end(new TrubaError("NOCONNECTION", `the stream was silent for ${silenceMaxMs} ms`));
     });
   }
 
-  #end(error: TrubaError): void {
+  /** Ends it, and tells the sink why. */
+  end(error: TrubaError): void {
     const wasOpen = this.#state === "open";
     this.release();
     if (wasOpen) this.#parts.sink.ended(error);

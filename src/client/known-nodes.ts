@@ -6,7 +6,6 @@
  * network, and neither requests nor the token go there.
  */
 import type { ErrorCode } from "../base/errors.ts";
-import { limits } from "../base/limits.ts";
 
 /** Refusals that may concern one node alone: the client looks for a node that is ready. */
 export const nodeTroubles: ReadonlySet<string> = new Set<ErrorCode>([
@@ -14,6 +13,9 @@ export const nodeTroubles: ReadonlySet<string> = new Set<ErrorCode>([
   "LOADING",
   "DISKFULL",
 ]);
+
+/** Addresses change, and old ones must not pile up. */
+const learnedMaxCount = 32;
 
 const loopback = /^(?:\w+:\/\/)?(?:localhost|127\.[\d.]+|\[::1\])(?::|$)/i;
 const wildcard = /^(?:\w+:\/\/)?(?:0\.0\.0\.0|\[::\])(?::|$)/;
@@ -49,7 +51,7 @@ export class KnownNodes {
       (address) => !wildcard.test(address) && (loopback.test(own) || !loopback.test(address)),
     );
     const all = new Set([...usable.toReversed(), ...this.#learned]);
-    this.#learned = [...all].slice(0, limits.clientNodesMaxCount);
+    this.#learned = [...all].slice(0, learnedMaxCount);
   }
 
   isGiven(address: string): boolean {

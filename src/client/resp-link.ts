@@ -173,7 +173,9 @@ export class RespLink {
   ask(words: readonly (string | Uint8Array)[]): Promise<RespReply | undefined> {
     if (!this.#open) return Promise.resolve(undefined);
     this.write(words);
-    return new Promise((resolve) => this.expect({ reply: resolve, lost: () => resolve(undefined) }));
+    return new Promise((resolve) =>
+      this.expect({ reply: resolve, lost: () => resolve(undefined) }),
+    );
   }
 
   /** Writes a request as words; then {@link RespLink.expect}. */
@@ -236,10 +238,10 @@ export class RespLink {
         reply: (value) => {
           try {
             const time: unknown = Reflect.get(responseIn(value), "time_ms");
- if (typeof time !== "number") throw badAnswer("time_ms, its time,", time);
- this.#time.stamped(time, asked);
+            if (typeof time !== "number") throw badAnswer("time_ms, its time,", time);
+            this.#time.stamped(time, asked);
             if (patience.beatMs !== Infinity) this.#watchOn(patience);
- resolve(this.askTime());
+            resolve(this.askTime());
           } catch (error) {
             reject(error);
           }

@@ -169,5 +169,5 @@ export class CommandSender {
 function afterSent(reply: RespError): RespError {
   if (reply.code !== "NOQUORUM" && !passingCodes.has(reply.code)) return reply;
   const text = `an earlier attempt may have been done, and the last was refused: ${reply.text}`;
-  return new RespError("UNKNOWNOUTCOME", text);
+  return new RespError(`UNKNOWNOUTCOME ${text}`);
 }

@@ -65,8 +65,10 @@ async function connected(client: CommandSender, run: ReplRun): Promise<void> {
     if (!(error instanceof TrubaError)) throw error;
     const { code, message } = error;
     let text = `the node at ${run.addressText} refuses: ${cellText(message)}${refusalHint(code)}`;
-    if (code === "NOCONNECTION") text = `no node answers at ${cellText(message)}\n${silenceHint(message)}`;
-    if (code === "BADANSWER") text = `${run.addressText} is a server of another kind, no node of Truba`;
+    if (code === "NOCONNECTION")
+      text = `no node answers at ${cellText(message)}\n${silenceHint(message)}`;
+    if (code === "BADANSWER")
+      text = `${run.addressText} is a server of another kind, no node of Truba`;
     throw new CommandFailure(text, noConnectionExitCode);
   }
 }

@@ -282,7 +282,7 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
       world.cluster.replies.set("RECORD.SET", ["-NOQUORUM no majority\r\n"]);
       const reply = await client.call(request(`SET ${key} v`), never);
       assert.match(plainText(reply), new RegExp(`^${code} .*no majority$`));
-      world.node(0).diesOf = { command: "RECORD.SET", afterDoing: true };
+      world.node(0).diesOf = { command: "RECORD.SET", afterDoing: false };
     }
   });
 
@@ -347,8 +347,8 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
     await using world = await World.start(1);
     world.cluster.replies.set("HEARTBEAT", ["-ERR unknown command\r\n", "+PONG\r\n"]);
     const first = world.client();
- await assert.rejects(first.connected, /unknown command/);
- await first.close();
+    await assert.rejects(first.connected, /unknown command/);
+    await first.close();
     await assert.rejects(world.client().connected, { code: "BADANSWER" });
   });
 });
