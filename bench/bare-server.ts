@@ -16,12 +16,15 @@
  *
  * Integers are little-endian; `length` and `crc32` cover the commands only.
  *
+ * With followers, a batch leaves for them before the own fdatasync, and is answered when one of
+ * them has it on disk too. Followers apply nothing, and a GET may overtake a pipelined SET.
+ *
  * It imports nothing of ours, so that the benchmark can translate this one file and run it on plain `node`.
  */
 
 import { closeSync, fdatasyncSync, openSync, writeSync } from "node:fs";
 import type { AddressInfo, Server, Socket } from "node:net";
-import { createServer } from "node:net";
+import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { crc32 } from "node:zlib";
@@ -76,7 +79,7 @@ export class Log {
   }
 
   /** Durable on return. Throws what the disk throws: the process then ends, as nothing can be promised any more. */
-  commit(): void {
+  commit(followers?: Followers): void {
     const batch = this.#batch;
     const length = this.#length;
     if (length > this.#bytes)
@@ -86,6 +89,7 @@ export class Log {
     batch.writeUInt32LE(crc32(batch.subarray(BATCH_HEADER_BYTES, length)), 4);
     batch.writeUInt32LE(this.#number >>> 0, 8);
     batch.writeUInt32LE(Math.floor(this.#number / 2 ** 32), 12);
+    followers?.send(Buffer.from(batch.subarray(0, length)));
     if (this.#position + length > this.#bytes) this.#position = 0;
     for (let done = 0; done < length;) {
       done += writeSync(this.#file, batch, done, length - done, this.#position + done);
@@ -98,6 +102,50 @@ export class Log {
   close(): void {
     closeSync(this.#file);
   }
+}
+
+/** The leader's connections to its followers. A follower answers each batch with one byte. */
+class Followers {
+  readonly #sockets: readonly Socket[];
+  readonly #waiting: (() => void)[] = [];
+  #confirmed = 0;
+
+  constructor(ports: readonly number[]) {
+    this.#sockets = ports.map((port) => {
+      let batches = 0;
+      return connect({ host: "127.0.0.1", port, noDelay: true }).on("data", (chunk) => {
+        batches += chunk.length;
+        for (; this.#confirmed < batches; this.#confirmed++) this.#waiting.shift()?.();
+      });
+    });
+  }
+
+  send(batch: Buffer): void {
+    for (const socket of this.#sockets) socket.write(batch);
+  }
+
+  /** Call it once behind each batch. */
+  onConfirmed(task: () => void): void {
+    this.#waiting.push(task);
+  }
+}
+
+/** A follower: all whole batches that have come share one fdatasync. */
+function follow(log: Log, leader: Socket): void {
+  let rest: Buffer = Buffer.alloc(0);
+  leader.on("data", (arrived: Buffer) => {
+    rest = rest.length === 0 ? arrived : Buffer.concat([rest, arrived]);
+    let batches = 0;
+    for (; rest.length >= BATCH_HEADER_BYTES; batches++) {
+      const end = BATCH_HEADER_BYTES + rest.readUInt32LE(0);
+      if (rest.length < end) break;
+      log.add(rest, BATCH_HEADER_BYTES, end);
+      rest = rest.subarray(end);
+    }
+    if (batches === 0) return;
+    log.commit();
+    leader.write("+".repeat(batches));
+  });
 }
 
 /** One client: bytes of a command not complete yet, and the answers that leave in the next write. */
@@ -121,6 +169,7 @@ class Connection {
 /** The server. It closes the log with itself. */
 export class BareServer {
   readonly #log: Log;
+  readonly #followers: Followers | undefined;
   readonly #server: Server;
   readonly #values = new Map<string, string>();
   readonly #connections = new Set<Connection>();
@@ -129,7 +178,8 @@ export class BareServer {
   #count = 0;
   #waiting: Connection[] = [];
 
-  constructor(log: Log) {
+  constructor(log: Log, followerPorts: readonly number[] = []) {
+    this.#followers = followerPorts.length > 0 ? new Followers(followerPorts) : undefined;
     this.#log = log;
     this.#server = createServer({ noDelay: true }, (socket) => this.#accept(socket));
   }
@@ -280,24 +330,38 @@ export class BareServer {
   #commit(): void {
     const waiting = this.#waiting;
     this.#waiting = [];
-    this.#log.commit();
-    for (const connection of waiting) {
-      connection.waiting = false;
-      connection.send();
+    this.#log.commit(this.#followers);
+    for (const connection of waiting) connection.waiting = false;
+    if (this.#followers === undefined) {
+      for (const connection of waiting) connection.send();
+      return;
     }
+    const held = waiting.map(({ socket, answers }) => ({ socket, answers }));
+    for (const connection of waiting) connection.answers = "";
+    this.#followers.onConfirmed(() => {
+      for (const { socket, answers } of held) socket.write(answers, "latin1");
+    });
   }
 }
 
-/** `node bare-server.js PORT DIRECTORY` serves until it is killed. */
+/** `node bare-server.js PORT DIRECTORY [follow | FOLLOWER-PORT…]` serves until it is killed. */
 async function main(): Promise<void> {
   const port = Number(process.argv[2]);
   const directory = process.argv[3];
   if (!Number.isInteger(port) || directory === undefined) {
-    process.stderr.write("usage: bare-server PORT DIRECTORY\n");
+    process.stderr.write("usage: bare-server PORT DIRECTORY [follow | FOLLOWER-PORT…]\n");
     process.exit(2);
   }
-  const listening = await new BareServer(new Log(join(directory, "wal"))).listen(port);
-  process.stdout.write(`bare server ready on 127.0.0.1:${listening}\n`);
+  const log = new Log(join(directory, "wal"));
+  const more = process.argv.slice(4);
+  if (more[0] === "follow") {
+    const server = createServer({ noDelay: true }, (leader) => follow(log, leader));
+    server.listen(port, "127.0.0.1", () => sayReady(port));
+  } else sayReady(await new BareServer(log, more.map(Number)).listen(port));
+}
+
+function sayReady(port: number): void {
+  process.stdout.write(`bare server ready on 127.0.0.1:${port}\n`);
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) await main();

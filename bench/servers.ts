@@ -29,7 +29,7 @@ export const STORES = ["bare", "redis", "truba"] as const;
 export const BROKERS = ["truba", "bullmq", "rabbitmq", "beanstalkd"] as const;
 /** `earlier` is another build of Truba, to which this one is held: see against.ts. */
 export type BrokerName = (typeof BROKERS)[number] | "earlier";
-export type ServerName = (typeof STORES)[number] | BrokerName;
+export type ServerName = (typeof STORES)[number] | BrokerName | "etcd";
 /** Any kinds of sessions would do; without one there are no sessions. */
 const CONFIGURATION = "sessions:\n  bench:\n    number: 1\n";
 
@@ -45,7 +45,8 @@ export function unavailable(name: ServerName): string | undefined {
     case "rabbitmq":
       return existsSync(RABBITMQ) ? undefined : `${RABBITMQ} is missing (Debian: rabbitmq-server)`;
     case "beanstalkd":
-      return onPath("beanstalkd") ? undefined : "beanstalkd is not installed";
+    case "etcd":
+      return onPath(name) ? undefined : `${name} is not installed`;
     case "truba":
       return existsSync(TRUBA) ? undefined : `${TRUBA} is missing; run \`npm run build\` first`;
     default:
@@ -115,17 +116,27 @@ export class Arena {
   }
 
   /** Starts a server, on the folder of an earlier run or a fresh one. Rejects if it ends or is not ready in a minute. */
-  async start(name: ServerName, data = this.#freshFolder(name)): Promise<RunningServer> {
+  async start(
+    name: ServerName,
+    data = this.#freshFolder(name),
+    flags: readonly string[] = [],
+  ): Promise<RunningServer> {
     const port = await freePort();
     const environment =
       name === "rabbitmq" ? (await this.#erlang()).environment(data, port) : process.env;
     const { program, args } = this.#command(name, port, data);
+    args.push(...flags);
     const isModule = program.endsWith(".js");
     const file = isModule ? process.execPath : program;
     const child = await this.#spawn(file, isModule ? [program, ...args] : args, data, environment);
-    if (name === "beanstalkd") await untilConnected(child, port);
+    if (name === "beanstalkd" || name === "etcd") await untilConnected(child, port);
     else await waitForReady(name, child);
     return { name, port, pid: pidOf(child), data, program };
+  }
+
+  /** Starts a server on a fresh folder, with more arguments. */
+  startWith(name: ServerName, flags: readonly string[]): Promise<RunningServer> {
+    return this.start(name, undefined, flags);
   }
 
   /** SIGTERM, and after ten seconds SIGKILL. */
@@ -219,6 +230,12 @@ export class Arena {
       case "truba":
       case "earlier":
         return { program: this.#builds[name], args: this.#trubaArguments(port, data) };
+      case "etcd": {
+        const urls = ["listen", "advertise"].map(
+          (use) => `--${use}-client-urls=http://127.0.0.1:${port}`,
+        );
+        return { program: "etcd", args: [`--data-dir=${join(data, "etcd")}`, ...urls] };
+      }
       case "rabbitmq":
         return { program: RABBITMQ, args: [] };
       case "beanstalkd":
@@ -312,7 +329,7 @@ async function untilConnected(child: ChildProcess, port: number): Promise<void> 
 }
 
 /** A port that was free a moment ago. */
-function freePort(): Promise<number> {
+export function freePort(): Promise<number> {
   return new Promise((resolve, reject) => {
     const server = createServer();
     server.once("error", reject);

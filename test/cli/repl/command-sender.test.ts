@@ -42,7 +42,7 @@ class World implements AsyncDisposable {
     };
     const options = {
       network: new NodeNetwork(),
-      clock: new SystemClock(),
+      clock: new SystemClock({ keepsAlive: true }),
       random: new SeededRandom(7),
       addresses: [this.node(0).address],
       token,

@@ -1,0 +1,159 @@
+/**
+ * Three nodes of Truba beside three of etcd, Redis with one replica and `WAIT 1`, and the bare
+ * server with two followers. Clients ask the leader, one request at a time each.
+ *
+ *     node --import tsx bench/three-nodes.ts [--quick] [--rounds N] [--seconds N] [--dir DIR]
+ *       [--servers truba,etcd,redis,bare] [--truba="--partitions 1"]…
+ *
+ * Each `--truba` adds a cluster whose nodes get these flags, so settings are compared in one run.
+ */
+import { parseArgs } from "node:util";
+import { must } from "../src/base/assert.ts";
+import { LatencyHistogram } from "../src/cli/latency-histogram.ts";
+import { tableText } from "../src/cli/output.ts";
+import { recordKey, recordValue } from "./load.ts";
+import { CpuWatch, describeMachine, processorSeconds, spread } from "./measure.ts";
+import { startBare, startEtcd, startRedis, startTruba, type Store } from "./replicated-stores.ts";
+import { Arena, chooseServers } from "./servers.ts";
+
+interface Cell {
+  readonly verb: "set" | "get";
+  readonly clients: number;
+  /** The least ratio of Truba to each other store. */
+  readonly targets: Readonly<Partial<Record<string, number>>>;
+}
+
+const cells: readonly Cell[] = [
+  { verb: "set", clients: 64, targets: { etcd: 3, redis: 1.1, bare: 0.75 } },
+  { verb: "set", clients: 1, targets: { etcd: 1.5 } },
+  { verb: "get", clients: 64, targets: { etcd: 1.5 } },
+];
+/** Their reads ask no other node, so they are no match for linearizable ones. */
+const readLocally = new Set(["redis", "bare"]);
+/** Other programs may use so much, in percent of one core. */
+const quietPercent = 30;
+
+interface Run {
+  readonly perSecond: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+  /** Processor time of all its servers for one request. */
+  readonly serversUs: number;
+  readonly otherPercent: number;
+}
+
+const records = { seed: 13, count: 10_000, valueBytes: 128 };
+const keys = Array.from({ length: records.count }, (_, at) => recordKey(records, at));
+const value = recordValue(records, 0, 0);
+
+/** Runs for so long, and for at least `minCount` requests. */
+async function measure(store: Store, cell: Cell, seconds: number, minCount = 0): Promise<Run> {
+  const clients = await store.connect(cell.clients);
+  const used = (): number => store.servers.reduce((sum, { pid }) => sum + processorSeconds(pid), 0);
+  const latencies = new LatencyHistogram();
+  const watch = new CpuWatch(undefined);
+  const usedBefore = used();
+  const startMs = performance.now();
+  let count = 0;
+  await Promise.all(
+    clients.map(async (client) => {
+      for (let nowMs = startMs; nowMs < startMs + seconds * 1_000 || count < minCount;) {
+        const sentMs = nowMs;
+        await client[cell.verb](must(keys[count++ % keys.length]), value);
+        nowMs = performance.now();
+        latencies.record(nowMs - sentMs);
+      }
+    }),
+  );
+  const took = (performance.now() - startMs) / 1_000;
+  const servers = used() - usedBefore;
+  for (const client of clients) client.close();
+  return {
+    perSecond: count / took,
+    p50Ms: latencies.percentileMs(0.5),
+    p99Ms: latencies.percentileMs(0.99),
+    serversUs: (servers / count) * 1e6,
+    otherPercent: watch.read().other - (servers / took) * 100,
+  };
+}
+
+function report(cell: Cell, runs: ReadonlyMap<string, readonly Run[]>): string {
+  const ours = runs.get("truba") ?? [];
+  const rows = [...runs].map(([name, own]) => {
+    const median = (field: keyof Run, digits = 0): string =>
+      spread(own.map((run) => run[field])).median.toFixed(digits);
+    const row = [
+      name,
+      median("perSecond"),
+      median("p50Ms", 2),
+      median("p99Ms", 2),
+      median("serversUs"),
+      median("otherPercent"),
+    ];
+    if (name === "truba" || ours.length === 0) return [...row, "", ""];
+    const ratio = spread(ours.map((run, round) => run.perSecond / must(own[round]).perSecond));
+    const target = cell.targets[name];
+    const isQuiet = [ours, own].every(
+      (list) => spread(list.map((run) => run.otherPercent)).median <= quietPercent,
+    );
+    const verdict = ratio.median >= (target ?? 0) ? "met" : "missed";
+    return [
+      ...row,
+      `${ratio.median.toFixed(2)} (${ratio.min.toFixed(2)}-${ratio.max.toFixed(2)})`,
+      target === undefined ? "" : `${target}: ${isQuiet ? verdict : "disturbed"}`,
+    ];
+  });
+  const titles = [
+    `${cell.verb.toUpperCase()} × ${cell.clients}`,
+    "per second",
+    "p50 ms",
+    "p99 ms",
+    "servers' µs",
+    "other %",
+    "truba ÷ this",
+    "target",
+  ];
+  return tableText(
+    titles.map((title, at) => ({ title, align: at === 0 ? "left" : "right" })),
+    rows,
+  );
+}
+
+const { values } = parseArgs({
+  options: {
+    quick: { type: "boolean", default: false },
+    rounds: { type: "string" },
+    seconds: { type: "string" },
+    dir: { type: "string" },
+    servers: { type: "string" },
+    truba: { type: "string", multiple: true, default: [] },
+  },
+});
+const rounds = Number(values.rounds ?? (values.quick ? 3 : 7));
+const seconds = Number(values.seconds ?? (values.quick ? 1.5 : 4));
+if (!(rounds >= 1 && seconds > 0)) throw new Error("--rounds and --seconds must be above 0");
+
+const arena = new Arena(values.dir);
+try {
+  console.log(JSON.stringify(describeMachine(arena.directory)));
+  const starts = { truba: startTruba, etcd: startEtcd, redis: startRedis, bare: startBare };
+  const stores: [string, Store][] = [];
+  for (const name of chooseServers(values.servers, ["truba", "etcd", "redis", "bare"], console.log))
+    stores.push([name, await starts[name](arena, [])]);
+  for (const flags of values.truba)
+    stores.push([`truba ${flags}`, await startTruba(arena, flags.trim().split(/\s+/))]);
+  // Warms each store up, and sets every key.
+  for (const [, store] of stores) await measure(store, must(cells[0]), seconds, keys.length);
+  for (const cell of cells) {
+    const turns = stores.filter(([name]) => cell.verb === "set" || !readLocally.has(name));
+    const runs = new Map(turns.map(([name]): [string, Run[]] => [name, []]));
+    for (let round = 0; round < rounds; round++) {
+      for (const [name, store] of turns)
+        must(runs.get(name)).push(await measure(store, cell, seconds));
+      turns.push(...turns.splice(0, 1));
+    }
+    console.log(report(cell, runs));
+  }
+} finally {
+  await arena.close();
+}
