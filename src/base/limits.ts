@@ -85,6 +85,28 @@ export const limits = {
   silenceDefaultMs: 30_000,
   /** Shortest silence that a kind may ask for. */
   silenceMinMs: 1_000,
+  /** Kept of the reason of a failure; the rest is cut off. */
+  reasonMaxBytes: 1_024,
+
+  // Handlers over HTTP
+  /** Time for one request to a handler unless its settings say otherwise. */
+  handlerTimeoutDefaultMs: 30_000,
+  /** Longest `timeout` of a handler, and longest Retry-After that is heeded. */
+  handlerWaitMaxMs: 3_600_000,
+  /** Deliveries that a node runs at once for one handler unless its settings say otherwise. */
+  handlerSlotsDefaultCount: 16,
+  /** Largest `concurrency` of a handler. */
+  handlerSlotsMaxCount: 1_024,
+  /** Longest answer of a handler: the largest record with every byte escaped. */
+  handlerAnswerMaxBytes: 8_388_608,
+  /** The back-off after failed deliveries doubles up to this, unless `delay` is longer. */
+  handlerBackoffMaxMs: 300_000,
+  /** Requests in a row that find a handler down before its breaker opens. */
+  breakerFailuresCount: 5,
+  /** Pause before the first probe of a handler that is down. */
+  probeMinMs: 250,
+  /** Longest pause between two probes. */
+  probeMaxMs: 5_000,
 
   // Documents
   /** Longest name of a source of documents, of UTF-8. */

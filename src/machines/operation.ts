@@ -46,6 +46,8 @@ export const operationCodes = {
   sessionStore: 69,
   sessionTake: 70,
   sessionRevive: 71,
+  sessionOpen: 72,
+  sessionSignal: 73,
   sessionKinds: 80,
   sessionNameKinds: 81,
   sessionCloseKind: 82,

@@ -4,25 +4,49 @@ import { checksum, checksumNext } from "../../base/checksum.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";
 import { ownerBytes } from "../owner.ts";
 
-/** Of code and body, without the owner. */
-export function operationChecksum({ buffer, code, bodyStart, end }: OperationReader): number {
-  let body: number;
-  if (code === operationCodes.sessionNew)
-    body = checksum(buffer.subarray(bodyStart + ownerBytes, end));
-  else if (code === operationCodes.group) body = groupChecksum(buffer, bodyStart, end);
-  else body = checksum(buffer.subarray(bodyStart, end));
-  return (body ^ Math.imul(code, 0x9e3779b1)) >>> 0;
+/** A repetition may come by another connection and from another trace, so these do not count. */
+interface Sender {
+  /** The body begins with an owner of so many bytes. */
+  readonly ownerBytes: number;
+  /** A traceparent follows (u8 bytes, text). Without it, this is an operation of that code. */
+  readonly untracedCode?: number;
 }
 
-/** The body of an operation that opens a session begins with its owner, and a repetition may come by another connection. */
+const senders: ReadonlyMap<number, Sender> = new Map([
+  [operationCodes.sessionNew, { ownerBytes }],
+  [operationCodes.sessionOpen, { ownerBytes, untracedCode: operationCodes.sessionNew }],
+]);
+
+/** Of code and body, without the sender. */
+export function operationChecksum({ buffer, code, bodyStart, end }: OperationReader): number {
+  const sender = senders.get(code);
+  const start = sender === undefined ? bodyStart : behind(sender, buffer, bodyStart);
+  const body =
+    code === operationCodes.group
+      ? groupChecksum(buffer, start, end)
+      : checksum(buffer.subarray(start, end));
+  return (body ^ Math.imul(sender?.untracedCode ?? code, 0x9e3779b1)) >>> 0;
+}
+
 function groupChecksum(buffer: Buffer, start: number, end: number): number {
   let sum = checksum(buffer.subarray(start, start));
   let from = start;
   for (let at = start + 2; at < end; at += 4 + buffer.readUInt32LE(at)) {
-    if (buffer[at + 4] !== operationCodes.sessionNew) continue;
-    const owner = at + 6 + must(buffer[at + 5]);
-    sum = checksumNext(sum, buffer.subarray(from, owner));
-    from = owner + ownerBytes;
+    const sender = senders.get(must(buffer[at + 4]));
+    if (sender === undefined) continue;
+    sum = checksumNext(sum, buffer.subarray(from, at));
+    const bodyStart = at + 6 + must(buffer[at + 5]);
+    from = behind(sender, buffer, bodyStart);
+    // The header as it would be without the traceparent.
+    const header = Buffer.from(buffer.subarray(at, bodyStart));
+    header.writeUInt32LE(buffer.readUInt32LE(at) - (from - bodyStart - sender.ownerBytes));
+    if (sender.untracedCode !== undefined) header[4] = sender.untracedCode;
+    sum = checksumNext(sum, header);
   }
   return checksumNext(sum, buffer.subarray(from, end));
+}
+
+function behind(sender: Sender, buffer: Buffer, bodyStart: number): number {
+  const at = bodyStart + sender.ownerBytes;
+  return sender.untracedCode === undefined ? at : at + 1 + must(buffer[at]);
 }
