@@ -5,11 +5,11 @@
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { SystemClock } from "../../src/base/system-clock.ts";
-import { HybridClock } from "../../src/documents/hybrid-clock.ts";
+import { HybridClock } from "../../src/documents/order/hybrid-clock.ts";
 import { decodeMessage, transactionText } from "../../src/documents/links/wire.ts";
-import { Replica } from "../../src/documents/replica.ts";
+import { Replica } from "../../src/documents/order/replica.ts";
 import type { WireTransaction } from "../../src/documents/exchange.ts";
-import type { StoredTransaction } from "../../src/documents/ledger.ts";
+import type { StoredTransaction } from "../../src/documents/order/ledger.ts";
 import type { Json, JsonObject } from "../../src/patch/json.ts";
 import type { Client, Library, Update } from "./library.ts";
 

@@ -4,7 +4,7 @@
  */
 import { TrubaError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
-import { documentsGroup } from "../documents/journal.ts";
+import { documentsGroup } from "../documents/storage/journal.ts";
 import { checkCheckpoints } from "../state/checkpoint-check.ts";
 import type { CheckpointReport } from "../state/checkpoint-check.ts";
 import { Replay } from "../wal/replay.ts";

@@ -1,7 +1,7 @@
 /** What has come from peers and waits for the turn, in which all of it is one merge, and who brought it. */
 import { limits } from "../base/limits.ts";
 import type { ReceivedSummary, Sender, WireTransaction } from "./exchange.ts";
-import type { Received } from "./replica-answers.ts";
+import type { Received } from "./order/replica-answers.ts";
 import type { Source } from "./vocabulary.ts";
 
 /** What Truba adds to a patch takes less. */

@@ -7,8 +7,8 @@
 import { must } from "../base/assert.ts";
 import type { Json } from "../patch/json.ts";
 import { limits } from "../base/limits.ts";
-import type { FoldChange } from "./fold-change.ts";
-import type { Replica } from "./replica.ts";
+import type { FoldChange } from "./order/fold-change.ts";
+import type { Replica } from "./order/replica.ts";
 import type { DocumentEvent, DocumentView, Stamp, VectorClock, VerdictOf } from "./vocabulary.ts";
 
 /** A document as of one batch. `text` and `hash` are there if somebody wanted them. */

@@ -14,12 +14,12 @@ import { TimeSlice } from "../state/time-slice.ts";
 import type { Wal } from "../wal/wal.ts";
 import { nameOfDirectory } from "./document-name.ts";
 import type { DocumentSlot } from "./document-slot.ts";
-import { DocumentStore, type StoreParts, noFiles } from "./document-store.ts";
-import { Journal, documentsGroup } from "./journal.ts";
-import type { JournalRecord } from "./journal-batch.ts";
-import { isGivenUp, missingCheckpoint } from "./missing-files.ts";
-import { firstStamp, laterStamp } from "./stamp.ts";
-import { openStore } from "./store-opening.ts";
+import { DocumentStore, type StoreParts, noFiles } from "./storage/document-store.ts";
+import { Journal, documentsGroup } from "./storage/journal.ts";
+import type { JournalRecord } from "./storage/journal-batch.ts";
+import { isGivenUp, missingCheckpoint } from "./storage/missing-files.ts";
+import { firstStamp, laterStamp } from "./order/stamp.ts";
+import { openStore } from "./storage/store-opening.ts";
 import type { Source, Stamp } from "./vocabulary.ts";
 
 export interface RecoveryParts {

@@ -16,16 +16,16 @@ import { DocumentCounters } from "./document-counters.ts";
 import { checkDocumentName, directoryOf } from "./document-name.ts";
 import { freshSource, recoverDocuments } from "./document-recovery.ts";
 import { DocumentSlot } from "./document-slot.ts";
-import { DocumentStore, type StoreParts, noFiles } from "./document-store.ts";
-import type { HybridClock } from "./hybrid-clock.ts";
+import { DocumentStore, type StoreParts, noFiles } from "./storage/document-store.ts";
+import type { HybridClock } from "./order/hybrid-clock.ts";
 import { IdleDocuments } from "./idle-documents.ts";
-import { Journal } from "./journal.ts";
+import { Journal } from "./storage/journal.ts";
 import { KnownNodes } from "./known-nodes.ts";
 import { OwnClock } from "./own-clock.ts";
-import type { Replica } from "./replica.ts";
-import type { ReplicaBase } from "./replica-base.ts";
-import { firstStamp } from "./stamp.ts";
-import { openStore } from "./store-opening.ts";
+import type { Replica } from "./order/replica.ts";
+import type { ReplicaBase } from "./order/replica-base.ts";
+import { firstStamp } from "./order/stamp.ts";
+import { openStore } from "./storage/store-opening.ts";
 import type { Source, Stamp } from "./vocabulary.ts";
 
 export interface ShelfParts {

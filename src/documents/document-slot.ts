@@ -6,19 +6,19 @@
  */
 import { nextTurn } from "../base/clock.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
-import { makeCheckpoint } from "./checkpoint-maker.ts";
+import { makeCheckpoint } from "./storage/checkpoint-maker.ts";
 import { Document } from "./document.ts";
 import type { DocumentHost } from "./document.ts";
-import type { DocumentStore } from "./document-store.ts";
+import type { DocumentStore } from "./storage/document-store.ts";
 import type { WireTransaction } from "./exchange.ts";
-import type { KeptTransaction } from "./journal-batch.ts";
+import type { KeptTransaction } from "./storage/journal-batch.ts";
 import { defaultDocument } from "./document-name.ts";
-import { withRetention } from "./document-retention.ts";
-import { KeptTail } from "./kept-tail.ts";
-import { Replica } from "./replica.ts";
-import type { ReplicaBase } from "./replica-base.ts";
-import { firstStamp, laterStamp } from "./stamp.ts";
-import { Unplaced } from "./unplaced.ts";
+import { withRetention } from "./storage/retention.ts";
+import { KeptTail } from "./storage/journal-tail.ts";
+import { Replica } from "./order/replica.ts";
+import type { ReplicaBase } from "./order/replica-base.ts";
+import { firstStamp, laterStamp } from "./order/stamp.ts";
+import { Unplaced } from "./storage/unplaced.ts";
 import type { Source, Stamp, VectorClock } from "./vocabulary.ts";
 
 export class DocumentSlot {

@@ -21,17 +21,17 @@ import {
   versionOf,
   viewOf,
 } from "./document-progress.ts";
-import { DocumentWaits } from "./document-waits.ts";
+import { DocumentWaits } from "./wait-queue.ts";
 import { DocumentWatchers } from "./document-watchers.ts";
 import type { ReceivedSummary, Sender, WireTransaction } from "./exchange.ts";
-import type { FoldChange } from "./fold-change.ts";
-import type { HybridClock } from "./hybrid-clock.ts";
-import type { Journal } from "./journal.ts";
-import type { KeptTail } from "./kept-tail.ts";
-import type { StoredTransaction } from "./ledger.ts";
-import type { Replica } from "./replica.ts";
-import type { IssueOptions } from "./replica-answers.ts";
-import { compareStamps, earlierStamp } from "./stamp.ts";
+import type { FoldChange } from "./order/fold-change.ts";
+import type { HybridClock } from "./order/hybrid-clock.ts";
+import type { Journal } from "./storage/journal.ts";
+import type { KeptTail } from "./storage/journal-tail.ts";
+import type { StoredTransaction } from "./order/ledger.ts";
+import type { Replica } from "./order/replica.ts";
+import type { IssueOptions } from "./order/replica-answers.ts";
+import { compareStamps, earlierStamp } from "./order/stamp.ts";
 import type { Rejection, Source, Stamp } from "./vocabulary.ts";
 
 /** What a document needs of the node's documents. */

@@ -10,11 +10,11 @@ import type { Document } from "./document.ts";
 import { viewOf } from "./document-progress.ts";
 import type { DocumentCounters } from "./document-counters.ts";
 import { checkDocumentName, defaultDocument } from "./document-name.ts";
-import { DocumentReader } from "./document-reader.ts";
-import { decodeBase } from "./document-retention.ts";
+import { DocumentReader } from "./history-reader.ts";
+import { decodeBase } from "./storage/retention.ts";
 import { DocumentShelf, type ShelfParts } from "./document-shelf.ts";
 import type { DocumentSlot } from "./document-slot.ts";
-import { DocumentStanding } from "./document-standing.ts";
+import { DocumentStanding } from "./member-reports.ts";
 import type {
   ClockOf,
   DocumentExchange,

@@ -4,7 +4,7 @@
  * Whoever is told a clock is told before, on the same link, whom its teller knows (`links/truba-link.ts`). So a node that has been met by one is counted by all before clocks from after that meeting are.
  */
 import { limits } from "../base/limits.ts";
-import type { Journal } from "./journal.ts";
+import type { Journal } from "./storage/journal.ts";
 import type { Source } from "./vocabulary.ts";
 
 export class KnownNodes {

@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
 import { SystemClock } from "../../src/base/system-clock.ts";
-import { documentsGroup } from "../../src/documents/journal.ts";
+import { documentsGroup } from "../../src/documents/storage/journal.ts";
 import type { Node } from "../../src/node/node.ts";
 import { carry, openWorld, until } from "./documents-world.ts";
 

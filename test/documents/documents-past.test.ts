@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SystemClock } from "../../src/base/system-clock.ts";
-import { HybridClock } from "../../src/documents/hybrid-clock.ts";
-import { Replica } from "../../src/documents/replica.ts";
+import { HybridClock } from "../../src/documents/order/hybrid-clock.ts";
+import { Replica } from "../../src/documents/order/replica.ts";
 import type { WireTransaction } from "../../src/documents/exchange.ts";
 import type { Json } from "../../src/patch/json.ts";
 import { Follower, openWorld, until } from "./documents-world.ts";

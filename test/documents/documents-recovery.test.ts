@@ -5,7 +5,7 @@ import { TrubaError } from "../../src/base/errors.ts";
 import { limits } from "../../src/base/limits.ts";
 import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
 import { directoryOf } from "../../src/documents/document-name.ts";
-import { documentsGroup } from "../../src/documents/journal.ts";
+import { documentsGroup } from "../../src/documents/storage/journal.ts";
 import type { Replication } from "../../src/node/replication.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { openWorld, until } from "./documents-world.ts";

@@ -1,0 +1,242 @@
+/**
+ * The transactions of one source, from its first on without a gap; what came early is held back.
+ *
+ * Invariant (I2): Ids go up by one; what stands under an Id never changes. Stamps never go down along a source: one that would, takes the stamp of the one before.
+ */
+import { assert, must } from "../../base/assert.ts";
+import { limits } from "../../base/limits.ts";
+import type { Entry } from "./order-entry.ts";
+import type { AdoptedRange, SourceCount } from "./order-metadata.ts";
+import type { ReplicaBase, SourceBase } from "./replica-base.ts";
+import type { Source, Stamp } from "../vocabulary.ts";
+
+/** Entries between two marks. */
+const markEvery = 1_024;
+
+/** A transaction that came before one that is missing. */
+export interface Held {
+  readonly payload: string;
+  readonly plain: boolean;
+}
+
+/** An adoption of transactions that are not here yet. */
+export interface PendingAdoption extends AdoptedRange {
+  readonly stamp: Stamp;
+  readonly adopter: Source;
+}
+
+export class SourceLog {
+  readonly source: Source;
+  /** It counts from 0; known when its first transaction is here. */
+  zeroBased = false;
+  /** Its last transactions have stamps, so it is a Truba node's; not before the first has. */
+  stamp: Stamp | undefined = undefined;
+  /** What it had seen of others, as of its last transaction. */
+  readonly seen = new Map<Source, number>();
+  adoptions: PendingAdoption[] = [];
+  /** By wire Id. */
+  readonly held = new Map<number, Held>();
+  /** Settled without a gap from the first on, and settled above that. */
+  settled = 0;
+  readonly ahead = new Set<number>();
+  #before = 0;
+  #entries: Entry[] = [];
+  /** The first so many of these may leave memory. */
+  #released = 0;
+  /** As of the last one that left memory. */
+  #beforeStamp: Stamp | undefined = undefined;
+  #beforeSeen: ReadonlyMap<Source, number> = new Map();
+  /** By Id: what it had seen before every so many transactions, of those in memory. */
+  readonly #marks = new Map<number, ReadonlyMap<Source, number>>();
+
+  constructor(source: Source, base?: SourceBase) {
+    this.source = source;
+    if (base === undefined) return;
+    this.#before = base.count;
+    this.settled = base.count;
+    for (const id of base.ahead ?? []) this.ahead.add(id);
+    this.zeroBased = base.zeroBased === true;
+    if (base.stamp !== undefined) {
+      this.stamp = { ms: base.stamp[0], counter: base.stamp[1] };
+      this.#beforeStamp = this.stamp;
+    }
+    for (const [other, count] of base.seen ?? []) this.seen.set(other, count);
+    this.#beforeSeen = new Map(this.seen);
+  }
+
+  /** How many transactions are here or were, the Id of the last. */
+  get count(): number {
+    return this.#before + this.#entries.length;
+  }
+
+  /** How many have left memory. */
+  get before(): number {
+    return this.#before;
+  }
+
+  /** In memory, in order of Id; not to be kept. */
+  get entries(): readonly Entry[] {
+    return this.#entries;
+  }
+
+  /** `undefined`: not here, or no more in memory. */
+  entry(id: number): Entry | undefined {
+    return this.#entries[id - this.#before - 1];
+  }
+
+  append(entry: Entry): void {
+    assert(entry.id === this.count + 1, "the Ids of a source have no gaps");
+    if (entry.id % markEvery === 0) this.#marks.set(entry.id, new Map(this.seen));
+    this.#entries.push(entry);
+    if (entry.stamped) this.stamp = { ms: entry.ms, counter: entry.counter };
+    see(this.seen, entry.seen);
+  }
+
+  /** Keeps what came early. Says no if there is no room for more. */
+  hold(wireId: number, held: Held): boolean {
+    if (this.held.size >= limits.documentGapMaxCount) return false;
+    this.held.set(wireId, held);
+    return true;
+  }
+
+  /** The next one, if it was held back. */
+  takeHeld(): Held | undefined {
+    if (this.held.size === 0) return undefined;
+    const wireId = this.wireId(this.count + 1);
+    const held = this.held.get(wireId);
+    if (held !== undefined) this.held.delete(wireId);
+    return held;
+  }
+
+  wireId(id: number): number {
+    return this.zeroBased ? id - 1 : id;
+  }
+
+  /** Ranges of wire Ids that are missing before what is held back. */
+  gaps(): { from: number; to: number }[] {
+    const gaps: { from: number; to: number }[] = [];
+    let next = this.wireId(this.count + 1);
+    for (const wireId of [...this.held.keys()].sort((a, b) => a - b)) {
+      if (wireId > next) gaps.push({ from: next, to: wireId - 1 });
+      next = wireId + 1;
+    }
+    return gaps;
+  }
+
+  /** The least stamp that was given to a transaction that had not come yet. */
+  adoptedStamp(id: number): Stamp | undefined {
+    let least: Stamp | undefined;
+    for (const { first, last, stamp } of this.adoptions) {
+      if (id < first || id > last) continue;
+      if (least === undefined || stamp.ms < least.ms) least = stamp;
+      else if (stamp.ms === least.ms && stamp.counter < least.counter) least = stamp;
+    }
+    // Nothing of these is still to come.
+    if (least !== undefined) this.adoptions = this.adoptions.filter(({ last }) => last > id);
+    return least;
+  }
+
+  /** This one is settled: it will not be undone any more. */
+  settle(id: number): void {
+    if (id !== this.settled + 1) {
+      this.ahead.add(id);
+      return;
+    }
+    this.settled = id;
+    while (this.ahead.size > 0 && this.ahead.delete(this.settled + 1)) this.settled++;
+  }
+
+  /** What this one's author had seen of others, as of each of its transactions `first` to `last`, which are in memory. */
+  *seenAlong(
+    first: number,
+    last: number,
+  ): Generator<{ readonly entry: Entry; readonly seen: ReadonlyMap<Source, number> }> {
+    const mark = this.#marks.get(first - (first % markEvery));
+    const seen = new Map(mark ?? this.#beforeSeen);
+    let id = mark === undefined ? this.#before + 1 : first - (first % markEvery);
+    for (; id <= last; id++) {
+      const entry = must(this.entry(id));
+      see(seen, entry.seen);
+      if (id >= first) yield { entry, seen };
+    }
+  }
+
+  /** Those that are settled and were released from the order may leave memory; {@link trim} takes them out. */
+  release(): void {
+    for (; this.#released < this.#entries.length; this.#released++) {
+      const { settled, placed } = must(this.#entries[this.#released]);
+      if (!settled || placed) break;
+    }
+  }
+
+  /** What was released leaves memory: all at once, for what stays has to move. */
+  trim(): void {
+    const gone = this.#released;
+    if (gone === 0) return;
+    const id = this.#before + gone;
+    const [last] = this.seenAlong(id, id);
+    const { entry, seen } = must(last);
+    this.#beforeSeen = seen;
+    this.#beforeStamp = stampOf(entry);
+    this.#entries = this.#entries.slice(gone);
+    this.#before = id;
+    this.#released = 0;
+    for (const mark of this.#marks.keys()) if (mark <= id) this.#marks.delete(mark);
+  }
+
+  /** Adoptions that count for what is not settled. */
+  openAdoptions(): ReplicaBase["adoptions"][number][] {
+    const { source } = this;
+    const open: [Source, number, number, number, number, Source][] = [];
+    for (const { first, last, stamp, adopter } of this.adoptions)
+      open.push([source, first, last, stamp.ms, stamp.counter, adopter]);
+    for (let at = Math.max(0, this.settled - this.#before); at < this.#entries.length; at++) {
+      const { id, ms, counter, stamped, settled } = must(this.#entries[at]);
+      // Whose it was does not matter: it is here.
+      if (!stamped && !settled && ms !== Infinity) open.push([source, id, id, ms, counter, source]);
+    }
+    return open;
+  }
+
+  base(): SourceBase {
+    const seen = this.#seenAtSettled();
+    const stamp = this.#settledStamp();
+    return {
+      source: this.source,
+      count: this.settled,
+      ...(this.ahead.size > 0 ? { ahead: [...this.ahead] } : {}),
+      ...(stamp === undefined ? {} : { stamp: [stamp.ms, stamp.counter] }),
+      ...(this.zeroBased ? { zeroBased: true } : {}),
+      ...(seen.size > 0 ? { seen: [...seen] } : {}),
+    };
+  }
+
+  #seenAtSettled(): ReadonlyMap<Source, number> {
+    if (this.settled <= this.#before) return this.#beforeSeen;
+    const [last] = this.seenAlong(this.settled, this.settled);
+    return must(last).seen;
+  }
+
+  #settledStamp(): Stamp | undefined {
+    const last = this.entry(this.settled);
+    return last === undefined ? this.#beforeStamp : stampOf(last);
+  }
+}
+
+function stampOf({ stamped, ms, counter }: Entry): Stamp | undefined {
+  return stamped ? { ms, counter } : undefined;
+}
+
+function see(seen: Map<Source, number>, delta: readonly SourceCount[] | undefined): void {
+  if (delta === undefined) return;
+  for (const { source, count } of delta) {
+    if (count > (seen.get(source) ?? 0)) seen.set(source, count);
+  }
+}
+
+/** Whether a peer may name a transaction so. */
+export function isWireId(value: unknown): value is number {
+  return (
+    Number.isSafeInteger(value) && Number(value) >= 0 && Number(value) < Number.MAX_SAFE_INTEGER
+  );
+}

@@ -1,0 +1,133 @@
+/**
+ * What a document's next checkpoint has: its transactions that are not in history yet, the places that were settled since the last one, and the document at the end of the settled part.
+ *
+ * The document goes on while this works in slices: what it looks at (settled places, transactions that were taken) does not change any more.
+ */
+import { must } from "../../base/assert.ts";
+import type { Clock } from "../../base/clock.ts";
+import { TimeSlice } from "../../state/time-slice.ts";
+import type { Document } from "../document.ts";
+import type { CheckpointHead } from "./checkpoint-format.ts";
+import type { CheckpointContent } from "./document-store.ts";
+import { encodeHistory, encodeOrder } from "./history-record.ts";
+import type { Unplaced } from "./unplaced.ts";
+import type { PlacedTransaction, Source } from "../vocabulary.ts";
+
+/** Places that are asked of the replica at once: each is read from its text. */
+const placesAtOnce = 64;
+
+/** History that is written between two looks at the clock: on the slowest machine too, a checkpoint must be faster than the writes that go on meanwhile. */
+const bytesPerLook = 65_536;
+
+/** Places that are released at once, when they are in files. */
+const releasedAtOnce = 1_024;
+
+export interface MadeCheckpoint {
+  readonly content: CheckpointContent;
+  /** What it has stands in the journal up to here. */
+  readonly index: number;
+  /** It is durable: what it has leaves memory. */
+  written(): Promise<void>;
+}
+
+export interface CheckpointFacts {
+  readonly clock: Clock;
+  readonly document: Document;
+  readonly unplaced: Unplaced;
+  /** The last journal entry that is closed: what comes now goes into later ones. */
+  readonly closed: number;
+  readonly begin: CheckpointHead["begin"];
+  /** Places in the order file so far. */
+  readonly ordered: number;
+}
+
+/** All that the document holds now goes into it, durable or not: it must be durable before this is written. */
+export async function makeCheckpoint(facts: CheckpointFacts): Promise<MadeCheckpoint> {
+  const { clock, document, unplaced } = facts;
+  const { replica, tail, index, name } = document;
+  const orderAnew = document.orderIsStale;
+  // More may come behind these while this works.
+  const { entries, length } = tail;
+  const before = tail.before;
+  const counts = tail.lasts();
+  const base = replica.base();
+  const cuts = [...counts.keys()].flatMap((source): (readonly [Source, number])[] => {
+    const cut = replica.cutOf(source);
+    return cut === undefined ? [] : [[source, cut]];
+  });
+  const hash = document.idle && replica.transactions === base.transactions ? replica.hash() : null;
+  const slice = new TimeSlice(clock);
+  const history: Buffer[] = [];
+  let bytes = 0;
+  for (let n = 0; n < length; n++) {
+    const { transaction } = must(entries[n]);
+    const record = encodeHistory(transaction);
+    history.push(record);
+    unplaced.add(transaction.source, transaction.id, before + n + 1);
+    bytes += record.length;
+    if (bytes < bytesPerLook) continue;
+    bytes = 0;
+    if (slice.isOver()) await slice.rest();
+  }
+  for (const [source, cut] of cuts) unplaced.removeAbove(source, cut);
+  const order: Buffer[] = [];
+  for (let place = (orderAnew ? 0 : facts.ordered) + 1; place <= base.transactions;) {
+    const piece = replica.placed(place, Math.min(placesAtOnce, base.transactions - place + 1));
+    for (const each of piece) order.push(encodeOrder(orderRecordOf(each, unplaced)));
+    place += piece.length;
+    if (slice.isOver()) await slice.rest();
+  }
+  // The first history record that the base does not cover.
+  const restoreFrom = Math.min(unplaced.lowest, before + length + 1);
+  return {
+    content: {
+      head: {
+        name,
+        source: replica.source,
+        // More of the document may come into the entry that is gathered now, which the files must not be said to have.
+        index: Math.min(index, facts.closed),
+        counts: [...counts],
+        cuts,
+        restoreFrom,
+        begin: facts.begin,
+        hash,
+      },
+      base,
+      history,
+      order,
+      orderAnew,
+      inNewFiles: false,
+    },
+    index,
+    async written() {
+      slice.restart();
+      // One that is being folded anew has noted some of these places before they were given.
+      if (document.replica !== replica || document.ready !== undefined) {
+        await unplaced.giveBack(slice);
+        return;
+      }
+      unplaced.written();
+      document.orderIsStale &&= !orderAnew;
+      for (let place = replica.trimmed; place < base.transactions;) {
+        place = Math.min(place + releasedAtOnce, base.transactions);
+        replica.release(place);
+        if (slice.isOver()) await slice.rest();
+      }
+      replica.trim();
+    },
+  };
+}
+
+function orderRecordOf(
+  placed: PlacedTransaction,
+  unplaced: Unplaced,
+): Parameters<typeof encodeOrder>[0] {
+  const { source, id, stamp, kind, verdict, seen } = placed;
+  return {
+    history: unplaced.place(source, id),
+    stamp,
+    kind,
+    rejection: verdict.kind === "rejected" ? verdict : undefined,
+    seen,
+  };
+}

@@ -1,0 +1,54 @@
+/**
+ * Files of documents that must be there and are not: a restore has left them out, or somebody has removed them. What they held is trimmed from the log, so without them a document would be as it was long ago,
+ * or new, and Ids that were used would be given out again.
+ *
+ * Who has them no more, and can do without, says so: an empty file `given-up`, alone in the document's directory. The document then begins anew, and comes back from peers as far as they have it.
+ */
+import { TrubaError } from "../../base/errors.ts";
+import type { FileSystem } from "../../base/file-system.ts";
+import type { CheckpointHead } from "./checkpoint-format.ts";
+import { checkpointName, checkpointNumber } from "./checkpoint-format.ts";
+import { directoryOf } from "../document-name.ts";
+import { recordFileName } from "./record-format.ts";
+
+const givenUpName = "given-up";
+
+/** Says that the document's directory stands for nothing. */
+export function isGivenUp(files: FileSystem, directory: string): boolean {
+  if (!files.existsSync(directory)) return false;
+  const names = files.listSync(directory);
+  return names.length === 1 && names[0] === givenUpName;
+}
+
+/** `directory`: of all documents. `checkpoint`: its newest, as the log has it. `undefined`: it is there. */
+export function missingCheckpoint(
+  files: FileSystem,
+  directory: string,
+  { document, checkpoint }: { readonly document: string; readonly checkpoint: number },
+): TrubaError | undefined {
+  const own = `${directory}/${directoryOf(document)}`;
+  if (!files.existsSync(directory)) return missing(directory, document);
+  if (!files.existsSync(own)) return missing(own, document);
+  const newest = Math.max(0, ...files.listSync(own).map((name) => checkpointNumber(name) ?? 0));
+  if (newest >= checkpoint) return undefined;
+  return missing(`${own}/${checkpointName(checkpoint)}`, document);
+}
+
+/** `names`: what the document's directory has. */
+export function missingHistory(
+  names: readonly string[],
+  directory: string,
+  { name: document, history }: CheckpointHead,
+): TrubaError | undefined {
+  const there = new Set(names);
+  const lost = history.map(({ file }) => recordFileName("history", file));
+  const first = lost.find((name) => !there.has(name));
+  return first === undefined ? undefined : missing(`${directory}/${first}`, document);
+}
+
+function missing(path: string, document: string): TrubaError {
+  return new TrubaError(
+    "DATADAMAGED",
+    `${path} is missing, which has a part of document ${document}; put it back, or see "Missing files" in docs/documents-format.md`,
+  );
+}

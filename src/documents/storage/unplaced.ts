@@ -1,0 +1,128 @@
+/**
+ * Which history records hold the transactions that have no place in the order file yet.
+ *
+ * There may be a million, and a checkpoint works in short slices, so they stand in pages by Id: a map of that many would stop everybody each time it grows.
+ */
+import { must } from "../../base/assert.ts";
+import type { TimeSlice } from "../../state/time-slice.ts";
+import type { Source } from "../vocabulary.ts";
+
+const pageIds = 1_024;
+
+interface Page {
+  /** By Id; 0 = none. */
+  readonly numbers: Float64Array;
+  count: number;
+}
+
+/** Numbers of history records by the Ids of one source; the higher the Id, the higher the number. */
+class NumbersById {
+  readonly #pages = new Map<number, Page>();
+
+  get(id: number): number | undefined {
+    return this.#pages.get(Math.floor(id / pageIds))?.numbers[id % pageIds] || undefined;
+  }
+
+  set(id: number, number: number): void {
+    const index = Math.floor(id / pageIds);
+    let page = this.#pages.get(index);
+    if (page === undefined) {
+      page = { numbers: new Float64Array(pageIds), count: 0 };
+      this.#pages.set(index, page);
+    }
+    if (page.numbers[id % pageIds] === 0) page.count++;
+    page.numbers[id % pageIds] = number;
+  }
+
+  delete(id: number): void {
+    const index = Math.floor(id / pageIds);
+    const page = this.#pages.get(index);
+    if (page === undefined || page.numbers[id % pageIds] === 0) return;
+    page.numbers[id % pageIds] = 0;
+    page.count--;
+    if (page.count === 0) this.#pages.delete(index);
+  }
+
+  /** Infinity: there is none. */
+  get lowest(): number {
+    let first = Infinity;
+    for (const index of this.#pages.keys()) first = Math.min(first, index);
+    return this.#pages.get(first)?.numbers.find((number) => number > 0) ?? Infinity;
+  }
+
+  *[Symbol.iterator](): Generator<readonly [id: number, number: number], void, void> {
+    for (const [index, { numbers }] of this.#pages)
+      for (const [at, number] of numbers.entries())
+        if (number > 0) yield [index * pageIds + at, number];
+  }
+}
+
+type Numbers = Map<Source, NumbersById>;
+
+export class Unplaced {
+  readonly #numbers: Numbers = new Map();
+  /** Those that have a place in a checkpoint that is not known to be durable. */
+  #placed: Numbers = new Map();
+
+  add(source: Source, id: number, number: number): void {
+    addTo(this.#numbers, source, id, number);
+  }
+
+  /** The number of one that gets its place; again, if the checkpoint before was not written. */
+  place(source: Source, id: number): number {
+    const own = this.#numbers.get(source);
+    const number = own?.get(id);
+    if (number === undefined)
+      return must(
+        this.#placed.get(source)?.get(id),
+        `transaction ${id} of ${source} is in history`,
+      );
+    own?.delete(id);
+    addTo(this.#placed, source, id, number);
+    return number;
+  }
+
+  /** The places are in files. */
+  written(): void {
+    this.#placed = new Map();
+  }
+
+  /** All places are to be given anew. */
+  async giveBack(slice: TimeSlice): Promise<void> {
+    const placed = this.#placed;
+    this.#placed = new Map();
+    for (const [source, own] of placed) {
+      for (const [id, number] of own) {
+        this.add(source, id, number);
+        if (slice.isOver()) await slice.rest();
+      }
+    }
+  }
+
+  clear(): void {
+    this.#numbers.clear();
+    this.#placed.clear();
+  }
+
+  /** Transactions above the cut of an eviction never get a place. */
+  removeAbove(source: Source, cut: number): void {
+    const own = this.#numbers.get(source);
+    for (const [id] of own ?? []) if (id > cut) own?.delete(id);
+  }
+
+  /** The lowest; Infinity: there are none. */
+  get lowest(): number {
+    let lowest = Infinity;
+    for (const own of this.#numbers.values()) lowest = Math.min(lowest, own.lowest);
+    return lowest;
+  }
+}
+
+function addTo(numbers: Numbers, source: Source, id: number, number: number): void {
+  let own = numbers.get(source);
+  if (own === undefined) {
+    own = new NumbersById();
+    numbers.set(source, own);
+  }
+  own.set(id, number);
+}
