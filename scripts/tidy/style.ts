@@ -7,6 +7,8 @@ const fileMaxLines = 400;
 /** They own state, or are one table, that is worse apart than long. */
 const stateOwners: ReadonlySet<string> = new Set([
   "src/documents/document.ts",
+  "src/documents/documents.ts",
+  "src/documents/order/replica.ts",
   "src/node/node.ts",
   "src/base/limits.ts",
   "src/base/error-table.ts",

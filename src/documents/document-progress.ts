@@ -23,7 +23,7 @@ export interface Version {
 
 export type Need = "facts" | "hash" | "text";
 
-export interface Asker {
+export interface VersionWaiter {
   readonly need: Need;
   readonly done: (version: Version) => void;
   readonly failed: (error: Error) => void;
@@ -71,7 +71,7 @@ export interface Sealed {
   readonly index: number;
   readonly change: GatheredChange;
   readonly version: Version;
-  readonly askers: readonly Asker[];
+  readonly waiters: readonly VersionWaiter[];
   /** Own transactions at or before this are in this batch or in one before it. */
   readonly promise: Stamp | undefined;
   /** The frontier that this batch writes down. */
@@ -80,7 +80,7 @@ export interface Sealed {
 
 export class DocumentProgress {
   #change = new GatheredChange();
-  #askers: Asker[] = [];
+  #waiters: VersionWaiter[] = [];
   #sealed: Sealed[] = [];
 
   get change(): GatheredChange {
@@ -89,7 +89,7 @@ export class DocumentProgress {
 
   /** Nothing is gathered, and nothing sealed waits for the disk. */
   get idle(): boolean {
-    return this.#sealed.length === 0 && this.#askers.length === 0 && !this.#change.any;
+    return this.#sealed.length === 0 && this.#waiters.length === 0 && !this.#change.any;
   }
 
   /** Sealed batches that are not durable. */
@@ -97,25 +97,25 @@ export class DocumentProgress {
     return this.#sealed.length;
   }
 
-  ask(asker: Asker): void {
-    this.#askers.push(asker);
+  ask(waiter: VersionWaiter): void {
+    this.#waiters.push(waiter);
   }
 
   /** The strongest need of those who asked; `undefined`: nobody did. */
   get need(): Need | undefined {
     let need: Need | undefined;
-    for (const asker of this.#askers) {
-      if (asker.need === "text") return "text";
-      if (asker.need === "hash" || need === undefined) need = asker.need;
+    for (const waiter of this.#waiters) {
+      if (waiter.need === "text") return "text";
+      if (waiter.need === "hash" || need === undefined) need = waiter.need;
     }
     return need;
   }
 
   /** Closes what was gathered. */
-  seal(batch: Omit<Sealed, "change" | "askers">): void {
-    this.#sealed.push({ ...batch, change: this.#change, askers: this.#askers });
+  seal(batch: Omit<Sealed, "change" | "waiters">): void {
+    this.#sealed.push({ ...batch, change: this.#change, waiters: this.#waiters });
     this.#change = new GatheredChange();
-    this.#askers = [];
+    this.#waiters = [];
   }
 
   /** The next sealed batch that is durable; it is taken away. */
@@ -127,10 +127,10 @@ export class DocumentProgress {
   fail(error: Error): void {
     const sealed = this.#sealed;
     this.#sealed = [];
-    for (const { askers } of sealed) for (const asker of askers) asker.failed(error);
-    const askers = this.#askers;
-    this.#askers = [];
-    for (const asker of askers) asker.failed(error);
+    for (const { waiters } of sealed) for (const waiter of waiters) waiter.failed(error);
+    const waiters = this.#waiters;
+    this.#waiters = [];
+    for (const waiter of waiters) waiter.failed(error);
   }
 }
 

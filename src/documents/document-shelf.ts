@@ -68,7 +68,7 @@ export class DocumentShelf implements DocumentHost {
   readonly #durableListeners = new Set<(name: string) => void>();
   #watchers = 0;
   #peers = 0;
-  #confirmed: number;
+  #committed: number;
   #failed: Error | undefined;
   readonly #idle: IdleDocuments;
   #checkpointing: Promise<boolean> | undefined;
@@ -85,7 +85,7 @@ export class DocumentShelf implements DocumentHost {
     this.#own = new OwnClock(clock, this.journal, firstStamp);
     this.#known = new KnownNodes(this.journal, []);
     this.#idle = new IdleDocuments(clock, this.#slots);
-    this.#confirmed = this.journal.durable;
+    this.#committed = this.journal.durable;
   }
 
   /** Recovers what the files and the journal hold. Throws TrubaError DATADAMAGED or DATAVERSION when the journal cannot be read. */
@@ -285,8 +285,8 @@ export class DocumentShelf implements DocumentHost {
 
   confirm(): void {
     const { durable } = this.journal;
-    if (durable === this.#confirmed && this.#sealed.size === 0) return;
-    this.#confirmed = durable;
+    if (durable === this.#committed && this.#sealed.size === 0) return;
+    this.#committed = durable;
     const raised = this.#own.confirm(durable);
     this.journal.confirm();
     for (const document of this.#sealed) {

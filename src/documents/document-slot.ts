@@ -14,7 +14,7 @@ import type { WireTransaction } from "./exchange.ts";
 import type { KeptTransaction } from "./storage/journal-batch.ts";
 import { defaultDocument } from "./document-name.ts";
 import { withRetention } from "./storage/retention.ts";
-import { KeptTail } from "./storage/journal-tail.ts";
+import { JournalTail } from "./storage/journal-tail.ts";
 import { Replica } from "./order/replica.ts";
 import type { ReplicaBase } from "./order/replica-base.ts";
 import { firstStamp, laterStamp } from "./order/stamp.ts";
@@ -24,7 +24,7 @@ import type { Source, Stamp, VectorClock } from "./vocabulary.ts";
 export class DocumentSlot {
   readonly name: string;
   readonly store: DocumentStore;
-  readonly tail: KeptTail;
+  readonly tail: JournalTail;
   /** Under which this node writes it. */
   source: Source;
   damage: TrubaError | undefined;
@@ -47,7 +47,7 @@ export class DocumentSlot {
     this.store = store;
     this.source = store.head?.source ?? source;
     this.#index = store.head?.index ?? 0;
-    this.tail = new KeptTail(store.history.last, new Map(store.head?.counts));
+    this.tail = new JournalTail(store.history.last, new Map(store.head?.counts));
   }
 
   /** The last journal entry that has something of it. */

@@ -21,13 +21,13 @@ import {
   versionOf,
   viewOf,
 } from "./document-progress.ts";
-import { DocumentWaits } from "./wait-queue.ts";
+import { WaitQueue } from "./wait-queue.ts";
 import { DocumentWatchers } from "./document-watchers.ts";
 import type { ReceivedSummary, Sender, WireTransaction } from "./exchange.ts";
 import type { FoldChange } from "./order/fold-change.ts";
 import type { HybridClock } from "./order/hybrid-clock.ts";
 import type { Journal } from "./storage/journal.ts";
-import type { KeptTail } from "./storage/journal-tail.ts";
+import type { JournalTail } from "./storage/journal-tail.ts";
 import type { StoredTransaction } from "./order/ledger.ts";
 import type { Replica } from "./order/replica.ts";
 import type { IssueOptions } from "./order/replica-answers.ts";
@@ -62,7 +62,7 @@ export interface DocumentHost {
 
 export class Document {
   readonly name: string;
-  readonly tail: KeptTail;
+  readonly tail: JournalTail;
   readonly watchers: DocumentWatchers;
   /** The last journal entry that has something of it. */
   index: number;
@@ -74,14 +74,14 @@ export class Document {
   #replica: Replica;
   #promised: Stamp | undefined;
   #unsettled = true;
-  readonly #waits = new DocumentWaits();
+  readonly #waits = new WaitQueue();
   /** While a new replica is made. */
   #rebuilding: Promise<void> | undefined;
   #failed: Error | undefined;
   /** The history in files is of an order that no longer holds. */
   orderIsStale = false;
 
-  constructor(host: DocumentHost, replica: Replica, tail: KeptTail, index: number) {
+  constructor(host: DocumentHost, replica: Replica, tail: JournalTail, index: number) {
     this.#host = host;
     this.#replica = replica;
     this.tail = tail;
@@ -245,7 +245,7 @@ export class Document {
     const need = this.#needAtSeal();
     const promise =
       this.tentative || this.#waits.forVerdicts ? this.#host.hybridClock.now() : undefined;
-    const frontier = promise === undefined ? undefined : this.#toKeep(promise);
+    const frontier = promise === undefined ? undefined : this.#prepareFrontier(promise);
     const version = versionOf(this.#replica, need);
     this.#progress.seal({ index: this.index, version, promise, frontier });
     this.#arrivals.sealed(this.index);
@@ -257,7 +257,7 @@ export class Document {
     let sealed = this.#progress.takeDurable(durable);
     while (sealed !== undefined) {
       news = true;
-      this.#confirmed(sealed);
+      this.#committed(sealed);
       sealed = this.#progress.takeDurable(durable);
     }
     this.#arrivals.confirm(durable);
@@ -300,9 +300,11 @@ export class Document {
   }
 
   /** What becomes final with this batch is written in it: nobody is told before that is durable. */
-  #toKeep(promise: Stamp): Stamp | undefined {
+  #prepareFrontier(promise: Stamp): Stamp | undefined {
     if (this.#rebuilding !== undefined) return undefined;
-    const frontier = this.#replica.toKeep(earlierStamp(promise, this.#host.ceilingToCome()));
+    const frontier = this.#replica.prepareFrontier(
+      earlierStamp(promise, this.#host.ceilingToCome()),
+    );
     if (frontier !== undefined) this.index = this.#host.journal.frontier(this.name, frontier);
     return frontier;
   }
@@ -330,8 +332,8 @@ export class Document {
     if (this.#waits.forVerdicts) this.#waits.tellFinal(this.#replica);
   }
 
-  #confirmed({ change, version, askers, promise, frontier }: Sealed): void {
-    if (frontier !== undefined) this.#replica.kept(frontier);
+  #committed({ change, version, waiters, promise, frontier }: Sealed): void {
+    if (frontier !== undefined) this.#replica.commitFrontier(frontier);
     if (promise !== undefined) this.#promiseUpTo(promise);
     // What comes with later batches must not be told before them.
     if (this.tentative && this.#progress.idle && this.#rebuilding === undefined) {
@@ -343,7 +345,7 @@ export class Document {
     }
     if (change.any && this.watchers.count > 0)
       this.watchers.tell(eventOf(this.name, change, version, this.#replica.final));
-    for (const { done } of askers) done(version);
+    for (const { done } of waiters) done(version);
   }
 
   /** As far as the journal lets it be said. */

@@ -10,11 +10,11 @@ import type { Document } from "./document.ts";
 import { viewOf } from "./document-progress.ts";
 import type { DocumentCounters } from "./document-counters.ts";
 import { checkDocumentName, defaultDocument } from "./document-name.ts";
-import { DocumentReader } from "./history-reader.ts";
+import { HistoryReader } from "./history-reader.ts";
 import { decodeBase } from "./storage/retention.ts";
 import { DocumentShelf, type ShelfParts } from "./document-shelf.ts";
 import type { DocumentSlot } from "./document-slot.ts";
-import { DocumentStanding } from "./member-reports.ts";
+import { MemberReports } from "./member-reports.ts";
 import type {
   ClockOf,
   DocumentExchange,
@@ -37,7 +37,7 @@ import type {
   HistoryPage,
   HistoryQuery,
   LinkStatus,
-  Moment,
+  HistoryPoint,
   Source,
 } from "./vocabulary.ts";
 
@@ -48,18 +48,18 @@ export interface DocumentsParts extends ShelfParts {
 export class Documents implements DocumentService, DocumentExchange {
   readonly nodeId: number;
   readonly #shelf: DocumentShelf;
-  readonly #reader: DocumentReader;
-  readonly #standing: DocumentStanding;
+  readonly #reader: HistoryReader;
+  readonly #reports: MemberReports;
   #links: () => readonly LinkStatus[] = () => [];
 
   private constructor(parts: DocumentsParts, shelf: DocumentShelf) {
     this.nodeId = parts.nodeId;
     this.#shelf = shelf;
-    this.#reader = new DocumentReader(parts.clock);
+    this.#reader = new HistoryReader(parts.clock);
     const { clock, logger } = parts;
     const isLinked = (source: Source): boolean => shelf.isLinked(source);
-    this.#standing = new DocumentStanding({ clock, logger, counters: shelf.counters, isLinked });
-    shelf.onLoaded = (replica) => this.#standing.remind(replica);
+    this.#reports = new MemberReports({ clock, logger, counters: shelf.counters, isLinked });
+    shelf.onLoaded = (replica) => this.#reports.remind(replica);
   }
 
   /** Recovers all documents. Throws TrubaError DATADAMAGED or DATAVERSION when the journal cannot be read; a document whose own files are damaged answers so when it is used. */
@@ -125,7 +125,7 @@ export class Documents implements DocumentService, DocumentExchange {
     return names.toSorted().slice(0, Math.min(count, limits.listMaxCount));
   }
 
-  async read(name: string, moment?: Moment): Promise<DocumentView> {
+  async read(name: string, moment?: HistoryPoint): Promise<DocumentView> {
     const document = await this.#existing(name);
     if (moment !== undefined) {
       const view = await this.#reader.at(this.#slot(name), document, moment);
@@ -161,7 +161,7 @@ export class Documents implements DocumentService, DocumentExchange {
 
   async status(name: string): Promise<DocumentStatus> {
     const document = await this.#existing(name);
-    return this.#standing.status(this.#slot(name), document, await document.version("hash"));
+    return this.#reports.status(this.#slot(name), document, await document.version("hash"));
   }
 
   links(): readonly LinkStatus[] {
@@ -216,7 +216,7 @@ export class Documents implements DocumentService, DocumentExchange {
 
   head(name: string): Head | undefined {
     const slot = this.#shelf.slots.get(name);
-    return slot === undefined ? undefined : this.#standing.head(slot);
+    return slot === undefined ? undefined : this.#reports.head(slot);
   }
 
   async after(
@@ -249,7 +249,7 @@ export class Documents implements DocumentService, DocumentExchange {
   }
 
   heard(name: string, clocks: PeerClocks): void {
-    this.#standing.heard(name, clocks);
+    this.#reports.heard(name, clocks);
     // One that is not in memory has nothing that could become final; when it comes it is told.
     if (this.#shelf.slots.get(name)?.document === undefined) return;
     this.#later(name, (document) => {
@@ -260,7 +260,7 @@ export class Documents implements DocumentService, DocumentExchange {
   }
 
   reached(sources: readonly Source[]): void {
-    for (const source of sources) this.#standing.reached.add(source);
+    for (const source of sources) this.#reports.reached.add(source);
   }
 
   met(name: string, source: Source): void {
@@ -294,7 +294,7 @@ export class Documents implements DocumentService, DocumentExchange {
     const slot = this.#shelf.slots.get(name);
     if (slot === undefined) return [];
     slot.document?.replica.memberHas(source, said.vclock);
-    return this.#standing.said(slot, source, said);
+    return this.#reports.said(slot, source, said);
   }
 
   onDurable(listener: (name: string) => void): () => void {
@@ -366,7 +366,7 @@ export class Documents implements DocumentService, DocumentExchange {
   }
 }
 
-function mustReach({ name, transactions }: DocumentView, moment: Moment): void {
+function mustReach({ name, transactions }: DocumentView, moment: HistoryPoint): void {
   if (!("position" in moment) || moment.position <= transactions) return;
   throw new TrubaError(
     "BADVALUE",

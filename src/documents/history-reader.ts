@@ -22,14 +22,14 @@ import type {
   DocumentView,
   HistoryPage,
   HistoryQuery,
-  Moment,
+  HistoryPoint,
   PlacedTransaction,
 } from "./vocabulary.ts";
 
 /** Places that one page looks at, at most, while it finds few that fit. */
 const lookedAtMost = 100_000;
 
-export class DocumentReader {
+export class HistoryReader {
   readonly #clock: Clock;
 
   constructor(clock: Clock) {
@@ -69,7 +69,7 @@ export class DocumentReader {
   }
 
   /** The document as it was at an earlier moment. Throws TrubaError HISTORYTRIMMED. */
-  async at(slot: DocumentSlot, document: Document, moment: Moment): Promise<DocumentView> {
+  async at(slot: DocumentSlot, document: Document, moment: HistoryPoint): Promise<DocumentView> {
     await document.version("facts");
     const { replica, name } = document;
     const recent = replica.at(moment);
@@ -77,7 +77,11 @@ export class DocumentReader {
     return this.#replay(slot, document, moment);
   }
 
-  async #replay(slot: DocumentSlot, document: Document, moment: Moment): Promise<DocumentView> {
+  async #replay(
+    slot: DocumentSlot,
+    document: Document,
+    moment: HistoryPoint,
+  ): Promise<DocumentView> {
     const { name, lenient, final } = document.replica;
     const tree = new Tree({});
     const options = { upsert: lenient, maxWeight: limits.documentMaxBytes };

@@ -22,7 +22,7 @@ interface Said {
   readonly hash: string | null;
 }
 
-interface Standing {
+interface Reports {
   readonly clocks: Map<Source, ClockOf>;
   readonly said: Map<Source, Said>;
   /** What members hold by the word of others: of those that are not linked with this node. */
@@ -32,10 +32,10 @@ interface Standing {
   hashNotBeforeMs: number;
 }
 
-export class DocumentStanding {
+export class MemberReports {
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #documents = new Map<string, Standing>();
+  readonly #documents = new Map<string, Reports>();
   readonly #counters: DocumentCounters;
 
   /** Nodes that were linked with a peer of ours since the start. */
@@ -57,55 +57,55 @@ export class DocumentStanding {
   }
 
   heard(name: string, clocks: PeerClocks): void {
-    const standing = this.#of(name);
+    const reports = this.#of(name);
     const nowMs = this.#clock.wallMs();
     for (const [source, said] of clocks) {
-      const known = standing.clocks.get(source);
+      const known = reports.clocks.get(source);
       if (known !== undefined && compareStamps(known.clock, said.clock) >= 0) continue;
-      standing.clocks.set(source, said);
-      standing.heardMs.set(source, nowMs);
+      reports.clocks.set(source, said);
+      reports.heardMs.set(source, nowMs);
     }
   }
 
   /** Tells a replica what was heard while the document was not in memory. */
   remind(replica: Replica): void {
-    const standing = this.#documents.get(replica.name);
-    if (standing === undefined) return;
-    for (const [source, { clock, count }] of standing.clocks)
+    const reports = this.#documents.get(replica.name);
+    if (reports === undefined) return;
+    for (const [source, { clock, count }] of reports.clocks)
       if (source !== replica.source) replica.heard(source, clock, count);
-    for (const [source, { vclock }] of standing.said) replica.memberHas(source, vclock);
+    for (const [source, { vclock }] of reports.said) replica.memberHas(source, vclock);
   }
 
   said(slot: DocumentSlot, source: Source, { vclock, hash, alike }: SaidOf): readonly Source[] {
-    const standing = this.#of(slot.name);
+    const reports = this.#of(slot.name);
     const nowMs = this.#clock.wallMs();
     const isOurs = isSame(vclock, slot.vclock);
     const news: Source[] = [];
-    const before = heldBy(standing, source);
+    const before = heldBy(reports, source);
     if (isOurs && (before === undefined || !isSame(before, vclock))) news.push(source);
-    standing.said.set(source, { vclock, hash });
-    standing.passedOn.delete(source);
-    standing.heardMs.set(source, nowMs);
+    reports.said.set(source, { vclock, hash });
+    reports.passedOn.delete(source);
+    reports.heardMs.set(source, nowMs);
     for (const other of alike) {
-      const held = heldBy(standing, other);
+      const held = heldBy(reports, other);
       // What somebody holds only grows, so an old word is known by that.
       if (other === slot.source || (held !== undefined && isWithin(vclock, held))) continue;
-      standing.passedOn.set(other, vclock);
-      if (this.reached.has(other)) standing.heardMs.set(other, nowMs);
+      reports.passedOn.set(other, vclock);
+      if (this.reached.has(other)) reports.heardMs.set(other, nowMs);
       if (isOurs) news.push(other);
     }
-    this.#compare(slot, standing);
+    this.#compare(slot, reports);
     return news;
   }
 
   head(slot: DocumentSlot): Head {
-    const standing = this.#of(slot.name);
+    const reports = this.#of(slot.name);
     const { document } = slot;
     const compared = (): string | undefined => {
-      this.#compare(slot, standing);
-      return this.#hashOf(slot, standing);
+      this.#compare(slot, reports);
+      return this.#hashOf(slot, reports);
     };
-    const clocks = new Map(standing.clocks);
+    const clocks = new Map(reports.clocks);
     const own = document?.promised;
     if (own !== undefined)
       clocks.set(slot.source, { clock: own, count: slot.countOf(slot.source) });
@@ -118,11 +118,11 @@ export class DocumentStanding {
       clocks,
       get alike() {
         const ours = slot.vclock;
-        return [...new Set([...standing.said.keys(), ...standing.passedOn.keys()])].filter(
+        return [...new Set([...reports.said.keys(), ...reports.passedOn.keys()])].filter(
           (source) =>
             slot.cutOf(source) === undefined &&
-            !standing.diverged.has(source) &&
-            isSame(heldBy(standing, source) ?? {}, ours),
+            !reports.diverged.has(source) &&
+            isSame(heldBy(reports, source) ?? {}, ours),
         );
       },
       tentative: document?.tentative ?? slot.tail.length > 0,
@@ -130,7 +130,7 @@ export class DocumentStanding {
   }
 
   status(slot: DocumentSlot, document: Document, version: Version): DocumentStatus {
-    const standing = this.#of(slot.name);
+    const reports = this.#of(slot.name);
     const { replica } = document;
     const { vclock, transactions, final, rejected } = version;
     const hash = version.hash ?? "";
@@ -139,18 +139,18 @@ export class DocumentStanding {
       name: slot.name,
       source: slot.source,
       view: { name: slot.name, hash, vclock, transactions, final, rejected },
-      agreement: this.#agreement(slot, standing, replica),
+      agreement: this.#agreement(slot, reports, replica),
       frontier: replica.frontier,
       members: replica.members().map((member): MemberStatus => {
-        const said = standing.said.get(member.source);
+        const said = reports.said.get(member.source);
         const isSelf = member.kind === "self";
         return {
           source: member.source,
           kind: member.kind,
-          vclock: isSelf ? vclock : (heldBy(standing, member.source) ?? member.vclock),
-          hash: isSelf ? hash : standing.passedOn.has(member.source) ? null : (said?.hash ?? null),
+          vclock: isSelf ? vclock : (heldBy(reports, member.source) ?? member.vclock),
+          hash: isSelf ? hash : reports.passedOn.has(member.source) ? null : (said?.hash ?? null),
           clock: isSelf ? (document.promised ?? null) : member.clock,
-          heardMs: isSelf ? this.#clock.wallMs() : (standing.heardMs.get(member.source) ?? null),
+          heardMs: isSelf ? this.#clock.wallMs() : (reports.heardMs.get(member.source) ?? null),
           ...(member.cut === undefined ? {} : { cut: member.cut }),
         };
       }),
@@ -163,10 +163,10 @@ export class DocumentStanding {
     };
   }
 
-  #of(name: string): Standing {
-    let standing = this.#documents.get(name);
-    if (standing === undefined) {
-      standing = {
+  #of(name: string): Reports {
+    let reports = this.#documents.get(name);
+    if (reports === undefined) {
+      reports = {
         clocks: new Map(),
         said: new Map(),
         passedOn: new Map(),
@@ -174,27 +174,27 @@ export class DocumentStanding {
         diverged: new Set(),
         hashNotBeforeMs: 0,
       };
-      this.#documents.set(name, standing);
+      this.#documents.set(name, reports);
     }
-    return standing;
+    return reports;
   }
 
-  #agreement(slot: DocumentSlot, standing: Standing, replica: Replica): Agreement {
+  #agreement(slot: DocumentSlot, reports: Reports, replica: Replica): Agreement {
     const ours = slot.vclock;
     let isBehind = false;
     let isSilent = replica.expected > 0;
-    for (const source of standing.said.keys()) {
+    for (const source of reports.said.keys()) {
       // The last word of one that is gone stays old for ever.
       if (slot.cutOf(source) !== undefined) continue;
-      if (standing.diverged.has(source)) return "DIVERGED";
-      if (!isSame(heldBy(standing, source) ?? {}, ours)) isBehind = true;
+      if (reports.diverged.has(source)) return "DIVERGED";
+      if (!isSame(heldBy(reports, source) ?? {}, ours)) isBehind = true;
     }
     for (const { source, kind } of replica.members()) {
-      if (kind !== "truba" || standing.said.has(source)) continue;
-      const clockMs = standing.clocks.get(source)?.clock.ms ?? 0;
+      if (kind !== "truba" || reports.said.has(source)) continue;
+      const clockMs = reports.clocks.get(source)?.clock.ms ?? 0;
       const isLinked = this.#isLinked(source);
       // Who is linked and says nothing of a document holds nothing of it.
-      const held = standing.passedOn.get(source) ?? (isLinked ? {} : undefined);
+      const held = reports.passedOn.get(source) ?? (isLinked ? {} : undefined);
       // Others pass on what they heard of it, which may be long ago.
       const isHeard = isLinked || this.reached.has(source) || clockMs >= this.#startedMs;
       if (!isHeard || held === undefined) isSilent = true;
@@ -205,7 +205,7 @@ export class DocumentStanding {
   }
 
   /** Of what is durable; `undefined`: it would cost too much now, or something is on its way. */
-  #hashOf(slot: DocumentSlot, standing: Standing): string | undefined {
+  #hashOf(slot: DocumentSlot, reports: Reports): string | undefined {
     const { document, store, tail } = slot;
     if (document === undefined) {
       const hash = tail.length === 0 ? store.head?.hash : undefined;
@@ -213,25 +213,25 @@ export class DocumentStanding {
     }
     if (!document.idle) return undefined;
     const startedMs = this.#clock.monotonicMs();
-    if (startedMs < standing.hashNotBeforeMs) return undefined;
+    if (startedMs < reports.hashNotBeforeMs) return undefined;
     const hash = document.replica.hash();
     const nowMs = this.#clock.monotonicMs();
-    standing.hashNotBeforeMs = nowMs + hashRest * Math.floor(nowMs - startedMs);
+    reports.hashNotBeforeMs = nowMs + hashRest * Math.floor(nowMs - startedMs);
     return hash;
   }
 
-  #compare(slot: DocumentSlot, standing: Standing): void {
+  #compare(slot: DocumentSlot, reports: Reports): void {
     const ours = slot.vclock;
-    for (const [source, said] of standing.said) {
+    for (const [source, said] of reports.said) {
       if (said.hash === null || slot.cutOf(source) !== undefined) continue;
       if (!isSame(said.vclock, ours)) continue;
-      const hash = this.#hashOf(slot, standing);
+      const hash = this.#hashOf(slot, reports);
       if (hash === undefined) return;
       if (hash === said.hash) {
-        if (standing.diverged.delete(source))
+        if (reports.diverged.delete(source))
           this.#logger.warn({ document: slot.name, source }, "the document is equal again");
-      } else if (!standing.diverged.has(source)) {
-        standing.diverged.add(source);
+      } else if (!reports.diverged.has(source)) {
+        reports.diverged.add(source);
         this.#counters.divergences++;
         this.#logger.error(
           { document: slot.name, source, ours: hash, theirs: said.hash, vclock: said.vclock },
@@ -243,7 +243,7 @@ export class DocumentStanding {
 }
 
 /** What a member holds, by the latest word; `undefined`: nobody has said. */
-function heldBy({ said, passedOn }: Standing, source: Source): VectorClock | undefined {
+function heldBy({ said, passedOn }: Reports, source: Source): VectorClock | undefined {
   return passedOn.get(source) ?? said.get(source)?.vclock;
 }
 

@@ -13,9 +13,9 @@ import type {
   HistoryQuery,
   Source,
 } from "../protocol/documents.ts";
-import type { Moment } from "../protocol/moment.ts";
+import type { HistoryPoint } from "../protocol/moment.ts";
 
-export type { Moment } from "../protocol/moment.ts";
+export type { HistoryPoint } from "../protocol/moment.ts";
 export type {
   Accepted,
   Agreement,
@@ -91,7 +91,7 @@ export interface DocumentService {
   /** Names of all documents, sorted; at most `count` (default 100, at most 1,000) behind `after`. */
   list(after?: string, count?: number): readonly string[];
   /** Waits for what is being made durable, so that what is read is never lost. `default` exists always. */
-  read(name: string, moment?: Moment): Promise<DocumentView>;
+  read(name: string, moment?: HistoryPoint): Promise<DocumentView>;
   /**
    * Applies a JSON Patch, as text. Resolves when it is durable. BADPATCH: it is not a JSON Patch; PATCHFAILED: an operation fails at the present state, its cause is a {@link Rejection} and no
    * transaction is made; TOOLARGE; HASHCONFLICT. A document that does not exist begins as `{}`.

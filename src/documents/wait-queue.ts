@@ -14,7 +14,7 @@ interface Eviction {
   readonly done: (cut: number) => void;
 }
 
-export class DocumentWaits {
+export class WaitQueue {
   readonly #finality = new Set<Finality>();
   readonly #evictions = new Set<Eviction>();
   /** How to end each wait. */

@@ -10,7 +10,7 @@
 import { TrubaError } from "../base/errors.ts";
 
 /** Behind so many transactions of the order, or behind all whose stamp is at most this wall time, ms. */
-export type Moment = { readonly position: number } | { readonly timeMs: number };
+export type HistoryPoint = { readonly position: number } | { readonly timeMs: number };
 
 /** A document with so many transactions is beyond every limit, so a number from here on is a time. */
 const leastTimeMs = 100_000_000_000;
@@ -37,7 +37,7 @@ export function timeMsOf(text: string, field: string, or = ""): number {
 }
 
 /** A moment in the life of a document. `field` names it in errors. Throws TrubaError BADVALUE. */
-export function momentOf(text: string, field = "at"): Moment {
+export function momentOf(text: string, field = "at"): HistoryPoint {
   if (wholeNumber.test(text) && Number(text) < leastTimeMs) return { position: Number(text) };
   return { timeMs: timeMsOf(text, field, "a number of transactions, ") };
 }

@@ -5,7 +5,7 @@ import { decodePatch, operationJson } from "../../patch/patch.ts";
 import type { Patch } from "../../patch/patch.ts";
 import { upsertPatch } from "../../patch/upsert.ts";
 import type { ChangeRecorder } from "./change-recorder.ts";
-import type { Entry } from "./order-entry.ts";
+import type { OrderEntry } from "./order-entry.ts";
 import type { Fold } from "./fold.ts";
 import type { HybridClock } from "./hybrid-clock.ts";
 import { Batch } from "./ledger.ts";
@@ -47,7 +47,7 @@ export class Author {
     given: readonly Json[],
     options: IssueOptions,
     change: ChangeRecorder,
-  ): Entry | Rejection | undefined {
+  ): OrderEntry | Rejection | undefined {
     const { self } = this.#ledger;
     if (self.held.size > 0)
       throw new TrubaError(
@@ -106,6 +106,6 @@ export class Author {
 }
 
 /** Of what {@link Author.issue} answers. */
-export function isRejection(made: Entry | Rejection): made is Rejection {
+export function isRejection(made: OrderEntry | Rejection): made is Rejection {
   return "kind" in made;
 }

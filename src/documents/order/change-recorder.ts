@@ -5,7 +5,7 @@ import type { Operation, Patch } from "../../patch/patch.ts";
 import type { Tree } from "../../patch/tree.ts";
 import type { Undo } from "../../patch/undo.ts";
 import { upsertPatch } from "../../patch/upsert.ts";
-import type { Entry } from "./order-entry.ts";
+import type { OrderEntry } from "./order-entry.ts";
 import type { FoldChange } from "./fold-change.ts";
 import { sameVerdict } from "./rejection.ts";
 import type { Verdict, VerdictOf } from "../vocabulary.ts";
@@ -16,7 +16,7 @@ export class ChangeRecorder {
   #appendedOnly = true;
   #operations: Operation[] | undefined = [];
   readonly #verdicts: VerdictOf[] = [];
-  readonly #moved = new Set<Entry>();
+  readonly #moved = new Set<OrderEntry>();
 
   /** So many operations are to be expected: there is no use in writing them down if they are too many. */
   expect(operations: number): void {
@@ -44,22 +44,22 @@ export class ChangeRecorder {
   }
 
   /** A new one is at its place. */
-  fresh(entry: Entry): void {
+  fresh(entry: OrderEntry): void {
     this.#verdicts.push(verdictOf(entry, false));
   }
 
   /** One of before is to move. */
-  moved(entry: Entry): void {
+  moved(entry: OrderEntry): void {
     this.#moved.add(entry);
   }
 
   /** A new one, or one that moved, is at its place. */
-  arrived(entry: Entry, before: Verdict): void {
+  arrived(entry: OrderEntry, before: Verdict): void {
     if (this.#moved.has(entry)) this.redid(entry, before);
     else this.fresh(entry);
   }
 
-  redid(entry: Entry, before: Verdict): void {
+  redid(entry: OrderEntry, before: Verdict): void {
     if (!sameVerdict(before, entry.verdict)) this.#verdicts.push(verdictOf(entry, false));
   }
 
@@ -83,6 +83,6 @@ export class ChangeRecorder {
   }
 }
 
-export function verdictOf(entry: Entry, final: boolean): VerdictOf {
+export function verdictOf(entry: OrderEntry, final: boolean): VerdictOf {
   return { source: entry.source, id: entry.id, verdict: entry.verdict, final };
 }

@@ -13,7 +13,7 @@ import { Tree } from "../../patch/tree.ts";
 import { Undo } from "../../patch/undo.ts";
 import type { ChangeRecorder } from "./change-recorder.ts";
 import { compareKeys, isFinal, okVerdict, sortByKey } from "./order-entry.ts";
-import type { Entry, OrderKey, Restamp } from "./order-entry.ts";
+import type { OrderEntry, OrderKey, Restamp } from "./order-entry.ts";
 import { rejectionOf } from "./rejection.ts";
 import type { Stamp } from "../vocabulary.ts";
 
@@ -21,7 +21,7 @@ import type { Stamp } from "../vocabulary.ts";
 export interface Merge {
   /** The first place that changes, as index into the order. */
   readonly low: number;
-  readonly fresh: readonly Entry[];
+  readonly fresh: readonly OrderEntry[];
   readonly moved: readonly Restamp[];
 }
 
@@ -39,9 +39,9 @@ export class Fold {
   readonly #lenient: { upsert: boolean; maxWeight: number };
   readonly #strict = { upsert: false, maxWeight: limits.documentMaxBytes };
   readonly #maxTail: number;
-  readonly #onSettled: (entry: Entry) => void;
+  readonly #onSettled: (entry: OrderEntry) => void;
   /** In the order; those before have left memory. */
-  #order: Entry[] = [];
+  #order: OrderEntry[] = [];
   /** How many have left memory. */
   #before: number;
   /** The first so many of `#order` are settled; `#lastSettled` is the last of these, or of what came before. */
@@ -61,7 +61,7 @@ export class Fold {
     readonly lenient: boolean;
     readonly maxTail: number;
     readonly start: FoldStart;
-    readonly onSettled: (entry: Entry) => void;
+    readonly onSettled: (entry: OrderEntry) => void;
   }) {
     const { lenient, maxTail, start } = options;
     this.#onSettled = options.onSettled;
@@ -111,12 +111,12 @@ export class Fold {
   }
 
   /** Those in memory, in order; not to be kept. */
-  get order(): readonly Entry[] {
+  get order(): readonly OrderEntry[] {
     return this.#order;
   }
 
   /** Those without a stamp, all at the end. */
-  unadopted(): Entry[] {
+  unadopted(): OrderEntry[] {
     const order = this.#order;
     let from = order.length;
     while (order[from - 1]?.ms === Infinity) from--;
@@ -124,7 +124,7 @@ export class Fold {
   }
 
   /** What it takes to bring these in: nothing is changed yet. `undefined`: it would stand among what is settled. */
-  plan(fresh: Entry[], moved: readonly Restamp[]): Merge | undefined {
+  plan(fresh: OrderEntry[], moved: readonly Restamp[]): Merge | undefined {
     sortByKey(fresh);
     let low = this.#order.length;
     const first = fresh[0];
@@ -172,7 +172,7 @@ export class Fold {
       const tail = order.slice(low).filter(({ placed }) => placed);
       order.length = low;
       const coming = moved.length === 0 ? fresh : [...fresh, ...moved.map(({ entry }) => entry)];
-      if (coming !== fresh) sortByKey(coming as Entry[]);
+      if (coming !== fresh) sortByKey(coming as OrderEntry[]);
       this.#redo(tail, coming, change);
     }
     this.version++;
@@ -180,7 +180,7 @@ export class Fold {
   }
 
   /** A local transaction at its place, which must not fail. Answers why it does; then nothing is changed. */
-  insertStrictly(entry: Entry, change: ChangeRecorder): PatchFailure | undefined {
+  insertStrictly(entry: OrderEntry, change: ChangeRecorder): PatchFailure | undefined {
     const order = this.#order;
     const low = this.#placeFor(entry, order.length);
     const patch = must(entry.patch);
@@ -247,7 +247,7 @@ export class Fold {
    * All of a fresh fold at once, in any order; at most `places` are folded. For those beyond the tail nothing is kept to undo them, unless they stand at or behind `keep`, where something is about to be
    * brought in.
    */
-  restore(entries: Entry[], places: number, keep?: OrderKey): void {
+  restore(entries: OrderEntry[], places: number, keep?: OrderKey): void {
     assert(this.#order.length === 0, "only a fresh fold is restored");
     sortByKey(entries);
     if (entries.length > places) entries.length = places;
@@ -266,8 +266,8 @@ export class Fold {
   }
 
   /** Moves the end of what is final to the frontier. Answers those that became so and are in memory. */
-  finalize(frontier: Stamp): readonly Entry[] {
-    const became: Entry[] = [];
+  finalize(frontier: Stamp): readonly OrderEntry[] {
+    const became: OrderEntry[] = [];
     if (this.#final < this.#before) {
       // Left memory without being final, for there were too many. They become it all at once.
       if (!isFinal(must(this.lastBefore), frontier)) return became;
@@ -323,7 +323,7 @@ export class Fold {
   }
 
   /** Two sorted runs, merged and done. */
-  #redo(tail: readonly Entry[], coming: readonly Entry[], change: ChangeRecorder): void {
+  #redo(tail: readonly OrderEntry[], coming: readonly OrderEntry[], change: ChangeRecorder): void {
     const order = this.#order;
     let old = 0;
     let fresh = 0;
@@ -347,7 +347,7 @@ export class Fold {
     }
   }
 
-  #apply(entry: Entry, change: ChangeRecorder | undefined, undoable = true): void {
+  #apply(entry: OrderEntry, change: ChangeRecorder | undefined, undoable = true): void {
     entry.placed = true;
     const { patch } = entry;
     if (patch === undefined) {
@@ -370,7 +370,7 @@ export class Fold {
   }
 
   /** The same as before at the same place, only looked past. */
-  #again(entry: Entry): void {
+  #again(entry: OrderEntry): void {
     if (entry.undo === undefined || entry.patch === undefined) return;
     entry.undo = new Undo();
     const failure = this.tree.apply(entry.patch, entry.undo, this.#lenient);

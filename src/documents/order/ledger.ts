@@ -4,7 +4,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import type { Patch } from "../../patch/patch.ts";
-import { compareKeys, Entry, malformedVerdict } from "./order-entry.ts";
+import { compareKeys, OrderEntry, malformedVerdict } from "./order-entry.ts";
 import type { OrderKey, Restamp } from "./order-entry.ts";
 import { Evictions } from "./eviction.ts";
 import type { Gap, WireTransaction } from "../exchange.ts";
@@ -30,11 +30,11 @@ export interface StoredTransaction extends Transaction {
 /** What came with one call. */
 export class Batch {
   /** New ones, in the order in which they were taken; to be folded. */
-  readonly fresh: Entry[] = [];
+  readonly fresh: OrderEntry[] = [];
   /** Those of `fresh` that this node made. */
-  readonly issued: Entry[] = [];
+  readonly issued: OrderEntry[] = [];
   /** Old ones that got another stamp. */
-  readonly restamped = new Map<Entry, Stamp>();
+  readonly restamped = new Map<OrderEntry, Stamp>();
   readonly touched = new Set<SourceLog>();
   /** Logs of plain peers that got something from a plain peer. */
   readonly plain = new Set<SourceLog>();
@@ -153,9 +153,9 @@ export class Ledger {
     readonly patch: Patch | undefined;
     readonly metadata: OrderMetadata;
     readonly arrivedMs: number;
-  }): Entry {
+  }): OrderEntry {
     const { payload, patch, metadata, arrivedMs } = parts;
-    return new Entry({
+    return new OrderEntry({
       source: this.#self.source,
       id: this.#self.count + 1,
       payload,
@@ -170,7 +170,7 @@ export class Ledger {
   }
 
   /** It is made. */
-  takeOwn(batch: Batch, entry: Entry, metadata: OrderMetadata): void {
+  takeOwn(batch: Batch, entry: OrderEntry, metadata: OrderMetadata): void {
     assert(entry.source === this.#self.source, "own transactions are of this node");
     this.#self.append(entry);
     this.#unsaid.clear();
@@ -218,7 +218,7 @@ export class Ledger {
   }
 
   /** What this node has to adopt of `unadopted`: what plain peers gave it, and all before of these. */
-  toAdopt(batch: Batch, unadopted: readonly Entry[]): AdoptedRange[] {
+  toAdopt(batch: Batch, unadopted: readonly OrderEntry[]): AdoptedRange[] {
     // Who should have adopted it may be gone without.
     const anybody = [...this.evictions.sources()].some(
       (source) => this.evictions.cutOf(source) !== undefined,
@@ -339,7 +339,7 @@ export class Ledger {
     const stamped = stamp !== undefined;
     stamp ??= log.adoptedStamp(id);
     const record = metadata !== undefined && malformed === undefined && isRecord(metadata);
-    const entry = new Entry({
+    const entry = new OrderEntry({
       source: log.source,
       id,
       payload,

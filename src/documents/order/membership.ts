@@ -56,7 +56,7 @@ export class Membership {
   }
 
   /** From now on the frontier goes only as far as {@link durable} says. */
-  keep(): void {
+  requireCommits(): void {
     this.#written = this.#frontier;
     this.#durable = this.#frontier;
   }
@@ -71,7 +71,7 @@ export class Membership {
   }
 
   /** What was written up to there is durable. */
-  kept(frontier: Stamp): void {
+  commitFrontier(frontier: Stamp): void {
     this.#durable = laterStamp(this.#durable, frontier);
   }
 

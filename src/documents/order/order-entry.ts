@@ -18,7 +18,7 @@ export interface OrderKey {
 
 export const okVerdict: Verdict = { kind: "ok" };
 
-export class Entry implements OrderKey {
+export class OrderEntry implements OrderKey {
   readonly source: Source;
   readonly id: number;
   ms: number;
@@ -69,7 +69,7 @@ export class Entry implements OrderKey {
 
 /** A transaction that is to move to another place. */
 export interface Restamp {
-  readonly entry: Entry;
+  readonly entry: OrderEntry;
   readonly stamp: Stamp;
 }
 
@@ -83,8 +83,8 @@ export function compareKeys(a: OrderKey, b: OrderKey): number {
 }
 
 /** Arrivals are sorted already, mostly. */
-export function sortByKey(entries: Entry[]): void {
-  let before: Entry | undefined;
+export function sortByKey(entries: OrderEntry[]): void {
+  let before: OrderEntry | undefined;
   for (const entry of entries) {
     if (before !== undefined && compareKeys(before, entry) > 0) {
       entries.sort(compareKeys);

@@ -6,7 +6,7 @@ import type { FoldChange } from "./fold-change.ts";
 import type { HybridClock } from "./hybrid-clock.ts";
 import type { StoredTransaction } from "./ledger.ts";
 import type { ReplicaBase } from "./replica-base.ts";
-import type { Moment, Rejection, Source, Stamp } from "../vocabulary.ts";
+import type { HistoryPoint, Rejection, Source, Stamp } from "../vocabulary.ts";
 
 export interface ReplicaOptions {
   readonly name: string;
@@ -16,12 +16,12 @@ export interface ReplicaOptions {
   readonly clock: HybridClock;
   /** Its value is the replica's from then on: it is changed in place. */
   readonly base?: ReplicaBase;
-  /** How far the frontier was written down behind the base: it goes no further before `Replica.kept` says so. Absent: nobody writes it down. */
+  /** How far the frontier was written down behind the base: it goes no further before `Replica.commitFrontier` says so. Absent: nobody writes it down. */
   readonly frontier?: Stamp;
   /** For how many transactions it is remembered how to undo them. Default: `limits.documentTailMaxCount`. 0: for none (to look at history). */
   readonly maxTail?: number;
   /** Fold only up to there (to look at history; nothing is to be issued or received). */
-  readonly until?: Moment;
+  readonly until?: HistoryPoint;
 }
 
 /** What came of transactions from a peer. */

@@ -16,7 +16,7 @@ import {
 import type { MemberState, PastView } from "./replica-view.ts";
 import { countIn } from "../vector-clock.ts";
 import type {
-  Moment,
+  HistoryPoint,
   PlacedTransaction,
   Source,
   Stamp,
@@ -179,7 +179,7 @@ export class ReplicaReader {
   }
 
   /** The document as it was at a moment; `undefined`: that cannot be undone any more. */
-  at(moment: Moment): PastView | undefined {
+  at(moment: HistoryPoint): PastView | undefined {
     const { fold } = this;
     // Where in what has left memory it would be, only files can tell.
     if ("timeMs" in moment && (fold.lastBefore?.ms ?? -Infinity) > moment.timeMs) return undefined;

@@ -2,11 +2,11 @@
 import { must } from "../../base/assert.ts";
 import { canonicalText } from "../../patch/canonical.ts";
 import { isFinal } from "./order-entry.ts";
-import type { Entry, OrderKey } from "./order-entry.ts";
+import type { OrderEntry, OrderKey } from "./order-entry.ts";
 import type { Fold } from "./fold.ts";
 import type { Ledger } from "./ledger.ts";
 import { visibleOperations } from "./payload.ts";
-import type { Moment, PlacedTransaction, Source, Stamp, VectorClock } from "../vocabulary.ts";
+import type { HistoryPoint, PlacedTransaction, Source, Stamp, VectorClock } from "../vocabulary.ts";
 
 /** The document as it was. */
 export interface PastView {
@@ -62,7 +62,11 @@ export function memberStates(ledger: Ledger): MemberState[] {
 }
 
 /** Behind how many transactions a moment is, of which `order` stand behind `before`, sorted; may be more than there are. A time must not be among those before. */
-export function placesUntil(moment: Moment, before: number, order: readonly OrderKey[]): number {
+export function placesUntil(
+  moment: HistoryPoint,
+  before: number,
+  order: readonly OrderKey[],
+): number {
   if ("position" in moment) return moment.position;
   let from = 0;
   let to = order.length;
@@ -122,12 +126,12 @@ export function isAnyBetween({ order, lastBefore }: Fold, from: Stamp, to: Stamp
   return next !== undefined && isFinal(next, to);
 }
 
-export function isFinalNow(entry: Entry, ledger: Ledger): boolean {
+export function isFinalNow(entry: OrderEntry, ledger: Ledger): boolean {
   return entry.settled && isFinal(entry, ledger.members.frontier);
 }
 
 function placedOf(
-  entry: Entry,
+  entry: OrderEntry,
   position: number,
   fold: Fold,
   ledger: Ledger,
@@ -149,7 +153,7 @@ function placedOf(
 }
 
 /** What the authors of these had seen of others by then. */
-function seenBy(ledger: Ledger, entries: readonly Entry[]): Map<Entry, VectorClock> {
+function seenBy(ledger: Ledger, entries: readonly OrderEntry[]): Map<OrderEntry, VectorClock> {
   const ids = new Map<Source, { first: number; last: number }>();
   for (const { source, id } of entries) {
     const range = ids.get(source);
@@ -160,7 +164,7 @@ function seenBy(ledger: Ledger, entries: readonly Entry[]): Map<Entry, VectorClo
     }
   }
   const wanted = new Set(entries);
-  const seen = new Map<Entry, VectorClock>();
+  const seen = new Map<OrderEntry, VectorClock>();
   for (const [source, { first, last }] of ids) {
     for (const along of ledger.find(source)?.seenAlong(first, last) ?? []) {
       if (wanted.has(along.entry) && along.seen.size > 0)

@@ -10,7 +10,7 @@ import type { Json } from "../../patch/json.ts";
 import { Author, isRejection } from "./author.ts";
 import { ChangeRecorder, verdictOf } from "./change-recorder.ts";
 import { isFinal } from "./order-entry.ts";
-import type { Entry, OrderKey } from "./order-entry.ts";
+import type { OrderEntry, OrderKey } from "./order-entry.ts";
 import type { WireTransaction } from "../exchange.ts";
 import { noChange } from "./fold-change.ts";
 import type { FoldChange } from "./fold-change.ts";
@@ -55,7 +55,7 @@ export class Replica extends ReplicaReader {
     const ledger = new Ledger(source, clock, base);
     if (options.frontier !== undefined) {
       ledger.members.raise(options.frontier);
-      ledger.members.keep();
+      ledger.members.requireCommits();
     }
     const fold = new Fold({
       lenient,
@@ -244,7 +244,7 @@ export class Replica extends ReplicaReader {
   }
 
   /** How far the frontier will go when this node has promised `clock`, to be written down; `undefined`: that makes nothing final beyond what is written. */
-  toKeep(clock: Stamp): Stamp | undefined {
+  prepareFrontier(clock: Stamp): Stamp | undefined {
     const { members } = this.ledger;
     if (members.written === null) return undefined;
     const reach = this.ledger.reach(clock);
@@ -253,9 +253,9 @@ export class Replica extends ReplicaReader {
     return reach;
   }
 
-  /** What `toKeep` answered is durable. */
-  kept(frontier: Stamp): void {
-    this.ledger.members.kept(frontier);
+  /** What `prepareFrontier` answered is durable. */
+  commitFrontier(frontier: Stamp): void {
+    this.ledger.members.commitFrontier(frontier);
   }
 
   /** From now on this node writes under a name that nobody has used. To be stored in the same batch as what `reissue` makes. */
@@ -268,7 +268,7 @@ export class Replica extends ReplicaReader {
   reissue(options: IssueOptions = {}): Reissued {
     this.#assertInUse();
     const change = new ChangeRecorder();
-    const made: Entry[] = [];
+    const made: OrderEntry[] = [];
     const lost: { operations: readonly Json[]; rejection: Rejection }[] = [];
     for (const { payload } of this.ledger.voided.splice(0)) {
       const operations = visibleOperations(payload);
@@ -355,7 +355,7 @@ export class Replica extends ReplicaReader {
     return change.change();
   }
 
-  #stored({ source, id, payload, arrivedMs }: Entry): StoredTransaction {
+  #stored({ source, id, payload, arrivedMs }: OrderEntry): StoredTransaction {
     return {
       source,
       id,

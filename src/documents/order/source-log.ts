@@ -5,7 +5,7 @@
  */
 import { assert, must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
-import type { Entry } from "./order-entry.ts";
+import type { OrderEntry } from "./order-entry.ts";
 import type { AdoptedRange, SourceCount } from "./order-metadata.ts";
 import type { ReplicaBase, SourceBase } from "./replica-base.ts";
 import type { Source, Stamp } from "../vocabulary.ts";
@@ -40,7 +40,7 @@ export class SourceLog {
   settled = 0;
   readonly ahead = new Set<number>();
   #before = 0;
-  #entries: Entry[] = [];
+  #entries: OrderEntry[] = [];
   /** The first so many of these may leave memory. */
   #released = 0;
   /** As of the last one that left memory. */
@@ -75,16 +75,16 @@ export class SourceLog {
   }
 
   /** In memory, in order of Id; not to be kept. */
-  get entries(): readonly Entry[] {
+  get entries(): readonly OrderEntry[] {
     return this.#entries;
   }
 
   /** `undefined`: not here, or no more in memory. */
-  entry(id: number): Entry | undefined {
+  entry(id: number): OrderEntry | undefined {
     return this.#entries[id - this.#before - 1];
   }
 
-  append(entry: Entry): void {
+  append(entry: OrderEntry): void {
     assert(entry.id === this.count + 1, "the Ids of a source have no gaps");
     if (entry.id % markEvery === 0) this.#marks.set(entry.id, new Map(this.seen));
     this.#entries.push(entry);
@@ -150,7 +150,7 @@ export class SourceLog {
   *seenAlong(
     first: number,
     last: number,
-  ): Generator<{ readonly entry: Entry; readonly seen: ReadonlyMap<Source, number> }> {
+  ): Generator<{ readonly entry: OrderEntry; readonly seen: ReadonlyMap<Source, number> }> {
     const mark = this.#marks.get(first - (first % markEvery));
     const seen = new Map(mark ?? this.#beforeSeen);
     let id = mark === undefined ? this.#before + 1 : first - (first % markEvery);
@@ -223,7 +223,7 @@ export class SourceLog {
   }
 }
 
-function stampOf({ stamped, ms, counter }: Entry): Stamp | undefined {
+function stampOf({ stamped, ms, counter }: OrderEntry): Stamp | undefined {
   return stamped ? { ms, counter } : undefined;
 }
 

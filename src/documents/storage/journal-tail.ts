@@ -14,7 +14,7 @@ export interface KeptEntry {
   readonly place: number;
 }
 
-export class KeptTail {
+export class JournalTail {
   /** How many transactions came before: those in the history files. */
   #before: number;
   #entries: KeptEntry[] = [];

@@ -1,7 +1,7 @@
 /** What walking the transactions of one source costs, in steps. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { Entry } from "../../../src/documents/order/order-entry.ts";
+import { OrderEntry } from "../../../src/documents/order/order-entry.ts";
 import { SourceLog } from "../../../src/documents/order/source-log.ts";
 
 /** A log of so many transactions, and how often one of them was looked at. */
@@ -11,7 +11,7 @@ function logOf(count: number): { log: SourceLog; steps: () => number } {
   for (let id = 1; id <= count; id++) {
     const seen = id % 3 === 0 ? [{ source: "b", count: id }] : undefined;
     const parts = { source: "a", id, payload: "[]", patch: undefined, ms: id, counter: 0 };
-    const entry = new Entry({ ...parts, stamped: true, record: false, seen, arrivedMs: NaN });
+    const entry = new OrderEntry({ ...parts, stamped: true, record: false, seen, arrivedMs: NaN });
     log.append(entry);
     Object.defineProperty(entry, "seen", {
       get() {
