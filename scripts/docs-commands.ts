@@ -6,6 +6,7 @@ const titles: Readonly<Record<CommandGroup, string>> = {
   records: "Records",
   queues: "Queues",
   sessions: "Sessions",
+  schedules: "Schedules",
   documents: "Documents",
   subscriptions: "Subscriptions",
   transactions: "Atomic groups",
@@ -16,7 +17,13 @@ const titles: Readonly<Record<CommandGroup, string>> = {
 };
 
 /** Groups whose commands have a section each, with their arguments. */
-const detailed: readonly CommandGroup[] = ["queues", "sessions", "documents", "subscriptions"];
+const detailed: readonly CommandGroup[] = [
+  "queues",
+  "sessions",
+  "schedules",
+  "documents",
+  "subscriptions",
+];
 
 /** A row per command and subcommand, under a heading for each group. */
 export function commandsTable(): string {

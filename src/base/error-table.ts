@@ -195,6 +195,12 @@ export const errorKinds = {
     meaning:
       "The kind of sessions is closed, by a command or because no node names it any more: there are no new ones.",
   },
+  // Schedules
+  NOSCHEDULE: {
+    status: 404,
+    retryable: false,
+    meaning: "This queue or kind has no schedule of this name.",
+  },
   // Documents
   BADDOCUMENTNAME: {
     status: 400,

@@ -108,6 +108,20 @@ export const limits = {
   /** Longest pause between two probes. */
   probeMaxMs: 5_000,
 
+  // Schedules
+  /** Schedules of one partition. */
+  schedulesMaxCount: 10_000,
+  /** Payload of a schedule. */
+  schedulePayloadMaxBytes: 65_536,
+  /** Characters of a schedule's pattern, of its time zone and of its placeholder. */
+  scheduleTextMaxCount: 512,
+  /** With catch-up `none`, a due time still fires if it is no later than this. */
+  scheduleGraceMs: 10_000,
+  /** First wait before a refused firing is tried again. */
+  scheduleRetryMinMs: 1_000,
+  /** Longest such wait. */
+  scheduleRetryMaxMs: 60_000,
+
   // Documents
   /** Longest name of a source of documents, of UTF-8. */
   documentSourceMaxBytes: 128,

@@ -29,4 +29,7 @@ export interface Machine {
   nextDue(): number;
   /** Handles up to `maxRows` deadlines that are due at the moment; returns how many. */
   handleDue(moment: Moment, maxRows: number): number;
+  /** The same two for deadlines by the wall clock. `wallMs` is a leader's reading, from the log. */
+  nextByWall?(): number;
+  handleByWall?(wallMs: number, moment: Moment, maxRows: number): number;
 }

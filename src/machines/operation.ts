@@ -52,6 +52,13 @@ export const operationCodes = {
   sessionNameKinds: 81,
   sessionCloseKind: 82,
   rosterSet: 96,
+  dueByWall: 112,
+  scheduleCreate: 113,
+  schedulePause: 114,
+  scheduleResume: 115,
+  scheduleRun: 116,
+  scheduleDelete: 117,
+  scheduleStep: 118,
 } as const;
 
 /**
@@ -83,6 +90,9 @@ const roomMakers: ReadonlySet<number> = new Set([
   operationCodes.sessionStore,
   operationCodes.sessionTake,
   operationCodes.sessionRevive,
+  operationCodes.dueByWall,
+  operationCodes.schedulePause,
+  operationCodes.scheduleDelete,
 ]);
 
 /** Whether an operation of this code is done in the reserve of a full disk; of a group: whether all in it are. */

@@ -14,6 +14,7 @@ export type CommandGroup =
   | "records"
   | "queues"
   | "sessions"
+  | "schedules"
   | "documents"
   | "subscriptions"
   | "transactions"

@@ -33,6 +33,8 @@ export interface VerbRoute<V extends Verb> {
   readonly group: RouteGroup;
   readonly summary: string;
   readonly description?: string;
+  /** Options of the verb that this route does not have. */
+  readonly without?: readonly string[];
   /** The status of a good answer; 200 without it. */
   readonly statusOf?: (response: ResponseOf<V>) => number;
   /** Those that `statusOf` may give. */
@@ -43,12 +45,14 @@ export interface VerbRoute<V extends Verb> {
 }
 
 export function verbRoute<V extends Verb>(requests: Requests, parts: VerbRoute<V>): Route {
-  const { verb, method, path, statuses = [200], refuse } = parts;
+  const { verb, method, path, statuses = [200], without = [], refuse } = parts;
   const { response } = verbSchemas[verb];
   const names = parametersOf(path);
   const shape = jsonRequestOf(verb).shape as Readonly<Record<string, z.ZodType>>;
   const rest = z.strictObject(
-    Object.fromEntries(Object.entries(shape).filter(([name]) => !names.includes(name))),
+    Object.fromEntries(
+      Object.entries(shape).filter(([name]) => ![...names, ...without].includes(name)),
+    ),
   );
   const inQuery = method === "GET" || method === "DELETE";
   const empty = Object.keys(rest.shape).length === 0;
