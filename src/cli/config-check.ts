@@ -5,6 +5,7 @@ import { systemConfigurationFiles } from "./configuration-file.ts";
 import { problemsText } from "./configuration-problem.ts";
 import { badConfigurationExitCode, loadConfiguration } from "./configuration.ts";
 import type { LoadedConfiguration } from "./configuration.ts";
+import type { ConfiguredHandler } from "./handler-settings.ts";
 import { environmentNameOf, keyOf, optionNames } from "./options.ts";
 import type { Configuration } from "./options.ts";
 import { jsonLine, tableText } from "./output.ts";
@@ -39,18 +40,55 @@ interface Effective {
   readonly settings: readonly Setting[];
   readonly tokens: readonly { readonly name: string; readonly role: string }[];
   readonly sessions: readonly KindSettings[];
+  readonly handlers: readonly ReturnType<typeof shownHandler>[];
 }
 
 /** What holds; without values, when there are problems, nothing does. */
 function effective({ values, sources, sections }: LoadedConfiguration): Effective {
-  if (values === undefined) return { settings: [], tokens: [], sessions: [] };
+  if (values === undefined) return { settings: [], tokens: [], sessions: [], handlers: [] };
   const settings = optionNames.map((name) => ({
     name: keyOf(name),
     value: valueText(values[name]),
     source: sources.get(name) ?? `not set (${environmentNameOf(name)})`,
   }));
   const tokens = sections.tokens.map(({ name, role }) => ({ name, role }));
-  return { settings, tokens, sessions: sections.sessions ?? [] };
+  return {
+    settings,
+    tokens,
+    sessions: sections.sessions ?? [],
+    handlers: sections.handlers.map(shownHandler),
+  };
+}
+
+/** Without its secrets, and without the query of its address, which may hold one. */
+function shownHandler(handler: ConfiguredHandler) {
+  const { source, name, url, keys, headers, trust, timeoutMs, concurrency } = handler;
+  const authentication = [
+    ...(keys.length > 0 ? ["signature"] : []),
+    ...(Object.keys(headers).length > 0 ? ["headers"] : []),
+    ...(trust.certificate === undefined ? [] : ["certificate"]),
+  ];
+  return { source, name, url: url.origin + url.pathname, authentication, timeoutMs, concurrency };
+}
+
+function handlersText({ sessions, handlers }: Pick<Effective, "sessions" | "handlers">): string {
+  const titles = ["Work", "Handler", "Authentication", "Timeout s", "Concurrency"];
+  const posted = handlers.map(({ source, name, url, authentication, timeoutMs, concurrency }) => {
+    return [
+      `${source} ${name}`,
+      url,
+      authentication.join(", ") || "none",
+      timeoutMs / 1_000,
+      concurrency,
+    ];
+  });
+  const taken = sessions
+    .filter((kind) => !handlers.some(({ source, name }) => source === "kind" && name === kind.name))
+    .map(({ name }) => [`kind ${name}`, "taken by programs", "-", "-", "-"]);
+  return tableText(
+    titles.map((title) => ({ title })),
+    [...posted, ...taken],
+  );
 }
 
 function valueText(value: Configuration[keyof Configuration]): string {
@@ -63,7 +101,7 @@ function valueText(value: Configuration[keyof Configuration]): string {
 }
 
 function effectiveText(loaded: LoadedConfiguration): string {
-  const { settings, tokens, sessions } = effective(loaded);
+  const { settings, tokens, sessions, handlers } = effective(loaded);
   const parts = [
     tableText(
       [{ title: "Setting" }, { title: "Value" }, { title: "From" }],
@@ -104,5 +142,6 @@ function effectiveText(loaded: LoadedConfiguration): string {
       ),
     );
   }
+  if (sessions.length + handlers.length > 0) parts.push(handlersText({ sessions, handlers }));
   return parts.join("\n");
 }

@@ -1,13 +1,16 @@
-/** The sections of truba.yaml, which no flag and no variable can give: tokens and kinds of sessions. Every problem is told with its line; a value that may be a secret is not. */
+/** The sections of truba.yaml, which no flag and no variable can give: tokens, kinds of sessions, handlers of queues. Every problem is told with its line; a value that may be a secret is not. */
+import { errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
+import { checkedQueueName } from "../machines/queues/queue-request-check.ts";
 import { kindDefaults, kindNumberMax } from "../machines/sessions/kinds.ts";
 import type { KindSettings } from "../machines/sessions/kinds.ts";
 import { roles } from "../server/access.ts";
 import type { TokenSettings } from "../server/access.ts";
-import type { FileNode, FileSetting } from "./configuration-file.ts";
+import type { ConfigurationFiles, FileNode, FileSetting } from "./configuration-file.ts";
 import { shown } from "../base/shown-value.ts";
 import { suggestion } from "../base/suggestion.ts";
 import type { Problem } from "./configuration-problem.ts";
+import { type ConfiguredHandler, HandlerReader, handlerParts } from "./handler-settings.ts";
 import { choice, duration, listedName, refusalOf, sha256, size, whole } from "./value-kinds.ts";
 import type { ValueKind } from "./value-kinds.ts";
 
@@ -15,10 +18,12 @@ export interface Sections {
   readonly tokens: readonly TokenSettings[];
   /** `undefined`: the file does not speak of them, and the kinds that the cluster knows stay as they are. */
   readonly sessions: readonly KindSettings[] | undefined;
+  /** Of kinds and of queues. */
+  readonly handlers: readonly ConfiguredHandler[];
 }
 
 /** The names of the sections in the file. */
-export const sectionNames = ["tokens", "sessions"] as const;
+export const sectionNames = ["tokens", "sessions", "queues"] as const;
 
 /** A part of one entry: what it may be, and what it is if it is not there. */
 interface Part<Value> extends ValueKind<Value> {
@@ -62,24 +67,36 @@ const kindParts = {
     ...duration({ minMs: limits.silenceMinMs, maxMs: limits.delayMaxMs }),
     default: kindDefaults.silenceMs,
   },
+  ...handlerParts,
 } as const;
 
+/** A queue's other settings belong to the program that creates it. */
+const queueParts = { ...handlerParts, delay: { ...delayKind, default: 1_000 } } as const;
+
 /** Reads the sections among the settings of the file; `problems` gets what is wrong with them. */
-export function readSections(settings: readonly FileSetting[], problems: Problem[]): Sections {
-  const reader = new SectionReader(problems);
+export function readSections(
+  settings: readonly FileSetting[],
+  files: ConfigurationFiles,
+  problems: Problem[],
+): Sections {
+  const reader = new SectionReader(files, problems);
   let tokens: readonly TokenSettings[] = [];
   let sessions: readonly KindSettings[] | undefined;
   for (const { key, value } of settings) {
     if (key === "tokens") tokens = reader.tokens(value);
     else if (key === "sessions") sessions = reader.sessions(value);
+    else if (key === "queues") reader.queues(value);
   }
-  return { tokens, sessions };
+  return { tokens, sessions, handlers: reader.handlers };
 }
 
 class SectionReader {
+  readonly handlers: ConfiguredHandler[] = [];
+  readonly #handlerReader: HandlerReader;
   readonly #problems: Problem[];
 
-  constructor(problems: Problem[]) {
+  constructor(files: ConfigurationFiles, problems: Problem[]) {
+    this.#handlerReader = new HandlerReader(files, problems);
     this.#problems = problems;
   }
 
@@ -145,8 +162,35 @@ class SectionReader {
         maxBytes: kind.length,
         silenceMs: kind.silence,
       });
+      const handler = this.#handlerReader.read({ title, settings: value.settings, values: kind });
+      if (handler !== undefined)
+        this.handlers.push({ ...handler, source: "kind", name: key, silenceMs: kind.silence });
     }
     return kinds;
+  }
+
+  queues(section: FileNode): void {
+    if (isEmpty(section)) return;
+    if (section.kind !== "map") {
+      this.#refuse(section, "queues must be lines of QUEUE: and under each its handler");
+      return;
+    }
+    for (const { key, value, source } of section.settings) {
+      const title = `the queue ${shown(key)}`;
+      try {
+        checkedQueueName("the name of a queue", key);
+      } catch (error) {
+        this.#problems.push({ source, text: errorText(error) });
+      }
+      if (value.kind !== "map" || !value.settings.some((setting) => setting.key === "handler")) {
+        this.#refuse(value, `${title} must have handler: URL`);
+        continue;
+      }
+      const values = this.#entry(title, value, queueParts);
+      const handler =
+        values && this.#handlerReader.read({ title, settings: value.settings, values });
+      if (handler !== undefined) this.handlers.push({ ...handler, source: "queue", name: key });
+    }
   }
 
   /** One entry of a section; `undefined` if something is wrong with it. */

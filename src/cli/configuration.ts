@@ -146,7 +146,7 @@ function readFile(
 ): Sections {
   // A path that its own check refuses is a problem of that check.
   if (configured !== undefined && !options.config.schema.safeParse(configured).success) {
-    return readSections([], layers.problems);
+    return readSections([], files, layers.problems);
   }
   const path = configured ?? defaultFile;
   const { settings, problems } = readConfigurationFile(files, path, {
@@ -160,7 +160,7 @@ function readFile(
     else if (setting.key === documentSection) reader.readDocuments(setting);
     else reader.read(setting);
   }
-  return readSections(sections, layers.problems);
+  return readSections(sections, files, layers.problems);
 }
 
 const documentSection = "documents";

@@ -17,6 +17,7 @@ import { NodeNetwork } from "../base/node-network.ts";
 import { NodeTls } from "../base/node-tls.ts";
 import { SystemClock } from "../base/system-clock.ts";
 import { SystemRandom } from "../base/system-random.ts";
+import type { Deliveries } from "../delivery/deliveries.ts";
 import type { Links } from "../documents/links/links.ts";
 import { Node } from "../node/node.ts";
 import { ClientPort } from "../server/client-port.ts";
@@ -32,6 +33,7 @@ import { badConfigurationExitCode, loadConfiguration } from "./configuration.ts"
 import type { LoadedConfiguration } from "./configuration.ts";
 import { documentLinks } from "./document-links.ts";
 import { createLogger } from "./log.ts";
+import { nodeDeliveries } from "./node-deliveries.ts";
 import { connectionBounds, openFilesMax } from "../server/open-files.ts";
 import { type Configuration, environmentNameOf, keyOf, optionNames } from "./options.ts";
 import { processFacts } from "../server/process-facts.ts";
@@ -53,6 +55,9 @@ interface Running {
   /** `undefined`: switched off. */
   readonly http: HttpPort | undefined;
   readonly links: Links;
+  readonly deliveries: Deliveries;
+  /** The part of a stop that handlers get to finish their deliveries. */
+  readonly graceMs: number;
   /** Writes can no longer be made durable: however the process ends, its exit code must say so. */
   failed: boolean;
 }
@@ -125,7 +130,8 @@ async function serve(parts: {
   const { tls, peerToken } = loaded;
   const advertised = { ...(values.advertise ?? values.listen) };
   const access = clientAccess(loaded);
-  const shared = { node, clock, logger, advertised, version, access };
+  const deliveries = nodeDeliveries(node, environment, loaded.sections.handlers);
+  const shared = { node, clock, logger, advertised, version, access, deliveries };
   const filesMax = openFilesMax();
   const bounds = connectionBounds(filesMax);
   if (bounds.clients < limits.connectionsMaxCount)
@@ -154,7 +160,8 @@ async function serve(parts: {
   warnOfPlace(logger, values.data);
   let address: Address;
   let httpAddress: Address | undefined;
-  const running: Running = { node, port, http, links, failed: false };
+  const graceMs = (values.shutdownSeconds * 1_000) / 2;
+  const running: Running = { node, port, http, links, deliveries, graceMs, failed: false };
   signals.stopBy((waitFor) => stopInOrder(running, logger, waitFor));
   links.start();
   try {
@@ -175,6 +182,7 @@ async function serve(parts: {
     await node.stop();
     throw error;
   }
+  deliveries.run();
   node.onFatal((error) => {
     running.failed = true;
     process.stderr.write(`truba: emergency stop: ${errorText(error)}\n`);
@@ -270,6 +278,9 @@ async function stopInOrder(
 ): Promise<number> {
   const { node, port, http, links } = running;
   try {
+    // The ports stay open meanwhile, because a handler may be a client too.
+    waitFor("handlers");
+    await running.deliveries.stop(running.graceMs);
     links.stop();
     await port.close();
     // HTTP too accepts no more from now on; its last answers are waited for beside the node's drain.

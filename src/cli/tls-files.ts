@@ -57,7 +57,7 @@ export function endOfCertificate(pem: string): Date {
 }
 
 /** Empty if `problems` got something. */
-function readPem(
+export function readPem(
   files: ConfigurationFiles,
   file: NamedFile,
   read: (bytes: Uint8Array) => PemReading,

@@ -162,6 +162,18 @@ function within(given: string, maxBytes: number): boolean {
   return given !== "" && Buffer.byteLength(given) <= maxBytes;
 }
 
+/** An address that Truba posts to. */
+export function httpUrl() {
+  return {
+    range: "a URL that begins with http:// or https://, without a user or a password",
+    schema: fromText((given) => {
+      if (!/^https?:\/\/\S+$/i.test(given) || !URL.canParse(given)) return undefined;
+      const { username, password, href } = new URL(given);
+      return username === "" && password === "" ? href : undefined;
+    }),
+  };
+}
+
 /** Origin of a page. */
 function origin() {
   return {

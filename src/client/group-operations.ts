@@ -16,7 +16,13 @@ import {
   versionNames,
 } from "./records.ts";
 import { Session } from "./session.ts";
-import { placeNames, type SessionPlace } from "./sessions.ts";
+import {
+  placeNames,
+  type SessionPlace,
+  startNames,
+  type StartOptions,
+  startRequest,
+} from "./sessions.ts";
 
 /** What an operation of a group answers: known once `db.atomic` has resolved. */
 export class Later<T> {
@@ -163,6 +169,43 @@ export class GroupSessions<In, Out> {
       },
     });
     return later;
+  }
+
+  /** Opens a session and hands it to its handler. Answers its id. */
+  start(data?: In, options?: StartOptions): Later<string> {
+    const given = optionsOf(options, startNames, "start in a group");
+    const request = startRequest(this.#definition.kind, given);
+    const later = new Later<string>();
+    this.#record({
+      request: this.#withData(data, (more) => ({
+        verb: "session.new",
+        request: { ...request, ...more },
+      })),
+      key: given.tag === undefined ? undefined : { text: `{${given.tag}}`, of: "session tag" },
+      done: (response) => Later.settle(later, (response as SessionHandle).session),
+    });
+    return later;
+  }
+
+  /** Wakes a session. The group is not applied if the session is gone or dead. */
+  signal(id: string, data?: In): void {
+    const session = nameGiven(id, "the id of a session");
+    this.#record({
+      request: this.#withData(data, (more) => ({
+        verb: "session.signal",
+        request: { session, ...more },
+      })),
+      key: { text: session, of: "session" },
+      done() {},
+    });
+  }
+
+  #withData(
+    record: In | undefined,
+    make: (more: { data?: Uint8Array }) => AnyRequest,
+  ): Recorded["request"] {
+    if (record === undefined) return make({});
+    return withBytes(this.#definition.values.encode(record), (data) => make({ data }));
   }
 }
 

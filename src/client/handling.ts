@@ -195,7 +195,7 @@ export class Handling<In, Out> implements AsyncDisposable, Running {
       session = await this.#sessionOf(held, delivered);
       for (let more = true; more;) more = await this.#step(session, held);
     } catch (error) {
-      await this.#putOff(held, delivered.repeats, session);
+      await this.#putOff(held, delivered.repeats, session, error);
       this.#tell(error, held, session);
     }
   }
@@ -228,12 +228,13 @@ export class Handling<In, Out> implements AsyncDisposable, Running {
     held: HeldSession,
     repeats: number,
     session: Session<In, Out> | undefined,
+    failure: unknown,
   ): Promise<void> {
     if (held.fate !== "held") return;
-    // A handler that the end of the database interrupted has not failed.
-    const afterMs = this.#closed.signal.aborted ? 0 : this.#backoff.delayMs(repeats);
     try {
-      await this.#parts.desk.store(held, afterMs);
+      // A handler that the end of the database interrupted has not failed.
+      if (this.#closed.signal.aborted) await this.#parts.desk.store(held, 0);
+      else await this.#parts.desk.fail(held, this.#backoff.delayMs(repeats), failure);
     } catch (error) {
       // The node stores it after its silence.
       this.#parts.desk.lose(held, error as Error);

@@ -1,6 +1,7 @@
 /** Sessions while a client has them: signs of life for those that are worked on, and who is told when one is lost. */
-import { TrubaError } from "../base/errors.ts";
+import { TrubaError, errorText } from "../base/errors.ts";
 import type { Timer } from "../base/clock.ts";
+import { cutReason } from "../protocol/reason.ts";
 import type { SessionHandle, StoredResponse } from "../protocol/requests.ts";
 import type { Caller, WriteOptions } from "./caller.ts";
 
@@ -107,6 +108,13 @@ export class SessionDesk {
       held,
       this.caller.call("session.store", { ...handleOf(held), ...after }, options),
     );
+  }
+
+  /** Stores it, and keeps the error's text as its last error. */
+  fail(held: HeldSession, afterMs: number, error: unknown): Promise<StoredResponse> {
+    this.#end(held, "stored");
+    const request = { ...handleOf(held), afterMs, reason: cutReason(errorText(error)) };
+    return this.#lastWrite(held, this.caller.call("session.store", request));
   }
 
   /** An atomic group did to it what `fate` says. */

@@ -1,8 +1,18 @@
 /** Sessions of one kind as their users see them. */
-import type { KindInfo, SessionInfo, SessionState, StoredResponse } from "../protocol/requests.ts";
+import { TrubaError } from "../base/errors.ts";
+import { shown } from "../base/shown-value.ts";
+import type {
+  KindInfo,
+  RequestOf,
+  ResponseOf,
+  SessionInfo,
+  SessionState,
+  StoredResponse,
+} from "../protocol/requests.ts";
 import { type CallLimits, limitNames, writeNames, type WriteOptions } from "./caller.ts";
 import type { Running } from "./consumer.ts";
 import type { SessionDefinition } from "./definitions.ts";
+import { type Duration, optionalDelayMs } from "./duration.ts";
 import { handleNames, type HandleOptions, Handling, type SessionHandler } from "./handling.ts";
 import type { SessionDesk } from "./held-session.ts";
 import { handlerGiven, nameGiven, type NamesOf, optionsOf } from "./options.ts";
@@ -23,10 +33,32 @@ export type SessionPlace = Omit<NewSessionOptions, keyof WriteOptions>;
 export const placeNames: NamesOf<SessionPlace> = { tag: true, detached: true };
 const newNames: NamesOf<NewSessionOptions> = { ...placeNames, ...writeNames };
 
+/** Options of `start`. */
+export interface StartOptions extends Pick<NewSessionOptions, "tag"> {
+  /** Its handler gets it after this time. Default 0. */
+  readonly after?: Duration;
+}
+
+export const startNames: NamesOf<StartOptions> = { tag: true, after: true };
+
+/** The request of `start`, without its record. */
+export function startRequest(kind: string, { tag, after }: StartOptions): RequestOf<"session.new"> {
+  const afterMs = optionalDelayMs(after, "after") ?? 0;
+  return { kind, afterMs, ...(tag === undefined ? {} : { tag }) };
+}
+
 /** Options of `list`. */
 export interface SessionListOptions extends CallLimits {
   /** Default: all. */
   readonly state?: SessionState;
+  /** Only those with this tag. */
+  readonly tag?: string;
+  /** Only those with a `lastError`. */
+  readonly failed?: boolean;
+  /** Only those opened before this moment. */
+  readonly createdBefore?: Date;
+  /** With their records. A page then ends at 4 MiB, so go on until one is empty. */
+  readonly steps?: boolean;
   /** Behind the session with this id. */
   readonly after?: string;
   /** Sessions at most, 1 to 1,000. Default 100. */
@@ -35,13 +67,17 @@ export interface SessionListOptions extends CallLimits {
 
 const listNames: NamesOf<SessionListOptions> = {
   state: true,
+  tag: true,
+  failed: true,
+  createdBefore: true,
+  steps: true,
   after: true,
   count: true,
   ...limitNames,
 };
 
 /** A session that was looked at. */
-export interface SeenSession<Out> extends SessionInfo {
+export interface SeenSession<Out> extends Omit<SessionInfo, "records"> {
   /** Throws TrubaError BADVALUE if one of them does not fit the schema. */
   readonly records: readonly Out[];
 }
@@ -91,6 +127,27 @@ export class Sessions<In, Out> {
     return new Session({ held, desk: this.#desk, values }, facts);
   }
 
+  /** Opens a session and hands it to its handler, in one write. Resolves with its id. */
+  async start(data?: In, options?: StartOptions & WriteOptions): Promise<string> {
+    const given = optionsOf(options, { ...startNames, ...writeNames }, "start");
+    const request = { ...startRequest(this.kind, given), ...(await this.#dataOf(data)) };
+    return (await this.#desk.caller.call("session.new", request, given)).session;
+  }
+
+  /**
+   * Wakes a stored session, with one more record perhaps. Resolves with false if the session is
+   * active: then both happen when its owner stores it. Rejects with NOSESSION, REPEATLIMIT (it is
+   * dead) or SESSIONTOOLONG.
+   */
+  async signal(id: string, data?: In, options?: WriteOptions): Promise<boolean> {
+    const limited = optionsOf(options, writeNames, "signal");
+    const request = {
+      session: nameGiven(id, "the id of a session"),
+      ...(await this.#dataOf(data)),
+    };
+    return (await this.#desk.caller.call("session.signal", request, limited)).woken;
+  }
+
   /**
    * Runs a handler for each session of this kind that is due: stored, abandoned by its owner or silent. It is given the session with all its records, and answers
    * the next operation until the session is deleted or stored.
@@ -123,24 +180,27 @@ export class Sessions<In, Out> {
     const { caller } = this.#desk;
     const request = { session: nameGiven(id, "the id of a session") };
     const limited = optionsOf(options, limitNames, "get");
-    const { records, ...info } = await caller.call("session.get", request, limited);
-    const { values } = this.#definition;
-    return withValue(info, "records", () =>
-      Promise.all(records.map((record) => values.decode(record))),
-    );
+    return this.#seen(await caller.call("session.get", request, limited));
   }
 
-  /** Sessions of this kind, by id behind `after`, those of one state perhaps. */
-  async list(options?: SessionListOptions): Promise<readonly SessionInfo[]> {
+  /** Sessions of this kind that pass all given filters, by id behind `after`. */
+  list(options: SessionListOptions & { steps: true }): Promise<readonly SeenSession<Out>[]>;
+  list(options?: SessionListOptions): Promise<readonly SessionInfo[]>;
+  async list(options?: SessionListOptions): Promise<readonly (SessionInfo | SeenSession<Out>)[]> {
     const given = optionsOf(options, listNames, "list");
-    const { state, after, count } = given;
+    const { state, tag, failed, createdBefore, steps, after, count } = given;
     const request = {
       kind: this.kind,
       ...(state === undefined ? {} : { state }),
+      ...(tag === undefined ? {} : { tag }),
+      ...(failed === true ? { failed } : {}),
+      ...(createdBefore === undefined ? {} : { createdBeforeMs: createdBeforeMs(createdBefore) }),
+      ...(steps === true ? { steps } : {}),
       ...(after === undefined ? {} : { after }),
       ...(count === undefined ? {} : { count }),
     };
-    return (await this.#desk.caller.call("session.list", request, given)).sessions;
+    const { sessions } = await this.#desk.caller.call("session.list", request, given);
+    return steps === true ? Promise.all(sessions.map((one) => this.#seen(one))) : sessions;
   }
 
   /** A dead session is stored again, due at once, as if never repeated. */
@@ -164,4 +224,25 @@ export class Sessions<In, Out> {
     const limited = optionsOf(options, writeNames, "closeKind");
     return (await this.#desk.caller.call("session.closekind", { kind: this.kind }, limited)).closed;
   }
+
+  async #dataOf(record: In | undefined): Promise<{ data?: Uint8Array }> {
+    return record === undefined ? {} : { data: await this.#definition.values.encode(record) };
+  }
+
+  async #seen({ records = [], ...info }: ListedSession): Promise<SeenSession<Out>> {
+    const { values } = this.#definition;
+    return withValue(info, "records", () =>
+      Promise.all(records.map((record) => values.decode(record))),
+    );
+  }
+}
+
+type ListedSession = ResponseOf<"session.list">["sessions"][number];
+
+function createdBeforeMs(date: unknown): number {
+  if (date instanceof Date && date.getTime() >= 0) return date.getTime();
+  throw new TrubaError(
+    "BADVALUE",
+    `createdBefore is ${shown(date)}; it must be a Date from 1970 on`,
+  );
 }

@@ -4,7 +4,7 @@ import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { detached } from "../machines/owner.ts";
 import { recordKey } from "../machines/records/record-request.ts";
-import { sessionSlot } from "../machines/sessions/session-id.ts";
+import { checkedTag, sessionSlot } from "../machines/sessions/session-id.ts";
 import type { Partition } from "../partition/partition.ts";
 import { partitionOfSlot, slotOf } from "../placement/slots.ts";
 import type {
@@ -88,7 +88,10 @@ function listSessions(
   const count = Math.min(request.count ?? 100, limits.listMaxCount);
   const first = after === undefined ? 0 : partitionOfSlot(sessionSlot(after), partitions.length);
   const sessions: SessionInfo[] = [];
+  const only =
+    filter.tag === undefined ? undefined : at(partitions, slotOf(checkedTag(filter.tag)));
   for (const partition of partitions.slice(first)) {
+    if (only !== undefined && partition !== only) continue;
     const left = count - sessions.length;
     if (left <= 0 && sessions.length > 0) break;
     const from = partition.id === first && after !== undefined ? { after } : {};
@@ -97,5 +100,22 @@ function listSessions(
         .sessions,
     );
   }
-  return { sessions };
+  return { sessions: request.steps === true ? withRecords(sessions, partitions) : sessions };
+}
+
+/** The first sessions whose records fit one answer; at least one. */
+function withRecords(
+  listed: readonly SessionInfo[],
+  partitions: readonly Partition[],
+): SessionInfo[] {
+  const recordOverheadBytes = 16;
+  const sessions: SessionInfo[] = [];
+  let total = 0;
+  for (const { session, bytes, recordsCount } of listed) {
+    total += bytes + recordsCount * recordOverheadBytes;
+    if (total > limits.takeMaxBytes && sessions.length > 0) break;
+    const { stack } = at(partitions, sessionSlot(session));
+    sessions.push(stack.sessions.read("session.get", { session }));
+  }
+  return sessions;
 }

@@ -33,6 +33,7 @@ const repeats = count("deliveries so far", { example: 1 });
 const createdAtMs = moment("when it was opened");
 const afterMs = duration("instead of the kind's delay; 0 = at once", { max: limits.delayMaxMs });
 const records = list(bytes("a record"), "its records, in order");
+const traceparent = text("W3C trace context, given with each delivery").optional();
 const length = {
   recordsCount: count("its records", { example: 2 }),
   bytes: count("bytes of its records", { example: 10 }),
@@ -50,6 +51,7 @@ const info = {
   createdAtMs,
   dueAtMs: moment("active: when it counts as hung; stored: when it is due; dead: 0"),
   ...length,
+  lastError: text("the reason of its last store, if that had one").optional(),
 };
 const kindInfo = object({
   kind,
@@ -76,6 +78,8 @@ export const sessionVerbs = defineVerbs(group, {
       data: bytes("its first record").option("DATA"),
       tag: text("puts it on the partition of this {tag}", { example: "order-7" }).option("TAG"),
       detached: flag("outlives the connection, as every session over HTTP does").option("DETACHED"),
+      afterMs: afterMs.option("AFTER", "hands it to its handler after this time; 0 = at once"),
+      traceparent: traceparent.option("TRACEPARENT"),
     },
     response: { session, epoch },
     errors: ["NOKIND", "KINDCLOSED", "SESSIONTOOLONG"],
@@ -111,15 +115,30 @@ export const sessionVerbs = defineVerbs(group, {
   "session.store": {
     kind: "write",
     help: "Puts the session off; its handler gets it when it is due.",
-    request: { session, epoch, afterMs: afterMs.option("AFTER") },
+    request: {
+      session,
+      epoch,
+      afterMs: afterMs.option("AFTER"),
+      reason: text("why it failed; kept as its last error").option("REASON"),
+    },
     response: putOff,
     errors: held,
+  },
+  "session.signal": {
+    kind: "write",
+    since: "0.4.0",
+    help: "Wakes a stored session. An active one is woken when its owner stores it.",
+    request: { session, data: bytes("a record to add").option("DATA") },
+    response: { woken: flag("false if it is active, and the signal waits") },
+    errors: ["NOSESSION", "REPEATLIMIT", "SESSIONTOOLONG"],
   },
   "session.take": {
     kind: "take",
     help: "Takes due sessions, as their handler. With WAIT it waits for the first.",
     request: { kinds, ...taking },
-    response: { sessions: list(object({ session, epoch, kind, repeats, createdAtMs, records })) },
+    response: {
+      sessions: list(object({ session, epoch, kind, repeats, createdAtMs, records, traceparent })),
+    },
     errors: ["NOKIND"],
   },
   "session.get": {
@@ -135,10 +154,14 @@ export const sessionVerbs = defineVerbs(group, {
     request: {
       state: state.option("STATE", "only these"),
       kind: kind.option("KIND", "only these"),
+      tag: text("only those with this tag").option("TAG"),
+      failed: flag("only those with a last error").option("FAILED"),
+      createdBeforeMs: moment("only those opened before this").option("BEFORE"),
+      steps: flag("with their records; a page then ends at 4 MiB").option("STEPS"),
       after: session.option("AFTER", "those behind this one"),
       count: page.count,
     },
-    response: { sessions: list(object(info)) },
+    response: { sessions: list(object({ ...info, records: records.optional() })) },
   },
   "session.revive": {
     kind: "admin",

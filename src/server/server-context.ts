@@ -3,6 +3,7 @@ import type { Clock } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Address } from "../base/network.ts";
+import type { Deliveries } from "../delivery/deliveries.ts";
 import type { Node } from "../node/node.ts";
 import { Access } from "./access.ts";
 import type { Admission } from "./admission.ts";
@@ -52,6 +53,8 @@ interface ServerContextParts {
   readonly processFacts?: ProcessFacts;
   /** Connections of the client port at one time, where that is fewer than the limit. */
   readonly connectionsMaxCount?: number;
+  /** To handlers over HTTP. */
+  readonly deliveries?: Deliveries;
 }
 
 export class ServerContext {
@@ -64,6 +67,7 @@ export class ServerContext {
   readonly access: Access;
   readonly processFacts: ProcessFacts | undefined;
   readonly connectionsMaxCount: number;
+  readonly deliveries: Deliveries | undefined;
   readonly counters: ServerCounters = {
     connectionsReceived: 0,
     connectionsRefused: 0,
@@ -92,6 +96,7 @@ export class ServerContext {
     this.advertised = parts.advertised;
     this.version = parts.version;
     this.access = parts.access ?? new Access([]);
+    this.deliveries = parts.deliveries;
     this.processFacts = parts.processFacts;
     this.connectionsMaxCount = parts.connectionsMaxCount ?? limits.connectionsMaxCount;
   }

@@ -62,6 +62,7 @@ suite("tokens in the file", () => {
       assert.deepEqual(load({ file }).sections, {
         tokens: [],
         sessions: undefined,
+        handlers: [],
       });
     }
     for (const file of ["sessions:\n", "sessions: {}\n"]) {

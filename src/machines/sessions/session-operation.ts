@@ -3,9 +3,12 @@
  *
  *     id               u8 bytes of the tag, tag, f64 number
  *     new              owner, u8 flags (1 data, 2 detached), u8 bytes of the tag, tag, u8 bytes of the kind, kind, [data]
+ *     open             as new, with u8 bytes and a traceparent behind the owner;
+ *                      with flag 4 it begins stored, and f64 after ms stands before the data
  *     append, replace  id, f64 epoch, data
  *     touch, delete    id, f64 epoch
- *     store            id, f64 epoch, f64 after ms (-1 = as the kind says, -2 = at once, not handled)
+ *     store            id, f64 epoch, f64 after ms (-1 = as the kind says, -2 = at once, not handled), [reason]
+ *     signal           id, u8 flags (1 data), [data]
  *     take             owner, u16 count, u16 kinds, for each u8 bytes, name
  *     revive           id
  *     name kinds       f64 node, kinds: see kind-rows.ts
@@ -18,7 +21,9 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import { slotOf } from "../../placement/slots.ts";
+import { cutReason } from "../../protocol/reason.ts";
 import type { RequestOf, SessionHandle, Verb } from "../../protocol/requests.ts";
+import { checkedTraceparent } from "../../protocol/traceparent.ts";
 import { checkedCount, checkedMilliseconds } from "../checked-count.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
@@ -33,6 +38,8 @@ export type SessionVerb = Extract<Verb, `session.${string}`>;
 export const flagData = 1;
 /** Of {@link NewSession}: it belongs to nobody, whatever owner stands before. */
 export const flagDetached = 2;
+/** Of {@link NewSession}: it begins stored. */
+export const flagStored = 4;
 
 /**
  * The operation of a write, take or admin verb. `tag`: for a session that is opened without one. Throws TrubaError BADVALUE, BADSESSION, TOOLARGE, and NOTSUPPORTED for a verb
@@ -70,6 +77,8 @@ export function sessionOperation(
       );
     case "session.store":
       return storeOperation(request as RequestOf<"session.store">);
+    case "session.signal":
+      return signalOperation(request as RequestOf<"session.signal">);
     case "session.take":
       return new TakeOperation(request as RequestOf<"session.take">, context.owner);
     case "session.revive":
@@ -91,12 +100,23 @@ export function giveBackOperation(handle: SessionHandle): Operation {
 }
 
 function storeOperation(request: RequestOf<"session.store">): Operation {
-  const { afterMs } = request;
+  const { afterMs, reason = "" } = request;
   const checked =
     afterMs === undefined
       ? asKindSays
       : checkedMilliseconds("afterMs", afterMs, 0, limits.delayMaxMs);
-  return new StoreOperation(request, checked);
+  return new StoreOperation(request, checked, cutReason(reason));
+}
+
+function signalOperation(request: RequestOf<"session.signal">): Operation {
+  const id = parseSessionId(request.session);
+  const data = request.data === undefined ? undefined : checkedData(request.data);
+  const encode = (writer: OperationWriter): void => {
+    encodeId(writer, id);
+    writer.u8(data === undefined ? 0 : flagData);
+    if (data !== undefined) writer.bytesOf(data, 0, data.length);
+  };
+  return { code: operationCodes.sessionSignal, slot: slotOf(id.tag), encode };
 }
 
 /** A node names its kinds of sessions: see `kind-rows.ts`. They must have passed {@link checkKinds}. */
@@ -117,16 +137,23 @@ function closeKindOperation({ kind }: RequestOf<"session.closekind">): Operation
 }
 
 class NewSession implements Operation {
-  readonly code = operationCodes.sessionNew;
+  readonly code: number;
   readonly slot: number;
   readonly #owner: Owner;
   readonly #tag: Buffer;
   readonly #kind: Buffer;
   readonly #data: Buffer | undefined;
   readonly #detached: boolean;
+  readonly #afterMs: number | undefined;
+  readonly #traceparent: string;
 
   constructor(request: RequestOf<"session.new">, context: { owner: Owner; tag: string }) {
-    const { kind, data, tag, detached } = request;
+    const { kind, data, tag, detached, afterMs, traceparent } = request;
+    const isPlain = afterMs === undefined && traceparent === undefined;
+    this.code = isPlain ? operationCodes.sessionNew : operationCodes.sessionOpen;
+    if (afterMs !== undefined)
+      this.#afterMs = checkedMilliseconds("afterMs", afterMs, 0, limits.delayMaxMs);
+    this.#traceparent = traceparent === undefined ? "" : checkedTraceparent(traceparent);
     this.#kind = checkedKind("kind", kind);
     this.#data = data === undefined ? undefined : checkedData(data);
     this.#tag = checkedTag(tag ?? context.tag);
@@ -139,9 +166,16 @@ class NewSession implements Operation {
 
   encode(writer: OperationWriter): void {
     writeOwner(writer, this.#owner);
-    writer.u8((this.#data === undefined ? 0 : flagData) | (this.#detached ? flagDetached : 0));
+    if (this.code === operationCodes.sessionOpen)
+      encodeShort(writer, Buffer.from(this.#traceparent));
+    writer.u8(
+      (this.#data === undefined ? 0 : flagData) |
+        (this.#detached ? flagDetached : 0) |
+        (this.#afterMs === undefined ? 0 : flagStored),
+    );
     encodeShort(writer, this.#tag);
     encodeShort(writer, this.#kind);
+    if (this.#afterMs !== undefined) writer.f64(this.#afterMs);
     if (this.#data !== undefined) writer.bytesOf(this.#data, 0, this.#data.length);
   }
 }
@@ -182,16 +216,19 @@ class DataOperation extends HeldOperation {
 
 class StoreOperation extends HeldOperation {
   readonly #afterMs: number;
+  readonly #reason: Buffer;
 
   /** `afterMs`: checked, or one of store-times.ts. */
-  constructor(handle: { session: string; epoch: number }, afterMs: number) {
+  constructor(handle: { session: string; epoch: number }, afterMs: number, reason = "") {
     super(operationCodes.sessionStore, handle);
     this.#afterMs = afterMs;
+    this.#reason = Buffer.from(reason);
   }
 
   override encode(writer: OperationWriter): void {
     super.encode(writer);
     writer.f64(this.#afterMs);
+    writer.bytesOf(this.#reason, 0, this.#reason.length);
   }
 }
 

@@ -7,7 +7,7 @@ import { checkedCount } from "../checked-count.ts";
 import { errorOf } from "../outcome.ts";
 import type { KindRows } from "./kind-rows.ts";
 import { isKindName } from "./kinds.ts";
-import { parseSessionId, sessionIdText } from "./session-id.ts";
+import { checkedTag, parseSessionId, sessionIdText } from "./session-id.ts";
 import type { SessionIndex } from "./session-index.ts";
 import type { SessionNotes } from "./session-notes.ts";
 import type { SessionRecords } from "./session-records.ts";
@@ -30,7 +30,7 @@ const states: readonly unknown[] = ["active", "stored", "dead"];
 
 /** Throws TrubaError BADSESSION, NOSESSION. */
 export function getSession(
-  { rows, records, kinds }: SessionTables,
+  { rows, records, kinds, notes }: SessionTables,
   { session }: RequestOf<"session.get">,
 ): ResponseOf<"session.get"> {
   const { number, tag } = parseSessionId(session);
@@ -38,22 +38,29 @@ export function getSession(
   if (address === 0 || !rows.hasTag(address, tag))
     throw errorOf(noSession(number, tag.toString("utf8")));
   const found = rows.read(address);
-  return { ...infoOf(found, kinds), records: records.read(number, found.recordsCount) };
+  return { ...infoOf(found, kinds, notes), records: records.read(number, found.recordsCount) };
 }
 
 /** By number, behind that of `after`. Throws TrubaError BADVALUE, BADSESSION, NOKIND. */
 export function listSessions(
-  { rows, kinds, index }: SessionTables,
-  { state, kind, after, count }: RequestOf<"session.list">,
+  { rows, kinds, index, notes }: SessionTables,
+  { state, kind, tag, failed, createdBeforeMs = Infinity, after, count }: RequestOf<"session.list">,
 ): ResponseOf<"session.list"> {
   if (state !== undefined && !states.includes(state))
     throw new TrubaError("BADVALUE", `state is ${shown(state)}; it must be active, stored or dead`);
   const most = checkedCount("count", count ?? listDefaultCount, 1, limits.listMaxCount);
   const behind = after === undefined ? 0 : parseSessionId(after).number;
   const numbers = kind === undefined ? undefined : kindNumbers(kinds, kind);
+  const tagBytes = tag === undefined ? undefined : checkedTag(tag);
   const sessions: SessionInfo[] = [];
   index.each({ state, kinds: numbers }, behind, (number) => {
-    sessions.push(infoOf(rows.read(rows.find(number)), kinds));
+    if (failed === true && notes.text(number, "reason") === undefined) return true;
+    const address = rows.find(number);
+    if (tagBytes !== undefined && !rows.hasTag(address, tagBytes)) return true;
+    const session = rows.read(address);
+    // Numbers rise with log time, so no later session is older.
+    if (session.openedAtMs >= createdBeforeMs) return false;
+    sessions.push(infoOf(session, kinds, notes));
     return sessions.length < most;
   });
   return { sessions };
@@ -74,7 +81,8 @@ export function kindNumbers(kinds: KindRows, name: string): readonly number[] {
   throw errorOf(noKind(shown(name)));
 }
 
-function infoOf(session: Session, kinds: KindRows): SessionInfo {
+function infoOf(session: Session, kinds: KindRows, notes: SessionNotes): SessionInfo {
+  const lastError = notes.text(session.number, "reason");
   return {
     session: sessionIdText(session.number, session.tag),
     kind: kinds.of(session.kind).name,
@@ -85,5 +93,6 @@ function infoOf(session: Session, kinds: KindRows): SessionInfo {
     dueAtMs: session.dueAtMs,
     recordsCount: session.recordsCount,
     bytes: session.bytes,
+    ...(lastError === undefined ? {} : { lastError }),
   };
 }

@@ -32,6 +32,8 @@ export function sessionResponse(verb: SessionVerb, outcome: Outcome): object {
         dueAtMs,
       } satisfies ResponseOf<"session.store">;
     }
+    case "session.signal":
+      return { woken: sessionOutcome(outcome).status === "stored" };
     case "session.closekind":
       return { closed: outcome.kind === "count" && outcome.count > 0 };
     case "session.take": {

@@ -21,7 +21,7 @@ import type { KindSettings } from "./kinds.ts";
 import { SessionIndex, type SessionTotals, firstOf } from "./session-index.ts";
 import { type Opening, SessionLife } from "./session-life.ts";
 import { SessionNotes } from "./session-notes.ts";
-import { flagData, flagDetached } from "./session-operation.ts";
+import { flagData, flagDetached, flagStored } from "./session-operation.ts";
 import {
   type SessionReadVerb,
   type SessionTables,
@@ -38,6 +38,8 @@ import { asKindSays } from "./store-times.ts";
 export class Sessions implements Machine, Holder {
   readonly codes = [
     operationCodes.sessionNew,
+    operationCodes.sessionOpen,
+    operationCodes.sessionSignal,
     operationCodes.sessionAppend,
     operationCodes.sessionReplace,
     operationCodes.sessionTouch,
@@ -174,6 +176,7 @@ export class Sessions implements Machine, Holder {
   apply(operation: OperationReader, moment: Moment): Outcome {
     switch (operation.code) {
       case operationCodes.sessionNew:
+      case operationCodes.sessionOpen:
         return this.#open(operation, moment);
       case operationCodes.sessionTake:
         return this.#take(operation, moment);
@@ -197,16 +200,19 @@ export class Sessions implements Machine, Holder {
 
   #open(operation: OperationReader, moment: Moment): Outcome {
     const asker = readOwner(operation);
+    const traceparent =
+      operation.code === operationCodes.sessionOpen ? text(operation, "latin1") : "";
     const flags = operation.u8();
     const hasData = (flags & flagData) !== 0;
     const owner = (flags & flagDetached) === 0 ? asker : detached;
     const tag = text(operation, "utf8");
     const kind = text(operation, "latin1");
+    const afterMs = (flags & flagStored) === 0 ? undefined : operation.f64();
     const data = hasData ? rest(operation) : undefined;
-    return this.#life.open({ kind, tag, data, owner }, moment);
+    return this.#life.open({ kind, tag, data, owner, afterMs, traceparent }, moment);
   }
 
-  /** What names a session, and but for a revival an epoch. */
+  /** Operations that name a session. All but a revival and a signal name an epoch too. */
   #applyToOne(operation: OperationReader, moment: Moment): Outcome {
     const tagBytes = operation.u8();
     const tagStart = operation.skip(tagBytes);
@@ -217,8 +223,12 @@ export class Sessions implements Machine, Holder {
       return noSession(number, tag.toString("utf8"));
     const session = this.#rows.read(address);
     if (operation.code === operationCodes.sessionRevive) return this.#life.revive(session, moment);
-    const epoch = operation.f64();
     if (session.state === "dead") return repeatLimit(session);
+    if (operation.code === operationCodes.sessionSignal) {
+      const record = operation.u8() === flagData ? rest(operation) : undefined;
+      return this.#life.signal(session, record, moment);
+    }
+    const epoch = operation.f64();
     if (session.state !== "active" || session.epoch !== epoch) return fenced(session, epoch);
     switch (operation.code) {
       case operationCodes.sessionAppend:

@@ -42,6 +42,9 @@ export interface ModelSession {
   repeats: number;
   owner: Owner;
   records: string[];
+  /** Records of the signals that came while it was active; `undefined`: none came. */
+  signals?: string[] | undefined;
+  lastError?: string | undefined;
 }
 
 /** A kind, with the nodes that have named it since it was opened. */
@@ -125,6 +128,8 @@ export class SessionModel {
         return this.#open(asked.request, asked.owner);
       case "session.take":
         return this.#take(asked.request, asked.owner);
+      case "session.signal":
+        return this.#signal(asked.request);
       case "session.revive": {
         const one = this.#find(asked.request.session);
         if (one === undefined) return error("NOSESSION");
@@ -151,7 +156,10 @@ export class SessionModel {
     }
   }
 
-  #open({ kind: name, data, tag, detached }: RequestOf<"session.new">, owner: Owner): Outcome {
+  #open(
+    { kind: name, data, tag, detached, afterMs }: RequestOf<"session.new">,
+    owner: Owner,
+  ): Outcome {
     const named = this.kinds.filter((each) => each.name === name);
     if (named.length === 0) return error("NOKIND");
     const kind = named.find(({ closed }) => !closed);
@@ -170,8 +178,30 @@ export class SessionModel {
       owner: detached === true ? { node: 0, run: 0, connection: 0 } : owner,
       records: data === undefined ? [] : [Buffer.from(data).toString("latin1")],
     };
+    if (afterMs !== undefined) Object.assign(one, { state: "stored", due: this.#after(afterMs) });
     this.sessions.set(number, one);
     return outcomeOf("created", one);
+  }
+
+  #signal({ session, data }: RequestOf<"session.signal">): Outcome {
+    const one = this.#find(session);
+    if (one === undefined) return error("NOSESSION");
+    if (one.state === "dead") return error("REPEATLIMIT");
+    const signals = [...(one.signals ?? [])];
+    if (data !== undefined) {
+      signals.push(Buffer.from(data).toString("latin1"));
+      const { length } = [...one.records, ...signals].join("");
+      if (length > this.#kindOf(one).maxBytes) return error("SESSIONTOOLONG");
+    }
+    one.signals = signals;
+    if (one.state === "active") return outcomeOf("touched", one);
+    return this.#wake(one, Math.min(one.due, this.moment.timestamp));
+  }
+
+  #wake(one: ModelSession, due: number): Outcome {
+    one.records.push(...must(one.signals));
+    Object.assign(one, { state: "stored", due, repeats: 0, signals: undefined });
+    return outcomeOf("stored", one);
   }
 
   #take({ kinds, count }: RequestOf<"session.take">, owner: Owner): Outcome {
@@ -220,13 +250,15 @@ export class SessionModel {
       return outcomeOf("deleted", { ...one, records: [], due: 0 });
     }
     if (asked.verb === "session.store") {
-      const { afterMs } = asked.request;
+      const { afterMs, reason } = asked.request;
+      one.lastError = reason;
       return this.#putOff(one, afterMs === undefined ? this.#kindDue(one) : this.#after(afterMs));
     }
     if (asked.verb !== "session.touch") {
       const added = Buffer.from(asked.request.data).toString("latin1");
       const records = asked.verb === "session.append" ? [...one.records, added] : [added];
-      if (records.join("").length > maxBytes) return error("SESSIONTOOLONG");
+      if ([...records, ...(one.signals ?? [])].join("").length > maxBytes)
+        return error("SESSIONTOOLONG");
       one.records = records;
     }
     one.due = this.moment.timestamp + silenceMs;
@@ -242,6 +274,7 @@ export class SessionModel {
     const { maxRepeats } = this.#kindOf(one);
     one.epoch = this.moment.number;
     one.owner = { node: 0, run: 0, connection: 0 };
+    if (one.signals !== undefined) return this.#wake(one, this.moment.timestamp);
     const dead = maxRepeats > 0 && one.repeats >= maxRepeats;
     one.state = dead ? "dead" : "stored";
     one.due = dead ? 0 : due;

@@ -95,7 +95,12 @@ class Clients {
     if (draws.oneIn(4)) {
       const data = draws.oneIn(2) ? { data: this.#data() } : {};
       const rest = draws.oneIn(5) ? { detached: true, tag: draws.pick(["t", "u", "Ёж"]) } : {};
-      return { verb: "session.new", request: { kind: draws.pick(names), ...data, ...rest }, owner };
+      const after = draws.oneIn(5) ? { afterMs: draws.pick([0, 1_500]) } : {};
+      return {
+        verb: "session.new",
+        request: { kind: draws.pick(names), ...data, ...rest, ...after },
+        owner,
+      };
     }
     if (draws.oneIn(4)) {
       const kinds = draws.pick([["mail"], ["bill", "mail"], ["post", "mail", "bill"], ["none"]]);
@@ -105,6 +110,10 @@ class Clients {
       return { verb: "session.closekind", request: { kind: draws.pick(names) }, owner };
     if (draws.oneIn(8)) return { verb: "session.revive", request: { session: this.#id() }, owner };
     const held = this.#held();
+    if (draws.oneIn(8)) {
+      const data = draws.oneIn(3) ? {} : { data: this.#data() };
+      return { verb: "session.signal", request: { session: held.session, ...data }, owner };
+    }
     const afterMs = draws.pick([-1, 0, 1, 1_000, 1_500, 7_001]);
     const store = afterMs < 0 ? held : { ...held, afterMs };
     return draws.pick<Asked>([
@@ -114,7 +123,7 @@ class Clients {
       { verb: "session.touch", request: held, owner },
       { verb: "session.delete", request: held, owner },
       { verb: "session.store", request: store, owner },
-      { verb: "session.store", request: store, owner },
+      { verb: "session.store", request: { ...store, reason: `причина ${afterMs}` }, owner },
     ]);
   }
 
@@ -188,6 +197,7 @@ function compareStates(replica: SessionReplica, model: SessionModel): void {
       ],
       [one.state, one.epoch, one.due, one.repeats, one.opened, one.records.length, one.records],
     );
+    assert.equal(info.lastError, one.lastError);
   }
   for (const state of ["active", "stored", "dead"] as const)
     assert.deepEqual(
@@ -196,7 +206,10 @@ function compareStates(replica: SessionReplica, model: SessionModel): void {
       state,
     );
   const records = [...model.sessions.values()].reduce((sum, one) => sum + one.records.length, 0);
-  const rows = model.sessions.size + records + model.kinds.length;
+  let notes = 0;
+  for (const { signals, lastError } of model.sessions.values())
+    notes += (signals === undefined ? 0 : 1 + signals.length) + (lastError === undefined ? 0 : 1);
+  const rows = model.sessions.size + records + notes + model.kinds.length;
   assert.equal(replica.state.rows, rows, "no row is left over");
 }
 

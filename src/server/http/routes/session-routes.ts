@@ -58,6 +58,7 @@ const words = [
   ["replace", "Drops the records so far and keeps this one"],
   ["touch", "Its owner is alive: its silence begins anew"],
   ["store", "Puts the session off; its handler gets it when it is due"],
+  ["signal", "Wakes a stored session"],
   ["delete", "The session is done; it goes"],
   ["revive", "A dead session is due again"],
 ] as const;

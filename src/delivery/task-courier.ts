@@ -1,0 +1,56 @@
+/** Brings tasks to their handler. A status of 2xx acknowledges a task; all else gives it back. */
+import type { Caller } from "../client/caller.ts";
+import type { Subscription, SubscriptionSink } from "../client/channel.ts";
+import type { HeldTask } from "../client/held-task.ts";
+import { TaskDesk } from "../client/task-desk.ts";
+import type { DeliveredTask } from "../protocol/requests.ts";
+import type { Courier } from "./dispatcher.ts";
+import type { RemoteHandler } from "./remote-handler.ts";
+import { jsonBytes } from "./webhook.ts";
+
+export class TaskCourier implements Courier<DeliveredTask> {
+  readonly #caller: Caller;
+  readonly #desk: TaskDesk;
+  readonly #handler: RemoteHandler;
+
+  constructor(caller: Caller, handler: RemoteHandler) {
+    this.#caller = caller;
+    this.#desk = new TaskDesk(caller, handler.settings.name);
+    this.#handler = handler;
+  }
+
+  subscribe(credit: number, sink: SubscriptionSink<DeliveredTask>): Subscription {
+    return this.#caller.channel.tasks({ queue: this.#desk.queue, credit }, sink);
+  }
+
+  async deliver(delivered: DeliveredTask): Promise<void> {
+    const held = this.#desk.hold(delivered, undefined);
+    if (this.#desk.hasEnded(held)) return this.#desk.refuse(held);
+    held.kept = true;
+    // A task that cannot be settled comes back when its lease ends.
+    return this.#settle(held, delivered).catch(() => {});
+  }
+
+  abandon(error: Error): void {
+    this.#desk.loseAll(error);
+  }
+
+  async #settle(held: HeldTask, delivered: DeliveredTask): Promise<void> {
+    const { queue } = this.#desk;
+    const { task, lease, deliveries: attempt, pushedAtMs } = delivered;
+    const data = { queue, task, attempt, lease, payload: jsonBytes(delivered.payload) };
+    // Without the lease: every attempt has the same id, so the handler can drop duplicates by it.
+    const identity = [queue, task, pushedAtMs];
+    try {
+      await this.#handler.ask(
+        { type: "task.due", identity, data, traceparent: undefined },
+        held.signal,
+      );
+    } catch (error) {
+      held.mustBeHeld(queue);
+      const delayMs = this.#handler.failed(error, { id: task, attempt });
+      return this.#desk.nack(held, { delayMs });
+    }
+    return this.#desk.ack(held);
+  }
+}
