@@ -6,7 +6,7 @@ import { offAbort, onAbort } from "../base/abort.ts";
 import { assert, must } from "../base/assert.ts";
 import { checksum } from "../base/checksum.ts";
 import type { Clock } from "../base/clock.ts";
-import { TrubaError } from "../base/errors.ts";
+import { TrubaError, errorTable } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { type Random, randomHex } from "../base/random.ts";
 import { badRequestId, plainRequestId } from "../machines/once/request-id.ts";
@@ -35,6 +35,8 @@ export interface RequestContext {
   readonly requestId?: string | undefined;
   /** Gives up waiting. What is in the log already is done all the same. */
   readonly signal?: AbortSignal | undefined;
+  /** Of a read: `local` takes no barrier unless it finds nothing. Default `linearizable`. */
+  readonly consistency?: "linearizable" | "local" | undefined;
 }
 
 /** The node, as requests see it. */
@@ -123,6 +125,8 @@ export class Requests {
     const { signal } = context;
     signal?.throwIfAborted();
     if (kindOf(verb) === "read") {
+      const found = context.consistency === "local" ? this.find(verb, request) : undefined;
+      if (found !== undefined) return found;
       await this.barrier(this.slot(verb, request));
       return this.read(verb, request);
     }
@@ -279,6 +283,17 @@ export class Requests {
   /** Reads the state as it is here now. Throws TrubaError. */
   read(verb: Verb, request: RequestOf<Verb>): object {
     return readOf({ verb, request } as AnyRequest, this.#node.copies.partitions);
+  }
+
+  /** As {@link read}, but `undefined` if this copy lacks the record, queue, task or session. */
+  find(verb: Verb, request: RequestOf<Verb>): object | undefined {
+    try {
+      const response = this.read(verb, request);
+      return "value" in response && response.value === null ? undefined : response;
+    } catch (error) {
+      if (error instanceof TrubaError && errorTable[error.code].status === 404) return undefined;
+      throw error;
+    }
   }
 
   /** The slot that a request touches. Throws TrubaError for a bad request. */

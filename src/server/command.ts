@@ -74,6 +74,8 @@ export interface Subcommand {
 /** Answers by itself, from what the node knows now. */
 export interface PlainCommand extends CommandFacts {
   readonly kind: "plain";
+  /** For READONLY: whether this copy has the thing to read. By default the keys name records. */
+  finds?(call: Call, session: Session): boolean;
   run(call: Call, session: Session, reply: RespWriter): void;
 }
 

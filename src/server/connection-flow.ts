@@ -8,7 +8,6 @@
 import type { Clock } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
-import type { TrubaError } from "../base/errors.ts";
 import type { Connection } from "../base/network.ts";
 import { type ErrorOutcome, type Outcome, done, outcomeOf } from "../machines/outcome.ts";
 import type { Room } from "../node/room.ts";
@@ -55,6 +54,7 @@ export class ConnectionFlow implements Reader {
   readonly #output: Output;
   #held: Held | undefined;
   #marked = false;
+  #flushingSoon = false;
   #paused = false;
   #ending = false;
   #ended = false;
@@ -140,21 +140,35 @@ export class ConnectionFlow implements Reader {
     });
   }
 
-  /** Runs `read`, which writes an answer, in its turn, once `barrier` lets it; or `refuse`, which writes why it does not. */
-  readBehind(barrier: Promise<void>, read: () => void, refuse: (why: ErrorOutcome) => void): void {
-    const tag = this.queue.expect((outcome) => {
-      if (outcome.kind === "error") refuse(outcome);
-      else read();
-    });
-    const settle = (outcome: Outcome): void => {
-      this.queue.settle(tag, outcome);
-      // Perhaps no turn of the node is coming that would send it.
-      this.flush();
-    };
-    barrier.then(
-      () => settle(done),
-      (error: TrubaError) => settle(outcomeOf(error)),
+  /**
+   * Runs `read`, which writes an answer, in its turn and behind a barrier; `why` is the barrier's
+   * failure. A function in place of the barrier is called when the turn has come.
+   */
+  readBehind(
+    barrier: Promise<void> | (() => Promise<void> | undefined),
+    read: (why: ErrorOutcome | undefined) => void,
+  ): void {
+    let passed = typeof barrier === "function" ? barrier : outcomeOfBarrier(barrier);
+    this.queue.expectInTurn(
+      (tag) => {
+        if (typeof passed === "function") passed = outcomeOfBarrier(passed());
+        void passed.then((outcome) => {
+          this.queue.settle(tag, outcome);
+          this.flushSoon();
+        });
+      },
+      (outcome) => read(outcome.kind === "error" ? outcome : undefined),
     );
+  }
+
+  /** For answers written outside a turn of the node. Those of one moment leave in one write. */
+  flushSoon(): void {
+    if (this.#flushingSoon) return;
+    this.#flushingSoon = true;
+    this.#parts.clock.soon(() => {
+      this.#flushingSoon = false;
+      this.flush();
+    });
   }
 
   /** Answers were written: they leave at the end of the turn. */
@@ -242,4 +256,8 @@ export class ConnectionFlow implements Reader {
     held?.take();
     this.read();
   }
+}
+
+function outcomeOfBarrier(barrier = Promise.resolve()): Promise<Outcome> {
+  return barrier.then(() => done, outcomeOf);
 }

@@ -241,18 +241,15 @@ export class LineSession implements ListedSession {
     const key = Buffer.from(line.subarray(request.keyStart, request.keyEnd));
     const parser = this.#context.key;
     const slot = parser.parseUuidOnly(key, 0, key.length) === undefined ? parser.slot : undefined;
-    const ordered = slot !== undefined && this.#order.readWaits(slot);
-    const read = (): void => {
-      if (ordered) this.#order.readDone(slot);
-      this.#answerGet(key, 0, key.length);
-    };
     const barrier = slot === undefined ? undefined : requests.barrier(slot);
+    const ordered = slot !== undefined && this.#order.readWaits(slot, barrier !== undefined);
+    const read = (why?: ErrorOutcome): void => {
+      if (ordered) this.#order.readDone(slot);
+      if (why === undefined) this.#answerGet(key, 0, key.length);
+      else this.#reply.error(why);
+    };
     if (barrier === undefined) this.#flow.queue.inTurn(read);
-    else
-      this.#flow.readBehind(barrier, read, (why) => {
-        if (ordered) this.#order.readDone(slot);
-        this.#reply.error(why);
-      });
+    else this.#flow.readBehind(barrier, read);
   }
 
   #answerGet(source: Buffer, start: number, end: number): void {

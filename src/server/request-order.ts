@@ -36,7 +36,9 @@ export class RequestOrder {
   }
 
   /** A read will run in its turn. Says whether {@link readDone} must be called when it does. */
-  readWaits(scope: ReadScope): boolean {
+  readWaits(scope: ReadScope, hasBarrier: boolean): boolean {
+    // A barrier passes at any time, also after writes that were sent later.
+    if (hasBarrier) this.writeAnywhere();
     if (scope !== "all" && partitionOfSlot(scope, this.#partitions) === this.#writesOn)
       return false;
     this.beginWaits(scope);

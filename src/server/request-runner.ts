@@ -4,7 +4,6 @@
 import { must } from "../base/assert.ts";
 import { type ErrorOutcome, type Outcome, errorOutcome } from "../machines/outcome.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
-import { slotOf } from "../placement/slots.ts";
 import { type Call, CopiedCall, isWord, quoted, withoutRequestId } from "./call.ts";
 import type { CommandIndex } from "./command-index.ts";
 import type { ConnectionFlow } from "./connection-flow.ts";
@@ -12,17 +11,16 @@ import {
   type Command,
   type LogCommand,
   type ManyCommand,
-  type PlainCommand,
-  type ReadCommand,
   type WriteCommand,
   isRefused,
   neededRole,
 } from "./command.ts";
 import { LogRequests } from "./log-requests.ts";
 import { type Operation, makesRoom } from "../machines/operation.ts";
+import { ReadRequests } from "./read-requests.ts";
 import type { Render, ReplyQueue } from "./reply-queue.ts";
 import { checkRequestId } from "./request-id.ts";
-import { type ReadScope, RequestOrder } from "./request-order.ts";
+import { RequestOrder } from "./request-order.ts";
 import type { ServerContext } from "./server-context.ts";
 import { type Session, writeError } from "./session.ts";
 import { Transaction } from "./transaction.ts";
@@ -41,6 +39,7 @@ export class RequestRunner {
   readonly #flow: ConnectionFlow;
   readonly #order: RequestOrder;
   readonly #log: LogRequests;
+  readonly #reads: ReadRequests;
   #transaction: Transaction | undefined;
   #rendered: WriteCommand | LogCommand | undefined;
   #render: Render = () => {};
@@ -53,6 +52,7 @@ export class RequestRunner {
     this.#flow = flow;
     this.#order = new RequestOrder(session.context.node.partitions.length);
     this.#log = new LogRequests(flow, this.#order);
+    this.#reads = new ReadRequests(session, flow, this.#order);
   }
 
   get inTransaction(): boolean {
@@ -105,9 +105,7 @@ export class RequestRunner {
     } else if (command.kind === "write") this.#write(command, call);
     else if (command.kind === "many") this.#writeMany(command, call);
     else if (command.kind === "log") this.#logRequest(command, call);
-    else if (this.#queue.length === 0 && this.#context.node.requests.isAlone)
-      command.run(call, this.#session, this.#session.reply);
-    else this.#readInTurn(command, new CopiedCall(call));
+    else this.#reads.take(command, call);
   }
 
   /** Whether the node has room for a write, or for what is read. */
@@ -233,35 +231,6 @@ export class RequestRunner {
   /** Takes a request when no read waits any more that it must not overtake. */
   #hold(take: () => void): void {
     this.#flow.hold({ ready: () => !this.#order.holds("all") && this.#flow.admits(), take });
-  }
-
-  /** A command that must not run before it has its turn. */
-  #readInTurn(command: PlainCommand | ReadCommand, call: Call): void {
-    const scope = this.#scopeOf(command, call);
-    const ordered = scope !== undefined && this.#order.readWaits(scope);
-    const run = (): void => {
-      if (ordered) this.#order.readDone(scope);
-      command.run(call, this.#session, this.#session.reply);
-    };
-    const barrier = scope === undefined ? undefined : this.#context.node.requests.barrier(scope);
-    if (barrier === undefined) this.#queue.inTurn(run);
-    else
-      this.#flow.readBehind(barrier, run, (why) => {
-        if (ordered) this.#order.readDone(scope);
-        writeError(this.#session.reply, why);
-      });
-  }
-
-  /** What a command reads; `undefined` if that is no records. */
-  #scopeOf({ flags, keys, group }: Command, call: Call): ReadScope | undefined {
-    if (!flags.includes("readonly")) return undefined;
-    const [first, last] = keys;
-    const isOne = first > 0 && (last > 0 ? last : call.count + last) === first;
-    if (!isOne) return "all";
-    if (group !== "records") return slotOf(call.buffer, call.start(first), call.end(first));
-    const { key } = this.#context;
-    const failed = key.parse(call.buffer, call.start(first), call.end(first));
-    return failed === undefined ? key.slot : undefined;
   }
 
   #write(command: WriteCommand, call: Call): void {

@@ -31,13 +31,13 @@ export class RespSession implements Session {
   libraryName = "";
   libraryVersion = "";
   lastCommand = "";
+  readsLocally = false;
   readonly #connection: Connection;
   readonly #decoder = new RespDecoder();
   readonly #flow: ConnectionFlow;
   readonly #runner: RequestRunner;
   #owner: Owner | undefined;
   #gone: AbortController | undefined;
-  #flushingSoon = false;
   /** Requests that have their turn, or wait for it. */
   #turns = 0;
 
@@ -70,7 +70,7 @@ export class RespSession implements Session {
       answered: () => parts.answered(this),
       flushed: () => this.subscriptions.resume(),
     });
-    this.subscriptions = new Subscriptions(this.reply, this.#flow, () => this.#flushSoon());
+    this.subscriptions = new Subscriptions(this.reply, this.#flow, () => this.#flow.flushSoon());
     this.#runner = new RequestRunner({
       session: this,
       commands: parts.commands,
@@ -164,7 +164,7 @@ export class RespSession implements Session {
     return (answer) => {
       write = answer;
       this.#flow.queue.settle(tag, done);
-      this.#flushSoon();
+      this.#flow.flushSoon();
     };
   }
 
@@ -181,7 +181,7 @@ export class RespSession implements Session {
           this.#turns--;
           write = answer;
           this.#flow.queue.settle(tag, done);
-          this.#flushSoon();
+          this.#flow.flushSoon();
         });
       },
       () => write?.(this.reply),
@@ -203,6 +203,7 @@ export class RespSession implements Session {
     this.#runner.forgetTransaction();
     this.admission.reset();
     this.name = "";
+    this.readsLocally = false;
     this.answer((reply) => {
       reply.resp3 = false;
       reply.simple("RESET");
@@ -227,16 +228,6 @@ export class RespSession implements Session {
 
   discardTransaction(): void {
     this.#runner.discardTransaction();
-  }
-
-  /** No turn of the node may be coming that would send what was written. What is answered at one time leaves in one write. */
-  #flushSoon(): void {
-    if (this.#flushingSoon) return;
-    this.#flushingSoon = true;
-    this.context.clock.soon(() => {
-      this.#flushingSoon = false;
-      this.flush();
-    });
   }
 
   #takeNext(): boolean {

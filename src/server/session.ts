@@ -13,6 +13,8 @@ export interface Session extends ListedSession {
   /** To whom belongs what this connection takes; made when first asked for, gone with the connection. */
   readonly owner: Owner;
   readonly subscriptions: Subscriptions;
+  /** READONLY: reads take no barrier unless they find nothing. */
+  readsLocally: boolean;
   /** Whether MULTI is open. */
   readonly inTransaction: boolean;
   /** The transaction's own verbs. Their answers keep their place. */

@@ -62,6 +62,14 @@ function readCommand(verb: TableVerb, facts: CommandFacts, parser: VerbParser): 
   return {
     ...facts,
     kind: "plain",
+    finds(call, { context }) {
+      try {
+        return context.node.requests.find(verb, parser.parse(call)) !== undefined;
+      } catch {
+        // `run` refuses a bad request, which needs no barrier.
+        return true;
+      }
+    },
     run(call, { context }, reply) {
       let response: object;
       try {

@@ -118,7 +118,7 @@ export class Wire implements Connection {
 }
 
 /** Hands every wire that the test asks for to whoever listens. */
-class WireNetwork implements Network {
+export class WireNetwork implements Network {
   accept: ((connection: Connection) => void) | undefined;
 
   listen(address: Address, accept: (connection: Connection) => void): Promise<Listener> {

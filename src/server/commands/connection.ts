@@ -118,6 +118,11 @@ function tryToken(call: Call, session: Session, at: { nameAt: number; secretAt: 
   return false;
 }
 
+function readLocally(session: Session, isLocal: boolean): void {
+  session.readsLocally = isLocal;
+  session.answer((reply) => reply.ok());
+}
+
 function writeGreeting(session: Session, reply: RespWriter): void {
   reply.map(9);
   reply.bulkText("server");
@@ -132,12 +137,13 @@ function writeGreeting(session: Session, reply: RespWriter): void {
   reply.bulkText("cluster");
   reply.bulkText("role");
   reply.bulkText("master");
-  reply.bulkText("modules");
-  reply.array(0);
   reply.bulkText("truba_version");
   reply.bulkText(session.context.version);
   reply.bulkText("time_ms");
   reply.integer(session.context.node.requests.logTimeMs);
+  // Last, as in Redis: Lettuce loses its place behind an empty list.
+  reply.bulkText("modules");
+  reply.array(0);
 }
 
 function heartbeat(_call: Call, session: Session, reply: RespWriter): void {
@@ -239,15 +245,19 @@ export const connectionCommands: readonly Command[] = [
   },
   {
     ...facts,
+    kind: "control",
+    flags: [...facts.flags, "no_multi"],
     name: "READONLY",
-    help: "Accepted: reads of this connection may be local. On one node they are all linearizable.",
-    run: (_call, _session, reply) => reply.ok(),
+    help: "This connection reads the node's own copy, which may lag. A read that finds nothing asks the leader first.",
+    control: (_call, session) => readLocally(session, true),
   },
   {
     ...facts,
+    kind: "control",
+    flags: [...facts.flags, "no_multi"],
     name: "READWRITE",
-    help: "Takes READONLY back.",
-    run: (_call, _session, reply) => reply.ok(),
+    help: "Takes READONLY back: reads are linearizable.",
+    control: (_call, session) => readLocally(session, false),
   },
   {
     ...facts,

@@ -13,6 +13,7 @@ import type { Requests } from "../../node/requests.ts";
 import { kindOf } from "../../node/request-operation.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../../protocol/requests.ts";
 import { verbNames, verbs } from "../../protocol/verbs.ts";
+import { consistencyOf, consistencyQuery } from "./consistency.ts";
 import {
   type Answer,
   type HttpCall,
@@ -67,6 +68,9 @@ export function verbRoute<V extends Verb>(requests: Requests, parts: VerbRoute<V
     ...(parts.description === undefined ? {} : { description: parts.description }),
     parameters: Object.fromEntries(names.map((name) => [name, shape[name] ?? z.string()])),
     ...(inQuery ? { query: rest } : {}),
+    ...(kindOf(verb) === "read" && {
+      query: (inQuery ? rest : z.looseObject({})).extend(consistencyQuery),
+    }),
     ...(inQuery || empty
       ? {}
       : { body: { json: rest, optional, maxBytes: limits.httpBodyMaxBytes } }),
@@ -76,8 +80,9 @@ export function verbRoute<V extends Verb>(requests: Requests, parts: VerbRoute<V
     ),
     errors: [...verbs[verb].errors, ...(parts.errors ?? [])],
     handle: async (call) => {
+      const { consistency: _, ...query } = call.query;
       const fields = {
-        ...(inQuery ? call.query : (call.json as object | undefined)),
+        ...(inQuery ? query : (call.json as object | undefined)),
         ...call.parameters,
       };
       const asked = fromWire(verb, fields);
@@ -113,7 +118,11 @@ export async function doRequest(
   statusOf: (response: object) => number,
 ): Promise<Answer> {
   if (kindOf(asked.verb) !== "take") {
-    const context = { owner: detached, requestId: call.requestId };
+    const context = {
+      owner: detached,
+      requestId: call.requestId,
+      consistency: consistencyOf(call),
+    };
     const response = await requests.call(asked.verb, asked.request, context);
     return jsonAnswer(response, statusOf(response));
   }

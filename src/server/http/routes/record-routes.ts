@@ -10,6 +10,7 @@ import { detached } from "../../../machines/owner.ts";
 import type { Node } from "../../../node/node.ts";
 import type { Requests } from "../../../node/requests.ts";
 import type { RecordStatusResponse } from "../../../protocol/requests.ts";
+import { consistencyOf, consistencyQuery } from "../consistency.ts";
 import { Refusal } from "../problem.ts";
 import { type Answer, type Route, type RouteHeader, jsonAnswer } from "../route.ts";
 import { isKnown } from "../static-files.ts";
@@ -80,6 +81,8 @@ function getRoute(requests: Requests): Route {
     role: "read",
     summary: "The value of a record",
     parameters,
+    // Other parameters pass: clients add them to get past caches.
+    query: z.looseObject(consistencyQuery),
     headers: [
       { ...ifNoneMatch, description: "not if the record has this version still", example: '"12"' },
       ifMatch,
@@ -92,7 +95,8 @@ function getRoute(requests: Requests): Route {
     handle: async (call) => {
       const key = must(call.parameters["key"]);
       const wanted = recordConditions({ "if-match": call.headers["if-match"] }, key);
-      const { version, value } = await requests.call("record.get", { key }, { owner: detached });
+      const context = { owner: detached, consistency: consistencyOf(call) };
+      const { version, value } = await requests.call("record.get", { key }, context);
       if (value === null) throw notFound(key);
       wanted.checkWrite(String(version));
       const headers = { etag: `"${version}"` };
@@ -139,6 +143,7 @@ function putRoute(requests: Requests): Route {
 const listQuery = object({
   cursor: count({ description: "where to go on; 0 = from the start" }).optional(),
   count: count({ description: "about so many", min: 1, max: limits.scanMaxCount }).optional(),
+  ...consistencyQuery,
 });
 
 const listed = object({
@@ -158,10 +163,11 @@ function listRoute(node: Node): Route {
     query: listQuery,
     answers: { 200: { description: "some keys, and the cursor to go on with", json: listed } },
     errors: [],
-    handle: (call) => {
+    handle: async (call) => {
       const { cursor = 0, count: wanted = 100 } = call.query as z.infer<typeof listQuery>;
       if (!isCursor(cursor, node.partitions))
         throw new TrubaError("BADVALUE", `cursor is ${cursor}; it must be one that was answered`);
+      if (consistencyOf(call) !== "local") await node.requests.barrier("all");
       const keys: string[] = [];
       const from = { cursor, count: wanted };
       const next = scanRecords(node.partitions, from, (key) => keys.push(key.toString("utf8")));

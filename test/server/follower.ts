@@ -1,0 +1,60 @@
+/** The client port of a follower among three nodes, in virtual time. */
+import { must } from "../../src/base/assert.ts";
+import { silentLogger } from "../../src/base/logger.ts";
+import { ClientPort } from "../../src/server/client-port.ts";
+import { CommandIndex } from "../../src/server/command-index.ts";
+import { commandTable } from "../../src/server/command-table.ts";
+import { ServerContext } from "../../src/server/server-context.ts";
+import { Cluster, type Host } from "../node/cluster-world.ts";
+import { Wire, WireNetwork, request } from "./test-server.ts";
+
+interface Client {
+  readonly host: Host;
+  readonly context: ServerContext;
+  readonly wire: Wire;
+  /** Sends commands, separated by `; `, at once. Gives the answers of the next `ms` as one line. */
+  ask(commands: string, ms?: number): Promise<string>;
+}
+
+export async function withFollower(
+  run: (clients: { follower: Client; leader: Client; cluster: Cluster }) => Promise<void>,
+): Promise<void> {
+  const cluster = await Cluster.open({ partitions: 2 });
+  const { clock } = cluster;
+  const leading = await cluster.leader();
+  await cluster.run(2_000);
+  const ports: ClientPort[] = [];
+  const connect = async (host: Host): Promise<Client> => {
+    const advertised = { host: "127.0.0.1", port: 8765 };
+    const parts = { node: host.node, clock, logger: silentLogger, advertised, version: "0.1.0" };
+    const context = new ServerContext(parts);
+    const port = new ClientPort(context, new CommandIndex(commandTable()));
+    ports.push(port);
+    const network = new WireNetwork();
+    await port.listen(network, advertised);
+    const wire = new Wire(advertised, clock);
+    must(network.accept)(wire);
+    const ask = async (commands: string, ms = 100): Promise<string> => {
+      wire.send(
+        commands
+          .split("; ")
+          .map((each) => request(...each.split(" ")))
+          .join(""),
+      );
+      await cluster.run(ms);
+      return wire
+        .take()
+        .replaceAll(/\$\d+\r\n/g, "")
+        .replaceAll("\r\n", " ")
+        .trim();
+    };
+    return { host, context, wire, ask };
+  };
+  try {
+    const follower = await connect(must(cluster.followers(leading).at(-1)));
+    await run({ follower, leader: await connect(leading), cluster });
+  } finally {
+    for (const port of ports) await clock.drive(port.close().then(() => port.stop()));
+    await cluster.stop();
+  }
+}
