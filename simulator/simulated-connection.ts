@@ -20,7 +20,7 @@ export interface ConnectionOptions {
   /** The network's clock: the kernel goes on when the process is paused or dead. */
   readonly kernelClock: Clock;
   /** The owner's clock: its events wait while it is paused and end with it. */
-  readonly ownerClock: Clock;
+  readonly ownerClock: Clock & { readonly lagMs?: number };
   readonly random: Random;
   readonly remote: Address;
   /** What goes to the peer. */
@@ -204,14 +204,19 @@ export class SimulatedConnection implements Connection {
   #planFlush(): void {
     if (this.#flushPlanned) return;
     this.#flushPlanned = true;
-    this.#options.kernelClock.soon(() => {
+    const { kernelClock, ownerClock } = this.#options;
+    const flush = (): void => {
       this.#flushPlanned = false;
       if (!this.#isOpen()) return;
       this.#sendKernel();
       if (!this.#isOpen() || !this.#ending || this.#finSent || this.#outBytes > 0) return;
       this.#sendFin();
       this.#closeWhenBothEnded();
-    });
+    };
+    // Bytes that were written behind a blocking call leave behind it.
+    const { lagMs = 0 } = ownerClock;
+    if (lagMs > 0) kernelClock.after(lagMs, flush);
+    else kernelClock.soon(flush);
   }
 
   /** Sends what the kernel holds, in pieces that have nothing to do with how it was written. */

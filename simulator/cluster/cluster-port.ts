@@ -20,6 +20,8 @@ export interface ClusterPort {
    * answered any more. `nodeOn` gives `undefined` already.
    */
   onHostDown(listener: (host: number) => void): void;
+  /** The process on a host may be taken for dead although it lives: its clients may lose their leases. */
+  onHostSuspected?(listener: (host: number) => void): void;
   /** What only the simulator can know; absent where nobody does. */
   readonly oracle?: Oracle;
 }

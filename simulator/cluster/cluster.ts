@@ -15,10 +15,12 @@ import { DocumentRun } from "./document-run.ts";
 import type { DocumentDraw } from "./document-run.ts";
 import { Host } from "./host.ts";
 import type { Death, HostWorld } from "./host.ts";
+import { JoinedNodes } from "./joined-nodes.ts";
 import { Membership } from "./membership.ts";
 import { MessageNetwork } from "./message-network.ts";
 import { Nemesis } from "./nemesis.ts";
 import { Promises } from "./promises.ts";
+import { StreamNetwork } from "./stream-network.ts";
 import { drawInterval } from "./swarm.ts";
 import type { Swarm } from "./swarm.ts";
 import type { Trace } from "./trace.ts";
@@ -38,6 +40,9 @@ export class Cluster implements ClusterPort, HostWorld {
   readonly swarm: Swarm;
   readonly directory: Directory;
   readonly network: MessageNetwork<Packet>;
+  /** Both of the seeds with the shipped transport. */
+  readonly streams: StreamNetwork | undefined;
+  readonly joined: JoinedNodes | undefined;
   readonly checks: Checks;
   readonly membership: Membership;
   readonly nemesis: Nemesis;
@@ -49,6 +54,9 @@ export class Cluster implements ClusterPort, HostWorld {
   #violation: SimulationError | undefined;
   #healing = false;
   readonly #downListeners: ((host: number) => void)[] = [];
+  readonly #suspicionListeners: ((host: number) => void)[] = [];
+  /** Hosts that have sent something, and are looked at before it arrives. */
+  readonly #senders = new Set<Host>();
 
   constructor(parts: {
     time: SimulatedClock;
@@ -77,6 +85,10 @@ export class Cluster implements ClusterPort, HostWorld {
         must(this.machines[to]).deliver(from, packet);
       },
     });
+    if (swarm.network === "streams") {
+      this.streams = new StreamNetwork(time, random, this.network);
+      this.joined = new JoinedNodes(this, this.streams);
+    }
     this.checks = new Checks(trace, swarm.partitions);
     this.machines = this.hosts.map((number) => new Host(number, this));
     if (documents !== undefined) this.documents = new DocumentRun(this, documents);
@@ -97,7 +109,7 @@ export class Cluster implements ClusterPort, HostWorld {
       swarm,
       hosts: this.machines,
       network: this.network,
-      mayLose: (host) => this.membership.mayLose(host),
+      mayLose: (host) => this.joined?.mayLose(host) !== false && this.membership.mayLose(host),
       loseCopies: (host) => this.#eachCopy(host, (copy) => (copy.state = "lost")),
       doubtCopies: (host) => {
         host.doubtful = true;
@@ -108,8 +120,11 @@ export class Cluster implements ClusterPort, HostWorld {
   }
 
   start(): void {
-    for (const host of this.machines) host.start();
-    this.membership.start();
+    for (const host of this.machines) {
+      if (this.joined === undefined || host.number === 0) host.start();
+      else this.#startLater(host, drawInterval(this.random, this.swarm.safetyMs / 20));
+    }
+    (this.joined ?? this.membership).start();
     this.nemesis.start();
     this.documents?.start();
   }
@@ -126,6 +141,14 @@ export class Cluster implements ClusterPort, HostWorld {
     this.#downListeners.push(listener);
   }
 
+  onHostSuspected(listener: (host: number) => void): void {
+    this.#suspicionListeners.push(listener);
+  }
+
+  suspected(host: number): void {
+    for (const listener of this.#suspicionListeners) listener(host);
+  }
+
   /** Lets time pass. Throws what is violated meanwhile. */
   async pass(ms: number): Promise<void> {
     const end = this.time.monotonicMs() + ms;
@@ -140,7 +163,7 @@ export class Cluster implements ClusterPort, HostWorld {
     this.trace.say("fault", -1, "all is healed");
     this.#healing = true;
     this.nemesis.stop();
-    this.membership.calm();
+    (this.joined ?? this.membership).calm();
     this.documents?.calm();
     this.network.heal();
     for (const host of this.machines) {
@@ -161,13 +184,18 @@ export class Cluster implements ClusterPort, HostWorld {
 
   ranTask(host: Host): void {
     const { node } = host;
-    if (node !== undefined && this.#violation === undefined) this.checks.look(host, node);
+    if (node === undefined || this.#violation !== undefined) return;
+    this.joined?.look(host, node);
+    this.checks.look(host, node);
   }
 
   opened(host: Host): void {
     const node = must(host.node);
+    this.joined?.opened(host, node);
     this.#eachCopy(host, (copy) => {
-      const damage = node.retired.find(({ partition }) => partition === copy.partition)?.reason;
+      const damage = node.retired.find(
+        ({ partition, replica }) => partition === copy.partition && replica === copy.replica,
+      )?.reason;
       if (damage !== undefined && !host.doubtful)
         this.violate(
           new SimulationError(
@@ -192,6 +220,7 @@ export class Cluster implements ClusterPort, HostWorld {
   dies(host: Host, how: Death): void {
     const { node } = host;
     if (node !== undefined) this.#guard(() => this.checks.ended(host, node));
+    this.checkpointsInstalled += node?.peers.checkpoints.installed ?? 0;
     this.documents?.died(host, how);
   }
 
@@ -209,6 +238,14 @@ export class Cluster implements ClusterPort, HostWorld {
   sent(host: Host, partition: number, message: Message): void {
     const { node } = host;
     if (node !== undefined) this.#guard(() => this.#promises.leaves(node, partition, message));
+    if (this.streams === undefined) return;
+    this.trace.mix("message", host.number, message.to, ++this.network.sent, message.type);
+    if (this.#senders.has(host)) return;
+    this.#senders.add(host);
+    this.time.soon(() => {
+      this.#senders.delete(host);
+      this.ranTask(host);
+    });
   }
 
   checkpointInstalled(): void {

@@ -35,7 +35,7 @@ export class Directory {
     for (let partition = 0; partition < swarm.partitions; partition++) {
       const copies: Copy[] = [];
       this.#copies.push(copies);
-      const hosts = shuffled(random, swarm.hosts);
+      const hosts = swarm.network === "streams" ? [0] : shuffled(random, swarm.hosts);
       for (const host of hosts.slice(0, swarm.replicationFactor))
         this.add(partition, host).memberAt = 1;
       this.#initial.push({
@@ -64,7 +64,7 @@ export class Directory {
   }
 
   copy(partition: number, replica: ReplicaId): Copy | undefined {
-    return this.#copies[partition]?.[replica - 1];
+    return this.#copies[partition]?.find((copy) => copy.replica === replica);
   }
 
   /** The copy that a host is to have, if any. */
@@ -73,10 +73,9 @@ export class Directory {
   }
 
   /** Another copy, under an id that no copy of the partition ever had. */
-  add(partition: number, host: number): Copy {
+  add(partition: number, host: number, replica = this.copies(partition).length + 1): Copy {
     const copies = must(this.#copies[partition]);
     assert(this.on(partition, host) === undefined, "a host has one copy of a partition");
-    const replica = copies.length + 1;
     const copy: Copy = {
       partition,
       replica,

@@ -11,13 +11,17 @@ export class HostLives {
   /** `tick`: the next moment of the run. */
   constructor(cluster: ClusterPort, tick: () => number) {
     for (const host of cluster.hosts) this.#lives.set(host, this.#next++);
+    const end = (host: number): void => {
+      if (!this.#ended.has(this.of(host))) this.#ended.set(this.of(host), tick());
+    };
+    cluster.onHostSuspected?.(end);
     cluster.onHostDown((host) => {
-      this.#ended.set(this.of(host), tick());
+      end(host);
       this.#lives.set(host, this.#next++);
     });
   }
 
-  /** The moment at which a life ended; Infinity if it has not. */
+  /** The moment at which a life ended, or could be taken for ended; Infinity if it has not. */
   endOf(life: number): number {
     return this.#ended.get(life) ?? Infinity;
   }

@@ -11,16 +11,17 @@ import { chance, randomBelow } from "../../src/base/random.ts";
 import type { Random } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { RaftGroup } from "../../src/log/raft-group.ts";
-import { Node } from "../../src/node/node.ts";
+import { Node, type NodeOptions } from "../../src/node/node.ts";
 import type { Message } from "../../src/raft/vocabulary.ts";
 import type { Operation, OperationKind } from "../disk-faults.ts";
 import { SimulationError } from "../node-state.ts";
 import { SimulatedFileSystem } from "../simulated-file-system.ts";
 import type { DiskClock } from "../simulated-file-system.ts";
-import { SimulatedNetwork } from "../simulated-network.ts";
+import { type SimulatedHost, SimulatedNetwork } from "../simulated-network.ts";
 import type { Directory } from "./directory.ts";
 import { HostClock } from "./host-clock.ts";
 import type { MessageNetwork } from "./message-network.ts";
+import { type StreamNetwork, addressOf } from "./stream-network.ts";
 import type { Swarm } from "./swarm.ts";
 import type { Trace } from "./trace.ts";
 import { Transport } from "./transport.ts";
@@ -40,6 +41,8 @@ export interface HostWorld {
   readonly swarm: Swarm;
   readonly directory: Directory;
   readonly network: MessageNetwork<Packet>;
+  /** In the place of the datagrams. */
+  readonly streams: StreamNetwork | undefined;
   /** A task of the process has run. */
   ranTask(host: Host): void;
   /** The node has opened. */
@@ -80,6 +83,7 @@ export class Host {
   #setMs = 0;
   #node: Node | undefined;
   #transport: Transport | undefined;
+  #sockets: SimulatedHost | undefined;
   /** Partitions whose copy is coming or going. */
   readonly #following = new Set<number>();
   readonly #pathNumbers = new Map<string, number>();
@@ -141,6 +145,7 @@ export class Host {
       onInstalled: () => this.#world.checkpointInstalled(),
       onSend: (partition, message) => this.#world.sent(this, partition, message),
     });
+    this.#sockets = this.#world.streams?.host(addressOf(this.number).host, clock);
     trace.say("host", -1, `h${this.number} starts`);
     const environment: Environment = {
       clock,
@@ -152,16 +157,12 @@ export class Host {
     Node.open(environment, {
       dataDirectory,
       partitions: swarm.partitions,
-      replicationFactor: swarm.replicationFactor,
       name: `h${this.number}.${this.disks}`,
       walSegmentBytes: swarm.segmentBytes,
       // More than the nemesis leaves of a full disk: some of the time only what makes room is done.
       diskReserveBytes: 2 ** 25,
       kinds: swarm.kinds,
-      replication: {
-        sender: this.#transport,
-        copy: (partition) => this.#copyOf(partition),
-      },
+      ...this.#amongOthers(this.#transport),
     }).then(
       (node) => this.#opened(life, node),
       (error: unknown) => this.#failedToOpen(life, error),
@@ -179,6 +180,8 @@ export class Host {
     this.#clock?.kill();
     if (how === "kill") this.files.kill();
     else this.files.crash(new SeededRandom(random.u32()));
+    if (how === "kill") this.#sockets?.kill();
+    else this.#sockets?.powerOff();
     this.#state = "down";
     this.#life++;
     this.#node = undefined;
@@ -246,6 +249,31 @@ export class Host {
     this.#clock?.soon(() => transport?.receive(from, packet));
   }
 
+  #amongOthers(sender: Transport): Partial<NodeOptions> {
+    const { replicationFactor, deadAfterMs, hosts } = this.#world.swarm;
+    const network = this.#sockets;
+    if (network === undefined)
+      return { replicationFactor, replication: { sender, copy: (id) => this.#copyOf(id) } };
+    const cluster = { version: "1", secret: undefined, admits: () => true, deadAfterMs, network };
+    if (this.number === 0 && this.disks === 1)
+      return { replicationFactor, cluster: { ...cluster, join: [] } };
+    const others = Array.from({ length: hosts - 1 }, (_, at) => (this.number + 1 + at) % hosts);
+    const isNew = !this.files.paths().includes(`${dataDirectory}/node.json`);
+    return { cluster: { ...cluster, join: isNew ? others.map(addressOf) : [] } };
+  }
+
+  /** The shipped transport begins; the world sees its messages as they leave. */
+  #listen({ peers }: Node, sockets: SimulatedHost): void {
+    const send = peers.send.bind(peers);
+    peers.send = (partition, messages) => {
+      for (const message of messages) this.#world.sent(this, partition, message);
+      send(partition, messages);
+    };
+    const address = addressOf(this.number);
+    void sockets.listen(address, (connection) => connection.bind(peers.accept(connection)));
+    this.arrive(() => peers.start({ address, http: undefined }));
+  }
+
   #copyOf(partition: number) {
     const { directory } = this.#world;
     const copy = directory.on(partition, this.number);
@@ -270,6 +298,7 @@ export class Host {
       installCheckpoint: (partition, received, message) =>
         node.installCheckpoint(partition, received, message),
     });
+    if (this.#sockets !== undefined) this.#listen(node, this.#sockets);
     node.onFatal((error) => this.#stoppedItself(life, error));
     this.#world.trace.say("host", -1, `h${this.number} open`);
     this.#world.opened(this);

@@ -3,7 +3,9 @@
  * partition, every pending operation answered, new writes taken, all copies equal.
  */
 import { must } from "../../src/base/assert.ts";
+import type { Outcome } from "../../src/machines/outcome.ts";
 import type { Node } from "../../src/node/node.ts";
+import type { Partition } from "../../src/partition/partition.ts";
 import { roles } from "../../src/raft/vocabulary.ts";
 import { encodeOperation } from "../node-operations.ts";
 import { textOfConfiguration } from "./checks.ts";
@@ -103,19 +105,9 @@ export class Liveness {
     for (const { node } of this.#cluster.machines) {
       const owner = node?.partitions[partition];
       if (owner === undefined || owner.admit() !== undefined) continue;
-      const operation = {
-        kind: "set",
-        key: probeKey,
-        value: Buffer.from("probe"),
-        condition: "none",
-        version: 0,
-        expiryMs: 0,
-      } as const;
-      encodeOperation(owner.open(), operation, undefined);
-      const settle = (_tag: number, outcome: { readonly kind: string }): void => {
-        if (outcome.kind !== "error") taken.add(partition);
-      };
-      owner.enqueue({ settle }, 0);
+      submitProbe(owner, ({ kind }) => {
+        if (kind !== "error") taken.add(partition);
+      });
       return;
     }
   }
@@ -126,7 +118,16 @@ export class Liveness {
     const leader = membership.copies.leader(partition)?.raft;
     if (leader === undefined || leader.configuration.outgoing.length > 0) return false;
     const states = new Set<string>();
-    for (const id of membersOf(leader.configuration)) {
+    const members = membersOf(leader.configuration);
+    const { joined } = this.#cluster;
+    if (joined !== undefined) {
+      // A node whose disk was wiped stays a member, without a vote. All others hold the partition.
+      for (const id of leader.configuration.learners)
+        if (directory.copy(partition, id)?.state === "lost") members.delete(id);
+      const isComplete = leader.configuration.voters.length === joined.voters;
+      if (!isComplete || members.size !== machines.length) return false;
+    }
+    for (const id of members) {
       const copy = must(directory.copy(partition, id));
       const host = must(machines[copy.host]);
       const { node } = host;
@@ -165,6 +166,20 @@ export class Liveness {
     }
     return lines.join("\n");
   }
+}
+
+/** A write that no workload sees. */
+export function submitProbe(partition: Partition, settled: (outcome: Outcome) => void): void {
+  const operation = {
+    kind: "set",
+    key: probeKey,
+    value: Buffer.from("probe"),
+    condition: "none",
+    version: 0,
+    expiryMs: 0,
+  } as const;
+  encodeOperation(partition.open(), operation, undefined);
+  partition.enqueue({ settle: (_tag, outcome) => settled(outcome) }, 0);
 }
 
 function stateOf(node: Node, partition: number): string {

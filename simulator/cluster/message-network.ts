@@ -90,6 +90,12 @@ export class MessageNetwork<Packet> {
     return this.#path(from, to).blocked;
   }
 
+  /** Whether the path is blocked or clogged. */
+  isHeld(from: number, to: number): boolean {
+    const { blocked, clogEndMs } = this.#path(from, to);
+    return blocked || clogEndMs > this.#clock.monotonicMs();
+  }
+
   block(from: number, to: number): void {
     this.#path(from, to).blocked = true;
   }

@@ -7,6 +7,7 @@ import { ClientClock } from "./client-clock.ts";
 import { Cluster } from "./cluster.ts";
 import { drawDocuments } from "./document-shape.ts";
 import type { DocumentShape } from "./document-shape.ts";
+import { Drills } from "./drills.ts";
 import { Liveness } from "./liveness.ts";
 import { withLimits } from "./small-limits.ts";
 import { Steadiness } from "./steadiness.ts";
@@ -122,8 +123,12 @@ async function play(cluster: Cluster, workload: Workload): Promise<number> {
   await cluster.pass(cluster.swarm.safetyMs);
   await new Liveness(cluster).require(() => workload.stop());
   await cluster.documents?.require();
+  const drills = cluster.joined && new Drills(cluster);
+  await drills?.settle();
   await new Steadiness(cluster).require();
-  return workload.check().undecided;
+  const { undecided } = workload.check();
+  await drills?.require();
+  return undecided;
 }
 
 /** An assertion of the shipped code that fails is as much of a violation as what a check finds. */

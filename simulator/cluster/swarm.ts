@@ -33,6 +33,13 @@ export const faultNames = [
 export type FaultName = (typeof faultNames)[number];
 
 export interface Swarm {
+  /**
+   * `datagrams`: messages are lost, doubled and reordered, and the simulator's operator moves copies.
+   * `streams`: the shipped transport and roster, over TCP.
+   */
+  readonly network: "datagrams" | "streams";
+  /** Of `streams`. */
+  readonly deadAfterMs: number;
   readonly hosts: number;
   readonly partitions: number;
   /** Voters of each partition at the start. */
@@ -88,7 +95,7 @@ const ranges: Readonly<
 export function drawSwarm(random: Random, sizes: Random): Swarm {
   const hosts = pick(random, [1, 2, 3, 3, 3, 4, 4, 5, 5, 6, 7]);
   const replicationFactor = Math.min(hosts, pick(random, [1, 2, 2, 3, 3, 3, 4, 5]));
-  return {
+  const swarm = {
     hosts,
     partitions: pick(random, [1, 1, 2, 3]),
     replicationFactor,
@@ -104,7 +111,12 @@ export function drawSwarm(random: Random, sizes: Random): Swarm {
     wallOffsetMaxMs: pick(random, [0, 100, 5_000]),
     safetyMs: Math.round(logarithmic(random, 8_000, 80_000)),
     kinds: drawKinds(random),
+    network: pick(sizes, ["datagrams", "streams"] as const),
+    deadAfterMs: pick(sizes, [2_000, 4_000, 10_000]),
   };
+  // There every host holds every partition, so a second costs several times as much.
+  if (swarm.network === "streams") swarm.safetyMs = 4_000 + Math.round(swarm.safetyMs / hosts);
+  return swarm;
 }
 
 function drawWeather(random: Random): Weather {

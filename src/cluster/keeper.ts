@@ -25,6 +25,8 @@ export interface Seating {
   /** In the order of joining. */
   readonly seats: readonly Seat[];
   readonly voters: number;
+  /** Copies on the voters of the first partition, its leader first: all partitions want the same. */
+  readonly preferred: readonly ReplicaId[];
   /** Ids from here on belong to a later roster. */
   readonly nextReplica: ReplicaId;
 }
@@ -61,14 +63,19 @@ function chooseVoters(status: RaftStatus, seating: Seating): ReplicaId[] {
   const copies = (state: Seat["state"]): ReplicaId[] =>
     seating.seats.filter((seat) => seat.state === state).map(({ replica }) => replica);
   const votes = (id: ReplicaId): boolean => voters.includes(id);
+  const isSound = (id: ReplicaId): boolean =>
+    copies("up").includes(id) && (votes(id) || isLevel(status, id));
   const ranked = new Set([
     status.id,
+    ...seating.preferred.filter(isSound),
     ...copies("up").filter(votes),
     ...copies("silent").filter(votes),
-    ...copies("up").filter((id) => isLevel(status, id)),
+    ...copies("up").filter(isSound),
     ...copies("dead").filter(votes),
     ...voters,
   ]);
-  const count = Math.min(ranked.size, seating.voters);
+  // An only voter cannot hand over, so only the leader of all partitions makes the voters fewer.
+  const least = seating.preferred[0] === status.id ? 1 : voters.length;
+  const count = Math.min(ranked.size, Math.max(least, seating.voters));
   return [...ranked].slice(0, count % 2 === 1 ? count : count - 1);
 }

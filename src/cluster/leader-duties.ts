@@ -76,7 +76,16 @@ export class LeaderDuties {
       replica: must(replicas[partition]),
       state: this.#stateOf(node),
     }));
-    const seating = { seats, voters: votersWanted(roster), nextReplica: roster.nextReplica };
+    const first = this.#parts.seats.group(0)?.raft;
+    const preferred = [first?.leader ?? 0, ...(first?.configuration.voters ?? [])].map(
+      (replica) => this.#parts.seats.holderOf(0, replica)?.replicas[partition] ?? 0,
+    );
+    const seating = {
+      seats,
+      preferred,
+      voters: votersWanted(roster),
+      nextReplica: roster.nextReplica,
+    };
     const change = nextChange(group.status(), seating);
     // While one change is under way, Raft refuses the next.
     if (change !== undefined) group.propose(change).catch(() => {});

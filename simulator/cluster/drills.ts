@@ -1,0 +1,114 @@
+/**
+ * The last phase of a seed with the shipped cluster: its promises in fair weather. A short absence
+ * costs no checkpoint, a closed connection gives its task back at any node, and a killed leader is
+ * followed within a second, while the writes of a connection keep their order.
+ */
+import { must } from "../../src/base/assert.ts";
+import { limits } from "../../src/base/limits.ts";
+import type { Outcome } from "../../src/machines/outcome.ts";
+import type { Cluster } from "./cluster.ts";
+import type { Host } from "./host.ts";
+import { submitProbe } from "./liveness.ts";
+import { Violation } from "./violation.ts";
+
+const lookEveryMs = 20;
+
+export class Drills {
+  readonly #cluster: Cluster;
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  /** Until no lead is handed over any more: no disk has stalled lately, and one node leads all. */
+  async settle(): Promise<void> {
+    const { directory, machines, swarm } = this.#cluster;
+    if (swarm.faultEveryMs.slowDisk !== undefined) await this.#cluster.pass(limits.walSyncWaryMs);
+    const knowsAll = ({ node }: Host): boolean =>
+      node?.cluster.nodes().filter(({ isUp }) => isUp).length === machines.length;
+    await this.#until("all nodes are linked", 20_000, () => machines.every(knowsAll));
+    await this.#until("one node leads all partitions", 20_000, () =>
+      directory.partitions.every((id) => this.#leader?.node?.partitions[id]?.ledTerm),
+    );
+    await this.#cluster.pass(1_000);
+  }
+
+  /** Throws Violation. */
+  async require(): Promise<void> {
+    await this.settle();
+    const leader = must(this.#leader);
+    const follower = this.#cluster.machines.findLast((host) => host !== leader);
+    if (follower === undefined) return;
+    await this.#closedConnection(follower);
+    await this.#shortAbsence(leader, follower);
+    if (must(this.#cluster.joined).voters > 1) await this.#failover(leader, follower);
+  }
+
+  async #closedConnection(follower: Host): Promise<void> {
+    const { requests } = must(follower.node);
+    const owner = requests.openOwner();
+    const queue = "drill";
+    const calls = { done: false };
+    void (async () => {
+      await requests.call("queue.create", { queue }, { owner });
+      await requests.call("queue.push", { queue, payload: Buffer.of(1) }, { owner });
+      await requests.call("queue.pop", { queue }, { owner });
+      calls.done = true;
+    })();
+    await this.#until("a follower has handed a task out", 5_000, () => calls.done);
+    requests.closeOwner(owner);
+    await this.#until("the task of a closed connection is back", 2_000, () =>
+      follower.node?.partitions.every(({ stack }) => stack.heldBy(owner) === 0),
+    );
+  }
+
+  async #shortAbsence(leader: Host, follower: Host): Promise<void> {
+    const node = must(leader.node);
+    follower.die("kill");
+    await this.#until("the follower starts", 1_000, () => follower.clock !== undefined);
+    follower.clock?.pause();
+    for (const partition of node.partitions) submitProbe(partition, () => {});
+    await this.#cluster.pass(200);
+    void node.checkpoint();
+    await this.#cluster.pass(800);
+    follower.clock?.resume();
+    await this.#until("the follower serves again", 20_000, () =>
+      follower.node?.partitions.every(({ serves }) => serves),
+    );
+    const hasRoom = this.#cluster.swarm.segmentBytes > 1_048_576;
+    if (hasRoom && must(follower.node).peers.checkpoints.installed > 0)
+      throw new Violation(-1, `h${follower.number} was away for a second, and got a checkpoint`);
+  }
+
+  async #failover(leader: Host, follower: Host): Promise<void> {
+    await this.settle();
+    const answers: { readonly sent: number; readonly outcome: Outcome }[] = [];
+    const count = 10;
+    for (let sent = 0; sent < count; sent++) {
+      submitProbe(must(follower.node?.partitions[0]), (outcome) => answers.push({ sent, outcome }));
+      await this.#cluster.pass(0.5);
+      if (sent === count / 2) leader.die("kill");
+    }
+    await this.#until(
+      "writes go on after the leader's death",
+      1_000,
+      () => answers.length === count,
+    );
+    if (answers.some(({ sent, outcome }, at) => sent !== at || outcome.kind === "error"))
+      throw new Violation(
+        0,
+        `writes of one connection through a failover: ${JSON.stringify(answers)}`,
+      );
+  }
+
+  get #leader(): Host | undefined {
+    return this.#cluster.machines.find(({ node }) => (node?.partitions[0]?.ledTerm ?? 0) > 0);
+  }
+
+  async #until(what: string, maxMs: number, holds: () => unknown): Promise<void> {
+    for (let waitedMs = 0; !holds(); waitedMs += lookEveryMs) {
+      if (waitedMs >= maxMs) throw new Violation(-1, `after ${maxMs} ms it is not so that ${what}`);
+      await this.#cluster.pass(lookEveryMs);
+    }
+  }
+}
