@@ -15,6 +15,7 @@ const floors: Readonly<Record<string, number>> = {
   machines: 3,
   partition: 4,
   documents: 4,
+  postgres: 4,
   cluster: 5,
   delivery: 5,
   node: 6,

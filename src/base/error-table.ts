@@ -212,6 +212,11 @@ export const errorKinds = {
     retryable: false,
     meaning: "There is no document of this name. The first patch makes it.",
   },
+  DOCUMENTSOFF: {
+    status: 409,
+    retryable: false,
+    meaning: "The log is in PostgreSQL, and the configuration lacks `documents: {keep: disk}`.",
+  },
   BADPATCH: {
     status: 400,
     retryable: false,
@@ -342,7 +347,8 @@ export const errorKinds = {
   NOQUORUM: {
     status: 503,
     retryable: true,
-    meaning: "A majority of the partition's voters cannot be reached; nothing was done.",
+    meaning:
+      "A majority of the partition's voters, or the log's database, cannot be reached; nothing was done.",
   },
   BADCHANGE: {
     status: 409,

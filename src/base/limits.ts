@@ -426,6 +426,26 @@ export const limits = {
   /** How long a stop may take before the process ends anyway. */
   shutdownMaxMs: 10_000,
 
+  // A log in PostgreSQL
+  /** Bytes that one round trip appends, and bytes that it reads; at least one entry of each log. */
+  storeExchangeBytes: 4_194_304,
+  /** Growth of a partition's log between two checkpoints. */
+  storeCheckpointBytes: 16_777_216,
+  /** One row of a checkpoint in the database. */
+  storePieceBytes: 1_048_576,
+  /** Longest delay of a checkpoint for a node that is catching up. */
+  storeHoldBackMaxMs: 600_000,
+  /** Between two polls, where notifications do not arrive. */
+  storePollMs: 50,
+  /** Longest pause between two attempts to reach the database. */
+  storeRetryMaxMs: 500,
+  /** Longest wait for a connection to one host. */
+  storeConnectMaxMs: 5_000,
+  /** Longest wait for an answer; then the node connects anew. */
+  storeAnswerMaxMs: 10_000,
+  /** How long a dead node stays in the list of nodes. */
+  storeNodeKeptMs: 600_000,
+
   // Configuration
   /** Largest configuration file. */
   configurationMaxBytes: 65_536,

@@ -20,7 +20,22 @@ export interface KnownNode {
   readonly lag: number;
 }
 
+/** A node's connection to the database that holds its log. */
+export interface DatabaseState {
+  readonly name: string;
+  /** The reason why it is unavailable; `undefined`: it answers. */
+  readonly trouble: string | undefined;
+  /** Whether notifications arrive; otherwise the node polls. */
+  readonly notifies: boolean;
+  /** Times that a partition's log had lost entries, since the node started. */
+  readonly losses: number;
+  /** Operations made through this node among them; a lower bound. */
+  readonly lostOperations: number;
+}
+
 export interface ClusterView {
+  /** Absent on Truba's own log. */
+  readonly database?: DatabaseState;
   readonly replicationFactor: number;
   /** Nodes that surely hold a write when it is acknowledged; at most the replication factor. */
   readonly replicas: number;

@@ -17,7 +17,7 @@ export interface Entry {
 export interface LogStatus {
   /**
    * `leader` from when {@link SharedLog.committed} has given an entry of the leader's own term, and so everything that earlier leaders have confirmed:
-   * a state that has applied what was given is the newest there is.
+   * a state that has applied what was given is the newest there is. On a database all copies lead at once.
    */
   readonly role: "leader" | "follower" | "stopped";
   /** Who leads, if known: the engine's name for a copy. */
@@ -51,7 +51,7 @@ export interface SharedLog {
   readFrom(position: Position, token?: Uint8Array, installed?: boolean): void;
   /**
    * The next confirmed entries, in order, without gap, none twice: empty when there are none. At least one if there is one, and no more once there are
-   * `maxBytes`; it may give fewer. Throws TrubaError DATADAMAGED when they cannot be read, among others because they were trimmed. What was confirmed can
+   * `maxBytes`; it may give fewer, or none while it fetches them. Throws TrubaError DATADAMAGED when they cannot be read, among others because they were trimmed. What was confirmed can
    * be read also after the log has stopped, if its engine can still read. What was given counts as applied: it is in the next checkpoint.
    */
   committed(maxBytes: number): readonly Entry[];
@@ -75,6 +75,8 @@ export interface SharedLog {
   readonly leadingTerm: number;
   /** The term of the leader, here or elsewhere, to whom {@link append} gives batches; 0 = none is known. When it changes, batches that are not confirmed may be lost. */
   readonly reachedTerm: number;
+  /** The engine's own words for a {@link reachedTerm} of 0, if it has no majorities. */
+  readonly outage?: string;
   /** Told when {@link committed} may have something, or when role, leader or term changed; also without cause. One listener. */
   onChange(listener: () => void): void;
 }

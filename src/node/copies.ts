@@ -11,6 +11,7 @@ import { decodeToken } from "../log/log-token.ts";
 import type { RaftGroup } from "../log/raft-group.ts";
 import type { RaftLog } from "../log/raft-log.ts";
 import type { RaftLogs } from "../log/raft-logs.ts";
+import type { SharedLog } from "../log/shared-log.ts";
 import { AbsentLog } from "../partition/absent-log.ts";
 import { readManifestState } from "../partition/manifest-state.ts";
 import type { LogClock } from "../partition/log-clock.ts";
@@ -46,6 +47,8 @@ interface CopiesParts {
   /** By partition; changed as copies come and go. */
   readonly plans: (CopyPlan | undefined)[];
   readonly logs: RaftLogs;
+  /** By partition, where a store has the logs. Then there are no plans and no groups. */
+  readonly storeLogs: readonly SharedLog[] | undefined;
   readonly wal: Wal;
   readonly disk: DiskCopies;
   readonly shared: SharedParts;
@@ -126,6 +129,23 @@ export class Copies {
     if (this.#changing.has(id) || this.groups[id] === undefined)
       throw new TrubaError("BADCHANGE", `this node has no copy of partition ${id} to remove`);
     await this.#change(id, () => this.#remove(id));
+  }
+
+  /**
+   * Replaces a state by a store's checkpoint, which may be older, or by an empty one. Rejects when
+   * the node can go on no longer.
+   */
+  restart(id: number, received: ReceivedCheckpoint | undefined): Promise<void> {
+    return this.#change(id, async () => {
+      const { disk } = this.#parts;
+      const before = must(this.partitions[id]);
+      before.freeze();
+      await before.checkpointer.settled();
+      await (received === undefined ? disk.drop(id) : disk.store(id).adopt(received));
+      const partition = this.#make(id, before);
+      await partition.loadInstalled();
+      this.#put(partition);
+    });
   }
 
   /** Waits for changes under way. */
@@ -232,14 +252,14 @@ export class Copies {
 
   #partsOf(id: number): PartitionParts {
     const { shared, disk, plans } = this.#parts;
-    const log = this.#logs[id] ?? new AbsentLog();
+    const log = this.#logs[id] ?? this.#parts.storeLogs?.[id] ?? new AbsentLog();
     const { logClock } = this;
     const releasedMaxBytes = Math.floor(releasedOutcomesMaxBytes / plans.length);
     return { ...shared, logClock, id, log, store: disk.store(id), releasedMaxBytes };
   }
 
   async #load(partition: Partition): Promise<void> {
-    if (this.#logs[partition.id] === undefined) return;
+    if (partition.log instanceof AbsentLog) return;
     try {
       await partition.load();
     } catch (error) {

@@ -115,6 +115,15 @@ export class DiskCopies {
     return opened;
   }
 
+  /** For a disk that is a cache: drops checkpoints that did not open, and those of `damage`. */
+  async dropDamaged(damage: ReadonlyMap<number, string>): Promise<void> {
+    for (const [partition, reason] of [...this.#damage, ...damage]) {
+      const text = "a checkpoint on disk is damaged; the database's takes its place";
+      this.#environment.logger.error({ partition, reason }, text);
+      await this.drop(partition);
+    }
+  }
+
   /** Removes what crashes have left beside the checkpoints. For later than opening: a start that is refused changes nothing. */
   async removeLeftovers(): Promise<void> {
     for (const store of this.#stores) await store?.removeLeftovers();

@@ -15,6 +15,7 @@ import { limits } from "../base/limits.ts";
 import { randomHex, randomSafeInteger } from "../base/random.ts";
 import type { Membership } from "../cluster/cluster-parts.ts";
 import type { Welcome } from "../cluster/messages.ts";
+import type { StoreCluster } from "../log/log-store.ts";
 import {
   firstReplicationFactor,
   laterReplicationFactor,
@@ -33,9 +34,16 @@ interface IdentityFacts {
   readonly partitions: number;
 }
 
+/** The part of a new identity that a store gives. */
+type StoreIdentity = StoreCluster & { readonly log: "store" };
+
 /** The whole line of `node.json`. */
 export type StoredIdentity = IdentityFacts &
-  StoredReplicationFactor & { readonly membership?: Membership };
+  StoredReplicationFactor & {
+    readonly membership?: Membership;
+    /** The log is not in this directory. */
+    readonly log?: "store";
+  };
 
 export interface Identity extends IdentityFacts {
   readonly replicationFactor: ReplicationFactor;
@@ -53,7 +61,7 @@ export interface BootstrapOptions {
   readonly replicationFactor?: number | undefined;
 }
 
-const defaults = { clusterName: "Truba", partitions: 4 } as const;
+export const identityDefaults = { clusterName: "Truba", partitions: 4 } as const;
 
 /**
  * Reads the directory's identity, or makes it: {@link confirmIdentity} must follow. Throws TrubaError DATADAMAGED, DATAVERSION, or BADCONFIG when an option
@@ -63,7 +71,7 @@ export function readOrMakeIdentity(
   environment: Environment,
   directory: string,
   options: BootstrapOptions,
-  joined?: Welcome,
+  joined?: Welcome | StoreIdentity,
 ): StoredIdentity {
   const { files, random } = environment;
   const path = `${directory}/node.json`;
@@ -80,12 +88,12 @@ export function readOrMakeIdentity(
   const identity: StoredIdentity = {
     format: 1,
     clusterId: (begun?.membership ? undefined : begun?.clusterId) ?? randomHex(random, 16),
-    clusterName: options.clusterName ?? defaults.clusterName,
+    clusterName: options.clusterName ?? identityDefaults.clusterName,
     nodeId: begun?.nodeId ?? randomSafeInteger(random),
     name: options.name ?? begun?.name ?? `node-${randomHex(random, 4)}`,
-    partitions: options.partitions ?? defaults.partitions,
+    partitions: options.partitions ?? identityDefaults.partitions,
     ...firstReplicationFactor(options.replicationFactor),
-    ...(joined && joining(joined, options)),
+    ...(joined && ("log" in joined ? joined : joining(joined, options))),
   };
   // In one step, because a log may already be there that only this file explains.
   writeIdentity(files, `${directory}/node.json.new`, identity);

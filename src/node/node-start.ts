@@ -21,6 +21,7 @@ import {
   readOrMakeIdentity,
 } from "./identity.ts";
 import { type CopyPlan, type Replication, memberCopy, soleCopy } from "./replication.ts";
+import { type OpenedStore, type StoreOptions, openStore } from "./store/store-start.ts";
 
 export interface DocumentOptions {
   /** How many days the history of documents is kept once all members have it; absent: for ever. */
@@ -42,6 +43,8 @@ export interface NodeOptions extends BootstrapOptions {
   readonly requestIdsBytes?: number | undefined;
   /** Absent: other nodes cannot join, and the directory of a member is refused. */
   readonly cluster?: ClusterOptions | undefined;
+  /** The log is in a database, and the directory is a cache. Then there is no `cluster`. */
+  readonly log?: StoreOptions | undefined;
   /** Copies and their transport by the caller, in the place of a cluster: for the simulator. */
   readonly replication?: Replication | undefined;
 }
@@ -76,6 +79,8 @@ export interface OpenedDirectory {
   readonly plans: readonly (CopyPlan | undefined)[];
   /** Other nodes can replace a damaged copy: it is retired, and the node starts. */
   readonly mayRetire: boolean;
+  /** `undefined` on the own log. */
+  readonly store: OpenedStore | undefined;
   /** Told what happens to the disk, and at once what has happened already. One listener. */
   watch(listener: (event: DiskEvent) => void): void;
   /** Lets the directory go without writing anything. */
@@ -154,11 +159,13 @@ async function openWritable(
     lock.release();
   };
   try {
-    const stored = await identify(environment, options);
+    const store = options.log && (await openStore(environment, options, options.log));
+    const stored = store?.identity ?? (await identify(environment, options));
     const mayRetire =
       options.replication !== undefined || stored.membership?.isReplaceable === true;
     if (isConfirmed(files, path)) mustHoldLog(files, path);
-    await disk.openStores(stored.partitions, mayRetire);
+    await disk.openStores(stored.partitions, mayRetire || store !== undefined);
+    if (store !== undefined) await disk.dropDamaged(damage);
     const segmentBytes = segmentBytesOf(files, options);
     wal = await openWal(environment, { ...options, segmentBytes, mayRetire }, stored, events);
     const identity = confirmIdentity(files, path, stored);
@@ -187,7 +194,8 @@ async function openWritable(
       entryMaxBytes,
       historyDays,
       plans,
-      mayRetire,
+      mayRetire: mayRetire || store !== undefined,
+      store,
       watch,
       abandon,
     };
@@ -206,6 +214,10 @@ async function identify(environment: Environment, options: NodeOptions): Promise
     return readOrMakeIdentity(environment, path, options, joined);
   }
   const stored = readOrMakeIdentity(environment, path, options);
+  if (stored.log !== undefined) {
+    const text = `the data directory ${path} is the cache of a log in PostgreSQL; name that by --log, or by the option log of open`;
+    throw new TrubaError("BADCONFIG", text);
+  }
   if (cluster !== undefined) await askCluster(environment, cluster, stored);
   else if (stored.membership !== undefined) {
     const text = `the data directory ${path} belongs to a node of a cluster: run it by "truba serve", and connect to that`;
@@ -216,9 +228,10 @@ async function identify(environment: Environment, options: NodeOptions): Promise
 
 function planOf(
   partition: number,
-  { membership, nodeId }: StoredIdentity,
+  { membership, nodeId, log }: StoredIdentity,
   { replication }: NodeOptions,
 ): CopyPlan | undefined {
+  if (log !== undefined) return undefined;
   if (replication !== undefined) return replication.copy(partition);
   if (membership === undefined) return soleCopy;
   const { members } = membership.roster;

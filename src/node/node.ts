@@ -38,6 +38,7 @@ import { openDocuments } from "./node-documents.ts";
 import { type NodeOptions, type OpenedDirectory, openDirectory } from "./node-start.ts";
 import { type CopyPlan, type RetiredCopy, memberCopy } from "./replication.ts";
 import { Requests } from "./requests.ts";
+import { StoreEngine } from "./store/store-engine.ts";
 import { type TurningNode, Turns } from "./turns.ts";
 
 export type { NodeOptions } from "./node-start.ts";
@@ -58,6 +59,8 @@ export class Node {
   readonly cluster: ClusterView;
   /** The links to the other nodes; the owner of the client port starts them. */
   readonly peers: Cluster;
+  /** `undefined` on the own log. */
+  readonly store: StoreEngine | undefined;
   readonly #environment: Environment;
   readonly #directory: OpenedDirectory;
   /** Other nodes have copies too. */
@@ -73,28 +76,29 @@ export class Node {
   #failure: Error | undefined;
 
   private constructor(environment: Environment, directory: OpenedDirectory, options: NodeOptions) {
-    const { clock, random, logger } = environment;
-    const { wal, disk } = directory;
+    const { random, logger } = environment;
+    const { wal, disk, store } = directory;
+    const { clock } = store ?? environment;
     const plans = [...directory.plans];
     this.#environment = environment;
     this.#directory = directory;
     this.#replicated =
-      options.replication !== undefined || directory.identity.membership !== undefined;
+      (options.replication ?? directory.identity.membership ?? store) !== undefined;
     this.identity = directory.identity;
     this.wal = wal;
     this.retired = disk.retired;
-    this.startedMs = clock.wallMs();
+    this.startedMs = environment.clock.wallMs();
     this.run = randomSafeInteger(random);
     this.#condition = new NodeCondition((refusal) => {
       for (const partition of this.partitions) partition.refusal = refusal;
-      if (this.#documents !== undefined)
-        this.#documents.refusal = refusal && errorOf(refusal.outcome);
+      this.#refuseDocuments();
       this.requests.room.serve();
     });
     const idRoom = new RequestIdRoom(clock, options.requestIdsBytes);
     const logClock = new LogClock(clock, this.identity.membership !== undefined);
     this.peers = this.#makePeers(options.cluster ?? closedCluster(environment), logClock);
-    this.cluster = this.peers.view;
+    this.store = this.#makeStore(logClock);
+    this.cluster = this.store?.nodes ?? this.peers.view;
     const wake = (): void => this.#turns.wake();
     const guest = (): Documents | undefined => this.#documents;
     this.#logs = new RaftLogs({
@@ -111,6 +115,7 @@ export class Node {
     });
     this.#copies = new Copies({
       plans,
+      storeLogs: this.store?.logs,
       logs: this.#logs,
       wal,
       disk,
@@ -124,12 +129,16 @@ export class Node {
         node: this.identity.nodeId,
         run: this.run,
         kinds: options.kinds,
-        watch: options.replication === undefined ? this.peers : options.replication.watch,
+        watch:
+          options.replication === undefined
+            ? (this.store?.nodes ?? this.peers)
+            : options.replication.watch,
         idRoom,
         wake,
       },
     });
     this.#turns = new Turns({
+      store: this.store,
       clock,
       logs: this.#logs,
       wal,
@@ -155,7 +164,10 @@ export class Node {
       try {
         return await Node.#open(environment, options, damage);
       } catch (error) {
-        if (!(error instanceof CopyDamage)) throw error;
+        if (!(error instanceof CopyDamage)) {
+          options.log?.store.close();
+          throw error;
+        }
         // Begins again without the copy.
         assert(!damage.has(error.partition), "a copy is retired once");
         damage.set(error.partition, error.message);
@@ -236,6 +248,7 @@ export class Node {
     this.#condition.drain();
     const { outcome } = must(this.#condition.refusal);
     for (const partition of this.partitions) partition.takers.refuseAll(outcome);
+    this.store?.giveBack();
     const isIdle = (): boolean =>
       this.partitions.every((partition) => partition.idle) && this.#documents?.idle !== false;
     // Without a majority nothing is confirmed any more: `stop` gives it up.
@@ -258,6 +271,7 @@ export class Node {
     try {
       this.#documents?.stopCheckpoints();
       await this.#rounds.stop();
+      await this.store?.stop();
       await this.wal.close();
       if (this.#failure === undefined) {
         for (const partition of this.partitions) partition.applyConfirmed(Infinity);
@@ -328,6 +342,7 @@ export class Node {
     this.#environment.logger.error({ error: errorText(error) }, why);
     this.#condition.stop();
     this.#logs.fail(error);
+    this.store?.fail(error);
     this.#environment.clock.soon(() => this.peers.stop());
     for (const partition of this.partitions) partition.fail();
     this.#documents?.fail(error);
@@ -365,6 +380,26 @@ export class Node {
     });
   }
 
+  #makeStore(logClock: LogClock): StoreEngine | undefined {
+    const { store, disk } = this.#directory;
+    if (store === undefined) return undefined;
+    return new StoreEngine(this.#environment, store, {
+      logClock,
+      disk,
+      copies: () => this.#copies,
+      wake: () => this.#turns.wake(),
+      fail: (error) => {
+        if (!this.#ended) this.fail(error);
+      },
+    });
+  }
+
+  #refuseDocuments(): void {
+    const { refusal } = this.#condition;
+    if (this.#documents === undefined) return;
+    this.#documents.refusal = this.store?.documentRefusal ?? (refusal && errorOf(refusal.outcome));
+  }
+
   async #start(): Promise<void> {
     const { clock, logger } = this.#environment;
     const started = clock.monotonicMs();
@@ -374,11 +409,15 @@ export class Node {
     if (!this.#replicated) await this.#lead();
     const wake = (): void => this.#turns.wake();
     this.#documents = await openDocuments(this.#environment, this.#directory, wake);
-    const { refusal } = this.#condition;
-    this.#documents.refusal = refusal && errorOf(refusal.outcome);
+    this.#refuseDocuments();
     // Before the first turn, and so before the first checkpoint.
     await this.#directory.disk.removeLeftovers();
-    this.#turns.begin(this.#replicated);
+    this.#turns.begin(this.#replicated && this.store === undefined);
+    await this.store?.serving().catch(async (error: unknown) => {
+      this.fail(error instanceof Error ? error : new Error(String(error)));
+      await this.#copies.settled();
+      throw error;
+    });
     const rows = this.partitions.reduce((sum, partition) => sum + partition.state.rows, 0);
     const partitions = this.partitions.length;
     logger.info({ rows, partitions, ms: Math.round(clock.monotonicMs() - started) }, "recovered");

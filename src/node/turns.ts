@@ -39,11 +39,19 @@ export interface Guest {
   confirm(): void;
 }
 
+/** The engine of a log in a store. The write-ahead log then holds documents only. */
+interface TurningStore {
+  readonly busy: boolean;
+  flush(): void;
+  look(): void;
+}
+
 const lookEveryMs = logClockLookMs;
 
 export class Turns {
   readonly #clock: Clock;
   readonly #logs: RaftLogs;
+  readonly #store: TurningStore | undefined;
   readonly #wal: Wal;
   readonly #copies: Copies;
   readonly #load: PipelineLoad;
@@ -62,6 +70,7 @@ export class Turns {
   constructor(parts: {
     clock: Clock;
     logs: RaftLogs;
+    store?: TurningStore | undefined;
     wal: Wal;
     copies: Copies;
     load: PipelineLoad;
@@ -71,6 +80,7 @@ export class Turns {
   }) {
     this.#clock = parts.clock;
     this.#logs = parts.logs;
+    this.#store = parts.store;
     this.#wal = parts.wal;
     this.#copies = parts.copies;
     this.#load = parts.load;
@@ -110,10 +120,10 @@ export class Turns {
     const { partitions } = this.#copies;
     const guest = this.#guest();
     try {
-      if (!this.#logs.busy) {
+      if (!(this.#store ?? this.#logs).busy)
         for (const partition of partitions) if (partition.gathered) partition.seal();
-        if (guest?.gathered === true) guest.seal();
-      }
+      if (!this.#logs.busy && guest?.gathered === true) guest.seal();
+      this.#store?.flush();
       if (this.#logs.ready) {
         // What a fast disk confirms within this call is applied below, in this same turn.
         const asked = this.#asked;
@@ -164,8 +174,9 @@ export class Turns {
       if (this.#node.ended) return;
       this.#copies.logClock.now();
       for (const partition of this.#copies.partitions) partition.look();
+      this.#store?.look();
       // Among others only the own disk counts: their absence is no reason to stop.
-      const hasOthers = this.#timers.has("tick");
+      const hasOthers = this.#timers.has("tick") || this.#store !== undefined;
       const waiting = hasOthers
         ? this.#logs.busy
         : this.#copies.partitions.some(({ ledTerm, idle }) => ledTerm > 0 && !idle);

@@ -6,9 +6,11 @@ import { TrubaError, errorText } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { decodeToken } from "../log/log-token.ts";
 import type { SharedLog } from "../log/shared-log.ts";
+import { isStoreToken } from "../log/store-token.ts";
 import type { Moment } from "../machines/machine.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { CheckpointStore } from "../state/checkpoint-store.ts";
+import type { RunInfo } from "../state/run-format.ts";
 import type { State } from "../state/state.ts";
 import type { DigestCheck } from "./digest-check.ts";
 import { type ManifestState, readManifestState } from "./manifest-state.ts";
@@ -96,9 +98,9 @@ export class Checkpointer {
   }
 
   /** Sees to it that what is on disk can be sent to a peer: what has rotted there is written anew from memory. Throws TrubaError STOPPED when that cannot be done now. */
-  async check(): Promise<void> {
+  async check(only?: (run: RunInfo) => boolean): Promise<void> {
     try {
-      await this.#parts.store.check();
+      await this.#parts.store.check(only);
       return;
     } catch (error) {
       this.#noteDamage(error);
@@ -190,7 +192,7 @@ export class Checkpointer {
     const { token, term } = log.status();
     return {
       position: moment.position,
-      term: token.length > 0 ? decodeToken(token).term : term,
+      term: token.length > 0 && !isStoreToken(token) ? decodeToken(token).term : term,
       number: moment.number,
       timestamp: moment.timestamp,
       horizon: stack.releasedOnce.horizon,

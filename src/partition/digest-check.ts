@@ -68,7 +68,7 @@ export class DigestCheck {
     const own = this.#compared;
     if (own?.number !== number) return;
     own.words.set(node, digest);
-    if (digest === own.digest && !own.isDisputed && own.words.size === 1) return;
+    if (digest === own.digest && !own.isDisputed) return;
     const state = `the state after operation ${number} has digest ${own.digest}`;
     if (digest !== own.digest && node === this.#node)
       throw new TrubaError("DATADAMAGED", `${state}; the log of this node says ${digest}`);

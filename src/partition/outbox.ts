@@ -34,7 +34,7 @@ export interface OutboxParts {
 export class Outbox {
   readonly #parts: OutboxParts;
   /** Of no other: a copy that comes back to this node reads in the log what the one before it has written. */
-  readonly #name: number;
+  #name: number;
   readonly #batches = new Fifo<SealedBatch>();
   /** See {@link Writers}; 0 = has not begun. */
   #writer = 0;
@@ -120,6 +120,14 @@ export class Outbox {
     // Its writer has ended meanwhile, and the state does not say which batches came before the end.
     else if (this.#writer > 0) this.giveUp(lost);
     this.#term = 0;
+  }
+
+  /** The log may have lost this writer's entries, and its number may be another's by now. */
+  beginAnew(lost: ErrorOutcome): void {
+    this.#name = randomSafeInteger(this.#parts.random);
+    this.#writer = 0;
+    this.#term = 0;
+    this.giveUp(lost);
   }
 
   /** The leader of this term takes batches; 0 = there is none. */

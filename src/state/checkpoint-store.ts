@@ -162,9 +162,9 @@ export class CheckpointStore {
     return this.#adding;
   }
 
-  /** Reads all runs from front to back; they may be replaced meanwhile. There must be a checkpoint. Throws TrubaError DATADAMAGED naming file, block and offset. */
-  check(): Promise<void> {
-    this.#checking ??= this.#check().finally(() => {
+  /** Reads all runs, or those of `only`, from front to back; they may be replaced meanwhile. There must be a checkpoint. Throws TrubaError DATADAMAGED naming file, block and offset. */
+  check(only: (run: RunInfo) => boolean = () => true): Promise<void> {
+    this.#checking ??= this.#check(this.runs.filter(only)).finally(() => {
       this.#checking = undefined;
     });
     return this.#checking;
@@ -306,8 +306,7 @@ export class CheckpointStore {
     }));
   }
 
-  async #check(): Promise<void> {
-    const { runs } = this;
+  async #check(runs: readonly RunInfo[]): Promise<void> {
     const exported = await this.exportFiles();
     const place = { files: this.#files, directory: this.#directory, partition: this.#partition };
     try {

@@ -10,6 +10,8 @@ export interface LogUnderTest {
   readonly log: SharedLog;
   /** Lets the log confirm all that was appended. */
   settle(): Promise<void>;
+  /** Lets an engine whose entries lie elsewhere fetch them, after `readFrom`. */
+  fetch?(): Promise<void>;
   /** From now on the engine can confirm nothing any more. */
   fail(error: Error): void;
   /** Other copies would bring back what a reset has forgotten. */
@@ -81,12 +83,14 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
       for (let i = 0; i < 9; i++) put(log, Buffer.alloc(1_000, i));
       await settle();
       log.readFrom(log.status().committed - 9);
+      await under.fetch?.();
       for (let i = 0; i < 9; i++) {
         const entries = log.committed(1);
         assert.equal(entries.length, 1);
         assert.equal(must(entries[0]).batch.length, 1_000);
       }
       log.readFrom(log.status().committed - 9);
+      await under.fetch?.();
       const several = log.committed(2_500);
       assert.ok(several.length >= 2 && several.length <= 3, `${several.length} entries`);
     });
@@ -101,6 +105,7 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
       for (let round = 0; round < 40; round++) {
         const from = randomBelow(random, committed + 1);
         log.readFrom(from);
+        await under.fetch?.();
         const some = log.committed(1 + randomBelow(random, 100));
         assert.equal(some.length === 0, from === log.status().committed);
         for (const [i, { position, batch: read }] of some.entries()) {
@@ -113,6 +118,7 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
       }
       await settle();
       log.readFrom(committed);
+      await under.fetch?.();
       assert.deepEqual(
         textsOf(drain(log, 50)),
         Array.from({ length: 40 }, (_, round) => `batch ${100 + round}`),
@@ -130,6 +136,7 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
       await settle();
       assert.equal(log.status().first, upTo + 1);
       log.readFrom(upTo);
+      await under.fetch?.();
       assert.deepEqual(drain(log, oneMegabyte), all.slice(upTo));
       for (const from of [0, upTo - 1]) {
         log.readFrom(from);

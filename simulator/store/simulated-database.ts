@@ -1,0 +1,142 @@
+/** The tables of src/postgres/schema.ts in memory, with a standby that may lag. Every call is atomic. */
+import { must } from "../../src/base/assert.ts";
+import type { Clock } from "../../src/base/clock.ts";
+import type {
+  Exchange,
+  LogAnswer,
+  LogRequest,
+  NodeRow,
+  PiecePlace,
+  StoreCluster,
+  StoreEntry,
+  StoredCheckpoint,
+} from "../../src/log/log-store.ts";
+
+interface LogTables {
+  /** By position, from 0. Those below `first` count as deleted. */
+  readonly entries: StoreEntry[];
+  first: number;
+  /** The standby has the entries up to here. */
+  replicated: number;
+  checkpoint: StoredCheckpoint | undefined;
+  /** By key and offset. */
+  readonly files: Map<string, Map<number, Buffer>>;
+}
+
+export class SimulatedDatabase {
+  /** Rises with every failover. */
+  server = 1;
+  /** Its clock is wrong by so much. */
+  offsetMs = 0;
+  /** Of the connected nodes, for notifications. */
+  readonly listeners = new Set<() => void>();
+  readonly #time: Clock;
+  readonly #logs: LogTables[] = [];
+  readonly #nodes = new Map<number, { facts: string; beatMs: number }>();
+  #cluster: StoreCluster | undefined;
+
+  constructor(time: Clock) {
+    this.#time = time;
+  }
+
+  get wallMs(): number {
+    return this.#time.wallMs() + this.offsetMs;
+  }
+
+  found(cluster: StoreCluster): StoreCluster {
+    this.#cluster ??= cluster;
+    while (this.#logs.length < this.#cluster.partitions) {
+      const entries = [{ position: 0, mark: 0, stampMs: 0, batch: Buffer.alloc(0) }];
+      this.#logs.push({
+        entries,
+        first: 0,
+        replicated: 0,
+        checkpoint: undefined,
+        files: new Map(),
+      });
+    }
+    return this.#cluster;
+  }
+
+  tables(log: number): Readonly<LogTables> {
+    return must(this.#logs[log]);
+  }
+
+  append(
+    { mark, floorMs }: Exchange,
+    { log, cursor, batches }: LogRequest,
+  ): Omit<LogAnswer, "entries"> {
+    const { entries, first } = this.tables(log);
+    const { position: last, stampMs: lastMs } = must(entries.at(-1));
+    const seen = entries[cursor.position];
+    if (cursor.position < first) return { cursor: "trimmed", last };
+    if (seen === undefined || seen.mark !== (cursor.mark ?? seen.mark))
+      return { cursor: "lost", last };
+    const stampMs = Math.max(lastMs, floorMs, this.wallMs);
+    for (const batch of batches)
+      entries.push({ position: entries.length, mark, stampMs, batch: Buffer.from(batch) });
+    if (batches.length > 0) for (const listener of this.listeners) listener();
+    return { cursor: "found", last: entries.length - 1 };
+  }
+
+  read({ log, cursor, maxBytes }: LogRequest, last: number): StoreEntry[] {
+    const { entries, first } = this.tables(log);
+    const read: StoreEntry[] = [];
+    for (
+      let at = Math.max(first, cursor.position + 1), bytes = 0;
+      at <= last && bytes < maxBytes;
+      at++
+    ) {
+      const entry = must(entries[at]);
+      read.push({ ...entry, batch: Buffer.from(entry.batch) });
+      bytes += entry.batch.length;
+    }
+    return read;
+  }
+
+  /** The standby catches up. */
+  replicate(): void {
+    for (const log of this.#logs) log.replicated = log.entries.length - 1;
+  }
+
+  /** The standby takes over, without the entries that it lacks. */
+  failOver(): void {
+    this.server++;
+    for (const log of this.#logs) log.entries.length = log.replicated + 1;
+  }
+
+  beat(node: number, facts: string): NodeRow[] {
+    const rows = [...this.#nodes].map(([each, row]) => ({
+      node: each,
+      facts: row.facts,
+      ageMs: Math.abs(this.wallMs - row.beatMs),
+    }));
+    this.#nodes.set(node, { facts, beatMs: this.wallMs });
+    return rows;
+  }
+
+  leave(node: number): void {
+    this.#nodes.delete(node);
+  }
+
+  writePiece({ log, key, offset }: PiecePlace, bytes: Buffer): void {
+    const { files } = this.tables(log);
+    files.set(key, (files.get(key) ?? new Map<number, Buffer>()).set(offset, Buffer.from(bytes)));
+  }
+
+  commitCheckpoint(id: number, checkpoint: StoredCheckpoint): boolean {
+    const log = must(this.#logs[id]);
+    const { position, mark, files } = checkpoint;
+    const replaced = log.checkpoint?.position ?? 0;
+    const sizeOf = (key: string): number =>
+      [...(log.files.get(key)?.values() ?? [])].reduce((sum, { length }) => sum + length, 0);
+    if (position <= replaced || log.entries[position]?.mark !== mark) return false;
+    if (files.some(({ key, bytes }) => sizeOf(key) !== bytes)) return false;
+    for (const key of log.files.keys())
+      if (!files.some((file) => file.key === key)) log.files.delete(key);
+    log.checkpoint = checkpoint;
+    log.first = replaced;
+    log.replicated = Math.max(log.replicated, position);
+    return true;
+  }
+}

@@ -1,0 +1,141 @@
+/** One process's connection to a {@link SimulatedDatabase}, with every anomaly that `LogStore` allows. */
+import { type Clock, delay } from "../../src/base/clock.ts";
+import { TrubaError } from "../../src/base/errors.ts";
+import { type Random, chance, randomBelow } from "../../src/base/random.ts";
+import type {
+  Exchange,
+  ExchangeAnswer,
+  LogStore,
+  NodeRow,
+  PiecePlace,
+  StoreCluster,
+  StoredCheckpoint,
+} from "../../src/log/log-store.ts";
+import type { SimulatedDatabase } from "./simulated-database.ts";
+
+/** Shared by all connections; the run changes it. */
+export interface StoreWeather {
+  /** Of each way of a call, at most. */
+  latencyMs: number;
+  /** Part of the calls that fail. Their effect comes never, at once, late, or in part. */
+  failures: number;
+  /** Delay of a notification, at most; 0: there are none. A tenth of them is lost. */
+  newsMs: number;
+  /** An answered exchange has reached the standby. */
+  isSynchronous: boolean;
+}
+
+interface SimulatedStoreParts {
+  readonly database: SimulatedDatabase;
+  /** The world's; a call goes on when its process has died. */
+  readonly time: Clock;
+  /** The process's; answers wait while it is paused. */
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly weather: StoreWeather;
+}
+
+const lateMaxMs = 3_000;
+
+export class SimulatedStore implements LogStore {
+  readonly name = "the simulated database";
+  /** No call gets through. */
+  isCut = false;
+  readonly #parts: SimulatedStoreParts;
+  readonly #database: SimulatedDatabase;
+  #hear: () => void = () => {};
+  #isClosed = false;
+
+  constructor(parts: SimulatedStoreParts) {
+    this.#parts = parts;
+    this.#database = parts.database;
+  }
+
+  get notifies(): boolean {
+    return this.#parts.weather.newsMs > 0;
+  }
+
+  open(founded: StoreCluster): Promise<StoreCluster & { wallMs: number }> {
+    return this.#call(() => ({ ...this.#database.found(founded), wallMs: this.#database.wallMs }));
+  }
+
+  async exchange(exchange: Exchange): Promise<ExchangeAnswer> {
+    const { database, random, weather } = this.#parts;
+    const { server, heads } = await this.#call((fails) => {
+      const appended = exchange.logs.map((request) => {
+        const batches = request.batches.filter(() => !fails || chance(random, 0.7));
+        return { request, head: database.append(exchange, { ...request, batches }) };
+      });
+      // A failed one is a cancelled wait: its entries are visible, and the standby lacks them.
+      if (weather.isSynchronous && !fails) database.replicate();
+      return { server: database.server, heads: appended };
+    });
+    // The read follows the commit, and a trim may have come between them.
+    if (server !== database.server) throw broken();
+    const logs = heads.map(({ request, head: { cursor, last } }) => ({
+      cursor,
+      last,
+      entries: cursor === "found" ? database.read(request, last) : [],
+    }));
+    return { server: String(server), wallMs: database.wallMs, logs };
+  }
+
+  onNews(listener: () => void): void {
+    const { clock, random, weather } = this.#parts;
+    this.#database.listeners.delete(this.#hear);
+    this.#hear = () => {
+      if (this.notifies && chance(random, 0.9))
+        clock.after(randomBelow(random, weather.newsMs), listener);
+    };
+    this.#database.listeners.add(this.#hear);
+  }
+
+  beat(node: number, facts: string): Promise<NodeRow[]> {
+    return this.#call(() => this.#database.beat(node, facts));
+  }
+
+  leave(node: number): Promise<void> {
+    return this.#call(() => this.#database.leave(node));
+  }
+
+  checkpoint(log: number): Promise<StoredCheckpoint | undefined> {
+    return this.#call(() => this.#database.tables(log).checkpoint);
+  }
+
+  readPiece({ log, key, offset }: PiecePlace): Promise<Buffer | undefined> {
+    return this.#call(() => this.#database.tables(log).files.get(key)?.get(offset));
+  }
+
+  writePiece(place: PiecePlace, bytes: Buffer): Promise<void> {
+    return this.#call(() => this.#database.writePiece(place, bytes));
+  }
+
+  commitCheckpoint(log: number, checkpoint: StoredCheckpoint): Promise<boolean> {
+    return this.#call(() => this.#database.commitCheckpoint(log, checkpoint));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#database.listeners.delete(this.#hear);
+  }
+
+  async #call<T>(effect: (fails: boolean) => T): Promise<T> {
+    const { time, clock, random, weather } = this.#parts;
+    const latency = (): number => (weather.latencyMs * (1 + randomBelow(random, 8))) / 8;
+    const isOff = this.isCut || this.#isClosed;
+    await delay(time, latency());
+    if (isOff || chance(random, weather.failures)) {
+      if (!isOff && chance(random, 0.7))
+        time.after(chance(random, 0.6) ? 0 : randomBelow(random, lateMaxMs), () => effect(true));
+      await delay(clock, latency());
+      throw broken();
+    }
+    const result = effect(false);
+    await delay(clock, latency());
+    return result;
+  }
+}
+
+function broken(): TrubaError {
+  return new TrubaError("NOQUORUM", "the connection broke");
+}

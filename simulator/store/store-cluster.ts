@@ -1,0 +1,172 @@
+/** Several nodes on one simulated database: their faults, and the checks after every event. */
+import { must } from "../../src/base/assert.ts";
+import { type Random, randomBelow } from "../../src/base/random.ts";
+import { markOfToken } from "../../src/log/store-token.ts";
+import type { Node } from "../../src/node/node.ts";
+import type { Partition } from "../../src/partition/partition.ts";
+import type { ClusterPort, Oracle } from "../cluster/cluster-port.ts";
+import { LogTimes } from "../cluster/log-times.ts";
+import { drawInterval, pick } from "../cluster/swarm.ts";
+import type { Trace } from "../cluster/trace.ts";
+import { Violation } from "../cluster/violation.ts";
+import type { SimulationError } from "../node-state.ts";
+import type { SimulatedClock } from "../simulated-clock.ts";
+import { SimulatedDatabase } from "./simulated-database.ts";
+import type { StoreWeather } from "./simulated-store.ts";
+import { StoreHost, type StoreWorld } from "./store-host.ts";
+import type { StoreFault, StoreSwarm } from "./store-swarm.ts";
+
+const stepMs = 50;
+/** A fault sets the database's clock up to so far from the true time. */
+const databaseOffMaxMs = 2_000;
+
+export class StoreCluster implements ClusterPort, StoreWorld {
+  readonly time: SimulatedClock;
+  readonly random: Random;
+  readonly trace: Trace;
+  readonly swarm: StoreSwarm;
+  readonly weather: StoreWeather;
+  readonly database: SimulatedDatabase;
+  readonly partitions: number;
+  readonly hosts: readonly number[];
+  readonly machines: readonly StoreHost[];
+  readonly oracle: Oracle;
+  /** `snapshots`: states that were replaced while their node ran. `losses`: reports of lost writes. */
+  readonly counts = { deaths: 0, snapshots: 0, losses: 0 };
+  /** Digests by partition, position and mark. */
+  readonly #digests = new Map<string, number>();
+  readonly #seen = new WeakMap<Node, { copy: Partition; position: number }[]>();
+  readonly #downListeners: ((host: number) => void)[] = [];
+  #violation: SimulationError | undefined;
+  #isHealed = false;
+
+  constructor(parts: Pick<StoreWorld, "time" | "random" | "trace" | "swarm">) {
+    const { time, swarm } = parts;
+    this.time = time;
+    this.random = parts.random;
+    this.trace = parts.trace;
+    this.swarm = swarm;
+    this.weather = { ...swarm.weather };
+    this.database = new SimulatedDatabase(time);
+    this.partitions = swarm.partitions;
+    this.hosts = Array.from({ length: swarm.hosts }, (_, host) => host);
+    this.machines = this.hosts.map((number) => new StoreHost(number, this));
+    this.oracle = {
+      committed: (partition) => this.database.tables(partition).replicated,
+      times: new LogTimes(),
+      violate: (error) => this.violate(error),
+    };
+  }
+
+  start(): void {
+    for (const host of this.machines) host.start();
+    for (const [fault, meanMs] of this.swarm.faults)
+      this.#repeat(meanMs, () => this.#strike(fault));
+    if (!this.weather.isSynchronous) this.#repeat(1_000, () => this.database.replicate());
+  }
+
+  /** No new faults; those under way end by themselves. */
+  heal(): void {
+    this.trace.say("fault", -1, "all is healed");
+    this.#isHealed = true;
+    this.weather.failures = 0;
+  }
+
+  /** Lets time pass. Throws the first violation. */
+  async pass(ms: number): Promise<void> {
+    for (let passed = 0; passed < ms; passed += stepMs) {
+      await this.time.advanceSettled(stepMs);
+      if (this.#violation !== undefined) throw this.#violation;
+    }
+  }
+
+  nodeOn(host: number): Node | undefined {
+    return this.machines[host]?.node;
+  }
+
+  arrive(host: number, task: () => void): void {
+    const clock = this.machines[host]?.process?.clock;
+    if (clock === undefined) task();
+    else clock.soon(task);
+  }
+
+  onHostDown(listener: (host: number) => void): void {
+    this.#downListeners.push(listener);
+  }
+
+  ranTask({ node, number }: StoreHost): void {
+    if (node === undefined) return;
+    const seen = this.#seen.get(node) ?? [];
+    this.#seen.set(node, seen);
+    for (const copy of node.partitions) {
+      const { id, position } = copy;
+      if (seen[id] !== undefined && seen[id].copy !== copy) this.counts.snapshots++;
+      else if (seen[id]?.position === position) continue;
+      seen[id] = { copy, position };
+      this.#check(number, copy);
+    }
+  }
+
+  complained(host: StoreHost, text: string): void {
+    this.trace.say("host", -1, `h${host.number}: ${text}`);
+    const isLoss = text.startsWith("the database has lost");
+    if (isLoss) this.counts.losses++;
+    if ((isLoss && this.weather.isSynchronous) || text.startsWith("copies differ"))
+      this.violate(new Violation(-1, `host ${host.number} says: ${text}`));
+  }
+
+  died(host: StoreHost): void {
+    this.counts.deaths++;
+    for (const listener of this.#downListeners) listener(host.number);
+    this.time.after(this.#isHealed ? 10 : drawInterval(this.random, 1_000), () => host.start());
+  }
+
+  violate(error: SimulationError): void {
+    this.#violation ??= error;
+  }
+
+  #check(host: number, { id, position, number, timestamp, digest, log }: Partition): void {
+    this.oracle.times.note(id, number, timestamp);
+    this.trace.mix("host", host, id, position, number);
+    const place = `partition ${id} at position ${position}`;
+    const key = `${place} ${markOfToken(log.status().token)}`;
+    const known = this.#digests.get(key) ?? digest;
+    this.#digests.set(key, known);
+    if (known !== digest)
+      this.violate(
+        new Violation(id, `P5: ${place} has digest ${digest} on host ${host}; it had ${known}`),
+      );
+    const aheadMs = timestamp - this.time.wallMs();
+    // A process that blocks is a little ahead of the world.
+    if (aheadMs > databaseOffMaxMs + stepMs)
+      this.violate(new Violation(id, `log time: ${place} is ${aheadMs} ms ahead of the true time`));
+  }
+
+  #repeat(meanMs: number, task: () => void): void {
+    this.time.after(drawInterval(this.random, meanMs), () => {
+      if (this.#isHealed) return;
+      task();
+      this.#repeat(meanMs, task);
+    });
+  }
+
+  #strike(fault: StoreFault): void {
+    const { random, time, database } = this;
+    const host = pick(random, this.machines);
+    if (host.process === undefined) return;
+    const { clock, store } = must(host.process);
+    const forMs = pick(random, [200, 2_000, 6_000]);
+    const offBy = (maxMs: number): number => randomBelow(random, 2 * maxMs) - maxMs;
+    this.trace.say("fault", -1, `${fault}, h${host.number}, ${forMs} ms`);
+    if (fault === "pause") {
+      clock.pause();
+      time.after(forMs, () => clock.resume());
+    } else if (fault === "cut") {
+      store.isCut = true;
+      time.after(forMs, () => (store.isCut = false));
+    } else if (fault === "failover") database.failOver();
+    else if (fault === "nodeClock") clock.jumpWall(offBy(86_400_000));
+    else if (fault === "databaseClock") database.offsetMs = offBy(databaseOffMaxMs);
+    else host.die(fault);
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * A service that keeps the logs of all partitions for several nodes and orders their appends:
+ * PostgreSQL, or the simulator's model of it. It also keeps one checkpoint of each log, and the
+ * list of nodes. test/contract/log-store.ts checks these promises.
+ *
+ * Every call may reject. Its effects may then have happened wholly or in part, or may happen later.
+ * The next call connects again.
+ */
+import type { Entry, Position } from "./shared-log.ts";
+
+/** Names one entry. After a failover its position may hold another entry, with another mark. */
+export interface Cursor {
+  readonly position: Position;
+  /** 0 at position 0; `undefined` matches every mark. */
+  readonly mark: number | undefined;
+}
+
+export interface StoreEntry extends Entry {
+  /** The mark of the exchange that appended it. */
+  readonly mark: number;
+  /** Log time, in ms since 1970. It never falls within a log. */
+  readonly stampMs: number;
+}
+
+export interface LogRequest {
+  readonly log: number;
+  /** The last entry that the node has. Nothing is appended or read unless the log has it too. */
+  readonly cursor: Cursor;
+  readonly batches: readonly Buffer[];
+  /** Reading ends with the entry that reaches this size; 0 reads nothing. */
+  readonly maxBytes: number;
+}
+
+export interface Exchange {
+  readonly node: number;
+  /** A random number for the new entries. */
+  readonly mark: number;
+  /** The lowest stamp for the new entries: log time goes on when the store's clock is set back. */
+  readonly floorMs: number;
+  /** The answer serves reads, so a deposed primary must not give it. */
+  readonly isBarrier: boolean;
+  /** In rising order of `log`. */
+  readonly logs: readonly LogRequest[];
+}
+
+export interface LogAnswer {
+  /** The cursor's entry: `trimmed` below a checkpoint, or `lost` in a failover. */
+  readonly cursor: "found" | "trimmed" | "lost";
+  /** The end of the log at some moment during the exchange, the new entries included. */
+  readonly last: Position;
+  /** Entries after the cursor, in order. A concurrent trim may have taken the first ones. */
+  readonly entries: readonly StoreEntry[];
+}
+
+export interface ExchangeAnswer {
+  /** Changes with every restart and failover, also where a pooler keeps the connection. */
+  readonly server: string;
+  /** The store's clock, in ms since 1970. */
+  readonly wallMs: number;
+  /** One for each request. */
+  readonly logs: readonly LogAnswer[];
+}
+
+export interface StoreCluster {
+  readonly clusterId: string;
+  readonly clusterName: string;
+  readonly partitions: number;
+}
+
+export interface NodeRow {
+  readonly node: number;
+  /** The text of its last beat. */
+  readonly facts: string;
+  /** Since that beat, by the store's clock. */
+  readonly ageMs: number;
+}
+
+export interface StoredCheckpoint {
+  readonly position: Position;
+  readonly mark: number;
+  readonly manifest: Buffer;
+  /** The runs, in the manifest's order. Equal keys mean equal content. */
+  readonly files: readonly { readonly key: string; readonly bytes: number }[];
+}
+
+export interface PiecePlace {
+  readonly log: number;
+  readonly key: string;
+  readonly offset: number;
+}
+
+export interface LogStore {
+  /** For messages; it holds no secret. */
+  readonly name: string;
+  /** Whether {@link onNews} works at present; otherwise the node polls. */
+  readonly notifies: boolean;
+  /**
+   * Connects and checks the service. An empty store takes `founded` as its cluster. Resolves with
+   * the store's cluster and clock. Rejects with TrubaError BADCONFIG, DATAVERSION or NOQUORUM.
+   */
+  open(founded: StoreCluster): Promise<StoreCluster & { readonly wallMs: number }>;
+  /**
+   * Appends and reads in one round trip; one call at a time. Every entry of the answer is as durable
+   * as the store can make it. Rejects with TrubaError DATADAMAGED for an unreadable entry.
+   */
+  exchange(exchange: Exchange): Promise<ExchangeAnswer>;
+  /** Told when another node may have appended. News can be late or missing. One listener. */
+  onNews(listener: () => void): void;
+  /** Writes a node's row. Resolves with all rows as they were before. */
+  beat(node: number, facts: string): Promise<readonly NodeRow[]>;
+  /** Removes a node's row. */
+  leave(node: number): Promise<void>;
+  checkpoint(log: number): Promise<StoredCheckpoint | undefined>;
+  /** `undefined` once a newer checkpoint has dropped the file. */
+  readPiece(place: PiecePlace): Promise<Buffer | undefined>;
+  writePiece(place: PiecePlace, bytes: Buffer): Promise<void>;
+  /**
+   * In one step: replaces the log's checkpoint, drops all other files, and deletes the entries below
+   * the replaced checkpoint. Resolves with `false`, and changes nothing, unless the checkpoint is
+   * newer, its entry is in the log, and its files are whole.
+   */
+  commitCheckpoint(log: number, checkpoint: StoredCheckpoint): Promise<boolean>;
+  /** Calls under way and later ones reject. */
+  close(): void;
+}

@@ -1,0 +1,63 @@
+/**
+ * Counts and reports the operations of this node that a failover has taken out of one log. It
+ * remembers the node's recent entries; those that do not come again in the new log are lost.
+ */
+import { Fifo } from "../../base/fifo.ts";
+import type { Logger } from "../../base/logger.ts";
+import type { StoreEntry } from "../../log/log-store.ts";
+import type { StoreLog } from "../../log/store-log.ts";
+import { readBatchHeader } from "../../partition/batch.ts";
+
+const rememberedMaxCount = 16_384;
+
+interface Written {
+  readonly position: number;
+  readonly mark: number;
+  readonly operations: number;
+}
+
+export class LostWrites {
+  /** Times that the log had lost entries of any node. */
+  losses = 0;
+  /** A lower bound: entries below the stored checkpoint cannot be compared. */
+  operations = 0;
+  readonly #log: StoreLog;
+  readonly #logger: Logger;
+  readonly #written = new Fifo<Written>();
+  /** By position, while the log is read again. */
+  #missing: Map<number, Written> | undefined;
+
+  constructor(log: StoreLog, logger: Logger) {
+    this.#log = log;
+    this.#logger = logger;
+  }
+
+  fetched({ position, mark, batch }: StoreEntry, isOwn: boolean): void {
+    const isFound = this.#missing?.get(position)?.mark === mark && this.#missing.delete(position);
+    if (!isOwn && !isFound) return;
+    const { writer, count } = readBatchHeader(batch);
+    if (writer > 0) this.#written.push({ position, mark, operations: count });
+    if (this.#written.length > rememberedMaxCount) this.#written.shift();
+  }
+
+  /** The log is adrift, and will be read again behind `position`. */
+  restartsAt(position: number): void {
+    if (this.#log.adrift === "lost") this.#missing ??= new Map();
+    for (let each = this.#written.shift(); each !== undefined; each = this.#written.shift())
+      this.#missing?.set(each.position, each);
+    for (const at of this.#missing?.keys() ?? []) if (at <= position) this.#missing?.delete(at);
+  }
+
+  /** Reports a loss once the log has been read to its end. */
+  maybeReport(): void {
+    if (this.#missing === undefined || this.#log.leadingTerm === 0) return;
+    const operations = [...this.#missing.values()].reduce((sum, each) => sum + each.operations, 0);
+    this.#missing = undefined;
+    this.losses++;
+    this.operations += operations;
+    this.#logger.error(
+      { partition: this.#log.id, operations },
+      `the database has lost acknowledged writes in a failover or a restore, at least ${operations} of them made through this node; the node now has the database's state`,
+    );
+  }
+}

@@ -1,0 +1,178 @@
+/** All that a node does differently when its log is in a store. */
+import { must } from "../../base/assert.ts";
+import { delay } from "../../base/clock.ts";
+import type { Environment } from "../../base/environment.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import type { DatabaseState, KnownNode } from "../../cluster/cluster-view.ts";
+import type { StoreLog } from "../../log/store-log.ts";
+import { StoreLogs } from "../../log/store-logs.ts";
+import { stampBatch } from "../../partition/batch.ts";
+import type { LogClock } from "../../partition/log-clock.ts";
+import { restarted } from "../../partition/own-operations.ts";
+import type { Copies } from "../copies.ts";
+import type { DiskCopies } from "../disk-copies.ts";
+import { LostWrites } from "./lost-writes.ts";
+import { StoreCheckpoints } from "./store-checkpoints.ts";
+import { type NodeFacts, StoreNodes } from "./store-nodes.ts";
+import type { OpenedStore } from "./store-start.ts";
+
+/** The node, as its engine sees it. */
+export interface StoreHost {
+  readonly logClock: LogClock;
+  readonly disk: DiskCopies;
+  readonly copies: () => Copies;
+  readonly wake: () => void;
+  readonly fail: (error: Error) => void;
+}
+
+type Addresses = Pick<KnownNode, "address" | "http">;
+
+const noDocuments =
+  "documents stay on this node's disk and are not in the database; to accept that, put `documents: {keep: disk}` into truba.yaml or the options of open";
+
+export class StoreEngine {
+  readonly nodes: StoreNodes;
+  /** The answer to every write of a document; `undefined`: they are taken. */
+  readonly documentRefusal: TrubaError | undefined;
+  readonly #opened: OpenedStore;
+  readonly #host: StoreHost;
+  readonly #logs: StoreLogs;
+  readonly #lost: readonly LostWrites[];
+  readonly #checkpoints: readonly StoreCheckpoints[];
+  readonly #startedMs: number;
+  #addresses: Addresses = { address: undefined, http: undefined };
+  #failure: Error | undefined;
+
+  constructor({ random, logger }: Environment, opened: OpenedStore, host: StoreHost) {
+    const { store, clock, identity, deadAfterMs = limits.deadAfterMs } = opened;
+    const { logClock, disk, copies, wake } = host;
+    const onFatal = (error: unknown): void =>
+      host.fail(error instanceof Error ? error : new Error(String(error)));
+    const shared = { store, clock, logger, node: identity.nodeId, onFatal };
+    this.#opened = opened;
+    this.#host = host;
+    this.#startedMs = clock.wallMs();
+    if (opened.keepsDocuments !== true)
+      this.documentRefusal = new TrubaError("DOCUMENTSOFF", noDocuments);
+    this.#logs = new StoreLogs({
+      ...shared,
+      partitions: identity.partitions,
+      random,
+      wake,
+      now: () => logClock.now(),
+      onTime: (wallMs) => clock.set(wallMs),
+      onEntry: (log, entry, isOwn) => {
+        stampBatch(entry.batch, entry.stampMs);
+        logClock.reach(entry.stampMs);
+        must(this.#lost[log]).fetched(entry, isOwn);
+      },
+    });
+    this.nodes = new StoreNodes({
+      ...shared,
+      deadAfterMs,
+      facts: () => this.#facts(),
+      database: () => this.#database(),
+    });
+    this.#lost = this.logs.map((log) => new LostWrites(log, logger));
+    this.#checkpoints = this.logs.map((log) => {
+      const lost = must(this.#lost[log.id]);
+      return new StoreCheckpoints({ ...shared, log, disk, copies, lost, view: this.nodes });
+    });
+  }
+
+  /** By partition. */
+  get logs(): readonly StoreLog[] {
+    return this.#logs.logs;
+  }
+
+  /** An exchange is under way: operations gather. */
+  get busy(): boolean {
+    return this.#logs.busy;
+  }
+
+  /** Called in every turn, after the batches were sealed. */
+  flush(): void {
+    this.#logs.flush();
+    for (const lost of this.#lost) lost.maybeReport();
+    for (const checkpoints of this.#checkpoints) checkpoints.maybeRun();
+  }
+
+  /** Called every second. */
+  look(): void {
+    this.#logs.look();
+    void this.nodes.beat();
+  }
+
+  /** Resolves when every partition serves. Rejects with TrubaError NOQUORUM after a long outage. */
+  async serving(): Promise<void> {
+    const { clock } = this.#opened;
+    await this.nodes.beat();
+    let wellAtMs = clock.monotonicMs();
+    while (!this.#host.copies().partitions.every(({ serves }) => serves)) {
+      if (this.#failure !== undefined) throw this.#failure;
+      if (this.#logs.trouble === undefined) wellAtMs = clock.monotonicMs();
+      else if (clock.monotonicMs() - wellAtMs > limits.storeAnswerMaxMs)
+        throw new TrubaError("NOQUORUM", must(this.logs[0]).outage);
+      await delay(clock, 2);
+    }
+    await this.nodes.beat();
+  }
+
+  /** Tells the other nodes where this one listens. */
+  advertise(addresses: Addresses): Promise<void> {
+    this.#addresses = addresses;
+    return this.nodes.beat();
+  }
+
+  /** Returns all that this node's clients hold, so that the others need not wait for its silence. */
+  giveBack(): void {
+    for (const partition of this.#host.copies().partitions) {
+      const { queues, sessions } = partition.stack;
+      if (partition.idle && queues.totals.leased + sessions.totals.active === 0) continue;
+      // No run has the number 0, so every run counts as an earlier one.
+      partition.open().write(restarted(this.#opened.identity.nodeId, 0), undefined);
+      partition.enqueue(undefined, 0);
+    }
+  }
+
+  /** Gives a checkpoint under way a few seconds, leaves the list of nodes, and disconnects. */
+  async stop(): Promise<void> {
+    const { store, clock, identity } = this.#opened;
+    const end = (): void => this.fail(new Error("the node has stopped"));
+    const deadline = clock.after(limits.peerSilenceMaxMs, end, true);
+    await Promise.all(this.#checkpoints.map((checkpoints) => checkpoints.stop()));
+    if (this.#logs.trouble === undefined) await store.leave(identity.nodeId).catch(() => {});
+    deadline.cancel();
+    end();
+  }
+
+  fail(error: Error): void {
+    this.#failure ??= error;
+    this.#logs.fail(error);
+    for (const checkpoints of this.#checkpoints) void checkpoints.stop();
+    this.#opened.store.close();
+  }
+
+  #facts(): NodeFacts {
+    return {
+      ...this.#addresses,
+      name: this.#opened.identity.name,
+      startedMs: this.#startedMs,
+      role: this.logs.every(({ leadingTerm }) => leadingTerm > 0) ? "leader" : "follower",
+      term: Math.max(...this.logs.map((log) => log.status().term)),
+      lag: this.logs.reduce((sum, { lag }) => sum + lag, 0),
+    };
+  }
+
+  #database(): DatabaseState {
+    const { name, notifies } = this.#opened.store;
+    return {
+      name,
+      notifies,
+      trouble: this.#logs.trouble,
+      losses: this.#lost.reduce((sum, { losses }) => sum + losses, 0),
+      lostOperations: this.#lost.reduce((sum, { operations }) => sum + operations, 0),
+    };
+  }
+}

@@ -1,0 +1,116 @@
+/** The nodes of a store. Each writes its row once a second, and reads the rows of the others. */
+import type { Clock } from "../../base/clock.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import type { ClusterView, DatabaseState, KnownNode } from "../../cluster/cluster-view.ts";
+import type { LogStore, NodeRow } from "../../log/log-store.ts";
+import type { NodeWatch } from "../../partition/silence.ts";
+
+/** The content of a row, as JSON. */
+export interface NodeFacts extends Pick<
+  KnownNode,
+  "name" | "address" | "http" | "role" | "term" | "lag"
+> {
+  /** The start of this run, by the store's clock. */
+  readonly startedMs: number;
+}
+
+interface StoreNodesParts {
+  readonly store: LogStore;
+  readonly clock: Clock;
+  readonly node: number;
+  readonly deadAfterMs: number;
+  facts(): NodeFacts;
+  database(): DatabaseState;
+  onFatal(error: Error): void;
+}
+
+interface Member extends NodeFacts {
+  readonly node: number;
+  readonly ageMs: number;
+}
+
+/** A beat of this age is overdue. */
+const overdueMs = 1_500;
+
+export class StoreNodes implements ClusterView, NodeWatch {
+  /** The copies that count are the database's. */
+  readonly replicationFactor = 1;
+  readonly replicas = 1;
+  readonly deadAfterLooks: number;
+  readonly #parts: StoreNodesParts;
+  #others: readonly Member[] = [];
+  #readAtMs = -Infinity;
+  #beating: Promise<void> | undefined;
+  /** Beats that found a later run in this node's row. */
+  #overwritten = 0;
+
+  constructor(parts: StoreNodesParts) {
+    this.#parts = parts;
+    this.deadAfterLooks = Math.ceil(parts.deadAfterMs / 1_000);
+  }
+
+  /** Joins a beat under way. Never rejects: the exchanges report an outage. */
+  beat(): Promise<void> {
+    const { store, node, clock } = this.#parts;
+    const askedMs = clock.monotonicMs();
+    this.#beating ??= store
+      .beat(node, JSON.stringify(this.#parts.facts()))
+      .then((rows) => this.#read(rows, askedMs))
+      .catch(() => {})
+      .finally(() => (this.#beating = undefined));
+    return this.#beating;
+  }
+
+  /** A node that cannot read the rows accuses nobody. */
+  heard(node: number): boolean {
+    if (this.#sinceReadMs > overdueMs) return true;
+    return this.#others.some((other) => other.node === node && other.ageMs <= overdueMs);
+  }
+
+  get database(): DatabaseState {
+    return this.#parts.database();
+  }
+
+  nodes(): readonly KnownNode[] {
+    const self: Member = { ...this.#parts.facts(), node: this.#parts.node, ageMs: 0 };
+    return [self, ...this.#others]
+      .sort((a, b) => a.startedMs - b.startedMs || a.node - b.node)
+      .map(({ node, name, address, http, role, term, lag, ageMs }) => {
+        const isSelf = node === self.node;
+        const isUp = isSelf || ageMs + this.#sinceReadMs <= limits.peerSilenceMaxMs;
+        return { node, name, address, http, role, term, lag, isSelf, isUp, votes: false };
+      });
+  }
+
+  holders(): readonly KnownNode[] {
+    return this.nodes().filter(({ isSelf }) => isSelf);
+  }
+
+  replicated(): Promise<number> {
+    return Promise.resolve(this.replicas);
+  }
+
+  setReplicationFactor(): Promise<void> {
+    const text = `the log is in ${this.#parts.store.name}: replication is set up there`;
+    return Promise.reject(new TrubaError("BADVALUE", text));
+  }
+
+  get #sinceReadMs(): number {
+    return this.#parts.clock.monotonicMs() - this.#readAtMs;
+  }
+
+  #read(rows: readonly NodeRow[], askedMs: number): void {
+    const members = rows.map(({ facts, ...row }): Member =>
+      Object.assign(JSON.parse(facts) as NodeFacts, row),
+    );
+    this.#others = members.filter(({ node }) => node !== this.#parts.node);
+    this.#readAtMs = askedMs;
+    const own = members.find(({ node }) => node === this.#parts.node);
+    // Two processes with one identity would end each other's writers for ever.
+    if ((own?.startedMs ?? 0) <= this.#parts.facts().startedMs || ++this.#overwritten < 3) return;
+    const text =
+      "another process runs on a copy of this data directory; every instance needs its own, which may be empty";
+    this.#parts.onFatal(new TrubaError("BADCONFIG", text));
+  }
+}

@@ -1,0 +1,71 @@
+/** Brings a data directory and a store together: the store says which cluster this is. */
+import type { Environment } from "../../base/environment.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import { randomHex } from "../../base/random.ts";
+import type { LogStore } from "../../log/log-store.ts";
+import {
+  type BootstrapOptions,
+  type StoredIdentity,
+  identityDefaults,
+  isConfirmed,
+  readOrMakeIdentity,
+} from "../identity.ts";
+import { StoreClock } from "./store-clock.ts";
+
+export interface StoreOptions {
+  /** The node closes it. */
+  readonly store: LogStore;
+  /** Default `limits.deadAfterMs`. */
+  readonly deadAfterMs?: number | undefined;
+  /** The operator knows that documents are on this node's disk alone. Otherwise they are refused. */
+  readonly keepsDocuments?: boolean | undefined;
+}
+
+export interface OpenedStore extends StoreOptions {
+  readonly identity: StoredIdentity;
+  readonly clock: StoreClock;
+}
+
+/** Rejects with TrubaError BADCONFIG when options, directory and store disagree; see `LogStore.open`. */
+export async function openStore(
+  environment: Environment,
+  options: BootstrapOptions & { readonly dataDirectory: string },
+  log: StoreOptions,
+): Promise<OpenedStore> {
+  const { dataDirectory: path } = options;
+  const { store } = log;
+  const isUsed = isConfirmed(environment.files, path);
+  const known = isUsed ? readOrMakeIdentity(environment, path, options) : undefined;
+  if (known !== undefined && known.log !== "store") {
+    const text = `the data directory ${path} has a log of its own, which does not move into a database; name an empty directory`;
+    throw new TrubaError("BADCONFIG", text);
+  }
+  const { wallMs, ...cluster } = await store.open({
+    clusterId: randomHex(environment.random, 16),
+    clusterName: options.clusterName ?? identityDefaults.clusterName,
+    partitions: options.partitions ?? identityDefaults.partitions,
+  });
+  const holds = `${store.name} holds the cluster ${JSON.stringify(cluster.clusterName)} with ${cluster.partitions} partitions`;
+  for (const name of ["clusterName", "partitions"] as const) {
+    if ((options[name] ?? cluster[name]) === cluster[name]) continue;
+    throw new TrubaError("BADCONFIG", `${holds}; this node wants ${JSON.stringify(options[name])}`);
+  }
+  if (known !== undefined && known.clusterId !== cluster.clusterId) {
+    const text = `the data directory ${path} belongs to another log than the one in ${store.name}; name that database, or an empty directory`;
+    throw new TrubaError("BADCONFIG", text);
+  }
+  warnOfClock(environment, wallMs);
+  const clock = new StoreClock(environment.clock, wallMs);
+  const identity =
+    known ?? readOrMakeIdentity(environment, path, options, { ...cluster, log: "store" });
+  return { ...log, identity, clock };
+}
+
+function warnOfClock({ clock, logger }: Environment, storeMs: number): void {
+  const aheadMs = clock.wallMs() - storeMs;
+  if (Math.abs(aheadMs) <= limits.logTimeJumpMs) return;
+  const seconds = (Math.abs(aheadMs) / 1_000).toFixed(1);
+  const side = aheadMs > 0 ? "ahead of" : "behind";
+  logger.warn({}, `this machine's clock is ${seconds} s ${side} the database's`);
+}

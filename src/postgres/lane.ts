@@ -1,0 +1,41 @@
+/** Work for one connection, one piece at a time. After any error the next piece connects anew. */
+import { TrubaError } from "../base/errors.ts";
+import type { Row, Session } from "./session.ts";
+
+export class Lane {
+  readonly #connect: () => Promise<Session>;
+  #session: Session | undefined;
+  #tail: Promise<unknown> = Promise.resolve();
+  #isClosed = false;
+
+  constructor(connect: () => Promise<Session>) {
+    this.#connect = connect;
+  }
+
+  run<T>(work: (session: Session) => Promise<T>): Promise<T> {
+    const result = this.#tail.then(() => this.#run(work));
+    this.#tail = result.catch(() => this.disconnect());
+    return result;
+  }
+
+  query(text: string, values: unknown[]): Promise<Row[]> {
+    return this.run((session) => session.query(text, values));
+  }
+
+  /** A query under way rejects. */
+  disconnect(): void {
+    this.#session?.end();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.disconnect();
+  }
+
+  async #run<T>(work: (session: Session) => Promise<T>): Promise<T> {
+    if (!this.#isClosed && this.#session?.isBroken !== false) this.#session = await this.#connect();
+    if (this.#isClosed || this.#session === undefined)
+      throw new TrubaError("STOPPED", "the connection to the database is closed");
+    return work(this.#session);
+  }
+}

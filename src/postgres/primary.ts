@@ -1,0 +1,139 @@
+/** Finds the primary among the hosts of an address, checks its settings, and makes the schema. */
+import type { Clock } from "../base/clock.ts";
+import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
+import type { PostgresAddress } from "./address.ts";
+import { quoted, schemaFormat, schemaSql } from "./schema.ts";
+import { Session, jsonOf } from "./session.ts";
+
+export interface PostgresOptions {
+  readonly address: PostgresAddress;
+  readonly schema: string;
+  /** Absent: from the address, PGPASSWORD or ~/.pgpass. */
+  readonly password?: string | undefined;
+}
+
+interface ServerFacts {
+  readonly version: string;
+  readonly role: string;
+  readonly database: string;
+  readonly pid: number;
+  readonly isStandby: boolean;
+  readonly hasSchema: boolean;
+  readonly hasTables: boolean;
+  readonly mayCreate: boolean;
+  readonly settings: Readonly<Record<string, string>>;
+}
+
+export interface Primary {
+  readonly session: Session;
+  readonly facts: ServerFacts;
+}
+
+const factsSql = `SELECT json_build_object(
+  'version', version(), 'role', current_user, 'database', current_database(),
+  'pid', pg_backend_pid(), 'isStandby', pg_is_in_recovery(), 'hasSchema', s IS NOT NULL,
+  'hasTables', EXISTS (SELECT FROM pg_proc WHERE proname = 'log_format' AND pronamespace = s),
+  'mayCreate', coalesce(has_schema_privilege(s, 'CREATE'), has_database_privilege(current_database(), 'CREATE')),
+  'settings', (SELECT json_object_agg(name, current_setting(name, true)) FROM unnest(ARRAY[
+    'server_version_num', 'fsync', 'full_page_writes', 'default_transaction_isolation',
+    'default_transaction_read_only', 'synchronous_standby_names']) name))
+  FROM (SELECT (SELECT oid FROM pg_namespace WHERE nspname = $1) AS s) n`;
+
+/** A wrong role, password or database; the driver's own complaint about a password has no code. */
+const refusedLogin = /^(28...|3D000|42501|SASL: .*)$/;
+
+/**
+ * Connects to the first host that is a primary. Rejects with TrubaError BADCONFIG, which names all
+ * problems, or with NOQUORUM when a host that may be the primary is out of reach.
+ */
+export async function connectPrimary(options: PostgresOptions, clock: Clock): Promise<Primary> {
+  const reasons: string[] = [];
+  let isOutOfReach = false;
+  for (const given of options.address.urls) {
+    const url = new URL(given);
+    if (options.password !== undefined) url.password = encodeURIComponent(options.password);
+    let session: Session | undefined;
+    try {
+      session = await Session.open(url, clock);
+      const primary = { session, facts: await readFacts(session, options.schema) };
+      if (!primary.facts.isStandby) return checked(primary, options.schema);
+      reasons.push(`${url.host} is a read-only standby; name the primary, or all hosts`);
+      session.end();
+    } catch (error) {
+      session?.end();
+      if (error instanceof TrubaError) throw error;
+      const code = systemErrorCode(error);
+      isOutOfReach ||= !refusedLogin.test(code ?? errorText(error));
+      const text = errorText(error).replace(/^SASL: .*password must be.*/, "a password is needed");
+      reasons.push(`${url.host}: ${text || code}`);
+    }
+  }
+  throw new TrubaError(isOutOfReach ? "NOQUORUM" : "BADCONFIG", reasons.join("; "));
+}
+
+/**
+ * Makes the tables unless they are there, and says whether it did. Rejects with TrubaError
+ * BADCONFIG or DATAVERSION.
+ */
+export async function ensureSchema({ session, facts }: Primary, schema: string): Promise<boolean> {
+  try {
+    const isMade = !facts.hasTables && (await maybeCreate({ session, facts }, schema));
+    const [[format] = []] = await session.query(`SELECT ${quoted(schema)}.log_format()`);
+    if (Number(format) === schemaFormat) return isMade;
+    const text = `schema ${schema} has format ${format}; this version of Truba reads format ${schemaFormat}`;
+    throw new TrubaError("DATAVERSION", text);
+  } catch (cause) {
+    // Class 42: a missing right, or a name that is taken.
+    if (systemErrorCode(cause)?.startsWith("42") !== true) throw cause;
+    const text = `role ${facts.role} cannot use schema ${schema} in ${facts.database}: ${errorText(cause)}`;
+    throw new TrubaError("BADCONFIG", text, { cause });
+  }
+}
+
+/** Of several nodes that start together one succeeds; the others find its tables. */
+async function maybeCreate({ session, facts }: Primary, schema: string): Promise<boolean> {
+  const create = facts.hasSchema ? "" : `CREATE SCHEMA ${quoted(schema)};`;
+  try {
+    await session.query(create + schemaSql(schema));
+    return true;
+  } catch (error) {
+    if (session.isBroken || !(await readFacts(session, schema)).hasTables) throw error;
+    return false;
+  }
+}
+
+async function readFacts(session: Session, schema: string): Promise<ServerFacts> {
+  const [[facts] = []] = await session.query(factsSql, [schema]);
+  return jsonOf(facts) as ServerFacts;
+}
+
+function checked(primary: Primary, schema: string): Primary {
+  const { host } = primary.session;
+  const { version, role, database, hasTables, mayCreate, settings } = primary.facts;
+  const problems: string[] = [];
+  // Other systems speak the protocol, and their advisory locks may do nothing.
+  if (!/^PostgreSQL (?!.*-YB-)/.test(version) || Number(settings["server_version_num"]) < 130_000)
+    problems.push(`${host} runs ${version}; the log needs PostgreSQL 13 or newer`);
+  for (const name of ["fsync", "full_page_writes"]) {
+    if (settings[name] === "on") continue;
+    problems.push(
+      `${host} runs with ${name} = off: a power cut takes back what it has acknowledged`,
+    );
+  }
+  for (const [name, needed] of [
+    ["default_transaction_isolation", "read committed"],
+    ["default_transaction_read_only", "off"],
+  ] as const) {
+    if (settings[name] === needed) continue;
+    const remedy = `ALTER ROLE ${quoted(role)} SET ${name} = '${needed}'`;
+    problems.push(
+      `role ${role} has ${name} = ${settings[name]}; appends need ${needed}: ${remedy}`,
+    );
+  }
+  if (!hasTables && !mayCreate) {
+    const remedy = `let an owner run what "truba log init --print" prints`;
+    problems.push(`role ${role} may not make schema ${schema} in ${database}; ${remedy}`);
+  }
+  if (problems.length > 0) throw new TrubaError("BADCONFIG", problems.join("\n"));
+  return primary;
+}

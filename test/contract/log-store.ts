@@ -1,0 +1,207 @@
+/** The promises of every `LogStore`, and those of `SharedLog` over it. */
+import assert from "node:assert/strict";
+import { type TestContext, suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { must } from "../../src/base/assert.ts";
+import { silentLogger } from "../../src/base/logger.ts";
+import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { SystemClock } from "../../src/base/system-clock.ts";
+import type {
+  Exchange,
+  LogAnswer,
+  LogRequest,
+  LogStore,
+  StoredCheckpoint,
+} from "../../src/log/log-store.ts";
+import { StoreLogs } from "../../src/log/store-logs.ts";
+import { type LogUnderTest, batch, sharedLogContract, textsOf } from "./shared-log.ts";
+
+/** Makes an empty store; the result makes connections to it. */
+type MakeStore = () => () => LogStore;
+
+export const shop = { clusterId: "c1", clusterName: "Sh'op", partitions: 2 };
+const fromStart: LogRequest = {
+  log: 0,
+  cursor: { position: 0, mark: 0 },
+  batches: [],
+  maxBytes: 1e6,
+};
+const plain = { node: 1, mark: 7, floorMs: 0, isBarrier: false };
+
+/** An exchange for one log; by default it reads log 0 from its start. */
+export async function ask(
+  store: LogStore,
+  given: Partial<LogRequest & Exchange> = {},
+): Promise<LogAnswer> {
+  const { logs } = await store.exchange({ ...plain, ...given, logs: [{ ...fromStart, ...given }] });
+  return must(logs[0]);
+}
+
+export function logStoreContract(name: string, make: MakeStore): void {
+  const opened = async (t: TestContext, connect = make()): Promise<LogStore> => {
+    const store = connect();
+    t.after(() => store.close());
+    await store.open(shop);
+    return store;
+  };
+
+  suite(`the contract of LogStore: ${name}`, () => {
+    test("of nodes that start together one founds the cluster", async (t) => {
+      const stores = Array.from({ length: 4 }, make());
+      t.after(() => stores.forEach((store) => store.close()));
+      const found = await Promise.all(
+        stores.map((store, i) => store.open({ ...shop, clusterId: `c${i}` })),
+      );
+      assert.equal(new Set(found.map(({ clusterId }) => clusterId)).size, 1);
+      assert.equal(found[3]?.clusterName, shop.clusterName);
+    });
+
+    test("concurrent writers get one order without gaps, and each keeps its own", async (t) => {
+      const connect = make();
+      const stores = await Promise.all([0, 1, 2, 3].map(() => opened(t, connect)));
+      const texts = Array.from({ length: 30 }, (_, i) => `batch ${i}`);
+      const write = async (store: LogStore, node: number): Promise<void> => {
+        for (const text of texts) {
+          const logs = [0, 1].map((log) => ({
+            ...fromStart,
+            log,
+            batches: [Buffer.from(text)],
+            maxBytes: 0,
+          }));
+          await store.exchange({ ...plain, node, mark: node, logs });
+        }
+      };
+      await Promise.all(stores.map(write));
+      for (const log of [0, 1]) {
+        const { entries } = await ask(must(stores[0]), { log });
+        assert.ok(entries.every(({ position }, i) => position === i + 1));
+        for (const node of stores.keys())
+          assert.deepEqual(textsOf(entries.filter(({ mark }) => mark === node)), texts);
+      }
+    });
+
+    test("the writer and a reader get the same entries, with every byte", async (t) => {
+      const store = await opened(t);
+      const batches = [Buffer.from(Array.from({ length: 70_000 }, (_, i) => i % 256)), batch(1)];
+      const written = await ask(store, { batches, mark: Number.MAX_SAFE_INTEGER });
+      assert.deepEqual(
+        written.entries.map((entry) => entry.batch),
+        batches,
+      );
+      assert.deepEqual(await ask(store), written);
+      const short = await ask(store, { maxBytes: 1, batches });
+      assert.deepEqual([short.last, short.entries], [4, written.entries.slice(0, 1)]);
+    });
+
+    test("stamps follow the store's clock, keep the floor and never fall", async (t) => {
+      const store = await opened(t);
+      const startMs = Date.now();
+      const laterMs = startMs + 3_600_000;
+      for (const floorMs of [0, laterMs, 0]) await ask(store, { batches: [batch(0)], floorMs });
+      const [first = 0, ...later] = (await ask(store)).entries.map(({ stampMs }) => stampMs);
+      assert.ok(first >= startMs && first <= Date.now());
+      assert.deepEqual(later, [laterMs, laterMs]);
+    });
+
+    test("nothing is appended or read behind an entry that the log lacks", async (t) => {
+      const store = await opened(t);
+      await ask(store, { batches: [batch(0), batch(1)] });
+      for (const position of [1, 2, 3]) {
+        const answer = await ask(store, { cursor: { position, mark: 8 }, batches: [batch(2)] });
+        assert.deepEqual(answer, { cursor: "lost", last: 2, entries: [] });
+      }
+    });
+
+    test("a checkpoint deletes the entries below the one before it, and all other files", async (t) => {
+      const store = await opened(t);
+      await ask(store, { batches: [1, 2, 3, 4, 5].map(batch) });
+      assert.equal(await store.checkpoint(0), undefined);
+      assert.ok(await store.commitCheckpoint(0, await uploaded(store, 2)));
+      assert.equal((await ask(store)).entries.length, 5);
+      const second = await uploaded(store, 5);
+      assert.ok(await store.commitCheckpoint(0, second));
+      assert.deepEqual(await store.checkpoint(0), second);
+      assert.equal((await ask(store, { cursor: { position: 1, mark: 7 } })).cursor, "trimmed");
+      assert.equal((await ask(store, { cursor: { position: 2, mark: 7 } })).entries.length, 3);
+      assert.equal((await ask(store, { log: 1 })).cursor, "found");
+      assert.equal(await store.readPiece({ log: 0, key: "run 2", offset: 0 }), undefined);
+      assert.deepEqual(await store.readPiece({ log: 0, key: "run 5", offset: 7 }), batch(7));
+    });
+
+    test("a checkpoint that is older, of lost entries, or incomplete changes nothing", async (t) => {
+      const store = await opened(t);
+      await ask(store, { batches: [1, 2, 3].map(batch) });
+      const stored = await uploaded(store, 2);
+      await store.commitCheckpoint(0, stored);
+      const next = await uploaded(store, 3);
+      const incomplete = ["run 3", "none"].map((key) => ({ files: [{ key, bytes: 21 }] }));
+      for (const fault of [{ position: 2 }, { position: 4 }, { mark: 8 }, ...incomplete])
+        assert.equal(await store.commitCheckpoint(0, { ...next, ...fault }), false);
+      assert.deepEqual(await store.checkpoint(0), stored);
+      assert.equal((await ask(store)).entries.length, 3);
+    });
+
+    test("a beat reads the rows as they were; a closed store rejects", async (t) => {
+      const store = await opened(t);
+      assert.deepEqual(await store.beat(1, "first"), []);
+      await store.beat(2, "other");
+      await store.leave(2);
+      const rows = await store.beat(1, "second");
+      assert.deepEqual(
+        rows.map(({ node, facts }) => [node, facts]),
+        [[1, "first"]],
+      );
+      store.close();
+      await assert.rejects(ask(store));
+    });
+  });
+
+  sharedLogContract(name, () => logOver(make()()));
+}
+
+async function uploaded(store: LogStore, position: number): Promise<StoredCheckpoint> {
+  const key = `run ${position}`;
+  for (const offset of [0, 7, 7]) await store.writePiece({ log: 0, key, offset }, batch(offset));
+  return {
+    position,
+    mark: 7,
+    manifest: Buffer.from([0, 255, position]),
+    files: [{ key, bytes: 14 }],
+  };
+}
+
+async function logOver(store: LogStore): Promise<LogUnderTest> {
+  await store.open(shop);
+  const logs = new StoreLogs({
+    store,
+    partitions: shop.partitions,
+    node: 1,
+    clock: new SystemClock(),
+    random: new SeededRandom(1),
+    logger: silentLogger,
+    now: () => 0,
+    onTime() {},
+    onEntry() {},
+    wake() {},
+    onFatal: assert.ifError,
+  });
+  const settle = async (): Promise<void> => {
+    for (logs.flush(); logs.busy; logs.flush()) {
+      assert.equal(logs.trouble, undefined);
+      await sleep(1);
+    }
+  };
+  await settle();
+  const close = async (): Promise<void> => {
+    logs.fail(new Error("the test is over"));
+    store.close();
+  };
+  return {
+    log: must(logs.logs[1]),
+    settle,
+    fetch: settle,
+    hasOthers: true,
+    fail: (error) => logs.fail(error),
+    close,
+  };
+}

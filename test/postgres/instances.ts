@@ -1,0 +1,64 @@
+/** Nodes in this process on a real database, each with its library and a disk in memory. */
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import type { Clock } from "../../src/base/clock.ts";
+import type { FileSystem } from "../../src/base/file-system.ts";
+import { type Logger, silentLogger } from "../../src/base/logger.ts";
+import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
+import { NodeNetwork } from "../../src/base/node-network.ts";
+import { SystemClock } from "../../src/base/system-clock.ts";
+import { SystemRandom } from "../../src/base/system-random.ts";
+import { Truba } from "../../src/client/truba.ts";
+import { LocalChannel } from "../../src/node/local-channel.ts";
+import { Node } from "../../src/node/node.ts";
+import { readPostgresAddress } from "../../src/postgres/address.ts";
+import { PostgresStore } from "../../src/postgres/postgres-store.ts";
+
+export interface Log {
+  readonly url: string;
+  readonly schema: string;
+}
+
+export interface Instance extends AsyncDisposable {
+  readonly node: Node;
+  readonly db: Truba;
+  /** The lines of its own log. */
+  readonly said: readonly string[];
+}
+
+export function freshLog({ url }: { readonly url: string }): Log {
+  return { url, schema: `t${randomUUID().slice(0, 8)}` };
+}
+
+export function storeOf({ url, schema }: Log, logger: Logger = silentLogger): PostgresStore {
+  const address = readPostgresAddress(url);
+  assert.ok("urls" in address);
+  return new PostgresStore({ address, schema }, { clock: new SystemClock(), logger });
+}
+
+export async function instance(
+  log: Log,
+  given: { clock?: Clock; files?: FileSystem } = {},
+): Promise<Instance> {
+  const { clock = new SystemClock(), files = new MemoryFileSystem() } = given;
+  const said: string[] = [];
+  const say = (_fields: object, text: string): void => void said.push(text);
+  const logger = { ...silentLogger, info: say, warn: say, error: say };
+  const random = new SystemRandom();
+  const node = await Node.open(
+    { clock, files, logger, random, network: new NodeNetwork() },
+    {
+      dataDirectory: "data",
+      partitions: 1,
+      walSegmentBytes: 262_144,
+      log: { store: storeOf(log, logger), deadAfterMs: 1_000 },
+    },
+  );
+  const stop = (): Promise<void> => node.drain().then(() => node.stop());
+  const db = new Truba(
+    new LocalChannel(node, clock, stop, undefined),
+    { clock, random, logger },
+    {},
+  );
+  return { node, db, said, [Symbol.asyncDispose]: () => db.close() };
+}

@@ -1,0 +1,183 @@
+/** A PostgreSQL of a test's own: in a temporary folder, on a free port of loopback. */
+import { type ChildProcess, execFile, execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import {
+  chownSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { delimiter, join } from "node:path";
+import { promisify } from "node:util";
+import { Client } from "pg";
+import { must } from "../../src/base/assert.ts";
+import { eventually } from "../processes/fixtures/eventually.ts";
+import { freePort } from "../processes/fixtures/program.ts";
+
+const debian = "/usr/lib/postgresql";
+const folders = [
+  ...(process.env["PATH"] ?? "").split(delimiter),
+  ...(existsSync(debian) ? readdirSync(debian).map((version) => join(debian, version, "bin")) : []),
+  "/usr/sbin",
+];
+const binaries = folders.find((folder) => existsSync(join(folder, "initdb")));
+const pgbouncer = folders
+  .map((folder) => join(folder, "pgbouncer"))
+  .find((path) => existsSync(path));
+
+/** For `{ skip }`. */
+export const noPostgres = binaries === undefined && "PostgreSQL is not installed";
+export const noPooler = noPostgres || (pgbouncer === undefined && "PgBouncer is not installed");
+
+/** PostgreSQL refuses to run as root. */
+function account(): { uid: number; gid: number } | undefined {
+  if (process.getuid?.() !== 0) return undefined;
+  const [uid = 0, gid = 0] = ["-u", "-g"].map((flag) =>
+    Number(execFileSync("id", [flag, "postgres"])),
+  );
+  return { uid, gid };
+}
+
+export function urlOf(ports: readonly number[], role = "postgres"): string {
+  return `postgres://${role}@${ports.map((port) => `127.0.0.1:${port}`).join(",")}/postgres`;
+}
+
+/** Runs SQL on a connection of its own; resolves with the first value of a single statement. */
+export async function sql(url: string, text: string): Promise<string> {
+  const client = new Client(url).on("error", () => {});
+  await client.connect();
+  try {
+    const result = await client.query<unknown[]>({ text, rowMode: "array" });
+    return Array.isArray(result) ? "" : String(result.rows[0]?.[0]);
+  } finally {
+    await client.end();
+  }
+}
+
+export class PostgresServer implements AsyncDisposable {
+  readonly port: number;
+  readonly url: string;
+  readonly folder = mkdtempSync(join(tmpdir(), "truba-postgres-"));
+  readonly #as = { ...account(), cwd: this.folder };
+  #child: ChildProcess | undefined;
+
+  private constructor(port: number) {
+    this.port = port;
+    this.url = urlOf([port]);
+    chownSync(this.folder, this.#as.uid ?? -1, this.#as.gid ?? -1);
+  }
+
+  static async create(): Promise<PostgresServer> {
+    const server = new PostgresServer(await freePort());
+    await server.tool("initdb", `-D data -U postgres -A trust -E UTF8 --no-locale --no-sync`);
+    await server.start();
+    return server;
+  }
+
+  /** A standby that streams from this server. */
+  async standby(): Promise<PostgresServer> {
+    const standby = new PostgresServer(await freePort());
+    await standby.tool(
+      "pg_basebackup",
+      `-D data -d ${this.url} -R -c fast --no-sync --no-manifest`,
+    );
+    await standby.start();
+    return standby;
+  }
+
+  /** A PgBouncer in transaction mode before this server. */
+  async pooler(): Promise<{ url: string } & AsyncDisposable> {
+    const port = await freePort();
+    const settings = `[databases]\npostgres = host=127.0.0.1 port=${this.port} user=postgres\n[pgbouncer]
+listen_addr = 127.0.0.1\nlisten_port = ${port}\nunix_socket_dir =\nauth_type = any
+pool_mode = transaction\ndefault_pool_size = 3\nserver_round_robin = 1\n`;
+    writeFileSync(join(this.folder, "pooler.ini"), settings);
+    const child = spawn(must(pgbouncer), ["pooler.ini"], { ...this.#as, stdio: "ignore" });
+    const url = urlOf([port]);
+    await eventually(
+      () => answers(url),
+      () => "PgBouncer does not start",
+    );
+    return { url, [Symbol.asyncDispose]: () => end(child, "SIGKILL") };
+  }
+
+  /** Runs one of PostgreSQL's programs; resolves with its output. */
+  async tool(name: string, words: string): Promise<string> {
+    return (await promisify(execFile)(join(must(binaries), name), words.split(" "), this.#as))
+      .stdout;
+  }
+
+  /** After a kill the first attempts may fail, until the last of its processes has gone. */
+  async start(): Promise<void> {
+    const words = `-D data -p ${this.port} -h 127.0.0.1 --unix_socket_directories= --dynamic_shared_memory_type=mmap`;
+    let output = "";
+    const isUp = (): Promise<boolean> => {
+      if (!runs(this.#child)) {
+        this.#child = spawn(join(must(binaries), "postgres"), words.split(" "), this.#as);
+        this.#child.stderr?.on("data", (chunk: Buffer) => (output = chunk.toString()));
+      }
+      return answers(this.url);
+    };
+    await eventually(isUp, () => `PostgreSQL does not start: ${output}`, 60_000);
+  }
+
+  sql(text: string): Promise<string> {
+    return sql(this.url, text);
+  }
+
+  /** Waits until a query gives this value. */
+  until(text: string, value: string): Promise<void> {
+    return eventually(
+      async () => (await this.sql(text)) === value,
+      () => `${text} never gave ${value}`,
+    );
+  }
+
+  async set(name: string, value: string): Promise<void> {
+    await this.sql(`ALTER SYSTEM SET ${name} = '${value}'`);
+    await this.sql("SELECT pg_reload_conf()");
+    await this.until(`SHOW ${name}`, value);
+  }
+
+  /** kill -9 of the server and, on Linux, of all its children. Elsewhere they end by themselves. */
+  async kill(): Promise<void> {
+    const child = must(this.#child);
+    // While it is stopped it starts no child and reaps none, so their ids stay theirs.
+    child.kill("SIGSTOP");
+    const list = `/proc/${child.pid}/task/${child.pid}/children`;
+    const children = existsSync(list) ? readFileSync(list, "latin1").match(/\d+/g) : null;
+    for (const pid of children ?? []) process.kill(Number(pid), "SIGKILL");
+    await end(child, "SIGKILL");
+  }
+
+  /** An immediate shutdown: as a crash, but it frees its shared memory. */
+  stop(): Promise<void> {
+    return end(this.#child, "SIGQUIT");
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop();
+    rmSync(this.folder, { recursive: true, force: true });
+  }
+}
+
+function answers(url: string): Promise<boolean> {
+  return sql(url, "SELECT 1").then(
+    () => true,
+    () => false,
+  );
+}
+
+function runs(child: ChildProcess | undefined): boolean {
+  return child?.exitCode === null && child.signalCode === null;
+}
+
+async function end(child: ChildProcess | undefined, signal: NodeJS.Signals): Promise<void> {
+  if (child === undefined || !runs(child)) return;
+  child.kill(signal);
+  await once(child, "exit");
+}
