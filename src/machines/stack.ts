@@ -21,6 +21,7 @@ import {
 } from "./outcome.ts";
 import { Queues } from "./queues/queues.ts";
 import { Records } from "./records/records.ts";
+import { Schedules } from "./schedules/schedules.ts";
 import { Sessions } from "./sessions/sessions.ts";
 
 /** A group reads into memory what it answers, so that is bounded. */
@@ -34,6 +35,7 @@ export class MachineStack {
   readonly queues: Queues;
   readonly sessions: Sessions;
   readonly members: Members;
+  readonly schedules: Schedules;
   readonly once: Once;
   /** What batches of format 1 remember. */
   readonly releasedOnce: ReleasedOutcomes;
@@ -53,7 +55,8 @@ export class MachineStack {
     this.queues = new Queues(state, moment);
     this.sessions = new Sessions(state);
     this.members = new Members(state);
-    this.#machines = [this.members, this.records, this.queues, this.sessions];
+    this.schedules = new Schedules(state, this.queues, this.sessions);
+    this.#machines = [this.members, this.records, this.queues, this.sessions, this.schedules];
     this.#holders = [this.queues, this.sessions];
     for (const machine of this.#machines) {
       for (const code of machine.codes) this.#byCode[code] = machine;
@@ -93,6 +96,13 @@ export class MachineStack {
     return due;
   }
 
+  /** The same by the wall clock. */
+  nextByWall(): number {
+    let due = Infinity;
+    for (const machine of this.#machines) due = Math.min(due, machine.nextByWall?.() ?? Infinity);
+    return due;
+  }
+
   /** How many rows an owner holds. */
   heldBy(owner: Owner): number {
     return this.#holders.reduce((sum, holder) => sum + holder.heldBy(owner), 0);
@@ -108,6 +118,8 @@ export class MachineStack {
     moment.number++;
     if (operation.code === operationCodes.group) return this.#applyGroup(operation, moment);
     if (operation.code === operationCodes.due) return this.#handleDue(moment);
+    if (operation.code === operationCodes.dueByWall)
+      return this.#handleByWall(operation.f64(), moment);
     if (operation.code === operationCodes.forget)
       return { kind: "count", count: this.once.forget(operation.f64(), limits.dueMaxRows) };
     if (operation.code === operationCodes.disconnected) {
@@ -187,6 +199,13 @@ export class MachineStack {
     let count = 0;
     for (const holder of this.#holders) count += of(holder, limits.sweepMaxRows - count);
     return { kind: "count", count };
+  }
+
+  #handleByWall(wallMs: number, moment: Moment): Outcome {
+    let rows = 0;
+    for (const machine of this.#machines)
+      rows += machine.handleByWall?.(wallMs, moment, limits.dueMaxRows - rows) ?? 0;
+    return done;
   }
 
   #handleDue(moment: Moment): Outcome {

@@ -5,6 +5,7 @@ import type { Owner } from "../machines/owner.ts";
 import { queueOperation } from "../machines/queues/queue-operation.ts";
 import { queueResponse } from "../machines/queues/queue-response.ts";
 import { recordOperation, recordResponse } from "../machines/records/record-request.ts";
+import { scheduleOperation, scheduleResponse } from "../machines/schedules/schedule-operation.ts";
 import { sessionOperation } from "../machines/sessions/session-operation.ts";
 import { sessionResponse } from "../machines/sessions/session-response.ts";
 import type { AnyRequest, Verb, VerbOf } from "../protocol/requests.ts";
@@ -22,6 +23,7 @@ export function operationOf(
 ): Operation {
   if (isRequestOf("record.", asked)) return recordOperation(asked.verb, asked.request);
   if (isRequestOf("session.", asked)) return sessionOperation(asked.verb, asked.request, context);
+  if (isRequestOf("schedule.", asked)) return scheduleOperation(asked);
   return queueOperation(asked.verb, asked.request, context.owner);
 }
 
@@ -29,6 +31,7 @@ export function responseOf(verb: Verb, outcome: Outcome): object {
   if (outcome.kind === "error") throw errorOf(outcome);
   if (isVerbOf("record.", verb)) return recordResponse(verb, outcome);
   if (isVerbOf("session.", verb)) return sessionResponse(verb, outcome);
+  if (isVerbOf("schedule.", verb)) return scheduleResponse(verb, outcome);
   return queueResponse(verb, outcome);
 }
 

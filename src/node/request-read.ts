@@ -4,6 +4,7 @@ import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { detached } from "../machines/owner.ts";
 import { recordKey } from "../machines/records/record-request.ts";
+import { readSchedules, slotOfScheduleRead } from "../machines/schedules/schedule-read.ts";
 import { checkedTag, sessionSlot } from "../machines/sessions/session-id.ts";
 import type { Partition } from "../partition/partition.ts";
 import { partitionOfSlot, slotOf } from "../placement/slots.ts";
@@ -21,6 +22,7 @@ import { isRequestOf, kindOf, operationOf } from "./request-operation.ts";
 export function slotOfRequest(asked: AnyRequest): number | "all" {
   if (asked.verb === "session.take") return "all";
   if (!isRead(asked)) return operationOf(asked, { owner: detached, tag: "0" }).slot;
+  if (isRequestOf("schedule.", asked)) return slotOfScheduleRead(asked);
   const { request } = asked;
   if ("key" in request) return recordKey(request.key).slot;
   if ("session" in request) return sessionSlot(request.session);
@@ -30,6 +32,10 @@ export function slotOfRequest(asked: AnyRequest): number | "all" {
 /** Throws TrubaError: what is asked for is not there, or the request is not right. */
 export function readOf(asked: AnyRequest, partitions: readonly Partition[]): object {
   if (!isRead(asked)) throw new TrubaError("NOTSUPPORTED", `${asked.verb} does not only read`);
+  if (isRequestOf("schedule.", asked)) {
+    const tables = partitions.map(({ stack }) => stack.schedules.table);
+    return readSchedules(asked, tables);
+  }
   const { verb, request } = asked;
   if (verb === "record.get") return readRecord(request, partitions);
   if (verb === "queue.list") return listQueues(request, partitions);

@@ -2,28 +2,23 @@
  * What a partition does only while it leads, without a client asking: a digest when it is time, `due` when the first deadline has come, request ids that are forgotten, nodes that are taken for dead. Made anew for
  * each term that it leads; what it still waits for when it ends is forgotten.
  */
-import type { Clock } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Moment } from "../machines/machine.ts";
 import { operationCodes } from "../machines/operation.ts";
-import type { MachineStack } from "../machines/stack.ts";
 import type { OutcomeSink } from "./answer.ts";
 import type { DigestCheck } from "./digest-check.ts";
 import { Forgetting } from "./forgetting.ts";
 import { LogAlarm } from "./log-alarm.ts";
 import type { LogClock } from "./log-clock.ts";
-import type { Proposing } from "./proposing.ts";
 import type { Silence } from "./silence.ts";
+import { WallDuties, type WallParts } from "./wall-duties.ts";
 import type { Silent, Writer } from "./writers.ts";
 
-interface LeadershipParts {
+interface LeadershipParts extends WallParts {
   readonly term: number;
-  readonly clock: Clock;
   readonly logClock: LogClock;
   readonly moment: Moment;
-  readonly stack: MachineStack;
   readonly digest: DigestCheck;
-  readonly partition: Proposing;
   readonly silence: Silence | undefined;
 }
 
@@ -32,6 +27,7 @@ export class Leadership implements OutcomeSink {
   readonly #parts: LeadershipParts;
   readonly #due: LogAlarm;
   readonly #forgetting: Forgetting;
+  readonly #wall: WallDuties;
   /** A digest or `due` of ours is not applied yet. */
   #proposing = false;
   #ended = false;
@@ -48,6 +44,7 @@ export class Leadership implements OutcomeSink {
       () => this.#proposeDue(),
     );
     this.#forgetting = new Forgetting({ ...parts, once: stack.once });
+    this.#wall = new WallDuties(parts);
   }
 
   /** Called whenever everything is applied and may be proposed. */
@@ -55,6 +52,7 @@ export class Leadership implements OutcomeSink {
     if (this.#ended) return;
     const { digest, moment, partition } = this.#parts;
     this.#forgetting.applied();
+    this.#wall.propose();
     if (this.#proposing) return;
     if (digest.isDue(moment.number)) {
       this.#proposing = true;
@@ -67,6 +65,7 @@ export class Leadership implements OutcomeSink {
 
   /** Called every second. Returns the nodes that are to be taken for dead. */
   look(living: Iterable<Writer>): Silent[] {
+    this.#wall.look();
     return this.#parts.silence?.look(living) ?? [];
   }
 
@@ -75,6 +74,7 @@ export class Leadership implements OutcomeSink {
     this.#ended = true;
     this.#due.clear();
     this.#forgetting.end();
+    this.#wall.end();
   }
 
   /** An operation of ours was applied, or was not done, or nobody knows: if it is still needed it is proposed again. */

@@ -458,6 +458,7 @@ export class Partition implements Proposing {
         moment: this.#moment,
         stack: this.stack,
         digest: this.#digest,
+        logger: this.#parts.logger,
         partition: this,
       });
     }

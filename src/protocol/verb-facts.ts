@@ -33,7 +33,7 @@ interface VerbRow {
 }
 
 interface Derived {
-  readonly group: "records" | "queues" | "sessions" | "documents";
+  readonly group: "records" | "queues" | "sessions" | "schedules" | "documents";
   readonly since: string;
   /** Those of the request, in order. */
   readonly fields: readonly VerbField[];

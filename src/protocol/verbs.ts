@@ -6,11 +6,16 @@ import { documentVerbs } from "./document-verbs.ts";
 import type { FieldType, Fields } from "./field.ts";
 import { queueVerbs } from "./queue-verbs.ts";
 import { recordVerbs } from "./record-verbs.ts";
+import { scheduleVerbs } from "./schedule-verbs.ts";
 import { sessionVerbs } from "./session-verbs.ts";
 import { namedFields } from "./verb-facts.ts";
 
 /** The server parses these by the table. Records share the parser of Redis' SET, GET and DEL. */
-const parsed: typeof queueVerbs & typeof sessionVerbs = { ...queueVerbs, ...sessionVerbs };
+const parsed: typeof queueVerbs & typeof sessionVerbs & typeof scheduleVerbs = {
+  ...queueVerbs,
+  ...sessionVerbs,
+  ...scheduleVerbs,
+};
 
 export type TableVerb = keyof typeof parsed;
 export const tableVerbs = Object.keys(parsed) as readonly TableVerb[];

@@ -1,4 +1,5 @@
 /** All commands of the RESP surface. */
+import { tableVerbs } from "../protocol/verbs.ts";
 import type { Command } from "./command.ts";
 import { clientCommand } from "./commands/client.ts";
 import { clusterCommand } from "./commands/cluster.ts";
@@ -8,26 +9,25 @@ import { connectionCommands } from "./commands/connection.ts";
 import { documentCommands } from "./commands/documents.ts";
 import { functionCommands } from "./commands/functions.ts";
 import { infoCommand } from "./commands/info.ts";
-import { queueCommands } from "./commands/queues.ts";
 import { recordCommands } from "./commands/records.ts";
 import { serverCommands } from "./commands/server.ts";
-import { sessionCommands } from "./commands/sessions.ts";
 import { subscriptionCommands } from "./commands/subscriptions.ts";
 import { transactionCommands } from "./commands/transactions.ts";
+import { verbCommand } from "./verb-command.ts";
+
+const verbCommands = tableVerbs.map(verbCommand);
 
 /** COMMAND among them tells of the whole table. */
 export function commandTable(): readonly Command[] {
   const dotted = [
     ...recordCommands.filter(({ name }) => name.includes(".")),
-    ...queueCommands,
-    ...sessionCommands,
+    ...verbCommands,
     ...documentCommands,
     ...subscriptionCommands,
   ];
   const table: readonly Command[] = [
     ...recordCommands,
-    ...queueCommands,
-    ...sessionCommands,
+    ...verbCommands,
     ...documentCommands,
     ...subscriptionCommands,
     ...transactionCommands,

@@ -1,4 +1,4 @@
-/** Makes a command of each verb of queues and sessions, from the table of verbs (protocol/verbs.ts): `queue.push` is QUEUE.PUSH. */
+/** Makes a command of each verb of queues, sessions and schedules, from the table of verbs (protocol/verbs.ts): `queue.push` is QUEUE.PUSH. */
 import { limits } from "../base/limits.ts";
 import { type ErrorOutcome, type Outcome, outcomeOf } from "../machines/outcome.ts";
 import { detached } from "../machines/owner.ts";
@@ -6,7 +6,7 @@ import { responseOf } from "../node/request-operation.ts";
 import type { RequestContext } from "../node/requests.ts";
 import type { RespWriter } from "../protocol/resp-writer.ts";
 import type { VerbFacts } from "../protocol/verb-facts.ts";
-import { type TableVerb, type WordVerb, tableVerbs, verbs } from "../protocol/verbs.ts";
+import { type TableVerb, type WordVerb, verbs } from "../protocol/verbs.ts";
 import type { Call } from "./call.ts";
 import type {
   Command,
@@ -165,9 +165,4 @@ function logCommand(
 /** What so many tasks may come to. */
 function answerMaxBytes(count: number): number {
   return Math.min(count * limits.valueMaxBytes, limits.takeMaxBytes + limits.valueMaxBytes);
-}
-
-/** The commands of all verbs of a group. */
-export function verbCommands(group: VerbFacts["group"]): readonly Command[] {
-  return tableVerbs.filter((verb) => verbs[verb].group === group).map(verbCommand);
 }

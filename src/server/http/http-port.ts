@@ -36,6 +36,7 @@ import { exerciseRoutes } from "./routes/exercise-routes.ts";
 import { nodeRoutes } from "./routes/node-routes.ts";
 import { queueRoutes } from "./routes/queue-routes.ts";
 import { recordRoutes } from "./routes/record-routes.ts";
+import { scheduleRoutes } from "./routes/schedule-routes.ts";
 import { sessionRoutes } from "./routes/session-routes.ts";
 import { sharedStreamRoutes } from "./routes/shared-stream-routes.ts";
 import { subscriptionRoutes } from "./routes/subscription-routes.ts";
@@ -166,6 +167,7 @@ export class HttpPort {
       ...recordRoutes(requests, context.node),
       ...queueRoutes(requests),
       ...sessionRoutes(requests),
+      ...scheduleRoutes(requests),
       batchRoute(requests),
       ...subscriptionRoutes(requests, this.#subscriptions),
       ...documentRoutes(documents),

@@ -1,0 +1,81 @@
+/** The schedules of a partition, by key and by the wall time of their next step. */
+import type { State } from "../../state/state.ts";
+import type { Table } from "../../state/table.ts";
+import { SortedRows } from "../sorted-rows.ts";
+import { type Schedule, decodeSchedule, encodeSchedule, finished, keyOf } from "./schedule-row.ts";
+
+const tableId = 24;
+
+export class ScheduleTable {
+  readonly #table: Table;
+  /** (wall time, address). Addresses differ between copies, so applying must not use this order. */
+  readonly #steps = new SortedRows(2);
+
+  constructor(state: State) {
+    this.#table = state.addTable(tableId);
+    this.#table.onChange = (before, after) => {
+      if (before !== 0) this.#index("delete", before);
+      if (after !== 0) this.#index("add", after);
+    };
+  }
+
+  loaded(): void {
+    this.#table.each((address) => this.#index("add", address));
+  }
+
+  get count(): number {
+    return this.#table.count;
+  }
+
+  /** Wall time of the first step; Infinity if there is none. */
+  get nextStepAtMs(): number {
+    return this.#steps.first();
+  }
+
+  /** Its payload is valid until the row changes. */
+  get(key: Buffer): Schedule | undefined {
+    const address = this.#table.find(key, 0, key.length);
+    return address === 0 ? undefined : this.#at(address);
+  }
+
+  put(schedule: Schedule): void {
+    const table = this.#table;
+    const key = keyOf(schedule);
+    const body = encodeSchedule(schedule);
+    const address = table.prepare(key, 0, key.length, body.length);
+    body.copy(table.slab.buffer(address), table.bodyStart(address));
+    table.put(address);
+  }
+
+  remove(key: Buffer): boolean {
+    return this.#table.remove(key, 0, key.length);
+  }
+
+  /** Visits the schedules that need a step, longest overdue first, until `visit` returns false. */
+  eachDue(wallMs: number, visit: (schedule: Schedule) => boolean): void {
+    this.#steps.each(-Infinity, (atMs, address) => atMs <= wallMs && visit(this.#at(address)));
+  }
+
+  /** In no order. */
+  eachKey(visit: (key: string) => void): void {
+    const table = this.#table;
+    table.each((address) => {
+      const start = table.keyStart(address);
+      visit(table.slab.buffer(address).toString("latin1", start, start + table.keyBytes(address)));
+    });
+  }
+
+  #at(address: number): Schedule {
+    const table = this.#table;
+    const buffer = table.slab.buffer(address);
+    return decodeSchedule(
+      buffer.subarray(table.bodyStart(address), table.bodyEnd(address)),
+    ) as Schedule;
+  }
+
+  #index(change: "add" | "delete", address: number): void {
+    const { paused, nextAtMs, retryAtMs } = this.#at(address);
+    if (!paused && nextAtMs !== finished)
+      this.#steps[change](Math.max(nextAtMs, retryAtMs), address);
+  }
+}

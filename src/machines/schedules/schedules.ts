@@ -1,0 +1,175 @@
+/**
+ * The machine of schedules. One operation, a step, pushes the task or opens the session and moves
+ * the schedule on, so each due time fires once. Of several steps for one version the first counts.
+ */
+import { must } from "../../base/assert.ts";
+import { limits } from "../../base/limits.ts";
+import { tagOfKey } from "../../placement/tags.ts";
+import { parseInt64 } from "../../protocol/int64.ts";
+import type { State } from "../../state/state.ts";
+import type { Machine, Moment } from "../machine.ts";
+import { OperationReader, OperationWriter, operationCodes } from "../operation.ts";
+import { type ErrorOutcome, type Outcome, done, errorOutcome } from "../outcome.ts";
+import { detached } from "../owner.ts";
+import { queueOperation } from "../queues/queue-operation.ts";
+import type { Queues } from "../queues/queues.ts";
+import type { Sessions } from "../sessions/sessions.ts";
+import {
+  type Definition,
+  type Schedule,
+  decodeSchedule,
+  keyOf,
+  keyText,
+  unplanned,
+} from "./schedule-row.ts";
+import { ScheduleTable } from "./schedule-table.ts";
+
+const noError = { error: null, retryAtMs: 0 } as const;
+
+export class Schedules implements Machine {
+  readonly codes = [
+    operationCodes.scheduleCreate,
+    operationCodes.schedulePause,
+    operationCodes.scheduleResume,
+    operationCodes.scheduleRun,
+    operationCodes.scheduleDelete,
+    operationCodes.scheduleStep,
+  ];
+  readonly table: ScheduleTable;
+  readonly #state: State;
+  readonly #queues: Queues;
+  readonly #sessions: Sessions;
+  #writer: OperationWriter | undefined;
+
+  constructor(state: State, queues: Queues, sessions: Sessions) {
+    this.table = new ScheduleTable(state);
+    this.#state = state;
+    this.#queues = queues;
+    this.#sessions = sessions;
+  }
+
+  /** The bodies are drawn in schedule-operation.ts. */
+  apply(operation: OperationReader, moment: Moment): Outcome {
+    const { code } = operation;
+    if (code === operationCodes.scheduleStep) return this.#step(operation, moment);
+    const body = restOf(operation);
+    if (code === operationCodes.scheduleCreate) return this.#create(decodeSchedule(body), moment);
+    if (code === operationCodes.scheduleDelete) return changed(this.table.remove(body));
+    const schedule = this.table.get(body);
+    if (schedule === undefined) return noSchedule(body);
+    if (code === operationCodes.scheduleRun) return this.#fire(schedule, moment.timestamp, moment);
+    const paused = code === operationCodes.schedulePause;
+    if (schedule.paused === paused) return changed(false);
+    this.#put({ ...schedule, ...fromNow(moment), ...noError, paused }, moment);
+    return changed(true);
+  }
+
+  loaded(): void {
+    this.table.loaded();
+  }
+
+  /** Schedules go by the wall clock, not by log time: see partition/wall-duties.ts. */
+  nextDue(): number {
+    return Infinity;
+  }
+
+  handleDue(): number {
+    return 0;
+  }
+
+  #create(definition: Definition, moment: Moment): Outcome {
+    const key = keyOf(definition);
+    const known = this.table.get(key);
+    if (known === undefined && this.table.count >= limits.schedulesMaxCount)
+      return errorOutcome(
+        "TOOMANY",
+        `the partition of ${keyText(key)} has ${this.table.count} schedules, which is the limit`,
+      );
+    // A trial firing tells the caller now if the target would refuse every firing.
+    this.#state.undo.begin();
+    const trial = this.#fire(definition, moment.timestamp, moment);
+    this.#state.undo.rollback();
+    if (trial.kind === "error" && trial.code !== "QUEUEFULL") return trial;
+    // Programs create their schedules at each start, which must not drop a missed due time.
+    const progress =
+      known !== undefined && hasSameTiming(known, definition)
+        ? known
+        : { paused: false, lastAtMs: 0, firings: 0, ...known, ...fromNow(moment) };
+    this.#put({ ...progress, ...definition, ...noError }, moment);
+    return changed(known === undefined);
+  }
+
+  #step(operation: OperationReader, moment: Moment): Outcome {
+    const version = operation.f64();
+    const dueAtMs = operation.f64();
+    const nextAtMs = operation.f64();
+    const retryAtMs = operation.f64();
+    const key = restOf(operation);
+    const schedule = this.table.get(key);
+    if (schedule === undefined || schedule.version !== version) return done;
+    let outcome: Outcome = done;
+    if (nextAtMs === unplanned)
+      outcome = errorOutcome("BADVALUE", "the node cannot read its pattern or time zone");
+    else if (dueAtMs > 0) outcome = this.#fire(schedule, dueAtMs, moment);
+    if (outcome.kind === "error") {
+      const { code, text } = outcome;
+      this.#put({ ...schedule, error: code, retryAtMs }, moment);
+      // The proposer logs an error, so it gets each only once.
+      return code === schedule.error ? done : errorOutcome(code, `${keyText(key)}: ${text}`);
+    }
+    const fired = dueAtMs > 0 ? { lastAtMs: dueAtMs, firings: schedule.firings + 1 } : {};
+    this.#put({ ...schedule, ...fired, ...noError, nextAtMs }, moment);
+    return done;
+  }
+
+  #fire(definition: Definition, dueAtMs: number, moment: Moment): Outcome {
+    const { schedule, queue, kind } = definition;
+    const payload = payloadAt(definition, dueAtMs);
+    if (queue === null) {
+      const tag = must(tagOfKey(schedule));
+      const data = payload.length === 0 ? undefined : payload;
+      return this.#sessions.start({ kind: must(kind), tag, data }, moment);
+    }
+    const priority = must(parseInt64(definition.priority));
+    this.#writer ??= new OperationWriter();
+    this.#writer.write(
+      queueOperation("queue.push", { queue, payload, priority }, detached),
+      undefined,
+    );
+    const push = new OperationReader();
+    push.open(this.#writer.take(), 0);
+    return this.#queues.apply(push, moment);
+  }
+
+  #put(schedule: Omit<Schedule, "version">, moment: Moment): void {
+    this.table.put({ ...schedule, version: moment.number });
+  }
+}
+
+export function noSchedule(key: Buffer): ErrorOutcome {
+  return errorOutcome("NOSCHEDULE", `there is no ${keyText(key)}`);
+}
+
+function changed(isChanged: boolean): Outcome {
+  return { kind: "count", count: isChanged ? 1 : 0 };
+}
+
+function restOf({ buffer, at, end }: OperationReader): Buffer {
+  return buffer.subarray(at, end);
+}
+
+function fromNow(moment: Moment): Pick<Schedule, "sinceMs" | "nextAtMs"> {
+  return { sinceMs: moment.timestamp, nextAtMs: unplanned };
+}
+
+function hasSameTiming(a: Definition, b: Definition): boolean {
+  return a.cron === b.cron && a.timeZone === b.timeZone && a.atMs === b.atMs;
+}
+
+function payloadAt({ payload, placeholder }: Definition, dueAtMs: number): Buffer {
+  if (placeholder === null) return payload;
+  const start = payload.indexOf(placeholder);
+  const end = start + Buffer.byteLength(placeholder);
+  const time = Buffer.from(new Date(dueAtMs).toISOString());
+  return Buffer.concat([payload.subarray(0, start), time, payload.subarray(end)]);
+}

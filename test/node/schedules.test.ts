@@ -1,0 +1,189 @@
+/** Schedules on a node with a virtual clock: when they fire, across sleeps, crashes and refusals. */
+import assert from "node:assert/strict";
+import { afterEach, beforeEach, suite, test } from "node:test";
+import { detached } from "../../src/machines/owner.ts";
+import { nextStep } from "../../src/machines/schedules/due-times.ts";
+import { stepOperation } from "../../src/machines/schedules/schedule-operation.ts";
+import { keyOf } from "../../src/machines/schedules/schedule-row.ts";
+import type { RequestOf, Verb } from "../../src/protocol/requests.ts";
+import { type RequestsWorld, textOf, worldWithQueue } from "./requests-world.ts";
+
+const minute = 60_000;
+const hour = 60 * minute;
+const named = { schedule: "s", queue: "q" };
+const stamped = { payload: Buffer.from("DUE"), placeholder: "DUE" };
+
+suite("schedules", () => {
+  let world: RequestsWorld;
+  beforeEach(async () => {
+    world = await worldWithQueue();
+  });
+  afterEach(() => world.stop());
+
+  const call = <V extends Verb>(verb: V, request: RequestOf<V>) =>
+    world.call(verb, request, detached);
+  const create = (settings: object) =>
+    call("schedule.create", { ...named, ...stamped, ...settings });
+  /** The due times in the queue, as minutes of the day; with `from` 5, with their dates. */
+  const fired = async (from = 11): Promise<string> => {
+    const { tasks } = await call("queue.peek", { queue: "q", count: 1_000 });
+    return tasks.map(({ payload }) => textOf(payload).slice(from, 16)).join(" ");
+  };
+  const sleep = async (ms: number): Promise<void> => {
+    await world.clock.advance(0);
+    world.clock.shiftWall(ms - 2_000);
+    await world.clock.advance(2_000);
+  };
+
+  test("each due time fires at its millisecond, not before", async () => {
+    await create({ cron: "* * * * *" });
+    assert.equal((await call("schedule.get", named)).nextAtMs, world.clock.wallMs() + minute);
+    await world.clock.advance(minute - 1);
+    assert.equal(await fired(), "");
+    await world.clock.advance(1);
+    assert.equal(await fired(), "00:01");
+    await world.clock.advance(minute);
+    assert.equal(await fired(), "00:01 00:02");
+  });
+
+  for (const [catchUp, missed] of [
+    ["none", ""],
+    ["one", "03:00 "],
+    ["all", "01:00 02:00 03:00 "],
+  ])
+    for (const outage of ["sleep", "crash"])
+      test(`catch-up ${catchUp} after a ${outage}`, async () => {
+        await create({ cron: "@hourly", catchUp });
+        if (outage === "sleep") await sleep(3.5 * hour);
+        else {
+          await world.die();
+          world.clock.shiftWall(3.5 * hour);
+          await world.start();
+          assert.deepEqual(await create({ cron: "@hourly", catchUp }), { created: false });
+        }
+        await sleep(0.5 * hour + 5_000);
+        assert.equal(await fired(), `${missed}04:00`);
+      });
+
+  test("the latest missed due time may be this very millisecond", async () => {
+    await create({ cron: "@hourly" });
+    await world.stop();
+    world.clock.shiftWall(3 * hour);
+    await world.start();
+    await world.clock.advance(0);
+    assert.equal(await fired(), "03:00");
+  });
+
+  for (const [change, day, times] of [
+    ["skips", "2026-03-28", "03-28T01:30 03-29T01:00 03-30T00:30"],
+    ["repeats", "2026-10-24", "10-24T00:30 10-25T00:30 10-26T01:30"],
+  ] as const)
+    for (const catchUp of ["one", "all"])
+      test(`a local time that daylight saving ${change} fires once (${catchUp})`, async () => {
+        await sleep(Date.parse(day) - world.clock.wallMs());
+        await create({ cron: "30 2 * * *", timeZone: "Europe/Berlin", catchUp });
+        for (const hours of [12, 13.25, 0.5, 36]) await sleep(hours * hour);
+        assert.equal(await fired(5), times);
+      });
+
+  test("a clock that is set back repeats no due time, also after pause and resume", async () => {
+    await create({ cron: "@hourly" });
+    await sleep(1.5 * hour);
+    await sleep(-hour);
+    await call("schedule.pause", named);
+    await call("schedule.resume", named);
+    await sleep(hour);
+    assert.equal(await fired(), "01:00");
+    await sleep(hour);
+    assert.equal(await fired(), "01:00 02:00");
+  });
+
+  test("while log time is a day ahead, a schedule goes by the wall clock", async () => {
+    await sleep(24 * hour);
+    await sleep(-24 * hour);
+    await create({ cron: "@hourly" });
+    await sleep(0.5 * hour);
+    assert.equal(await fired(), "");
+    await sleep(hour);
+    assert.equal(await fired(5), "01-01T01:00");
+  });
+
+  test("a moment fires once, however often it is created or resumed", async () => {
+    const atMs = world.clock.wallMs() + hour;
+    for (let round = 0; round < 2; round++) {
+      await create({ atMs });
+      await call("schedule.pause", named);
+      await call("schedule.resume", named);
+      await sleep(2 * hour);
+    }
+    assert.equal(await fired(), "01:00");
+    assert.equal((await call("schedule.get", named)).state, "done");
+  });
+
+  test("a pause skips due times and outlasts a new pattern; a deleted schedule is silent", async () => {
+    await create({ cron: "@daily" });
+    await call("schedule.pause", named);
+    await create({ cron: "@hourly", catchUp: "all" });
+    await sleep(2.5 * hour);
+    await call("schedule.run", named);
+    await call("schedule.resume", named);
+    await sleep(hour);
+    await call("schedule.delete", named);
+    await sleep(hour);
+    assert.equal(await fired(), "02:30 03:00");
+  });
+
+  test("a refused firing shows its error and is tried again", async () => {
+    await call("queue.alter", { queue: "q", maxSize: 0 });
+    await create({ cron: "@hourly", catchUp: "all" });
+    await sleep(2.5 * hour);
+    assert.equal((await call("schedule.get", named)).error, "QUEUEFULL");
+    await call("queue.alter", { queue: "q", maxSize: null });
+    await world.clock.advance(minute);
+    assert.equal(await fired(), "01:00 02:00");
+    assert.equal((await call("schedule.get", named)).error, null);
+  });
+
+  test("a leader that does not know the time zone leaves the due time for later", async () => {
+    await create({ cron: "@hourly" });
+    await world.clock.advance(0);
+    for (const partition of world.node.partitions) {
+      const row = partition.stack.schedules.table.get(keyOf({ ...named, kind: null }));
+      if (row === undefined) continue;
+      const step = nextStep({ ...row, timeZone: "Mars/Olympus" }, row.nextAtMs);
+      partition.submit({ ...stepOperation(row, step), slot: 0 }, { settle: () => {} }, 0);
+    }
+    await world.clock.advance(0);
+    assert.equal((await call("schedule.get", named)).error, "BADVALUE");
+    await sleep(1.5 * hour);
+    assert.equal(await fired(), "01:00");
+  });
+
+  test("P3: a repeated run fires once", async () => {
+    await create({ cron: "@daily" });
+    const run = () =>
+      world.node.requests.call("schedule.run", named, { owner: detached, requestId: "r" });
+    assert.deepEqual(await run(), await run());
+    assert.equal(await fired(), "00:00");
+  });
+
+  test("300 schedules with one due time all fire, and pages list each once", async () => {
+    const names = Array.from({ length: 150 }, (_, i) => `s${i}`).sort();
+    for (const target of [{ queue: "q" }, { kind: "job" }])
+      await Promise.all(
+        names.map((schedule) => call("schedule.create", { schedule, ...target, cron: "@hourly" })),
+      );
+    await sleep(hour);
+    assert.equal((await call("queue.count", { queue: "q" })).waiting, 150);
+    assert.equal((await call("session.list", { count: 1_000 })).sessions.length, 150);
+    const listed: string[] = [];
+    for (let page = 0; page < 10; page++) {
+      const { schedules } = await call("schedule.list", { after: listed.at(-1) ?? "", count: 41 });
+      listed.push(...schedules.map(({ schedule }) => schedule));
+    }
+    assert.deepEqual(
+      listed,
+      names.flatMap((name) => [name, name]),
+    );
+  });
+});

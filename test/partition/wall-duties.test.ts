@@ -1,0 +1,34 @@
+/** On a log where every copy leads, every copy proposes each firing. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { scheduleOperation } from "../../src/machines/schedules/schedule-operation.ts";
+import { SimulatedClock } from "../../simulator/simulated-clock.ts";
+import { CommonLog, CommonStore } from "./common-log.ts";
+import { PartitionWorld } from "./partition-world.ts";
+
+test("P5: a due time that three copies propose fires once", async () => {
+  const clock = new SimulatedClock();
+  const store = new CommonStore(clock, new SeededRandom(1));
+  const worlds: PartitionWorld<CommonLog>[] = [];
+  for (const node of [1, 2, 3])
+    worlds.push(await PartitionWorld.over(new CommonLog(store), clock, node, node));
+  await clock.advanceSettled(3_000);
+  const first = must(worlds[0]).partition;
+  const request = {
+    schedule: "s",
+    queue: "default",
+    cron: "10-29 0 * * * *",
+    catchUp: "all",
+  } as const;
+  first.submit(scheduleOperation({ verb: "schedule.create", request }), { settle: () => {} }, 0);
+  await clock.advanceSettled(1_000);
+  store.unknown = 0.2;
+  await clock.advanceSettled(50_000);
+  assert.ok(first.number > 40, "several copies proposed");
+  for (const { partition } of worlds) {
+    assert.equal(partition.stack.queues.read("queue.count", { queue: "default" }).waiting, 20);
+    assert.equal(partition.digest, first.digest);
+  }
+});
