@@ -1,0 +1,240 @@
+/** docs/handlers.md, over real sockets. Nodes that die are in test/processes/handlers.test.ts. */
+import assert from "node:assert/strict";
+import type { ServerResponse } from "node:http";
+import { suite, test } from "node:test";
+import { Webhook } from "standardwebhooks";
+import { must } from "../../src/base/assert.ts";
+import { limits } from "../../src/base/limits.ts";
+import { Certificates, noOpenssl } from "../certificates.ts";
+import { until } from "../client/ways.ts";
+import { deliveryWorld } from "./delivery-world.ts";
+
+const secretOf = (fill: string): string => `whsec_${Buffer.alloc(32, fill).toString("base64")}`;
+
+suite("handlers over HTTP: sessions", () => {
+  test("each step is posted when the one before is durable, on one connection", async () => {
+    await using here = await deliveryWorld();
+    const session = await here.jobs.start("груша", { tag: "Ёж. 7" });
+    const steps = [
+      [[{ text: "груша" }], { append: { base64: "/wA=" } }],
+      [[{ text: "груша" }, { base64: "/wA=" }], { replace: "", append: null }],
+      [[{ text: "" }], { delete: true }],
+    ] as const;
+    const ids = new Set<unknown>();
+    const sockets = new Set<unknown>();
+    for (const [records, next] of steps) {
+      const request = await here.next();
+      const { epoch, recordsCount } = await here.jobs.get(session);
+      assert.deepEqual(request.data, { session, kind: "job", attempt: 1, epoch, records });
+      assert.equal(recordsCount, records.length);
+      ids.add(request.headers["webhook-id"]);
+      sockets.add(request.response.socket);
+      request.answer(next);
+    }
+    await here.finished();
+    assert.deepEqual([ids.size, sockets.size], [3, 1]);
+  });
+
+  test("the public library verifies a request by each secret; headers and trace come along", async () => {
+    await using here = await deliveryWorld({
+      kind: { "secret-file": "secret", "headers-file": "headers" },
+      files: {
+        secret: `${secretOf("a")}\r\n${secretOf("b")}\r\n`,
+        headers: "# ours\nAuthorization: Bearer a:b\n",
+      },
+    });
+    const traceparent = `00-${"1".repeat(32)}-${"2".repeat(16)}-01`;
+    await here.channel.call("session.new", {
+      kind: "job",
+      data: Buffer.from("é"),
+      afterMs: 0,
+      traceparent,
+    });
+    const { body, headers } = await here.next();
+    const verify = (fill: string) =>
+      new Webhook(secretOf(fill)).verify(body, headers) as { type: string };
+    assert.deepEqual([verify("a").type, verify("b").type], ["session.due", "session.due"]);
+    assert.throws(() => verify("c"), /No matching signature/);
+    assert.deepEqual(
+      [headers["authorization"], headers["traceparent"]],
+      ["Bearer a:b", traceparent],
+    );
+  });
+
+  test("a step is sent again with its webhook-id after a reset; the next epoch has another", async () => {
+    await using here = await deliveryWorld();
+    await here.jobs.start();
+    const ids: unknown[] = [];
+    for (const attempt of [1, 1, 2]) {
+      const { headers, data, response } = await here.next();
+      assert.equal(data.attempt, attempt);
+      ids.push(headers["webhook-id"]);
+      response.destroy();
+    }
+    assert.equal(ids[0], ids[1]);
+    assert.notEqual(ids[1], ids[2]);
+  });
+
+  test("a bad answer changes no record, and the dead session has it as its last error", async () => {
+    await using here = await deliveryWorld({ kind: { repeats: 1, length: 10 } });
+    const cases: readonly [string | Buffer | ((response: ServerResponse) => void), RegExp][] = [
+      ["", /^the answer is empty; it must be \{"append"/],
+      ["<html>", /^the answer is "<html>"/],
+      ["null", /^the answer is "null"/],
+      ['{"delete":"yes"}', /^the answer is/],
+      ['{"delete":true,"append":"x"}', /^the answer is/],
+      ['{"append":{"step":1}}', /^append is .*step.*; it must be Unicode text/],
+      ['{"append":"\\ud800"}', /^append is/],
+      ['{"replace":{"base64":"a b!"}}', /^replace is/],
+      ['{"store":"soon"}', /^store is "soon"/],
+      ['{"store":"99999d"}', /^afterMs is/],
+      ['{"append":"0123456789"}', /would be 11 bytes; kind job allows 10/],
+      [Buffer.from('{"append":"\xff"}', "latin1"), /not UTF-8/],
+      [(response) => response.write(Buffer.alloc(limits.handlerAnswerMaxBytes + 1)), /longer than/],
+      [
+        (response) => response.writeHead(500).end("no stock\n"),
+        /^the handler answered 500: "no stock"$/,
+      ],
+      [(response) => response.writeHead(307, { location: "/other" }).end(), /answered 307$/],
+      [
+        (response) => response.writeHead(200, { "webhook-id": "msg_1" }).end('{"delete":true}'),
+        /another request/,
+      ],
+      [(response) => response.socket?.end("SSH-2.0\r\n"), /Parse Error/],
+    ];
+    for (const [answer, error] of cases) {
+      const id = await here.jobs.start("a");
+      const { response } = await here.next();
+      if (typeof answer === "function") answer(response);
+      else response.end(answer);
+      const { lastError, records } = await here.seen(id, "dead");
+      assert.match(lastError ?? "", error);
+      assert.equal(records.join(), "a");
+    }
+    assert.equal(here.deliveries.status()[0]?.failures, cases.length);
+    assert.equal(here.warnings.filter((line) => line.includes('"job" failed')).length, 1);
+  });
+
+  test("the timeout covers the body of the answer, and closes the connection", async () => {
+    await using here = await deliveryWorld({ kind: { repeats: 1, timeout: "500ms" } });
+    const id = await here.jobs.start();
+    const { response } = await here.next();
+    response.write('{"delete":');
+    assert.equal((await here.seen(id, "dead")).lastError, "the handler took longer than 500 ms");
+    await until(() => response.closed, "the connection is closed");
+  });
+
+  test("store, back-off and Retry-After set the due time; a signal ends the wait", async () => {
+    await using here = await deliveryWorld({ kind: { delay: "2m" } });
+    const id = await here.jobs.start();
+    for (const [status, headers, leastS, mostS] of [
+      [500, {}, 60, 120],
+      [429, { "retry-after": "900" }, 900, 900],
+      [200, {}, 7_200, 7_200],
+    ] as const) {
+      const beforeMs = here.channel.serverNowMs();
+      (await here.next()).response.writeHead(status, headers).end('{"store":"2h"}');
+      const { dueAtMs, lastError } = await here.seen(id, "stored");
+      assert.ok(dueAtMs >= beforeMs + leastS * 1_000, `early after ${status}`);
+      assert.ok(
+        dueAtMs <= here.channel.serverNowMs() + (mostS + 1) * 1_000,
+        `late after ${status}`,
+      );
+      assert.equal(lastError === undefined, status === 200);
+      await here.jobs.signal(id);
+    }
+  });
+
+  test("after 202 the handler owns the session, and the slot is free", async () => {
+    await using here = await deliveryWorld({ kind: { concurrency: 1 } });
+    await Promise.all([here.jobs.start(), here.jobs.start()]);
+    const { response, data } = await here.next();
+    response.writeHead(202).end();
+    (await here.next()).answer({ delete: true });
+    await here.channel.call("session.delete", { session: data.session, epoch: data.epoch });
+    await here.finished();
+  });
+
+  test("a handler that is down gets one probe, and all slots when it answers", async () => {
+    await using here = await deliveryWorld({ kind: { concurrency: 5, delay: "1h" } });
+    const active = async (): Promise<number> => (await here.jobs.list({ state: "active" })).length;
+    const start = (length: number) => Promise.all(Array.from({ length }, () => here.jobs.start()));
+    await start(5);
+    for (let i = 0; i < 5; i++) (await here.next()).response.writeHead(503).end();
+    await until(async () => (await active()) === 0, "all are stored");
+    await start(20);
+    const probe = await here.next();
+    assert.deepEqual([await active(), here.deliveries.status()[0]?.up], [1, false]);
+    probe.answer({ delete: true });
+    await until(() => here.inbox.length === 5, "all slots are used");
+    assert.deepEqual([await active(), here.deliveries.status()[0]?.up], [5, true]);
+  });
+
+  test("a stop finishes the running delivery and takes no other", async () => {
+    await using here = await deliveryWorld();
+    await here.jobs.start();
+    const request = await here.next();
+    const stopped = here.deliveries.stop(60_000);
+    const later = await here.jobs.start();
+    request.answer({ delete: true });
+    await stopped;
+    const left = (await here.jobs.list()).map(({ session, repeats }) => [session, repeats]);
+    assert.deepEqual(left, [[later, 0]]);
+  });
+
+  test("a stop gives back at once a session whose handler hangs", async () => {
+    await using here = await deliveryWorld({ kind: { delay: "1h" } });
+    const id = await here.jobs.start();
+    await here.next();
+    await here.deliveries.stop(1);
+    assert.ok((await here.seen(id, "stored")).dueAtMs <= here.channel.serverNowMs());
+  });
+
+  test("with ca, cert and key both sides are verified", { skip: noOpenssl }, async () => {
+    using issued = new Certificates();
+    const { authority, stranger, server, client } = issued;
+    const tls = {
+      ca: authority.certificate,
+      cert: server.certificate,
+      key: server.key,
+      requestCert: true,
+    };
+    const kind = { repeats: 1, ca: "ca", cert: "cert", key: "key" };
+    const files = { ca: authority.certificate, cert: client.certificate, key: client.key };
+    await using trusting = await deliveryWorld({ kind, files, tls });
+    await trusting.jobs.start();
+    (await trusting.next()).answer({ delete: true });
+    await trusting.finished();
+    await using wary = await deliveryWorld({
+      kind,
+      files: { ...files, ca: stranger.certificate },
+      tls,
+    });
+    assert.match((await wary.seen(await wary.jobs.start(), "dead")).lastError ?? "", /certificate/);
+  });
+});
+
+suite("handlers over HTTP: tasks", () => {
+  test("a queue is waited for; its task is posted under one id until a 2xx acknowledges it", async () => {
+    await using here = await deliveryWorld();
+    assert.match(here.warnings.join(), /queue "mails" waits: there is no queue/);
+    const mails = here.db.queue("mails");
+    await mails.create();
+    const { task } = await mails.push("hello");
+    const first = await here.next();
+    first.response.writeHead(500).end("no relay");
+    const second = await here.next();
+    const lease = must(second.data["lease"]);
+    assert.deepEqual(second.data, {
+      queue: "mails",
+      task,
+      attempt: 2,
+      lease,
+      payload: { text: "hello" },
+    });
+    assert.equal(second.headers["webhook-id"], first.headers["webhook-id"]);
+    second.response.writeHead(204).end();
+    await here.deliveries.stop(60_000);
+    assert.deepEqual(await mails.count(), { waiting: 0, delayed: 0, leased: 0, dead: 0 });
+  });
+});

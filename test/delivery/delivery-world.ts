@@ -1,0 +1,114 @@
+/** A node in memory that delivers, by a real configuration, to a real HTTP server of the test. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import * as http from "node:http";
+import * as https from "node:https";
+import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
+import { must } from "../../src/base/assert.ts";
+import { silentLogger } from "../../src/base/logger.ts";
+import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
+import { NodeNetwork } from "../../src/base/node-network.ts";
+import { SystemClock } from "../../src/base/system-clock.ts";
+import { SystemRandom } from "../../src/base/system-random.ts";
+import { nodeDeliveries } from "../../src/cli/node-deliveries.ts";
+import { Truba } from "../../src/client/truba.ts";
+import { LocalChannel } from "../../src/node/local-channel.ts";
+import { Node } from "../../src/node/node.ts";
+import { load } from "../cli/configuration-fixture.ts";
+import { eventually } from "../processes/fixtures/eventually.ts";
+
+/** A request that waits for the test's answer. */
+export interface Received {
+  readonly headers: Record<string, string>;
+  readonly body: string;
+  readonly data: { session: string; epoch: number; attempt: number } & Record<string, unknown>;
+  readonly response: http.ServerResponse;
+  answer(next: object): void;
+}
+
+interface WorldOptions {
+  /** Settings of the kind `job` beside its number and handler. */
+  readonly kind?: Readonly<Record<string, string | number>>;
+  readonly files?: Readonly<Record<string, string>>;
+  readonly tls?: https.ServerOptions;
+}
+
+/** The kind `job` and the queue `mails` have the same handler. */
+export async function deliveryWorld({ kind, files = {}, tls }: WorldOptions = {}) {
+  const inbox: Received[] = [];
+  const receive = (request: http.IncomingMessage, response: http.ServerResponse): void =>
+    void text(request).then(
+      (body) => {
+        const { data } = JSON.parse(body) as Pick<Received, "data">;
+        const headers = request.headers as Record<string, string>;
+        inbox.push({
+          headers,
+          body,
+          data,
+          response,
+          answer: (next) => response.end(JSON.stringify(next)),
+        });
+      },
+      () => {},
+    );
+  const server = tls === undefined ? http.createServer(receive) : https.createServer(tls, receive);
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { port } = server.address() as AddressInfo;
+  const common = {
+    handler: `${tls === undefined ? "http" : "https"}://127.0.0.1:${port}/`,
+    delay: 0,
+  };
+  const settings = {
+    sessions: { job: { number: 1, ...common, ...kind } },
+    queues: { mails: common },
+  };
+  const { sections, problems } = load({ file: JSON.stringify(settings), others: files });
+  assert.deepEqual(problems, []);
+  const warnings: string[] = [];
+  const logger = { ...silentLogger, warn: (_: object, line: string) => void warnings.push(line) };
+  const world = { clock: new SystemClock(), random: new SystemRandom(), logger };
+  const node = await Node.open(
+    { ...world, files: new MemoryFileSystem(), network: new NodeNetwork() },
+    { dataDirectory: "memory", walSegmentBytes: 1_048_576, kinds: sections.sessions },
+  );
+  const deliveries = nodeDeliveries(node, world, sections.handlers);
+  deliveries.run();
+  const channel = new LocalChannel(node, world.clock, () => node.stop());
+  const db = new Truba(channel, world);
+  const jobs = db.sessions("job");
+  return {
+    db,
+    channel,
+    jobs,
+    deliveries,
+    inbox,
+    warnings,
+    async next(): Promise<Received> {
+      await eventually(
+        () => inbox.length > 0,
+        () => "no request came",
+      );
+      return must(inbox.shift());
+    },
+    finished: () =>
+      eventually(
+        async () => (await jobs.list()).length === 0,
+        () => "sessions are left",
+      ),
+    /** Waits until the session has this state. */
+    async seen(id: string, state: string) {
+      await eventually(
+        async () => (await jobs.get(id)).state === state,
+        () => `it is not ${state}`,
+      );
+      return jobs.get(id);
+    },
+    async [Symbol.asyncDispose]() {
+      await deliveries.stop(0);
+      await db.close();
+      server.closeAllConnections();
+      server.close();
+    },
+  };
+}

@@ -1,0 +1,56 @@
+/** Handlers over HTTP with real processes. `npm run test:long` has the rounds with 10,000 sessions. */
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { suite, test } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { connect } from "../../src/client/connect.ts";
+import { handlerSecret } from "./fixtures/delivering-nodes.ts";
+import { eventually } from "./fixtures/eventually.ts";
+import { handlerRounds } from "./fixtures/handler-rounds.ts";
+import { ServerProcess, TemporaryDirectory, freePort, notBuilt, run } from "./fixtures/program.ts";
+
+const root = join(import.meta.dirname, "..", "..");
+
+suite("handlers over HTTP", { skip: notBuilt }, () => {
+  test("the example of docs/handlers.md finishes a session; a kind without takers is shown", async (t) => {
+    const page = readFileSync(join(root, "docs", "handlers.md"), "utf8");
+    const example = join(root, "examples", "handler.mjs");
+    assert.ok(page.includes(readFileSync(example, "utf8")), "the page has the example as it is");
+    using place = new TemporaryDirectory();
+    const directory = place.path;
+    const port = String(await freePort());
+    const settings = must(/```yaml\n(.*?)```/s.exec(page)?.[1]).replace("3000", port);
+    writeFileSync(join(directory, "truba.yaml"), `${settings}  report:\n    number: 2\n`);
+    writeFileSync(join(directory, "checkout.secret"), `${handlerSecret}\n`);
+    const { stdout: checked } = await run(["config", "check"], { directory });
+    assert.match(checked, /kind checkout +http:\S+\/checkout +signature +30 +16/);
+    assert.match(checked, /kind report +taken by programs/);
+
+    const handler = spawn(process.execPath, [example, "checkout.secret", port], { cwd: directory });
+    t.after(() => handler.kill("SIGKILL"));
+    await once(handler.stdout, "data");
+    let printed = "";
+    handler.stdout.on("data", (chunk: Buffer) => (printed += chunk.toString()));
+    await using node = await ServerProcess.start({ directory, data: "data", http: "127.0.0.1:0" });
+    await using db = await connect(node.address);
+    await db.sessions("report").start();
+    const id = await db.sessions("checkout").start("pear");
+    await eventually(
+      async () => printed.includes("done") && (await db.sessions("checkout").list()).length === 0,
+      () => printed + node.stderr,
+    );
+    assert.equal(printed, `${id} charged\n${id} shipped\n${id} done\n`);
+    assert.equal((await node.end("SIGTERM")).code, 0);
+  });
+
+  test("one node under kill -9: each session is finished once in effect, none early", async (t) => {
+    t.diagnostic(await handlerRounds({ nodes: 1, rounds: 1, sessions: 200 }));
+  });
+
+  test("three nodes, kill leader mid-session: the others finish each session once", async (t) => {
+    t.diagnostic(await handlerRounds({ nodes: 3, rounds: 1, sessions: 200 }));
+  });
+});
