@@ -30,6 +30,8 @@ export interface ValueOutcome {
   readonly kind: "value";
   readonly version: number;
   readonly value: Buffer | undefined;
+  /** Log time at which the record expires, if it does. */
+  readonly expiresAtMs?: number;
 }
 
 /** Every error inside the server, from the machine to the socket, also of what never became an operation. Callers of the library get a TrubaError. */
