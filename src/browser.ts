@@ -85,6 +85,7 @@ export type {
   Verdict,
   VerdictOf,
 } from "./protocol/documents.ts";
+export type { KeyPlace, ListedNode } from "./protocol/heartbeat.ts";
 export type {
   Int64,
   KindInfo,

@@ -8,6 +8,7 @@ import { bytesText } from "./documents/words.js";
  * @typedef {{ partition: number, role: string, term: number, position: number, committed: number, rows: number, bytes: number, checkpoint: number }} Partition
  * @typedef {{ queue: string, implementation: string, order: string, paused: boolean, waiting: number, delayed: number, leased: number, dead: number, payloadBytes: number, nextPushedAtMs: number }} Queue
  * @typedef {{ kind: string, closed: boolean, active: number, stored: number, dead: number }} Kind
+ * @typedef {{ name: string, address: string, http?: string, role: string, self: boolean, up: boolean, votes: boolean, term: number, lag: number }} Member
  * @typedef {object} Status
  * @property {string} cluster
  * @property {string} node
@@ -25,6 +26,7 @@ import { bytesText } from "./documents/words.js";
  * @property {number} records
  * @property {Record<string, number>} tasks
  * @property {Record<string, number>} sessions
+ * @property {readonly Member[]} nodes
  * @property {readonly Partition[]} partitions
  * @property {number} queuesCount
  * @property {readonly Queue[]} queues
@@ -250,6 +252,25 @@ function showSessions({ kinds, sessions }) {
 }
 
 /** @param {Status} status */
+function showNodes({ nodes }) {
+  element("nodes-card").hidden = nodes.length < 2;
+  element("nodes-count").textContent =
+    `${nodes.filter(({ up }) => up).length} of ${nodes.length} up`;
+  fillTable(
+    "nodes",
+    nodes.map((node) => [
+      { text: node.self ? `${node.name} (this one)` : node.name, heading: true },
+      { text: node.up ? node.role : "down", bad: !node.up },
+      { text: node.votes ? "yes" : "no" },
+      { text: node.address || "–" },
+      { text: node.http ?? "–" },
+      number(node.term),
+      number(node.lag),
+    ]),
+  );
+}
+
+/** @param {Status} status */
 function showPartitions({ partitions }) {
   const led = partitions.filter(({ role }) => role === "leader").length;
   element("partitions-count").textContent = `${partitions.length}, ${led} led here`;
@@ -282,6 +303,7 @@ function show(status) {
   element("warning").hidden = status.warning === undefined;
   element("warning").textContent = status.warning ?? "";
   showFacts(status);
+  showNodes(status);
   showCommands(status);
   showQueues(status);
   showSessions(status);

@@ -88,7 +88,7 @@ export function loadConfiguration(given: ConfigurationSources): LoadedConfigurat
     values: layers.problems.length === 0 ? layers.all() : undefined,
     sections,
     tls,
-    peerToken: peerToken ?? clusterSecret,
+    peerToken,
     clusterSecret,
     problems: layers.problems,
     sources: layers.sources,

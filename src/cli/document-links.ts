@@ -1,12 +1,13 @@
-/** The links of a node that serves: its peers by the configuration, and whoever connects to its HTTP port. */
+/** The links of a node that serves: its peers by the configuration, the members of its cluster, and whoever connects to its HTTP port. */
 import type { Environment } from "../base/environment.ts";
 import type { TlsFiles } from "../base/node-tls.ts";
-import { Links } from "../documents/links/links.ts";
+import { defaultDocument } from "../documents/document-name.ts";
+import { type ClusterPeers, Links } from "../documents/links/links.ts";
 import type { Node } from "../node/node.ts";
 import { documentUpgrades } from "../server/websocket/document-upgrades.ts";
 import { Upgrades } from "../server/websocket/upgrades.ts";
 import { WebSocketDialer } from "../server/websocket/web-socket-dialer.ts";
-import { isLoopback } from "./address.ts";
+import { addressText, isLoopback } from "./address.ts";
 import { peerTrust } from "./cluster-options.ts";
 import type { Configuration } from "./options.ts";
 
@@ -16,6 +17,8 @@ export interface DocumentLinksParts {
   readonly peers: Configuration["documentPeers"];
   /** The secret that peers are shown. */
   readonly token: string | undefined;
+  /** Shown to members of the cluster, and to no other peer. */
+  readonly clusterSecret?: string | undefined;
   readonly tls: TlsFiles | undefined;
 }
 
@@ -33,7 +36,28 @@ export function documentLinks(parts: DocumentLinksParts): {
   }
   const trust = tls && peerTrust(tls);
   const dialer = new WebSocketDialer({ token, trust });
-  const links = new Links({ exchange: node.documents, dialer, clock, random, logger, peers });
+  const cluster = {
+    dialer: new WebSocketDialer({ token: parts.clusterSecret ?? token, trust }),
+    members: () => otherMembers(node, tls !== undefined),
+  };
+  const links = new Links({
+    exchange: node.documents,
+    dialer,
+    clock,
+    random,
+    logger,
+    peers,
+    cluster,
+  });
   const upgrades = new Upgrades({ routes: documentUpgrades(links), clock, logger });
   return { links, upgrades };
+}
+
+/** Those that have an HTTP port. All nodes of a cluster speak TLS, or none. */
+function otherMembers({ cluster }: Node, tls: boolean): ReturnType<ClusterPeers["members"]> {
+  return cluster.nodes().flatMap(({ isSelf, name, http }) => {
+    if (isSelf || http === undefined) return [];
+    const peer = { ...http, tls, document: defaultDocument, text: addressText(http) };
+    return [{ source: name, peer }];
+  });
 }

@@ -31,6 +31,20 @@ const serve = program
   });
 for (const flag of configurationFlags()) serve.addOption(flag);
 
+program
+  .command("dev")
+  .description("run a cluster on this machine until Ctrl-C")
+  .argument("[FLAGS...]", "flags of serve, for every node")
+  .option("--nodes <N>", "how many nodes", "3")
+  .option("--data <DIR>", "holds a folder for each node", "./data-dev")
+  .option("--port <PORT>", "the first node's client port; the others follow", "8765")
+  .option("--http-port <PORT>", "the first node's HTTP port; the others follow", "8080")
+  .allowUnknownOption()
+  .action(async (flags, options) => {
+    const { runDev } = await import("./dev.ts");
+    await runDev(options, flags);
+  });
+
 const status = program
   .command("status")
   .description("what a running node says of itself")
@@ -39,6 +53,17 @@ const status = program
 withReachFlags(status).action(async (options) => {
   const { runStatus } = await import("./status.ts");
   await runStatus(options);
+});
+
+const where = program
+  .command("where")
+  .description("the nodes of a key, the leader first")
+  .argument("<KEY>", "a record's key, or a queue's name")
+  .option("-a, --address <HOST:PORT>", "any node's client port", "127.0.0.1:8765")
+  .option("--json", "print one line of JSON", false);
+withReachFlags(where).action(async (key, options) => {
+  const { runWhere } = await import("./where.ts");
+  await runWhere(key, options);
 });
 
 const set = program

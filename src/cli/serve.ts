@@ -143,7 +143,14 @@ async function serve(parts: {
   const origins = values.httpOrigins ?? [];
   const freeBytes = (): number => environment.files.freeBytesSync(values.data);
   const peers = values.documentPeers;
-  const { links, upgrades } = documentLinks({ node, environment, peers, token: peerToken, tls });
+  const { links, upgrades } = documentLinks({
+    node,
+    environment,
+    peers,
+    token: peerToken,
+    clusterSecret: loaded.clusterSecret,
+    tls,
+  });
   const http =
     values.http === "off"
       ? undefined

@@ -1,11 +1,12 @@
 /** `truba status`: what a running node says of itself, as a short table for people or as JSON. */
 import { errorText } from "../base/errors.ts";
+import type { MemberStatus } from "../protocol/heartbeat.ts";
 import { RespError } from "../protocol/resp-reply.ts";
 import type { RespReply } from "../protocol/resp-reply.ts";
 import { parseAddress } from "./address.ts";
 import { badUsageExitCode, CommandFailure } from "./command-failure.ts";
 import { shown } from "../base/shown-value.ts";
-import { jsonLine, pairsText } from "./output.ts";
+import { jsonLine, pairsText, tableText } from "./output.ts";
 import { networkOf, tokenOf } from "./reach.ts";
 import type { ReachFlags } from "./reach-flags.ts";
 import { refusalHint, silenceHint } from "./reach-hint.ts";
@@ -24,6 +25,7 @@ interface Status {
   readonly address: string;
   readonly info: Readonly<Record<string, string | number>>;
   readonly heartbeat: Readonly<Record<string, unknown>>;
+  readonly nodes: readonly MemberStatus[];
   readonly partitions: readonly PartitionStatus[];
 }
 
@@ -54,23 +56,25 @@ async function readStatus(options: StatusOptions): Promise<Status> {
   const network = networkOf(options);
   let replies: readonly RespReply[];
   try {
-    replies = await ask(network, address, commands, answerMaxMs);
+    replies = await ask(network, address, [...commands, ["TRUBA.NODES"]], answerMaxMs);
   } catch (error) {
     const text = errorText(error);
     throw new CommandFailure(`no node answers at ${text}\n${silenceHint(text)}`);
   }
-  for (const [at, reply] of replies.entries()) {
+  // Version 0.3.0 does not know the last one.
+  for (const [at, reply] of replies.slice(0, -1).entries()) {
     if (!(reply instanceof RespError)) continue;
     const answer = shown(`${reply.code} ${reply.text}`);
     const hint = refusalHint(reply.code);
     if (hint !== "") throw new CommandFailure(`the node at ${given} refuses: ${answer}${hint}`);
     throw new CommandFailure(`${given} answers ${commands[at]?.[0]} with ${answer}: it is no node`);
   }
-  const [info = null, heartbeat = null, digests = null] = replies.slice(login.length);
+  const [info = null, heartbeat = null, digests = null, nodes] = replies.slice(login.length);
   const status = {
     address: given,
     info: infoOf(info),
     heartbeat: recordOf(heartbeat),
+    nodes: Array.isArray(nodes) ? (nodes.map(recordOf) as unknown as MemberStatus[]) : [],
     partitions: partitionsOf(digests),
   };
   if (status.info["truba_version"] === undefined)
@@ -92,6 +96,9 @@ function infoOf(reply: RespReply): Status["info"] {
   return info;
 }
 
+/** RESP2 sends these booleans as numbers. */
+const flagNames = ["ready", "self", "up", "votes"];
+
 /** A map, which RESP2 sends as a flat array, as an object; so are the maps in it. */
 function recordOf(reply: RespReply): Readonly<Record<string, unknown>> {
   const pairs = new Map<string, unknown>();
@@ -101,6 +108,7 @@ function recordOf(reply: RespReply): Readonly<Record<string, unknown>> {
     for (let at = 0; at + 1 < reply.length; at += 2)
       pairs.set(textOf(reply[at] ?? null), plainOf(reply[at + 1] ?? null));
   }
+  for (const name of flagNames) if (pairs.has(name)) pairs.set(name, Boolean(pairs.get(name)));
   return Object.fromEntries(pairs);
 }
 
@@ -130,16 +138,19 @@ function textOf(reply: RespReply): string {
   return typeof reply === "string" ? reply : "";
 }
 
-function statusText({ address, info, heartbeat, partitions }: Status): string {
+function statusText({ address, info, heartbeat, nodes, partitions }: Status): string {
   const number = (name: string): number => Number(info[name] ?? 0);
   const bytes = (name: string): string => bytesText(number(name));
   const operations = partitions.reduce((sum, partition) => sum + partition.number, 0);
   const pairs: [string, string | number][] = [
     ["Node", `${info["truba_node"]} of cluster ${info["truba_cluster"]}, at ${address}`],
     ["Version", `${info["truba_version"]}`],
-    ["Condition", conditionText(String(info["truba_condition"]))],
+    ["Condition", conditionText(String(info["truba_condition"]), heartbeat["ready"] !== false)],
     ["Uptime", durationText(number("uptime_in_seconds"))],
-    ["Role", `${roleOf(heartbeat)} of ${partitions.length} partitions`],
+    [
+      "Role",
+      roleText(Number(info["truba_partitions_led"] ?? partitions.length), partitions.length),
+    ],
     ["Records", number("truba_records")],
     ["Operations", operations],
     ["Connections", `${number("connected_clients")} of at most ${number("maxclients")}`],
@@ -160,19 +171,33 @@ function statusText({ address, info, heartbeat, partitions }: Status): string {
   ];
   const { warning } = heartbeat;
   if (typeof warning === "string") pairs.push(["Warning", warning]);
-  return pairsText(pairs);
+  return pairsText(pairs) + (nodes.length > 1 ? `\n${nodesText(nodes)}` : "");
 }
 
-/** How this node stands to its partitions: it is the first and only one of the heartbeat. */
-function roleOf(heartbeat: Status["heartbeat"]): string {
-  const nodes: unknown = heartbeat["nodes"];
-  const first: unknown = Array.isArray(nodes) ? nodes[0] : undefined;
-  const role: unknown =
-    typeof first === "object" && first !== null && "role" in first ? first.role : undefined;
-  return typeof role === "string" ? role : "unknown";
+function roleText(led: number, all: number): string {
+  if (led === 0) return `follower of ${all} partitions`;
+  return `leader of ${led} partitions${led === all ? "" : `, follower of ${all - led}`}`;
 }
 
-function conditionText(condition: string): string {
+function nodesText(nodes: readonly MemberStatus[]): string {
+  return tableText(
+    [
+      ...["node", "address", "role", "votes"].map((title) => ({ title, align: "left" as const })),
+      ...["term", "lag"].map((title) => ({ title, align: "right" as const })),
+    ],
+    nodes.map(({ name, address, up, role, votes, term, lag }) => [
+      name,
+      address || "-",
+      up ? role : "down",
+      votes ? "yes" : "no",
+      String(term),
+      String(lag),
+    ]),
+  );
+}
+
+function conditionText(condition: string, isReady: boolean): string {
+  if (condition === "serving" && !isReady) return "not ready: it has no leader, or is catching up";
   if (condition === "diskfull") return "disk full: writes are refused, reads go on";
   if (condition === "serving") return "serving, disk has space";
   return condition;

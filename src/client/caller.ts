@@ -120,10 +120,10 @@ export class Caller {
     }
   }
 
-  /** Does what a channel needs before its first call, as often as it takes. */
-  async reach(ready: (untilMs?: number) => Promise<void>): Promise<void> {
+  /** Asks a channel something that is no verb and changes nothing, as often as it takes. */
+  reach<T>(ask: (untilMs?: number) => Promise<T>, signal?: AbortSignal): Promise<T> {
     const endMs = this.#endMs(0);
-    await ready().catch((error: unknown) => this.#again(ready, error, { endMs }));
+    return ask().catch((error: unknown) => this.#again(ask, error, { signal, endMs }));
   }
 
   /** Does several as one atomic group, as {@link Channel.atomic}. */
@@ -253,16 +253,26 @@ export class Caller {
     const change = { document: request.document, mark, sentMs: channel.serverNowMs() };
     const options = callOptions(undefined, limited.signal);
     const endMs = this.#endMs(0);
-    try {
-      return await channel.document("doc.patch", marked, options);
-    } catch (error) {
-      const again = async (untilMs: number): Promise<DocumentResponseOf<"doc.patch">> => {
-        const bounded = { ...options, untilMs };
-        const found = await findChange(channel, change, bounded);
-        return found ?? channel.document("doc.patch", marked, bounded);
-      };
-      return await this.#again(again, error, { signal: limited.signal, endMs });
-    }
+    // `channel.moves` when an attempt was first left unanswered.
+    let lostAt: number | undefined;
+    const send = (given: CallOptions): Promise<DocumentResponseOf<"doc.patch">> => {
+      const { moves } = channel;
+      return channel.document("doc.patch", marked, given).catch((error: unknown) => {
+        if (!isRefusal(error)) lostAt ??= moves;
+        throw error;
+      });
+    };
+    const again = async (untilMs: number): Promise<DocumentResponseOf<"doc.patch">> => {
+      const found = await findChange(channel, change, { ...options, untilMs });
+      if (found !== undefined) return found;
+      // The lost node may hold the change and pass it on later. So it is only looked for.
+      if (lostAt !== undefined && lostAt !== channel.moves)
+        throw new TrubaError("UNKNOWNOUTCOME", "the node that got the change does not answer");
+      return send({ ...options, untilMs });
+    };
+    return send(options).catch((error: unknown) =>
+      this.#again(again, error, { signal: limited.signal, endMs }),
+    );
   }
 
   /** Before the attempt that follows `attempts` failures, of whom the last was `error`. */

@@ -7,6 +7,7 @@ import { HeldSet, type ProcessHold } from "../base/process-hold.ts";
 import type { Random } from "../base/random.ts";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { Json } from "../base/json.ts";
+import type { KeyPlace } from "../protocol/heartbeat.ts";
 import type { QueueStats } from "../protocol/requests.ts";
 import { Caller, type CallLimits, limitNames, writeNames, type WriteOptions } from "./caller.ts";
 import type { Channel } from "./channel.ts";
@@ -167,6 +168,21 @@ export class Truba implements AsyncDisposable {
   async documents(options?: ListOptions): Promise<readonly string[]> {
     const { signal, ...request } = optionsOf(options, listNames, "documents");
     return (await this.#caller.document("doc.list", request, { signal })).names;
+  }
+
+  /**
+   * Slot, partition and nodes of a record's key or a queue's name, the leader first. The key need
+   * not exist. Rejects with BADKEY if it cannot be one.
+   */
+  async where(key: string, options?: CallLimits): Promise<KeyPlace> {
+    const { signal } = optionsOf(options, limitNames, "where");
+    nameGiven(key, "the key");
+    const { channel } = this.#caller;
+    return this.#caller.reach((untilMs) => {
+      if (channel.where === undefined)
+        throw new TrubaError("NOTSUPPORTED", "this channel knows no nodes");
+      return channel.where(key, { ...(signal && { signal }), ...(untilMs && { untilMs }) });
+    }, signal);
   }
 
   /**

@@ -13,6 +13,8 @@ import type {
 } from "../client/channel.ts";
 import type { DocumentService } from "../documents/vocabulary.ts";
 import type { Owner } from "../machines/owner.ts";
+import { recordKey } from "../machines/records/record-request.ts";
+import type { KeyPlace } from "../protocol/heartbeat.ts";
 import type {
   AnyDocumentRequest,
   DocumentRequestOf,
@@ -28,6 +30,7 @@ import type {
   Verb,
 } from "../protocol/requests.ts";
 import { callDocument } from "./document-call.ts";
+import { placeOfSlot, type PlacingNode } from "./key-place.ts";
 import type { Requests } from "./requests.ts";
 import type { TakeSubscription } from "./takes.ts";
 
@@ -35,12 +38,13 @@ import type { TakeSubscription } from "./takes.ts";
 const turnCalls = 1_024;
 
 /** The node, as the channel to it sees it. */
-export interface LocalNode {
+export interface LocalNode extends PlacingNode {
   readonly requests: Requests;
   readonly documents: DocumentService;
 }
 
 export class LocalChannel implements Channel {
+  readonly #node: PlacingNode;
   readonly #requests: Requests;
   readonly #documents: DocumentService;
   readonly #clock: Clock;
@@ -57,12 +61,9 @@ export class LocalChannel implements Channel {
   #closed = false;
 
   /** `onClose` ends what the channel is to: the node, if it was opened for it. */
-  constructor(
-    { requests, documents }: LocalNode,
-    clock: Clock,
-    onClose: () => Promise<void>,
-    hold?: ProcessHold,
-  ) {
+  constructor(node: LocalNode, clock: Clock, onClose: () => Promise<void>, hold?: ProcessHold) {
+    const { requests, documents } = node;
+    this.#node = node;
     this.#requests = requests;
     this.#documents = documents;
     this.#clock = clock;
@@ -158,6 +159,11 @@ export class LocalChannel implements Channel {
     } finally {
       this.#hold?.give();
     }
+  }
+
+  async where(key: string): Promise<KeyPlace> {
+    this.#mustBeOpen();
+    return placeOfSlot(this.#node, recordKey(key).slot);
   }
 
   watch(document: string, sink: WatchSink): Watching {

@@ -11,6 +11,16 @@ export interface ListedNode {
   readonly http?: string;
 }
 
+/** A member as status shows it. */
+export interface MemberStatus extends ListedNode {
+  readonly self: boolean;
+  readonly up: boolean;
+  readonly votes: boolean;
+  readonly term: number;
+  /** Committed entries that it has not applied. */
+  readonly lag: number;
+}
+
 /** The answer to HEARTBEAT. */
 export interface Heartbeat {
   readonly cluster: string;
@@ -34,6 +44,9 @@ export interface KeyPlace {
   /** The partition's leader first; as many as `Created (n replicas)` counts. */
   readonly nodes: readonly ListedNode[];
 }
+
+/** So long `Created (n replicas)` waits for copies beyond the majority that has the write. */
+export const replicasWaitMs = 50;
 
 /** Warehouse's warning, if fewer nodes are up than the replication factor. */
 export function sizeWarning(size: number, replicationFactor: number): string | undefined {

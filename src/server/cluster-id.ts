@@ -2,6 +2,6 @@
 import type { Identity } from "../node/identity.ts";
 
 /** A node's, which keeps it for ever: its number and the beginning of its cluster's id. */
-export function clusterIdText(identity: Identity): string {
-  return `${identity.nodeId.toString(16).padStart(16, "0")}${identity.clusterId.slice(0, 24)}`;
+export function clusterIdText(identity: Identity, nodeId = identity.nodeId): string {
+  return `${nodeId.toString(16).padStart(16, "0")}${identity.clusterId.slice(0, 24)}`;
 }

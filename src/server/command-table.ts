@@ -38,6 +38,7 @@ export function commandTable(): readonly Command[] {
     commandCommand(() => table),
     configCommand,
     ...serverCommands,
+    ...nodeCommands,
     clusterCommand,
   ];
   return table;

@@ -1,37 +1,68 @@
-/** HEARTBEAT: what a client needs to find its way, answered locally and without a quorum. */
+/** A node's answers about its cluster and its own readiness: from memory, without a majority. */
+import { TrubaError } from "../base/errors.ts";
+import type { KnownNode } from "../cluster/cluster-view.ts";
+import { errorOf } from "../machines/outcome.ts";
+import { listedNode } from "../node/key-place.ts";
+import type { Node } from "../node/node.ts";
+import { type Heartbeat, type MemberStatus, sizeWarning } from "../protocol/heartbeat.ts";
 import type { ServerContext } from "./server-context.ts";
 
-export interface Heartbeat {
-  readonly cluster: string;
-  /** Known nodes in join order, this one included. */
-  readonly nodes: readonly { readonly address: string; readonly role: "leader" | "follower" }[];
-  readonly replicationFactor: number;
-  /** Log time, ms since 1970: leases end by it. */
-  readonly timeMs: number;
-  /** Set while fewer nodes are known than somebody has asked copies for. */
-  readonly warning?: string;
-}
+export { addressText } from "../client/addresses.ts";
 
-export function heartbeatOf(context: ServerContext): Heartbeat {
-  const { identity } = context.node;
-  const nodes = [{ address: addressText(context.advertised), role: "leader" as const }];
-  const replicationFactor = identity.replicationFactor.among(nodes.length);
-  const heartbeat = {
-    cluster: identity.clusterName,
-    nodes,
-    replicationFactor,
-    timeMs: context.node.requests.logTimeMs,
-  };
-  if (nodes.length >= replicationFactor) return heartbeat;
+export function heartbeatOf({ node, advertised }: ServerContext): Heartbeat {
+  const { replicationFactor } = node.cluster;
+  const members = node.cluster.nodes();
+  const up = members.filter(({ isUp }) => isUp);
+  const warning =
+    sizeWarning(up.length, replicationFactor) ?? votersWarning(members, replicationFactor);
   return {
-    ...heartbeat,
-    warning: `cluster size (${nodes.length}) is smaller than a replication factor (${replicationFactor})!`,
+    cluster: node.identity.clusterName,
+    nodes: up.map((known) => listedNode(known, advertised)),
+    replicationFactor,
+    timeMs: node.requests.logTimeMs,
+    ...(warning === undefined ? {} : { warning }),
+    clusterId: node.identity.clusterId,
+    ready: unready(node) === undefined,
   };
 }
 
-/** HOST:PORT, an IPv6 host in brackets. */
-export function addressText(address: { readonly host: string; readonly port: number }): string {
-  return address.host.includes(":")
-    ? `[${address.host}]:${address.port}`
-    : `${address.host}:${address.port}`;
+/** All members in the order of joining, dead ones included. */
+export function membersOf({ node, advertised }: ServerContext): readonly MemberStatus[] {
+  return node.cluster.nodes().map((known) => {
+    const { isSelf: self, isUp: up, votes, term, lag } = known;
+    return Object.assign(listedNode(known, advertised), { self, up, votes, term, lag });
+  });
+}
+
+/** Why the node is not ready, if so: it, or one of its partitions, takes no requests. */
+export function unready(node: Node): TrubaError | undefined {
+  switch (node.condition) {
+    case "diskfull": {
+      const refusal = node.partitions[0]?.refusal;
+      return refusal && errorOf(refusal.outcome);
+    }
+    case "draining":
+      return new TrubaError("SHUTTINGDOWN", "the node is stopping", { retryAfterMs: 1_000 });
+    case "stopped":
+      return new TrubaError("STOPPED", "the node has stopped");
+    case "serving":
+      break;
+    default:
+      node.condition satisfies never;
+  }
+  for (const partition of node.partitions) {
+    const refusal = partition.admit();
+    if (refusal !== undefined) return errorOf(refusal);
+  }
+  return undefined;
+}
+
+function votersWarning(members: readonly KnownNode[], factor: number): string | undefined {
+  const voters = members.filter(({ votes }) => votes);
+  const up = voters.filter(({ isUp }) => isUp).length;
+  if (voters.length > 0 && up * 2 <= voters.length)
+    return `a majority is missing: ${up} of ${voters.length} voting nodes can be reached`;
+  if (voters.length === 1 && members.length === 2 && factor > 1)
+    return `of two nodes only ${voters[0]?.name} votes, and writes stop if it dies; add a third`;
+  return undefined;
 }

@@ -1,9 +1,9 @@
 /**
  * One connection of the line protocol: `VERB key rest-of-line` in, one line out. The value of SET is the raw rest of its line.
  *
- *     SET key value     Created (1 replicas) | Updated (1 replicas)
+ *     SET key value     Created (n replicas) | Updated (n replicas)
  *     GET key           the value | Not found
- *     DELETE key        Deleted (1 replicas) | Not found
+ *     DELETE key        Deleted (n replicas) | Not found
  *     HEARTBEAT         one line of JSON
  *     PING              PONG
  *     AUTH token        OK
@@ -13,6 +13,7 @@
 import { limits } from "../base/limits.ts";
 import type { Address, Connection } from "../base/network.ts";
 import { type ErrorOutcome, type Outcome, done, errorOutcome } from "../machines/outcome.ts";
+import { replicasWaitMs } from "../protocol/heartbeat.ts";
 import { LineDecoder } from "../protocol/line-decoder.ts";
 import { LineRequest } from "../protocol/line-request.ts";
 import type { NeededRole } from "./access.ts";
@@ -291,18 +292,34 @@ export class LineSession implements ListedSession {
     this.#order.write(operation.slot, this.#flow.queue.length);
     const { queue } = this.#flow;
     const partition = this.#context.node.partitionOf(operation.slot);
-    partition.submit(operation, queue, queue.expect(this.#render), requestId);
+    const { cluster } = this.#context.node;
+    let { replicas } = cluster;
+    const tag = queue.expect((outcome) => this.#render(outcome, replicas));
+    // The words count all holders, so copies beyond the majority get a moment.
+    const counting = {
+      settle: (_tag: number, outcome: Outcome): void => {
+        const count = cluster.holders(partition.id).length;
+        void cluster.replicated({ count, timeoutMs: replicasWaitMs }).then((held) => {
+          replicas = Math.max(replicas, Math.min(count, held));
+          queue.settle(tag, outcome);
+          this.flush();
+        });
+      },
+    };
+    const isCounted =
+      replicas >= cluster.replicationFactor || replicas >= cluster.holders(partition.id).length;
+    partition.submit(operation, isCounted ? queue : counting, tag, requestId);
   }
 
-  readonly #render = (outcome: Outcome): void => {
+  #render(outcome: Outcome, replicas: number): void {
     if (outcome.kind === "error") this.#reply.error(outcome);
     else if (outcome.kind !== "record")
       this.#reply.error({ text: `unexpected outcome ${outcome.kind}` });
-    else if (outcome.status === "created") this.#reply.line("Created (1 replicas)");
-    else if (outcome.status === "updated") this.#reply.line("Updated (1 replicas)");
-    else if (outcome.status === "deleted") this.#reply.line("Deleted (1 replicas)");
+    else if (outcome.status === "created") this.#reply.line(`Created (${replicas} replicas)`);
+    else if (outcome.status === "updated") this.#reply.line(`Updated (${replicas} replicas)`);
+    else if (outcome.status === "deleted") this.#reply.line(`Deleted (${replicas} replicas)`);
     else this.#reply.line("Not found");
-  };
+  }
 
   #refuse(failed: ErrorOutcome): void {
     this.#flow.queue.inTurn(() => this.#reply.error(failed));

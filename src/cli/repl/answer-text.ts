@@ -6,6 +6,7 @@ import { isUtf8 } from "node:buffer";
 import { RespError } from "../../protocol/resp-reply.ts";
 import type { RespReply } from "../../protocol/resp-reply.ts";
 import { cellText, pairsText, tableText } from "../output.ts";
+import { placeText } from "../where.ts";
 import { type Fields, fieldsOf } from "./reply-fields.ts";
 import type { TypedRequest } from "./typed-line.ts";
 
@@ -29,6 +30,7 @@ export function errorAnswer(text: string): Answer {
 /** What the node answered to the request. */
 export function answerOf(request: TypedRequest, reply: RespReply, screen: Screen): Answer {
   if (reply instanceof RespError) return errorAnswer(reply.text === "" ? reply.code : reply.text);
+  if (request.verb === "WHERE") return { text: placeText(reply), succeeded: true };
   const fields = fieldsOf(reply);
   if (request.verb === "GET") return valueAnswer(fields, screen);
   if (request.verb === "SET" || request.verb === "DELETE") return recordAnswer(fields);

@@ -8,8 +8,10 @@ import { pause } from "../../client/backoff.ts";
 import { Failover, type FailoverOptions } from "../../client/failover.ts";
 import { RequestIds } from "../../client/request-ids.ts";
 import type { Patience, RespLink } from "../../client/resp-link.ts";
+import { replicasWaitMs } from "../../protocol/heartbeat.ts";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import type { ClusterNews } from "./cluster-news.ts";
+import { fieldsOf } from "./reply-fields.ts";
 import type { TypedRequest } from "./typed-line.ts";
 
 export interface SenderPatience extends Patience {
@@ -103,6 +105,17 @@ export class CommandSender {
     }
   }
 
+  /** The reply to a record's write, with the copies beyond the majority counted too. */
+  async withAllCopies(reply: RespReply): Promise<RespReply> {
+    const fields = fieldsOf(reply);
+    const copies = Number(fields.get("copies") ?? 0);
+    const factor = this.#failover.link?.heartbeat?.replicationFactor ?? 0;
+    if (copies === 0 || copies >= factor) return reply;
+    const others = await this.#line?.ask(["WAIT", `${factor - 1}`, `${replicasWaitMs}`]);
+    if (typeof others !== "number") return reply;
+    return new Map<RespReply, RespReply>(fields).set("copies", Math.min(factor, others + 1));
+  }
+
   /** Asks beside the commands. Rejects when no node is connected, or when it goes. */
   async ask(words: readonly string[]): Promise<RespReply> {
     const reply = await this.#failover.link?.ask(words);
@@ -127,35 +140,35 @@ export class CommandSender {
     let sinceMs = clock.monotonicMs();
     let wasSent = false;
     let losses = 0;
+    let refusals = 0;
     const isLate = (maxMs: number): boolean => clock.monotonicMs() - sinceMs >= maxMs;
     while (!signal.aborted) {
-      const line = await this.#openLine();
+      const { link } = this.#failover;
+      const line = link && (await this.#openLine(link));
       if (signal.aborted) break;
       const reply = await line?.ask(words);
-      if (line === undefined) {
-        const mayCome = this.#failover.link === undefined && !this.#triedAll;
-        if (!mayCome && isLate(wasSent ? patience.outcomeMs : patience.unreachableMs)) break;
+      if (link === undefined) {
+        if (this.#triedAll && isLate(wasSent ? patience.outcomeMs : patience.unreachableMs)) break;
       } else if (reply === undefined) {
-        wasSent = writes;
+        wasSent ||= writes && line !== undefined;
         sinceMs = clock.monotonicMs();
-        if (onlyOnce || ++losses === lossesMaxCount) break;
+        if ((onlyOnce && wasSent) || ++losses === lossesMaxCount) break;
       } else if (reply instanceof RespError) {
         const { code } = reply;
+        if (refusals++ === 0) sinceMs = clock.monotonicMs();
         const passes = passingCodes.has(code) || (openCodes.has(code) && !onlyOnce);
         if (!passes || isLate(patience.unreachableMs)) return wasSent ? afterSent(reply) : reply;
         wasSent ||= writes && openCodes.has(code);
-        if (leavingCodes.has(code)) line.lose("the node is stopping");
+        if (leavingCodes.has(code)) link.lose("the node is stopping");
       } else return reply;
       await pause(clock, retryEveryMs);
     }
     throw new Unanswered(signal.aborted ? "interrupted" : "unreachable", wasSent);
   }
 
-  async #openLine(): Promise<RespLink | undefined> {
-    const { link } = this.#failover;
-    if (link === undefined || this.#line !== undefined) return this.#line;
-    this.#line = await this.#failover.openBeside(link).catch(() => undefined);
-    if (this.#failover.link !== link) this.#hangUp();
+  async #openLine(link: RespLink): Promise<RespLink | undefined> {
+    this.#line ??= await this.#failover.openBeside(link).catch(() => undefined);
+    if (this.#failover.link !== link || this.#line?.isOpen === false) this.#hangUp();
     return this.#line;
   }
 

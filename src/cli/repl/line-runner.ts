@@ -37,7 +37,9 @@ export class LineRunner {
         return this.#attempt(undefined, (signal) => this.#authenticate(typed.secret, signal));
       case "request":
         return this.#attempt(typed, async (signal) => {
-          const answer = answerOf(typed, await this.#client.call(typed, signal), this.#screen);
+          const reply = await this.#client.call(typed, signal);
+          const counted = typed.writes ? await this.#client.withAllCopies(reply) : reply;
+          const answer = answerOf(typed, counted, this.#screen);
           const note = this.#screen.isTerminal ? noteOf(typed) : undefined;
           return note === undefined
             ? answer

@@ -1,10 +1,10 @@
-/** The three verbs of records as people type them here. Their words are those of Warehouse, and the value of SET is the raw rest of the line. */
+/** The verbs of records as people type them here. Their words are those of Warehouse, and the value of SET is the raw rest of the line. */
 
 export interface RecordVerb {
   /** As typed. */
-  readonly name: "SET" | "GET" | "DELETE";
-  /** The command that answers with status and copies. */
-  readonly command: "RECORD.SET" | "RECORD.GET" | "RECORD.DELETE";
+  readonly name: "SET" | "GET" | "DELETE" | "WHERE";
+  /** The command that is sent. */
+  readonly command: "RECORD.SET" | "RECORD.GET" | "RECORD.DELETE" | "TRUBA.WHERE";
   readonly kind: "write" | "read";
   readonly usage: string;
   readonly help: string;
@@ -35,5 +35,13 @@ export const recordVerbs: readonly RecordVerb[] = [
     usage: "DELETE key",
     help: "Deletes a record.",
     answer: "Deleted (n replicas), or Not found",
+  },
+  {
+    name: "WHERE",
+    command: "TRUBA.WHERE",
+    kind: "read",
+    usage: "WHERE key",
+    help: "The nodes of a record.",
+    answer: "slot and partition, then a line for each node, the leader first",
   },
 ];

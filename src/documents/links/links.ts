@@ -25,6 +25,13 @@ export interface LinksParts {
   readonly logger: Logger;
   /** To be dialed. */
   readonly peers: readonly PeerAddress[];
+  readonly cluster?: ClusterPeers;
+}
+
+/** The other members of this node's cluster. They are asked for at each heartbeat. */
+export interface ClusterPeers {
+  readonly dialer: LinkDialer;
+  members(): readonly { readonly source: Source; readonly peer: PeerAddress }[];
 }
 
 /** A connection that was accepted. */
@@ -49,7 +56,11 @@ export class Links implements LinkHost<TrubaLink> {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly run: string;
-  readonly #peers: readonly DialedPeer[];
+  readonly #cluster: ClusterPeers | undefined;
+  readonly #random: Random;
+  #peers: readonly DialedPeer[];
+  /** Those of them that the cluster names, by address. */
+  readonly #members = new Map<string, DialedPeer>();
   readonly #unresolved = new Set<DialedPeer>();
   readonly #accepted = new Map<TrubaLink | PlainPublisher, Accepted>();
   /** Links to Truba nodes that are up, the oldest first. */
@@ -62,7 +73,9 @@ export class Links implements LinkHost<TrubaLink> {
   #stopListening: () => void = () => {};
   #stopped = false;
 
-  constructor({ exchange, dialer, clock, random, logger, peers }: LinksParts) {
+  constructor({ exchange, dialer, clock, random, logger, peers, cluster }: LinksParts) {
+    this.#cluster = cluster;
+    this.#random = random;
     this.exchange = exchange;
     this.clock = clock;
     this.logger = logger;
@@ -82,6 +95,7 @@ export class Links implements LinkHost<TrubaLink> {
     this.#stopListening = this.exchange.onDurable((document) => this.#documentChanged(document));
     this.#beatTimer = this.clock.after(limits.documentHeartbeatMs, () => this.#beat());
     for (const peer of this.#peers) peer.start();
+    this.#followCluster();
   }
 
   /** Closes all links; nothing is dialed or accepted any more. */
@@ -259,6 +273,34 @@ export class Links implements LinkHost<TrubaLink> {
     for (const link of this.#accepted.keys())
       if (link instanceof TrubaLink && !link.isUp) link.beat();
     for (const peer of this.#peers) peer.beat();
+    this.#followCluster();
+  }
+
+  #followCluster(): void {
+    if (this.#cluster === undefined) return;
+    const { dialer } = this.#cluster;
+    const members = this.#cluster.members();
+    for (const [text, dialed] of this.#members) {
+      if (members.some(({ peer }) => peer.text === text)) continue;
+      dialed.stop();
+      this.#members.delete(text);
+      this.#peers = this.#peers.filter((each) => each !== dialed);
+    }
+    for (const { source, peer } of members) {
+      if (this.#members.has(peer.text)) continue;
+      // Finality waits for it by name, so that it can be evicted if it never answers.
+      this.heardOf([source]);
+      const dialed = new DialedPeer({
+        peer,
+        host: this,
+        dialer,
+        random: this.#random,
+        resolved() {},
+      });
+      this.#members.set(peer.text, dialed);
+      this.#peers = [...this.#peers, dialed];
+      dialed.start();
+    }
   }
 
   #showRefused(link: TrubaLink, trouble: string): void {

@@ -1,78 +1,88 @@
-/** CLUSTER: the node as Redis Cluster's clients see it. One node owns all slots. */
+/**
+ * CLUSTER: the nodes as Redis Cluster's clients see them. Every node holds and serves all slots, so
+ * there is one shard and never a MOVED. Its master is the leader of the first partition.
+ */
+import { must } from "../../base/assert.ts";
+import type { Address } from "../../base/network.ts";
+import type { KnownNode } from "../../cluster/cluster-view.ts";
 import { partitionOfSlot, slotOf, slotsCount } from "../../placement/slots.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { errorOutcome } from "../../machines/outcome.ts";
 import { type Call, integerOf, quoted } from "../call.ts";
 import { clusterIdText } from "../cluster-id.ts";
 import type { PlainCommand, Subcommand } from "../command.ts";
+import { unready } from "../heartbeat.ts";
+import { writeResponse } from "../response-writer.ts";
 import type { ServerContext } from "../server-context.ts";
 import { type Session, writeError } from "../session.ts";
 import { container } from "../subcommands.ts";
 
 const lastSlot = slotsCount - 1;
 
-function slots(_call: Call, session: Session, reply: RespWriter): void {
-  const { advertised, node } = session.context;
-  reply.array(1);
-  reply.array(3);
-  reply.integer(0);
-  reply.integer(lastSlot);
-  reply.array(4);
-  reply.bulkText(advertised.host);
-  reply.integer(advertised.port);
-  reply.bulkText(clusterIdText(node.identity));
-  reply.array(0);
+interface ShardNode extends Address {
+  readonly id: string;
+  readonly known: KnownNode;
 }
 
-function shards(_call: Call, session: Session, reply: RespWriter): void {
-  const { advertised, node } = session.context;
-  reply.array(1);
-  reply.map(2);
-  reply.bulkText("slots");
-  reply.array(2);
-  reply.integer(0);
-  reply.integer(lastSlot);
-  reply.bulkText("nodes");
-  reply.array(1);
-  reply.map(7);
-  reply.bulkText("id");
-  reply.bulkText(clusterIdText(node.identity));
-  reply.bulkText("port");
-  reply.integer(advertised.port);
-  reply.bulkText("ip");
-  reply.bulkText(advertised.host);
-  reply.bulkText("endpoint");
-  reply.bulkText(advertised.host);
-  reply.bulkText("role");
-  reply.bulkText("master");
-  reply.bulkText("replication-offset");
-  reply.integer(node.partitions.reduce((sum, { position }) => sum + position, 0));
-  reply.bulkText("health");
-  reply.bulkText("online");
+/** The members that have a client port, the master first. */
+function shardOf({ node, advertised }: ServerContext): readonly ShardNode[] {
+  const leader = node.cluster.holders(0)[0]?.node;
+  const rank = ({ known }: ShardNode): number => (known.node === leader ? 0 : known.isUp ? 1 : 2);
+  const shard = node.cluster.nodes().flatMap((known) => {
+    const address = known.isSelf ? advertised : known.address;
+    const id = clusterIdText(node.identity, known.node);
+    return address === undefined ? [] : [{ host: address.host, port: address.port, id, known }];
+  });
+  return shard.toSorted((a, b) => rank(a) - rank(b));
+}
+
+function slots(_call: Call, { context }: Session, reply: RespWriter): void {
+  const up = shardOf(context).filter(({ known }) => known.isUp);
+  writeResponse([[0, lastSlot, ...up.map(({ host, port, id }) => [host, port, id, []])]], reply);
+}
+
+function shards(_call: Call, { context }: Session, reply: RespWriter): void {
+  const applied = context.node.partitions.reduce((sum, { position }) => sum + position, 0);
+  const members = shardOf(context).map(({ id, host, port, known }, at) => ({
+    id,
+    port,
+    ip: host,
+    endpoint: host,
+    role: at === 0 ? "master" : "replica",
+    "replication-offset": known.isSelf ? applied : applied - known.lag,
+    health: known.isUp ? "online" : "failed",
+  }));
+  writeResponse([{ slots: [0, lastSlot], nodes: members }], reply);
 }
 
 /** Peers come through the client port, so there is no other port to name behind the @. */
-function nodes(_call: Call, session: Session, reply: RespWriter): void {
-  const { advertised, node } = session.context;
-  const address = `${advertised.host}:${advertised.port}@${advertised.port}`;
-  reply.verbatim(
-    "txt",
-    `${clusterIdText(node.identity)} ${address} myself,master - 0 0 1 connected 0-${lastSlot}\n`,
-  );
+function nodes(_call: Call, { context }: Session, reply: RespWriter): void {
+  const shard = shardOf(context);
+  const master = must(shard[0]);
+  const lines = shard.map(({ id, host, port, known: { isSelf, isUp } }, at) => {
+    const flags = `${isSelf ? "myself," : ""}${at === 0 ? "master" : "slave"}${isUp ? "" : ",fail"}`;
+    const state = `0 0 ${master.known.term} ${isUp ? "connected" : "disconnected"}`;
+    const rest = at === 0 ? `- ${state} 0-${lastSlot}` : `${master.id} ${state}`;
+    return `${id} ${host}:${port}@${port} ${flags} ${rest}\n`;
+  });
+  reply.verbatim("txt", lines.join(""));
 }
 
-function info(_call: Call, _session: Session, reply: RespWriter): void {
+function info(_call: Call, { context }: Session, reply: RespWriter): void {
+  const shard = shardOf(context);
+  const { term } = must(shard[0]).known;
+  const isDown = unready(context.node)?.code === "NOQUORUM";
   const lines = [
     "cluster_enabled:1",
-    "cluster_state:ok",
+    `cluster_state:${isDown ? "fail" : "ok"}`,
     `cluster_slots_assigned:${slotsCount}`,
-    `cluster_slots_ok:${slotsCount}`,
+    `cluster_slots_ok:${isDown ? 0 : slotsCount}`,
     "cluster_slots_pfail:0",
-    "cluster_slots_fail:0",
-    "cluster_known_nodes:1",
+    `cluster_slots_fail:${isDown ? slotsCount : 0}`,
+    `cluster_known_nodes:${shard.length}`,
     "cluster_size:1",
-    "cluster_current_epoch:1",
-    "cluster_my_epoch:1",
+    `cluster_current_epoch:${term}`,
+    `cluster_my_epoch:${term}`,
   ];
   reply.verbatim("txt", `${lines.join("\r\n")}\r\n`);
 }
@@ -134,8 +144,11 @@ const subcommands: readonly Subcommand[] = [
     name: "MYSHARDID",
     arity: 2,
     usage: "",
-    help: "Id of this node's shard: that of the node.",
-    run: (_call, session, reply) => reply.bulkText(clusterIdText(session.context.node.identity)),
+    help: "Id of the one shard: that of the first node.",
+    run(_call, session, reply) {
+      const { identity, cluster } = session.context.node;
+      reply.bulkText(clusterIdText(identity, cluster.nodes()[0]?.node));
+    },
   },
   { name: "KEYSLOT", arity: 3, usage: "key", help: "Slot of a key.", run: keySlot },
   {
@@ -170,7 +183,7 @@ const subcommands: readonly Subcommand[] = [
     name: "LINKS",
     arity: 2,
     usage: "",
-    help: "Connections to other nodes: none.",
+    help: "Empty: there is no cluster bus. TRUBA.NODES tells which nodes are heard.",
     run: (_call, _session, reply) => reply.array(0),
   },
 ];
@@ -179,7 +192,7 @@ export const clusterCommand: PlainCommand = container(
   {
     name: "CLUSTER",
     group: "cluster",
-    help: "The node as clients of Redis Cluster see it.",
+    help: "The nodes as clients of Redis Cluster see them.",
     flags: ["loading", "stale"],
   },
   subcommands,

@@ -3,12 +3,11 @@ import { limits } from "../../base/limits.ts";
 import { readReplicationFactor } from "../../node/replication-factor.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { errorOutcome, outcomeOf } from "../../machines/outcome.ts";
-import { type Call, textOf } from "../call.ts";
-import type { PlainCommand } from "../command.ts";
+import { CopiedCall, isWord, textOf } from "../call.ts";
+import type { ControlCommand } from "../command.ts";
 import { globMatches } from "../glob.ts";
-import { heartbeatOf } from "../heartbeat.ts";
 import type { ServerContext } from "../server-context.ts";
-import { type Session, writeError } from "../session.ts";
+import { writeError } from "../session.ts";
 import { container } from "../subcommands.ts";
 
 const changeable = "replication-factor";
@@ -24,7 +23,7 @@ function settingsOf(context: ServerContext): readonly (readonly [name: string, v
     ["maxmemory-policy", "noeviction"],
     ["port", String(context.advertised.port)],
     ["proto-max-bulk-len", String(limits.valueMaxBytes)],
-    [changeable, String(heartbeatOf(context).replicationFactor)],
+    [changeable, String(context.node.cluster.replicationFactor)],
     ["save", ""],
     ["timeout", "0"],
   ];
@@ -35,23 +34,22 @@ const refused = errorOutcome(
   "the configuration is read when the node starts, from its file, its environment and its flags; it cannot be changed here",
 );
 
-function setReplicationFactor(call: Call, session: Session, reply: RespWriter): void {
-  if (call.count !== 4 || textOf(call, 2).toLowerCase() !== changeable) {
-    writeError(reply, refused);
-    return;
-  }
-  const { node, logger } = session.context;
+/** Resolves with the writer of the answer. */
+async function setReplicationFactor(
+  text: string,
+  { node, logger }: ServerContext,
+): Promise<(reply: RespWriter) => void> {
   try {
-    node.identity.replicationFactor.set(readReplicationFactor(textOf(call, 3)));
+    const replicationFactor = readReplicationFactor(text);
+    await node.cluster.setReplicationFactor(replicationFactor);
+    logger.info({ replicationFactor }, "changed");
+    return (reply) => reply.ok();
   } catch (error) {
-    writeError(reply, outcomeOf(error));
-    return;
+    return (reply) => writeError(reply, outcomeOf(error));
   }
-  logger.info({ replicationFactor: node.identity.replicationFactor.among(1) }, "changed");
-  reply.ok();
 }
 
-export const configCommand: PlainCommand = container(
+const immediate = container(
   {
     name: "CONFIG",
     group: "server",
@@ -84,7 +82,7 @@ export const configCommand: PlainCommand = container(
       arity: -4,
       usage: "parameter value [parameter value ...]",
       help: "Changes replication-factor, from now on and for later starts. All other settings are read when the node starts.",
-      run: setReplicationFactor,
+      run: (_call, _session, reply) => writeError(reply, refused),
     },
     {
       name: "REWRITE",
@@ -113,3 +111,19 @@ export const configCommand: PlainCommand = container(
     },
   ],
 );
+
+/** A new replication factor goes through the log, so its answer comes later than the others. */
+export const configCommand: ControlCommand = {
+  ...immediate,
+  kind: "control",
+  flags: [...immediate.flags, "no_multi"],
+  control(given, session) {
+    const call = new CopiedCall(given);
+    if (call.count !== 4 || !isWord(call, 1, "SET") || textOf(call, 2).toLowerCase() !== changeable)
+      session.answer((reply) => immediate.run(call, session, reply));
+    else
+      session.answerInTurn(
+        (answer) => void setReplicationFactor(textOf(call, 3), session.context).then(answer),
+      );
+  },
+};

@@ -1,11 +1,10 @@
-/** Commands about the connection itself: what stock clients of Redis send before their first request, and HEARTBEAT. */
+/** Commands about the connection itself: what stock clients of Redis send before their first request. */
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { type ErrorOutcome, errorOutcome } from "../../machines/outcome.ts";
 import { type Call, integerOf, isWord, textOf } from "../call.ts";
 import { checkClientName } from "../client-name.ts";
 import type { Command } from "../command.ts";
 import { syntaxError } from "../syntax-error.ts";
-import { heartbeatOf } from "../heartbeat.ts";
 import { redisVersion } from "../redis-version.ts";
 import { type Session, writeError } from "../session.ts";
 
@@ -146,29 +145,6 @@ function writeGreeting(session: Session, reply: RespWriter): void {
   reply.array(0);
 }
 
-function heartbeat(_call: Call, session: Session, reply: RespWriter): void {
-  const { cluster, nodes, replicationFactor, timeMs, warning } = heartbeatOf(session.context);
-  reply.map(warning === undefined ? 4 : 5);
-  reply.bulkText("cluster");
-  reply.bulkText(cluster);
-  reply.bulkText("nodes");
-  reply.array(nodes.length);
-  for (const node of nodes) {
-    reply.map(2);
-    reply.bulkText("address");
-    reply.bulkText(node.address);
-    reply.bulkText("role");
-    reply.bulkText(node.role);
-  }
-  reply.bulkText("replicationFactor");
-  reply.integer(replicationFactor);
-  reply.bulkText("timeMs");
-  reply.integer(timeMs);
-  if (warning === undefined) return;
-  reply.bulkText("warning");
-  reply.bulkText(warning);
-}
-
 export const connectionCommands: readonly Command[] = [
   {
     ...facts,
@@ -264,27 +240,5 @@ export const connectionCommands: readonly Command[] = [
     name: "ASKING",
     help: "Accepted: what a client of Redis Cluster sends before it follows an ASK. There are none here.",
     run: (_call, _session, reply) => reply.ok(),
-  },
-  {
-    ...facts,
-    name: "WAIT",
-    arity: 3,
-    flags: ["noscript"],
-    usage: "replicas timeout",
-    help: "Other full copies that hold this connection's writes. A write is answered when it is durable, so nothing is waited for.",
-    run(call, _session, reply) {
-      const replicas = integerOf(call, 1);
-      const timeout = integerOf(call, 2);
-      if (replicas === undefined || timeout === undefined) {
-        writeError(reply, errorOutcome("ERR", "value is not an integer or out of range"));
-      } else if (timeout < 0) writeError(reply, errorOutcome("ERR", "timeout is negative"));
-      else reply.integer(0);
-    },
-  },
-  {
-    ...facts,
-    name: "HEARTBEAT",
-    help: "Known nodes with their roles, the replication factor, server time and a warning, if there is one.",
-    run: heartbeat,
   },
 ];

@@ -3,7 +3,6 @@ import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { type Call, textOf } from "../call.ts";
 import { clusterIdText } from "../cluster-id.ts";
 import type { PlainCommand } from "../command.ts";
-import { heartbeatOf } from "../heartbeat.ts";
 import { redisVersion } from "../redis-version.ts";
 import type { ServerContext } from "../server-context.ts";
 import type { Session } from "../session.ts";
@@ -85,11 +84,12 @@ function stats({ counters }: ServerContext): readonly Line[] {
   ];
 }
 
-function replication(): readonly Line[] {
+/** Every node takes writes, so to clients of Redis each is a master. */
+function replication({ node }: ServerContext): readonly Line[] {
   return [
     ["role", "master"],
-    ["connected_slaves", 0],
-    ["master_repl_offset", 0],
+    ["connected_slaves", node.cluster.nodes().filter(({ isUp, isSelf }) => isUp && !isSelf).length],
+    ["master_repl_offset", node.partitions.reduce((sum, { position }) => sum + position, 0)],
   ];
 }
 
@@ -126,6 +126,7 @@ function truba(context: ServerContext): readonly Line[] {
     sums.changed += state.changedRows;
     sums.runs += checkpointer.runBytes;
   }
+  const members = node.cluster.nodes();
   const { p99Ms, maxMs } = eventLoopDelay.take();
   return [
     ["truba_cluster", identity.clusterName],
@@ -133,7 +134,10 @@ function truba(context: ServerContext): readonly Line[] {
     ["truba_node_id", identity.nodeId],
     ["truba_condition", node.condition],
     ["truba_partitions", partitions.length],
-    ["truba_replication_factor", heartbeatOf(context).replicationFactor],
+    ["truba_replication_factor", node.cluster.replicationFactor],
+    ["truba_role", members.find(({ isSelf }) => isSelf)?.role ?? "follower"],
+    ["truba_partitions_led", partitions.filter(({ ledTerm }) => ledTerm > 0).length],
+    ["truba_voters", members.filter(({ votes }) => votes).length],
     ["truba_records", sums.records],
     ["truba_request_ids", sums.requestIds],
     ["truba_request_ids_bytes", sums.idBytes],

@@ -4,6 +4,7 @@ import { limits } from "../../base/limits.ts";
 import { must } from "../../base/assert.ts";
 import type { Partition } from "../../partition/partition.ts";
 import type { ServerContext } from "../server-context.ts";
+import { clusterMetrics } from "./cluster-metrics.ts";
 import { documentMetrics } from "./document-metrics.ts";
 import type { Metric, Sample } from "./metrics-registry.ts";
 import { firstQueues } from "./node-status.ts";
@@ -14,6 +15,7 @@ export function nodeMetrics(sources: MetricsSources): readonly Metric[] {
     ...surfaceMetrics(sources),
     ...pipelineMetrics(sources.context),
     ...logMetrics(sources),
+    ...clusterMetrics(sources.context),
     ...partitionMetrics(sources.context),
     ...machineMetrics(sources),
     ...documentMetrics(sources.context.node.documents),

@@ -1,12 +1,11 @@
-/** What the node says of itself to people and pages: `/v1/status`, and whether it is ready. Answered locally. */
+/** What the node says of itself to people and pages: `/v1/status`. Answered locally. */
 import * as z from "zod";
-import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { errorOf } from "../../machines/outcome.ts";
 import type { Node } from "../../node/node.ts";
 import type { QueueStats } from "../../protocol/requests.ts";
-import { addressText, heartbeatOf } from "../heartbeat.ts";
+import { addressText, heartbeatOf, membersOf } from "../heartbeat.ts";
 import type { ServerContext } from "../server-context.ts";
+import { clusterIdSchema, membersSchema } from "./cluster-schemas.ts";
 import { kindName, verbSchemas } from "./verb-schemas.ts";
 import { count, flag, moment, object, text } from "./wire-fields.ts";
 
@@ -31,6 +30,8 @@ export const statusSchema = object({
   }).optional(),
   httpAddress: text({ description: "for HTTP", example: "127.0.0.1:8080" }),
   replicationFactor: numberOf("full copies that the cluster is to keep of each partition"),
+  clusterId: clusterIdSchema,
+  nodes: membersSchema,
   connections: object({
     client: numberOf("of RESP and the line protocol"),
     http: numberOf("of HTTP"),
@@ -81,36 +82,13 @@ export function firstQueues(node: Node): readonly QueueStats[] {
   return queues;
 }
 
-/** Why the node is not ready, if so: it, or one of its partitions, takes no requests. */
-export function unready(node: Node): TrubaError | undefined {
-  switch (node.condition) {
-    case "diskfull": {
-      const refusal = node.partitions[0]?.refusal;
-      return refusal && errorOf(refusal.outcome);
-    }
-    case "draining":
-      return new TrubaError("SHUTTINGDOWN", "the node is stopping", { retryAfterMs: 1_000 });
-    case "stopped":
-      return new TrubaError("STOPPED", "the node has stopped");
-    case "serving":
-      break;
-    default:
-      node.condition satisfies never;
-  }
-  for (const partition of node.partitions) {
-    const refusal = partition.admit();
-    if (refusal !== undefined) return errorOf(refusal);
-  }
-  return undefined;
-}
-
 export function statusOf(
   context: ServerContext,
   http: { readonly address: string; readonly connections: number },
 ): object {
   const { node, advertised, version } = context;
   const { identity, partitions } = node;
-  const { warning, replicationFactor } = heartbeatOf(context);
+  const { warning, replicationFactor, clusterId, ready } = heartbeatOf(context);
   const tasks = { waiting: 0, delayed: 0, leased: 0, dead: 0 };
   const sessions = { active: 0, stored: 0, dead: 0 };
   let records = 0;
@@ -129,13 +107,15 @@ export function statusOf(
     node: identity.name,
     version,
     condition: node.condition,
-    ready: unready(node) === undefined,
+    ready,
     ...(warning === undefined ? {} : { warning }),
     startedAtMs: node.startedMs,
     timeMs: node.requests.logTimeMs,
     ...(advertised.port === 0 ? {} : { clientAddress: addressText(advertised) }),
     httpAddress: http.address,
     replicationFactor,
+    clusterId,
+    nodes: membersOf(context),
     connections: { client: context.sessions.size, http: http.connections },
     memoryBytes: context.processFacts?.memory().residentBytes ?? 0,
     logBytes: node.wal.statistics.diskBytes,

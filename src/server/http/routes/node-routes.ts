@@ -1,11 +1,15 @@
 /** The node itself: whether it lives and is ready, what it does, and its metrics. */
 import * as z from "zod";
+import { recordKey } from "../../../machines/records/record-request.ts";
+import { placeOfSlot } from "../../../node/key-place.ts";
+import { heartbeatOf, unready } from "../../heartbeat.ts";
 import type { ServerContext } from "../../server-context.ts";
+import { heartbeatSchema, placeSchema } from "../cluster-schemas.ts";
 import type { MetricsRegistry } from "../metrics-registry.ts";
-import { statusOf, statusSchema, unready } from "../node-status.ts";
+import { statusOf, statusSchema } from "../node-status.ts";
 import { Refusal } from "../problem.ts";
 import { type Route, jsonAnswer } from "../route.ts";
-import { object } from "../wire-fields.ts";
+import { object, text } from "../wire-fields.ts";
 
 export interface NodeRoutesParts {
   readonly context: ServerContext;
@@ -38,7 +42,7 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
       summary: "Whether the node serves all its partitions",
       answers: { 200: { description: "it does", json: good("ready") } },
       problemStatus: 503,
-      errors: ["SHUTTINGDOWN", "STOPPED", "DISKFULL", "NOTLEADER", "NOQUORUM"],
+      errors: ["SHUTTINGDOWN", "STOPPED", "DISKFULL", "NOTLEADER", "NOQUORUM", "LOADING"],
       handle: () => {
         const error = unready(node);
         if (error === undefined) return jsonAnswer({ status: "ready" });
@@ -60,6 +64,7 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
       errors: [],
       handle: () => jsonAnswer(statusOf(context, http())),
     },
+    ...clusterRoutes(context),
     {
       method: "GET",
       path: "/metrics",
@@ -77,6 +82,36 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
           contentType: metrics.contentType,
         },
       }),
+    },
+  ];
+}
+
+function clusterRoutes(context: ServerContext): readonly Route[] {
+  const facts = { method: "GET", group: "node", role: "read" } as const;
+  return [
+    {
+      ...facts,
+      path: "/v1/heartbeat",
+      id: "get_heartbeat",
+      summary: "The nodes that are up, the replication factor and the time",
+      answers: { 200: { description: "as this node knows them", json: heartbeatSchema } },
+      errors: [],
+      handle: () => jsonAnswer(heartbeatOf(context)),
+    },
+    {
+      ...facts,
+      path: "/v1/where",
+      id: "get_where",
+      summary: "The nodes of a key, the leader first",
+      query: object({
+        key: text({ description: "a key, or a queue's name", example: "order:17" }),
+      }),
+      answers: { 200: { description: "whether the key exists or not", json: placeSchema } },
+      errors: ["BADKEY"],
+      handle: ({ query }) => {
+        const { slot } = recordKey(query["key"] as string);
+        return jsonAnswer(placeOfSlot(context.node, slot, context.advertised));
+      },
     },
   ];
 }

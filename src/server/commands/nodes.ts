@@ -1,0 +1,107 @@
+/** Commands about the nodes of the cluster. None of them needs a majority. */
+import { errorOutcome } from "../../machines/outcome.ts";
+import { placeOfSlot } from "../../node/key-place.ts";
+import { type Call, integerOf } from "../call.ts";
+import type { Command } from "../command.ts";
+import { heartbeatOf, membersOf } from "../heartbeat.ts";
+import { writeResponse } from "../response-writer.ts";
+import { type Session, writeError } from "../session.ts";
+
+const facts = {
+  kind: "plain",
+  arity: 1,
+  flags: ["noscript", "loading", "stale", "fast"],
+  role: "read",
+  group: "cluster",
+  since: "0.4.0",
+  usage: "",
+  keys: [0, 0, 0],
+} as const;
+
+/** So often WAIT looks whether its client and the awaited nodes are still there. */
+const waitSliceMs = 500;
+
+function wait(call: Call, session: Session): void {
+  const replicas = integerOf(call, 1);
+  const timeoutMs = integerOf(call, 2);
+  if (replicas === undefined || timeoutMs === undefined)
+    session.refuse(errorOutcome("ERR", "value is not an integer or out of range"));
+  else if (timeoutMs < 0) session.refuse(errorOutcome("ERR", "timeout is negative"));
+  else
+    session.answerInTurn((answer) => {
+      const wanted = { count: replicas + 1, timeoutMs: timeoutMs || Infinity };
+      void holdersCount(session, wanted).then((count) =>
+        answer((reply) => reply.integer(count - 1)),
+      );
+    });
+}
+
+async function holdersCount(
+  { context, gone }: Session,
+  wanted: { count: number; timeoutMs: number },
+): Promise<number> {
+  const { cluster } = context.node;
+  let held = cluster.replicas;
+  for (let leftMs = wanted.timeoutMs; leftMs > 0 && !gone.aborted; leftMs -= waitSliceMs) {
+    const count = Math.min(wanted.count, cluster.nodes().filter(({ isUp }) => isUp).length);
+    if (held >= count) break;
+    const timeoutMs = Math.min(leftMs, waitSliceMs);
+    held = Math.max(held, await cluster.replicated({ count, timeoutMs }));
+  }
+  return held;
+}
+
+export const nodeCommands: readonly Command[] = [
+  {
+    ...facts,
+    name: "HEARTBEAT",
+    since: "0.1.0",
+    help: "The nodes that are up with their roles, the replication factor, log time, a warning if there is one, and whether this node is ready.",
+    run: (_call, session, reply) => writeResponse(heartbeatOf(session.context), reply),
+  },
+  {
+    ...facts,
+    name: "TRUBA.NODES",
+    help: "All members in the order of joining, dead ones included: addresses, role, vote, term and lag.",
+    run: (_call, session, reply) => writeResponse(membersOf(session.context), reply),
+  },
+  {
+    ...facts,
+    name: "TRUBA.WHERE",
+    arity: 2,
+    usage: "key",
+    help: "Slot, partition and nodes of a key or a queue's name, the leader first.",
+    run(call, session, reply) {
+      const { key, node, advertised } = session.context;
+      const failed = key.parse(call.buffer, call.start(1), call.end(1));
+      if (failed === undefined) writeResponse(placeOfSlot(node, key.slot, advertised), reply);
+      else writeError(reply, failed);
+    },
+  },
+  {
+    ...facts,
+    name: "ROLE",
+    help: "master, as every node takes writes; the entries applied here; host, port and entries of each other node that is up.",
+    run(_call, session, reply) {
+      const { cluster, partitions } = session.context.node;
+      const applied = partitions.reduce((sum, { position }) => sum + position, 0);
+      const others = cluster
+        .nodes()
+        .flatMap(({ isUp, isSelf, address, lag }) =>
+          isUp && !isSelf && address ? [[address.host, `${address.port}`, `${applied - lag}`]] : [],
+        );
+      writeResponse(["master", applied, others], reply);
+    },
+  },
+  {
+    ...facts,
+    kind: "control",
+    name: "WAIT",
+    since: "0.1.0",
+    arity: 3,
+    flags: ["noscript", "no_multi"],
+    usage: "replicas timeout",
+    help: "Waits until so many other nodes hold this connection's writes, for timeout ms (0: no limit); answers their number. Nodes that are down are not waited for.",
+    control: wait,
+  },
+];

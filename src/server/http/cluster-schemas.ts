@@ -1,0 +1,44 @@
+/** The answers of protocol/heartbeat.ts, for OpenAPI. */
+import * as z from "zod";
+import { count, flag, moment, object, text } from "./wire-fields.ts";
+
+const listedNode = {
+  address: text({ description: "its client port; empty: none", example: "127.0.0.1:8765" }),
+  role: z.enum(["leader", "follower"]).meta({ description: "a leader leads a partition" }),
+  name: text({ description: "name of the node", example: "node-1" }),
+  http: text({ description: "its HTTP port", example: "127.0.0.1:8080" }).optional(),
+};
+
+export const clusterIdSchema = text({
+  description: "tells clusters of one name apart",
+  example: "9f2c41d07be35a68c1d4e0f7a2b6c893",
+});
+
+export const heartbeatSchema = object({
+  cluster: text({ description: "name of the cluster", example: "Truba" }),
+  nodes: z.array(object(listedNode)).meta({ description: "those that are up, in join order" }),
+  replicationFactor: count({ description: "full copies that the cluster is to keep", example: 3 }),
+  timeMs: moment("log time, by which leases end"),
+  warning: text({ description: "set while nodes are missing" }).optional(),
+  clusterId: clusterIdSchema,
+  ready: flag("whether this node takes writes"),
+});
+
+export const placeSchema = object({
+  slot: count({ description: "0 to 16383, as in Redis Cluster" }),
+  partition: count({ description: "the partition of the slot" }),
+  nodes: z.array(object(listedNode)).meta({ description: "the leader first" }),
+});
+
+export const membersSchema = z
+  .array(
+    object({
+      ...listedNode,
+      self: flag("whether it is the node that answers"),
+      up: flag("whether it is heard"),
+      votes: flag("whether it counts towards a majority"),
+      term: count({ description: "the highest term of its partitions", example: 1 }),
+      lag: count({ description: "committed entries that it has not applied" }),
+    }),
+  )
+  .meta({ description: "all members in join order, dead ones included" });
