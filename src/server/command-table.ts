@@ -9,6 +9,7 @@ import { connectionCommands } from "./commands/connection.ts";
 import { documentCommands } from "./commands/documents.ts";
 import { functionCommands } from "./commands/functions.ts";
 import { infoCommand } from "./commands/info.ts";
+import { nodeCommands } from "./commands/nodes.ts";
 import { recordCommands } from "./commands/records.ts";
 import { serverCommands } from "./commands/server.ts";
 import { subscriptionCommands } from "./commands/subscriptions.ts";
