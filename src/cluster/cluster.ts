@@ -288,7 +288,7 @@ export class Cluster implements PeerSender, NodeWatch {
   }
 
   #section(from: number, kind: number, partition: number, body: Buffer): void {
-    if (kind === sectionKinds.raft) this.#step(partition, decodeMessage(body));
+    if (kind === sectionKinds.raft) this.#step(from, partition, decodeMessage(body));
     else if (kind === sectionKinds.status) this.#noteStatus(from, readStatus(body));
     else if (kind === sectionKinds.roster) this.#seats.follow(readRoster(body));
     else if (kind === sectionKinds.awaited) {
@@ -308,7 +308,9 @@ export class Cluster implements PeerSender, NodeWatch {
       this.#peers.linkTo(from)?.send(sectionKinds.roster, JSON.stringify(roster));
   }
 
-  #step(partition: number, message: Message): void {
+  #step(from: number, partition: number, message: Message): void {
+    if (message.type === messageTypes.propose || message.type === messageTypes.readIndex)
+      this.#peers.linkTo(from)?.noteWaiting();
     try {
       this.#seats.group(partition)?.step(message);
     } catch (error) {

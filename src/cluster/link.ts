@@ -7,7 +7,7 @@ import type { Clock, Timer } from "../base/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Address, Connection, ConnectionEvents, Network } from "../base/network.ts";
-import type { Message } from "../raft/vocabulary.ts";
+import { type Message, messageTypes } from "../raft/vocabulary.ts";
 import { FrameReader, FrameWriter, type SectionListener, sectionKinds } from "./frames.ts";
 import { type Hello, PeerRefusal, type Welcome, helloStart, readWelcome } from "./messages.ts";
 
@@ -20,6 +20,7 @@ export interface LinkEvents {
 
 const noBytes = Buffer.alloc(0);
 const lookEveryMs = 500;
+const noticeMaxMs = 2;
 /** A welcome has the roster. A hello is short, and comes from a stranger. */
 const lineMaxBytes = { hello: 8_192, welcome: 1_048_576 } as const;
 
@@ -40,6 +41,11 @@ export class Link implements ConnectionEvents {
   #silentLooks = 0;
   #closed: string | undefined;
   #pings = 0;
+  /** Something has gathered that must leave with the next flush. */
+  #isDue = false;
+  /** Looks for which the peer still counts as one whose clients wait for commits. */
+  #eagerLooks = 0;
+  #holdsNotices = false;
   readonly #probes = new Map<string, (isAlive: boolean) => void>();
 
   /** The caller binds the connection to this. */
@@ -79,18 +85,25 @@ export class Link implements ConnectionEvents {
   /** Leaves at once, with all that has gathered. */
   send(kind: number, body: Uint8Array | string = noBytes): void {
     this.#writer.add(kind, 0, typeof body === "string" ? Buffer.from(body) : body);
-    this.flush();
+    this.#write();
   }
 
   /** Leaves with the next {@link flush}. Lost while the peer reads too slowly: Raft bears that. */
   gather(partition: number, message: Message): void {
     if (this.#connection.bufferedBytes > limits.peerOutputMaxBytes) return;
     this.#writer.addMessage(partition, message);
-    if (this.#writer.bytes >= limits.raftMessageMaxBytes) this.flush();
+    if (this.#writer.bytes >= limits.raftMessageMaxBytes) this.#write();
+    else if (message.type !== messageTypes.commitNotice || this.#eagerLooks > 0) this.#isDue = true;
+    else if (!this.#holdsNotices) this.#holdNotices();
   }
 
   flush(): void {
-    if (this.#writer.bytes > 0) this.#connection.writeBytes(this.#writer.take());
+    if (this.#isDue) this.#write();
+  }
+
+  /** The peer has passed on a write or a read of its clients: commits are told to it at once. */
+  noteWaiting(): void {
+    this.#eagerLooks = 2;
   }
 
   /** Resolves with whether the peer's process was alive after this call. */
@@ -140,6 +153,20 @@ export class Link implements ConnectionEvents {
     this.close("the other side has closed the connection", true);
   }
 
+  #write(): void {
+    this.#isDue = false;
+    if (this.#writer.bytes > 0) this.#connection.writeBytes(this.#writer.take());
+  }
+
+  /** Under load the next append takes the notices along, which saves the peer a turn. */
+  #holdNotices(): void {
+    this.#holdsNotices = true;
+    this.#clock.after(noticeMaxMs, () => {
+      this.#holdsNotices = false;
+      this.#write();
+    });
+  }
+
   #greet(chunk: Uint8Array): void {
     this.#early = Buffer.concat([this.#early, chunk]);
     const end = this.#early.indexOf("\n");
@@ -163,6 +190,7 @@ export class Link implements ConnectionEvents {
   #look(): void {
     this.#timer = this.#clock.after(lookEveryMs, () => this.#look());
     this.#silentLooks++;
+    this.#eagerLooks--;
     if (this.silentMs > limits.peerSilenceMaxMs)
       this.close(`nothing came for ${limits.peerSilenceMaxMs} ms`);
     // A pong that nobody has asked for is the sign of life.

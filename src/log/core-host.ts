@@ -79,6 +79,7 @@ const coreOptions = () =>
     readMode: "safe",
     stepDownOnRemoval: true,
     votesTellCommit: true,
+    commitNotices: true,
     validateChanges: true,
     forwardProposals: true,
     applyUnstable: false,

@@ -50,6 +50,8 @@ export interface RaftOptions {
   readonly validateChanges: boolean;
   /** Who asks for a vote, and who refuses one, says what it knows to be committed (docs/raft.md). */
   readonly votesTellCommit: boolean;
+  /** A new commit index goes out as a notice, not as an empty append that is answered. */
+  readonly commitNotices?: boolean;
   /** A follower passes proposals on to the leader. */
   readonly forwardProposals: boolean;
   /** Entries may be applied together with being made durable; for hosts that do one after the other. */

@@ -146,12 +146,26 @@ function accepted(copy: Copy, progress: Progress, message: Message): void {
   } else progress.inflights.freeLE(message.index);
   if (maybeCommit(copy)) {
     answerPostponedReads(copy);
-    broadcastAppend(copy);
+    for (const id of copy.members.ids) if (id !== copy.id) sendCommit(copy, id);
   } else if (message.from !== copy.id && progress.canBumpCommit(copy.log.committed))
-    sendAppend(copy, message.from, true);
+    sendCommit(copy, message.from);
   if (message.from !== copy.id) while (sendAppend(copy, message.from, false));
   if (message.from === copy.transferee && progress.match === copy.log.last)
     copy.send(messageTypes.timeoutNow, message.from, {});
+}
+
+/** A notice that is lost is made up for by the next heartbeat. */
+function sendCommit(copy: Copy, to: ReplicaId): void {
+  const { log, options } = copy;
+  const progress = must(copy.members.progress.get(to));
+  const hasAll = progress.state === "replicate" && progress.next > log.last;
+  if (options.commitNotices !== true || !hasAll) {
+    sendAppend(copy, to, true);
+    return;
+  }
+  const commit = log.committed;
+  copy.send(messageTypes.commitNotice, to, { commit, commitTerm: log.termAt(commit) ?? 0 });
+  progress.sentCommit = commit;
 }
 
 export function handleHeartbeatResponse(copy: Copy, message: Message): void {

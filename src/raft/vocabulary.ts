@@ -73,6 +73,8 @@ export const messageTypes = {
   transferLeader: 12,
   readIndex: 13,
   readIndexResponse: 14,
+  /** Says `commit` and `commitTerm`, and is not answered. */
+  commitNotice: 15,
 } as const;
 export type MessageType = (typeof messageTypes)[keyof typeof messageTypes];
 

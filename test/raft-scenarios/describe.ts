@@ -68,6 +68,7 @@ const typeNames: Readonly<Record<MessageType, string>> = {
   [messageTypes.transferLeader]: "MsgTransferLeader",
   [messageTypes.readIndex]: "MsgReadIndex",
   [messageTypes.readIndexResponse]: "MsgReadIndexResp",
+  [messageTypes.commitNotice]: "MsgCommitNotice",
 };
 
 const appended = "MsgStorageAppendResp";

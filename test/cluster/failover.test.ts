@@ -1,0 +1,144 @@
+/** The table "Failover" of docs/cluster.md, by a virtual clock. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { limits } from "../../src/base/limits.ts";
+import { type Machine, type Machines, threeNodes } from "./machines.ts";
+
+/** A client of the machine holds a task for an hour. */
+async function lease(world: Machines, { node: { requests } }: Machine): Promise<void> {
+  const context = { owner: requests.openOwner() };
+  const queue = "default";
+  await world.time.drive(requests.call("queue.push", { queue, payload: Buffer.of(1) }, context));
+  await world.time.drive(requests.call("queue.pop", { queue, leaseMs: 3_600_000 }, context));
+}
+
+function leased({ node }: Machine): number {
+  return node.partitions.reduce((sum, { stack }) => sum + stack.queues.totals.leased, 0);
+}
+
+suite("cluster: failover", () => {
+  for (const [how, maxMs] of [
+    ["kill", 150],
+    ["powerOff", 800],
+  ] as const) {
+    test(`${how} of the leader: the next in join order leads within ${maxMs} ms`, async () => {
+      const { world, a, b, c } = await threeNodes();
+      a.kill(how);
+      await world.within(maxMs, () => b.leads);
+      assert.equal(await c.get("key"), "first");
+    });
+  }
+
+  test("P2: a leader that was paused answers no read with old data", async () => {
+    const { a, c } = await threeNodes();
+    a.clock.pause();
+    await c.set("key", "second");
+    const read = a.get("key");
+    a.clock.resume();
+    assert.equal(await read, "second");
+  });
+
+  test("a leader whose sync takes over 500 ms hands the lead over; at 300 ms it stays", async () => {
+    const { world, a, b } = await threeNodes();
+    for (a.syncMs of [150, 300, 300]) await b.set("key", "slow");
+    await world.pass(2_000);
+    assert.ok(a.leads);
+    a.syncMs = 20_000;
+    await b.set("key", "stalled");
+    await world.within(700, () => b.leads);
+  });
+
+  test("a leader with a full disk hands the lead over", async () => {
+    const { world, a, b } = await threeNodes({ diskReserveBytes: 2 ** 20 });
+    a.files.capacityBytes += 2 ** 19 - a.files.freeBytesSync("/srv");
+    for (let i = 0; i < 10; i++) await b.set("key", "x".repeat(10_000));
+    await world.within(3_000, () => b.leads);
+  });
+
+  test("without a majority a node refuses within 5 s, lives for minutes, and goes on after", async () => {
+    const { world, a, b, c } = await threeNodes();
+    b.kill();
+    c.kill();
+    const sinceMs = world.time.monotonicMs();
+    await assert.rejects(a.get("key"), { code: "NOQUORUM" });
+    await assert.rejects(a.set("key", "refused"), { code: "NOQUORUM" });
+    assert.ok(world.time.monotonicMs() - sinceMs < 5_000);
+    await world.pass(120_000);
+    const times = a.dialed.filter(({ host }) => host === "c").map(({ atMs }) => atMs);
+    const pauses = times.slice(1).map((atMs, at) => atMs - (times[at] ?? 0));
+    assert.ok(pauses.slice(-10).every((ms) => ms > 2_000 && ms <= limits.peerRedialMaxMs + 100));
+    await c.start();
+    assert.equal(await a.get("key"), "first");
+  });
+
+  test("P4: the lease of a dead node's client returns after dead-after, not before", async () => {
+    const { world, a, c } = await threeNodes();
+    await lease(world, c);
+    c.kill();
+    await world.pass(8_900);
+    assert.equal(leased(a), 1);
+    await world.within(2_000, () => leased(a) === 0);
+  });
+
+  test("P4: after an orderly stop it returns within a second", async () => {
+    const { world, a, c } = await threeNodes();
+    await lease(world, c);
+    await world.time.drive(c.node.stop());
+    await world.within(1_100, () => leased(a) === 0);
+  });
+
+  test("a leader's clock that is a day ahead ends no lease; two such clocks do", async () => {
+    const { world, a, b, c } = await threeNodes();
+    await lease(world, c);
+    a.clock.jumpWall(86_400_000);
+    await world.pass(3_000);
+    assert.equal(leased(a), 1);
+    b.clock.jumpWall(86_400_000);
+    await world.within(3_000, () => leased(a) === 0);
+  });
+
+  test("P8: the log is kept for a dead node up to a bound; then that node gets a checkpoint", async () => {
+    const { a, c } = await threeNodes();
+    c.kill();
+    let segments = 0;
+    for (let i = 0; i < 400; i++) {
+      await a.set("key", `${i} `.repeat(500));
+      segments = Math.max(segments, a.node.wal.liveSegments);
+    }
+    assert.ok(segments <= 6, `${segments} segments`);
+    assert.ok(a.node.checkpoints.completed < 20, "rounds wait while they would free nothing");
+    await c.start();
+    assert.ok(c.node.peers.checkpoints.installed > 0);
+    assert.match(await c.get("key"), /^399 /);
+  });
+
+  test("a frame leaves before the leader's own sync", async () => {
+    const { a } = await threeNodes();
+    const { peers } = a.node;
+    const steps: string[] = [];
+    const flush = peers.flush.bind(peers);
+    const send = peers.send.bind(peers);
+    peers.send = (partition, messages) => {
+      if (messages.some(({ entries }) => entries.length > 0)) steps.push("gather");
+      send(partition, messages);
+    };
+    peers.flush = () => {
+      steps.push("frame");
+      flush();
+    };
+    a.files.onOperation = ({ kind }) => void steps.push(kind);
+    await a.set("key", "second");
+    assert.match(steps.join(" "), /gather frame write sync/);
+  });
+
+  test("a follower learns how many nodes hold its write", async () => {
+    const { world, b, c } = await threeNodes();
+    const holders = async (): Promise<number> => {
+      await b.set("key", "second");
+      return world.time.drive(b.node.cluster.replicated({ count: 3, timeoutMs: 50 }));
+    };
+    assert.equal(await holders(), 3);
+    c.clock.pause();
+    assert.equal(await holders(), 2);
+  });
+});
