@@ -132,7 +132,7 @@ async function play(cluster: Cluster, workload: Workload): Promise<number> {
 }
 
 /** An assertion of the shipped code that fails is as much of a violation as what a check finds. */
-function describe(error: unknown): { readonly text: string; readonly partition: number } {
+export function describe(error: unknown): { readonly text: string; readonly partition: number } {
   if (error instanceof Violation) return { text: error.message, partition: error.partition };
   if (!(error instanceof Error)) return { text: String(error), partition: -1 };
   const found: SimulationError | Error = error;

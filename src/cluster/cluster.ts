@@ -263,20 +263,25 @@ export class Cluster implements PeerSender, NodeWatch {
     if (this.#timer === undefined) this.#look();
   }
 
-  /** The followers of a process that has ended do not wait for the election timeout. */
+  /**
+   * Nobody waits for a timeout. The followers of a process that has ended campaign. A leader without
+   * a majority steps down, so that the next write is refused instead of left undecided in its log.
+   */
   #down(node: number, byPeer: boolean): void {
-    const { roster } = this.#seats;
+    const { roster, facts } = this.#seats;
     this.#statuses.down(node);
     this.#awaited.delete(node);
     for (const [partition, replica] of memberOf(roster, node)?.replicas.entries() ?? []) {
       const group = this.#seats.group(partition);
-      group?.unreachable(replica);
-      if (!byPeer || group?.raft.leader !== replica) continue;
-      const { voters } = group.raft.configuration;
-      const heirs = roster.members
+      if (group === undefined) continue;
+      group.unreachable(replica);
+      const { configuration, majority, leader } = group.raft;
+      const left = roster.members
+        .filter((member) => member.node === facts.node || this.#statuses.isUp(member.node))
         .map(({ replicas }) => must(replicas[partition]))
-        .filter((id) => id !== replica && voters.includes(id));
-      group.leaderEnded(Math.max(0, heirs.indexOf(group.replica)));
+        .filter((id) => configuration.voters.includes(id));
+      if (left.length < majority) group.stepDown();
+      if (byPeer && leader === replica) group.leaderEnded(Math.max(0, left.indexOf(group.replica)));
     }
   }
 

@@ -102,6 +102,11 @@ export class CopyGroup implements RaftGroup {
     this.#copy.touch();
   }
 
+  stepDown(): void {
+    this.#running()?.stepDown();
+    this.#copy.touch();
+  }
+
   status(): RaftStatus {
     return this.raft.status();
   }

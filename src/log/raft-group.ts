@@ -41,6 +41,8 @@ export interface RaftGroup {
   unreachable(to: ReplicaId): void;
   /** The leader's process has ended. `rank`: this copy's place among those that may follow it, from 0. */
   leaderEnded(rank: number): void;
+  /** This copy leads no more, if it did. */
+  stepDown(): void;
   status(): RaftStatus;
   /** The newest durable checkpoint; position 0 when there is none. */
   checkpointToken(): CheckpointPoint;

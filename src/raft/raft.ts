@@ -6,7 +6,7 @@
  * copy and sends the others, then calls {@link Raft.appendDone}; it may take the next one meanwhile. It applies `committed` in order and calls
  * {@link Raft.applyChange} for each configuration entry and then {@link Raft.applyDone}. docs/raft.md says where the thesis' sections are.
  */
-import { Copy, abortTransfer, trimLimitOf } from "./copy.ts";
+import { Copy, abortTransfer, becomeFollower, trimLimitOf } from "./copy.ts";
 import { campaign } from "./election.ts";
 import { broadcastHeartbeat } from "./heartbeats.ts";
 import { applyChange, changeRefusal, maybeLeaveJoint } from "./membership.ts";
@@ -89,6 +89,12 @@ export class Raft {
     if (copy.role !== roles.follower) return;
     this.forgetLeader();
     copy.electionElapsed = Math.max(0, copy.electionTimeout - ticks);
+  }
+
+  /** A leader knows that it reaches no majority, before CheckQuorum finds out. */
+  stepDown(): void {
+    const copy = this.#copy;
+    if (copy.role === roles.leader) becomeFollower(copy, copy.term, nobody);
   }
 
   /** Asks for leadership to go to a voter; a follower passes that on. The transfer is given up after an election timeout (thesis 3.10). */

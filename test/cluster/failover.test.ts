@@ -60,9 +60,10 @@ suite("cluster: failover", () => {
     b.kill();
     c.kill();
     const sinceMs = world.time.monotonicMs();
-    await assert.rejects(a.get("key"), { code: "NOQUORUM" });
+    await world.pass(5);
     await assert.rejects(a.set("key", "refused"), { code: "NOQUORUM" });
     assert.ok(world.time.monotonicMs() - sinceMs < 5_000);
+    await assert.rejects(a.get("key"), { code: "NOQUORUM" });
     await world.pass(120_000);
     const times = a.dialed.filter(({ host }) => host === "c").map(({ atMs }) => atMs);
     const pauses = times.slice(1).map((atMs, at) => atMs - (times[at] ?? 0));
