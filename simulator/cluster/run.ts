@@ -87,6 +87,7 @@ async function runSwarm(
     trace: (line, partition = -1) => trace.say("client", partition, line),
     records: recordLimits(swarm.segmentBytes),
     kinds: swarm.kinds,
+    slowestWallMs: () => Math.min(...cluster.machines.map(({ clock }) => clock?.wallMs() ?? 0)),
   });
   let violation: SeedReport["violation"];
   let undecided = 0;

@@ -18,6 +18,7 @@ import type { QueueShape } from "./queue-shape.ts";
 import { ReadWatch } from "./read-watch.ts";
 import { RecordWorkload } from "./record-workload.ts";
 import type { RecordShape } from "./record-shape.ts";
+import { ScheduleWorkload } from "./schedule-workload.ts";
 import type { SessionShape } from "./session-shape.ts";
 import { textOfCall as textOfState } from "./state-call.ts";
 import { StateWorkload } from "./state-workload.ts";
@@ -53,6 +54,8 @@ export interface WorkloadOptions {
   readonly sessionShare?: number;
   /** Of sessions, as the nodes are configured. */
   readonly kinds?: readonly KindSettings[];
+  /** Of all hosts. With it a third of the runs have schedules. */
+  readonly slowestWallMs?: () => number;
 }
 
 /** After so many requests clients slow down: the checkers' time is not virtual. */
@@ -70,6 +73,7 @@ export class Workload {
   readonly counts = { reads: 0, writes: 0 };
   readonly records: RecordWorkload;
   readonly states: StateWorkload;
+  readonly #schedules: ScheduleWorkload | undefined;
   readonly #options: WorkloadOptions;
   readonly #machines: readonly MachineWorkload[];
   readonly #clients: {
@@ -113,7 +117,6 @@ export class Workload {
       sessions: options.sessions,
       sessionShare: options.sessionShare,
     });
-    this.#machines = [this.records, this.states];
     const tick = (): number => ++this.#moment;
     this.#lives = new HostLives(cluster, tick);
     const surroundings = { clock, cluster, shape: this.shape, lives: this.#lives, tick };
@@ -127,6 +130,10 @@ export class Workload {
       this.#watch = new ReadWatch({ clock, cluster, oracle, lives: this.#lives, everyMs });
     const patient = { ...this.shape, loss: 0, loyalty: 0, timeoutMs: lastTimeoutMs };
     this.#reader = new Client({ ...surroundings, shape: patient }, new SeededRandom(random.u32()));
+    if (options.slowestWallMs !== undefined && chance(random, 1 / 3))
+      this.#schedules = new ScheduleWorkload(random, cluster.partitions, options.slowestWallMs);
+    this.#machines = [this.records, this.states, this.#schedules ?? []].flat();
+    if (this.#schedules !== undefined) trace("the run has schedules");
     trace(`clients: ${JSON.stringify(this.shape)}, records: ${JSON.stringify(this.records.shape)}`);
   }
 
@@ -201,7 +208,8 @@ export class Workload {
       return;
     }
     const { number, client, random } = must(this.#clients[index]);
-    const machine = chance(random, this.shape.states) ? this.states : this.records;
+    let machine: MachineWorkload = chance(random, this.shape.states) ? this.states : this.records;
+    if (this.#schedules !== undefined && chance(random, 0.05)) machine = this.#schedules;
     const requests = machine.next(number, random);
     if (requests === "leave") {
       client.leave();

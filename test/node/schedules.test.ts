@@ -161,8 +161,8 @@ suite("schedules", () => {
 
   test("P3: a repeated run fires once", async () => {
     await create({ cron: "@daily" });
-    const run = () =>
-      world.node.requests.call("schedule.run", named, { owner: detached, requestId: "r" });
+    const { requests } = world.node;
+    const run = () => requests.call("schedule.run", named, { owner: detached, requestId: "r" });
     assert.deepEqual(await run(), await run());
     assert.equal(await fired(), "00:00");
   });

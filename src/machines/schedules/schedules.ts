@@ -107,6 +107,8 @@ export class Schedules implements Machine {
     const key = restOf(operation);
     const schedule = this.table.get(key);
     if (schedule === undefined || schedule.version !== version) return done;
+    // The step of a deposed leader is stamped by its successor, whose clock may not be there yet.
+    if (dueAtMs > moment.timestamp) return done;
     let outcome: Outcome = done;
     if (nextAtMs === unplanned)
       outcome = errorOutcome("BADVALUE", "the node cannot read its pattern or time zone");
