@@ -117,6 +117,12 @@ class Writer {
     const stored = await this.call("SESSION.NEW", "payment", "DATA", `${part} stored`);
     await this.call("SESSION.STORE", textAt(stored, "session"), textAt(stored, "epoch"));
     await this.call("SESSION.NEW", "payment", "DATA", `${part} of a connection`);
+    // One has fired, one is paused.
+    const fired = ["AT", "2020-01-01", "PAYLOAD", "due at ?", "PLACEHOLDER", "?"];
+    await this.once(() => [["SCHEDULE.CREATE", "fired", "QUEUE", jobs, ...fired]]);
+    await this.call("SCHEDULE.CREATE", part, "KIND", "payment", "CRON", "@yearly");
+    await this.call("SCHEDULE.PAUSE", part, "KIND", "payment");
+    await this.call("SCHEDULE.RUN", part, "KIND", "payment");
     for (const value of [1, 2, 3])
       await this.post("/v1/documents/notes", "PATCH", "application/json-patch+json", [
         { op: "add", path: `/${part}`, value },
@@ -174,6 +180,7 @@ async function readBack(client: Client, repeats: readonly Said[]): Promise<reado
     ...keys,
     ...queues,
     ["QUEUE.LIST"],
+    ["SCHEDULE.LIST"],
     ["SESSION.TAKE", "payment", "COUNT", "10"],
   ])
     reads.push({ send: [words], answer: textOf(await client.call(...words)) });

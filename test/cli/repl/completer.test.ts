@@ -24,7 +24,7 @@ suite("completion", () => {
   };
 
   for (const [line, expected] of [
-    ["", ": SET GET DELETE WHERE queue session doc help auth exit quit"],
+    ["", ": SET GET DELETE WHERE queue session schedule doc help auth exit quit"],
     ["q", "q: queue quit"],
     ["se", "se: SET session"],
     ["QUEUE.P", "QUEUE.P: QUEUE.PUSH QUEUE.POP QUEUE.PEEK QUEUE.PURGE QUEUE.PAUSE"],

@@ -1,0 +1,46 @@
+/** The table of verbs agrees with itself, and the node keeps the limits that it states. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { detached } from "../../src/machines/owner.ts";
+import { verbNames, verbs, responseNames } from "../../src/protocol/verbs.ts";
+import { exampleOf, jsonSchemaOf } from "../../src/server/http/json-schema.ts";
+import { verbSchemas } from "../../src/server/http/verb-schemas.ts";
+import { fromWire } from "../../src/server/http/wire.ts";
+import { RequestsWorld, codeOf } from "../node/requests-world.ts";
+
+suite("the table of verbs", () => {
+  test("no name stands for both text and bytes in responses, because clients decode by name", () => {
+    const types = ["text", "json", "choice", "queue", "session", "kind"] as const;
+    const texts = types.flatMap((type) => [...responseNames(type)]);
+    for (const name of [...responseNames("bytes"), ...responseNames("int64")])
+      assert.ok(!texts.includes(name), name);
+  });
+
+  test("each option has a word of its own", () => {
+    for (const verb of verbNames) {
+      const words = verbs[verb].fields.filter(({ optional }) => optional).map(({ word }) => word);
+      assert.equal(new Set([...words, undefined, "REQUEST"]).size, words.length + 2, verb);
+    }
+  });
+
+  test("without the schemas of HTTP before it, the node refuses each number beyond its limits", async () => {
+    const world = await RequestsWorld.open();
+    await world.call("queue.create", { queue: "emails" }, detached);
+    const taken: string[] = [];
+    for (const verb of verbNames) {
+      const json = exampleOf(jsonSchemaOf(verbSchemas[verb].request)) as Record<string, unknown>;
+      const { fields } = verbs[verb];
+      for (const { name, optional } of fields) if (optional === true) json[name] = undefined;
+      const { request } = fromWire(verb, { ...json, kinds: ["job"] });
+      for (const { name, type, min = 0, max = 2 ** 53, code = "BADVALUE" } of fields)
+        for (const value of type === "count" || type === "duration" ? [min - 1, max + 1] : []) {
+          const answer = codeOf(world.call(verb, { ...request, [name]: value }, detached));
+          const got = await Promise.race([answer, world.clock.advance(0).then(() => "waits")]);
+          if (got !== code) taken.push(`${verb} ${name} ${value}: ${got}`);
+        }
+    }
+    await world.stop();
+    // Released versions answer this one with a full page (P9).
+    assert.deepEqual(taken, ["session.list count 1001: done"]);
+  });
+});
