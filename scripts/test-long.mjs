@@ -41,6 +41,12 @@ const steps = {
     limitMinutes: 90,
     summary: /^All held/,
   }),
+  handlers: () => ({
+    title: `A misbehaving handler under kill -9, ${rounds(10)} rounds of 1,000 sessions`,
+    args: [...source, "scripts/handler-rounds.ts", "--rounds", rounds(10)],
+    limitMinutes: 60,
+    summary: /^All held/,
+  }),
   containers: () => handovers("containers"),
   pm2: () => handovers("pm2"),
   "pm2-serve": () => handovers("pm2-serve"),

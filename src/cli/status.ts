@@ -168,10 +168,25 @@ function statusText({ address, info, heartbeat, nodes, partitions }: Status): st
       "Memory",
       `${bytes("used_memory_rss")} of the process, ${bytes("truba_state_memory_bytes")} of it state`,
     ],
+    ...deliveryPairs(info),
   ];
   const { warning } = heartbeat;
   if (typeof warning === "string") pairs.push(["Warning", warning]);
   return pairsText(pairs) + (nodes.length > 1 ? `\n${nodesText(nodes)}` : "");
+}
+
+function deliveryPairs(info: Status["info"]): [string, string][] {
+  return Object.entries(info).flatMap(([name, value]): [string, string][] => {
+    if (name.startsWith("truba_handler")) {
+      const form = /^state=(\w+),requests=(\d+),failures=(\d+),(\w+)=(.*)$/;
+      return [["Handler", String(value).replace(form, "$4 $5: $1, $2 requests, $3 failed")]];
+    }
+    if (!name.startsWith("truba_due")) return [];
+    const [, count, ms, kind] =
+      /^sessions=(\d+),overdue_ms=(\d+),kind=(.*)$/.exec(String(value)) ?? [];
+    const age = durationText(Math.floor(Number(ms) / 1_000));
+    return [["Due sessions", `kind ${kind}: ${count} not taken, the oldest for ${age}`]];
+  });
 }
 
 function roleText(led: number, all: number): string {

@@ -16,11 +16,21 @@ import { CommandIndex } from "./command-index.ts";
 import { commandTable } from "./command-table.ts";
 import { isLoopback } from "./http/admittance.ts";
 import { HttpPort } from "./http/http-port.ts";
+import { MetricsRegistry } from "./http/metrics-registry.ts";
+import { databaseMetrics } from "./http/node-metrics.ts";
 import { originOf } from "./http/origin.ts";
 import { connectionBounds, openFilesMax } from "./open-files.ts";
 import { packageVersion } from "./package-root.ts";
 import { processFacts } from "./process-facts.ts";
 import { ServerContext } from "./server-context.ts";
+
+/** The metrics of the database, without those of ports and of the process, in Prometheus' format. */
+export function metricsText({
+  node,
+  freeBytes,
+}: Pick<EmbeddedPortsParts, "node" | "freeBytes">): Promise<string> {
+  return new MetricsRegistry(databaseMetrics(node, freeBytes), false).text();
+}
 
 /** What a program asks for; it is checked here. */
 export interface EmbeddedPortsParts {

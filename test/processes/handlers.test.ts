@@ -43,6 +43,15 @@ suite("handlers over HTTP", { skip: notBuilt }, () => {
       () => printed + node.stderr,
     );
     assert.equal(printed, `${id} charged\n${id} shipped\n${id} done\n`);
+
+    const { stdout: status } = await run(["status", "--address", node.address]);
+    assert.match(status, /Due sessions:? +kind report: 1 not taken, the oldest for \d+ s/);
+    assert.match(status, /Handler:? +kind checkout: up, 3 requests, 0 failed/);
+    const url = must(/http:[^,]+/.exec(node.stdout)?.[0]);
+    const metrics = await (await fetch(`${url}/metrics`)).text();
+    assert.match(metrics, /^truba_sessions_due\{kind="report"\} 1$/m);
+    assert.match(metrics, /^truba_handler_requests_total\{source="kind",name="checkout"\} 3$/m);
+    assert.match(await (await fetch(`${url}/v1/status`)).text(), /"name":"checkout","up":true/);
     assert.equal((await node.end("SIGTERM")).code, 0);
   });
 

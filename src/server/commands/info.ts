@@ -3,6 +3,7 @@ import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { type Call, textOf } from "../call.ts";
 import { clusterIdText } from "../cluster-id.ts";
 import type { PlainCommand } from "../command.ts";
+import { kindStatuses } from "../kind-status.ts";
 import { redisVersion } from "../redis-version.ts";
 import type { ServerContext } from "../server-context.ts";
 import type { Session } from "../session.ts";
@@ -160,6 +161,22 @@ function truba(context: ServerContext): readonly Line[] {
     // Since INFO last told them.
     ["truba_event_loop_delay_p99_ms", p99Ms.toFixed(3)],
     ["truba_event_loop_delay_max_ms", maxMs.toFixed(3)],
+    ...delivery(context),
+  ];
+}
+
+/** A line for each kind with due sessions and for each handler. Names come last: they may hold commas. */
+function delivery({ node, deliveries }: ServerContext): readonly Line[] {
+  const kinds = kindStatuses(node).filter(({ due }) => due > 0);
+  return [
+    ...kinds.map(({ kind, due, overdueMs }, i): Line => [
+      `truba_due${i}`,
+      `sessions=${due},overdue_ms=${overdueMs},kind=${kind}`,
+    ]),
+    ...(deliveries?.status() ?? []).map(({ source, name, up, requests, failures }, i): Line => [
+      `truba_handler${i}`,
+      `state=${up ? "up" : "down"},requests=${requests},failures=${failures},${source}=${name}`,
+    ]),
   ];
 }
 

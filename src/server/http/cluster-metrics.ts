@@ -1,11 +1,11 @@
 /** The members of the cluster in /metrics, as this node sees them. */
 import type { KnownNode } from "../../cluster/cluster-view.ts";
+import type { Node } from "../../node/node.ts";
 import { unready } from "../heartbeat.ts";
-import type { ServerContext } from "../server-context.ts";
 import type { Metric } from "./metrics-registry.ts";
 import { one } from "./surface-metrics.ts";
 
-export function clusterMetrics({ node }: ServerContext): readonly Metric[] {
+export function clusterMetrics(node: Node): readonly Metric[] {
   const each = (
     name: string,
     help: string,

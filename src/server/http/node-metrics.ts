@@ -2,27 +2,41 @@
 import { Histogram } from "../../base/histogram.ts";
 import { limits } from "../../base/limits.ts";
 import { must } from "../../base/assert.ts";
+import type { Node } from "../../node/node.ts";
 import type { Partition } from "../../partition/partition.ts";
-import type { ServerContext } from "../server-context.ts";
 import { clusterMetrics } from "./cluster-metrics.ts";
+import { dueMetrics, handlerMetrics } from "./delivery-metrics.ts";
 import { documentMetrics } from "./document-metrics.ts";
 import type { Metric, Sample } from "./metrics-registry.ts";
 import { firstQueues } from "./node-status.ts";
 import { type MetricsSources, one, sum, surfaceMetrics } from "./surface-metrics.ts";
 
 export function nodeMetrics(sources: MetricsSources): readonly Metric[] {
+  const { context, freeBytes } = sources;
   return [
     ...surfaceMetrics(sources),
-    ...pipelineMetrics(sources.context),
-    ...logMetrics(sources),
-    ...clusterMetrics(sources.context),
-    ...partitionMetrics(sources.context),
-    ...machineMetrics(sources),
-    ...documentMetrics(sources.context.node.documents),
+    ...databaseMetrics(context.node, freeBytes),
+    ...handlerMetrics(context),
   ];
 }
 
-function pipelineMetrics({ node }: ServerContext): readonly Metric[] {
+/** The metrics that a database has without any port. */
+export function databaseMetrics(
+  node: Node,
+  freeBytes: MetricsSources["freeBytes"],
+): readonly Metric[] {
+  return [
+    ...pipelineMetrics(node),
+    ...logMetrics(node, freeBytes),
+    ...clusterMetrics(node),
+    ...partitionMetrics(node),
+    ...machineMetrics(node),
+    ...dueMetrics(node),
+    ...documentMetrics(node.documents),
+  ];
+}
+
+function pipelineMetrics(node: Node): readonly Metric[] {
   const { load } = node;
   return [
     {
@@ -64,8 +78,8 @@ function pipelineMetrics({ node }: ServerContext): readonly Metric[] {
   ];
 }
 
-function logMetrics({ context, freeBytes }: MetricsSources): readonly Metric[] {
-  const { wal, checkpoints } = context.node;
+function logMetrics(node: Node, freeBytes: MetricsSources["freeBytes"]): readonly Metric[] {
+  const { wal, checkpoints } = node;
   const disk: Metric = {
     name: "truba_disk_free_bytes",
     help: "Free space of the disk that holds the data.",
@@ -131,7 +145,7 @@ function logMetrics({ context, freeBytes }: MetricsSources): readonly Metric[] {
   ];
 }
 
-function partitionMetrics({ node }: ServerContext): readonly Metric[] {
+function partitionMetrics(node: Node): readonly Metric[] {
   const each = (name: string, help: string, read: (partition: Partition) => number): Metric => ({
     name: `truba_partition_${name}`,
     help,
@@ -178,8 +192,7 @@ function partitionMetrics({ node }: ServerContext): readonly Metric[] {
   ];
 }
 
-function machineMetrics({ context }: MetricsSources): readonly Metric[] {
-  const { node } = context;
+function machineMetrics(node: Node): readonly Metric[] {
   const total = (read: (partition: Partition) => number): readonly Sample[] =>
     one(sum(node.partitions.map(read)));
   const byState = <State extends string>(

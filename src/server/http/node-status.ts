@@ -4,6 +4,7 @@ import { limits } from "../../base/limits.ts";
 import type { Node } from "../../node/node.ts";
 import type { QueueStats } from "../../protocol/requests.ts";
 import { addressText, heartbeatOf, membersOf } from "../heartbeat.ts";
+import { kindStatuses } from "../kind-status.ts";
 import type { ServerContext } from "../server-context.ts";
 import { clusterIdSchema, membersSchema } from "./cluster-schemas.ts";
 import { kindName, verbSchemas } from "./verb-schemas.ts";
@@ -70,6 +71,19 @@ export const statusSchema = object({
       active: numberOf("active sessions"),
       stored: numberOf("stored sessions"),
       dead: numberOf("dead sessions"),
+      due: numberOf("due sessions that nobody has taken"),
+      overdueMs: numberOf("how long the oldest of those has waited"),
+    }),
+  ),
+  handlers: z.array(
+    object({
+      source: z.enum(["kind", "queue"]).meta({ description: "whose handler it is" }),
+      name: text({ description: "of the kind or queue", example: "checkout" }),
+      up: flag("false while its breaker is open"),
+      requests: numberOf("requests of this node since its start"),
+      requestsMs: z.number().meta({ description: "time of those requests" }),
+      failures: numberOf("deliveries that failed"),
+      lastError: text({ description: "of the last of those" }).optional(),
     }),
   ),
 });
@@ -138,7 +152,8 @@ export function statusOf(
     documents: documentsOf(node),
     queuesCount,
     queues: firstQueues(node),
-    kinds: kindsOf(node),
+    kinds: kindStatuses(node),
+    handlers: context.deliveries?.status() ?? [],
   };
 }
 
@@ -150,18 +165,4 @@ function documentsOf({ documents }: Node): object {
     links: links.length,
     linksUp: links.filter(({ state }) => state === "up").length,
   };
-}
-
-function kindsOf(node: Node): readonly object[] {
-  const { kinds } = node.requests.read("session.kinds", {}) as {
-    kinds: readonly { kind: string; closed: boolean }[];
-  };
-  return kinds.map(({ kind, closed }) => {
-    const counts = { active: 0, stored: 0, dead: 0 };
-    for (const { stack } of node.partitions) {
-      const of = stack.sessions.totalsOf(kind);
-      for (const state of ["active", "stored", "dead"] as const) counts[state] += of[state];
-    }
-    return { kind, closed, ...counts };
-  });
 }

@@ -158,7 +158,7 @@ suite("HTTP: health, status and metrics", () => {
       ["m"],
     );
     assert.deepEqual(status.kinds, [
-      { kind: "checkout", closed: false, active: 1, stored: 0, dead: 0 },
+      { kind: "checkout", closed: false, active: 1, stored: 0, dead: 0, due: 0, overdueMs: 0 },
     ]);
     assert.deepEqual(status.tasks, { waiting: 2, delayed: 0, leased: 1, dead: 0 });
   });
