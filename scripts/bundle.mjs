@@ -14,7 +14,7 @@ const require = requireOf(import.meta.url);`;
  * Syntax is shortened, as the package has a limit; names and lines stay, so that a stack trace leads somewhere.
  * @type {import("esbuild").BuildOptions}
  */
-const node = { platform: "node", target: "node20.19", minifySyntax: true };
+const node = { platform: "node", target: "node20.19", minifySyntax: true, external: ["pg"] };
 /** @type {import("esbuild").BuildOptions} */
 const browser = {
   platform: "browser",

@@ -6,6 +6,7 @@
  *     npm run simulate -- --seed 1 --seeds 200      so many
  *     npm run simulate -- --seed 7 --trace          one, with all that happens in it
  *     npm run simulate -- --documents --seeds 50    every run has documents
+ *     npm run simulate -- --store --seeds 50        nodes on one database, in the place of Raft
  *
  * Ends with exit code 1 at the first seed that finds something, having said what, how to see it again, and what happened before.
  */
@@ -14,6 +15,7 @@ import { SystemClock } from "../src/base/system-clock.ts";
 import { runSeed } from "./cluster/run.ts";
 import type { SeedReport } from "./cluster/run.ts";
 import type { Topic, TraceLine } from "./cluster/trace.ts";
+import { type StoreReport, runStoreSeed } from "./store/store-run.ts";
 
 const progressEveryMs = 15_000;
 /** Lines of the shortened trace, and what stands in it. */
@@ -32,12 +34,15 @@ const { values } = parseArgs({
     seeds: { type: "string" },
     minutes: { type: "string" },
     trace: { type: "boolean", default: false },
+    store: { type: "boolean", default: false },
     documents: { type: "boolean", default: false },
   },
 });
 const first = Number(values.seed ?? 1);
 const count = values.seeds === undefined ? Infinity : Number(values.seeds);
-const { documents } = values;
+const { documents, store } = values;
+const run = store ? runStoreSeed : runSeed;
+const wanted = `${documents ? " --documents" : ""}${store ? " --store" : ""}`;
 const minutes = values.minutes === undefined ? Infinity : Number(values.minutes);
 if (!Number.isSafeInteger(first)) throw new Error(`--seed is a whole number, not ${values.seed}`);
 if (!(count >= 1)) throw new Error(`--seeds is a number from 1 on, not ${values.seeds}`);
@@ -54,8 +59,9 @@ const numbers = [
   "reads",
   "writes",
   "patches",
+  "losses",
   "undecided",
-] as const satisfies readonly (keyof SeedReport)[];
+] as const satisfies readonly (keyof SeedReport | keyof StoreReport)[];
 const totals = new Map<string, number>();
 const clock = new SystemClock();
 const startedMs = clock.monotonicMs();
@@ -66,7 +72,7 @@ let played = 0;
 process.on("unhandledRejection", (error) => {
   console.log(`violation: a promise was rejected and nobody listened: ${String(error)}`);
   console.log(error);
-  console.log(`again: npm run simulate -- --seed ${first + played} --seeds 1`);
+  console.log(`again: npm run simulate -- --seed ${first + played} --seeds 1${wanted}`);
   process.exit(1);
 });
 
@@ -77,9 +83,11 @@ const last = alone ? first : first + count - 1;
 for (let seed = first; seed <= last; seed++) {
   if (clock.monotonicMs() - startedMs > minutes * 60_000) break;
   const onLine = values.trace ? ({ text }: TraceLine) => console.log(text) : undefined;
-  const report = await runSeed(seed, { onLine, documents });
+  const report = await run(seed, { onLine, documents });
   played++;
-  for (const name of numbers) totals.set(name, (totals.get(name) ?? 0) + report[name]);
+  const counts: Partial<Record<(typeof numbers)[number], number>> = report;
+  for (const name of numbers)
+    if (counts[name] !== undefined) totals.set(name, (totals.get(name) ?? 0) + counts[name]);
   if (report.violation !== undefined) {
     await tellViolation(report);
     process.exitCode = 1;
@@ -97,7 +105,7 @@ function summary(): string {
   const perSecond = Math.round(total("events") / seconds).toLocaleString("en");
   const ratio = Math.round(total("virtualMs") / 1_000 / seconds);
   const happened = numbers
-    .filter((name) => name !== "virtualMs" && name !== "events")
+    .filter((name) => totals.has(name) && name !== "virtualMs" && name !== "events")
     .map((name) => `${total(name).toLocaleString("en")} ${name}`);
   return (
     `${played} seeds in ${seconds.toFixed(1)} s, ${total("events").toLocaleString("en")} events, ${perSecond} events/s, ` +
@@ -106,13 +114,13 @@ function summary(): string {
 }
 
 /** Plays the seed once more to have its text. */
-async function tellViolation({ seed, hash, violation }: SeedReport): Promise<void> {
+async function tellViolation({ seed, hash, violation }: SeedReport | StoreReport): Promise<void> {
   const text = violation?.text ?? "";
   const partition = violation?.partition ?? -1;
   console.log(`violation: ${text}`);
   const lines: string[] = [];
   let healedAt = Infinity;
-  const again = await runSeed(seed, {
+  const again = await run(seed, {
     documents,
     onLine: (line) => {
       if (!shortTopics.has(line.topic)) return;
@@ -128,7 +136,6 @@ async function tellViolation({ seed, hash, violation }: SeedReport): Promise<voi
   const end = Math.min(lines.length, healedAt + shortLinesMax / 3);
   for (const line of lines.slice(Math.max(0, end - shortLinesMax), end))
     console.log(line.slice(0, 240));
-  const wanted = documents ? " --documents" : "";
   console.log(`\nagain: npm run simulate -- --seed ${seed} --seeds 1${wanted}`);
   console.log(`all:   npm run simulate -- --seed ${seed} --seeds 1${wanted} --trace`);
 }

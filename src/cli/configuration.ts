@@ -3,6 +3,8 @@
  * options. All problems are found in one go, each with the place where it stands; nothing here throws on what it is given.
  */
 import type { TlsFiles } from "../base/node-tls.ts";
+import { readPostgresAddress } from "../postgres/address.ts";
+import type { PostgresOptions } from "../postgres/primary.ts";
 import { addressText, isLoopback } from "./address.ts";
 import { readConfigurationFile } from "./configuration-file.ts";
 import type { ConfigurationFiles, FileNode, FileSetting } from "./configuration-file.ts";
@@ -59,6 +61,8 @@ export interface LoadedConfiguration {
   readonly peerToken: string | undefined;
   /** The secret of `--peer-token-file`. */
   readonly clusterSecret: string | undefined;
+  /** `undefined`: the own log. */
+  readonly postgres: PostgresOptions | undefined;
   /** In the order file, environment, flags, and what does not fit together last. */
   readonly problems: readonly Problem[];
   /** Where each value comes from: `default`, `truba.yaml:12`, `TRUBA_PARTITIONS`, `--partitions`. */
@@ -84,18 +88,26 @@ export function loadConfiguration(given: ConfigurationSources): LoadedConfigurat
   const peerToken = tokenFile && readPeerToken(given.files, tokenFile, layers.problems);
   const secretFile = layers.file("peerTokenFile");
   const clusterSecret = secretFile && readPeerToken(given.files, secretFile, layers.problems);
+  const postgres = loadPostgres(layers, given.files);
   return {
     values: layers.problems.length === 0 ? layers.all() : undefined,
     sections,
     tls,
     peerToken,
     clusterSecret,
+    postgres,
     problems: layers.problems,
     sources: layers.sources,
   };
 }
 
-type FileOption = "tlsCert" | "tlsKey" | "tlsClientCa" | "documentPeerTokenFile" | "peerTokenFile";
+type FileOption =
+  | "tlsCert"
+  | "tlsKey"
+  | "tlsClientCa"
+  | "documentPeerTokenFile"
+  | "peerTokenFile"
+  | "logPasswordFile";
 
 /** The values gathered so far, each source over those before it. */
 class Layers {
@@ -110,10 +122,9 @@ class Layers {
     if (!result.success) {
       this.#refused.add(name);
       const value = text === "" ? "empty" : shown(text);
-      this.problems.push({
-        source,
-        text: `${key} is ${value}; it ${refusalOf(options[name], text)}`,
-      });
+      const kind: ValueKind = options[name];
+      const subject = kind.hidden === true && text !== "" ? key : `${key} is ${value}; it`;
+      this.problems.push({ source, text: `${subject} ${refusalOf(kind, text)}` });
       return;
     }
     this.#values.set(name, result.data);
@@ -269,6 +280,26 @@ function checkReach(layers: Layers, { tokens }: Sections): void {
         "read and write everything. Make a token with `truba token`, listen on 127.0.0.1, or accept that with --insecure",
     });
   }
+}
+
+function loadPostgres(layers: Layers, files: ConfigurationFiles): PostgresOptions | undefined {
+  const { log, logSchema: schema } = layers.all();
+  const address = readPostgresAddress(log);
+  if ("problem" in address) return undefined;
+  for (const name of ["join", "replicationFactor"] as const) {
+    const source = layers.sources.get(name);
+    const text = `${keyOf(name)} is for the own log; in PostgreSQL the database connects the nodes and keeps the copies`;
+    if (source !== undefined) layers.problems.push({ source, text });
+  }
+  const file = layers.file("logPasswordFile");
+  const password =
+    file &&
+    readPeerToken(files, file, layers.problems, (text) => {
+      // Blanks and quotes may be part of a password.
+      const secret = text.replace(/[\r\n]+$/, "");
+      return secret === "" ? { problem: "is empty" } : { secret };
+    });
+  return { address, schema, password };
 }
 
 /** Reads what TLS needs, if it is asked for. */

@@ -104,7 +104,21 @@ program
 addReplCommand(program);
 addDocCommands(program);
 
-const log = program.command("log").description("look at the log of a node that is not running");
+const log = program
+  .command("log")
+  .description("look at the log of a node that is not running, or make one in PostgreSQL");
+log
+  .command("init")
+  .description("make the tables of a log in PostgreSQL")
+  .option("--log <URL>", "postgres://USER@HOST[,HOST]/DATABASE")
+  .option("--log-schema <NAME>", "their schema; without it, truba")
+  .option("--log-password-file <FILE>", "file with the password")
+  .option("--config <FILE>", "configuration file; without it, truba.yaml if that exists")
+  .option("--print", "print the SQL, with the rights of USER, and connect to nothing", false)
+  .action(async (options) => {
+    const { runLogInit } = await import("./log-init.ts");
+    await runLogInit(options);
+  });
 log
   .command("dump")
   .description("print every batch and record of the log")

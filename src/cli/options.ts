@@ -8,6 +8,8 @@
 import type * as z from "zod";
 import { unitsMs } from "../base/duration.ts";
 import { limits } from "../base/limits.ts";
+import { defaultSchema } from "../postgres/address.ts";
+import { logAddress, schemaName } from "./log-options.ts";
 import {
   address,
   addressOrOff,
@@ -55,6 +57,29 @@ export const options = {
     argument: "DIR",
     default: "./data",
     help: "directory of the log and the checkpoints; made at first start",
+  },
+  log: {
+    ...common,
+    ...logAddress(),
+    argument: "ENGINE",
+    default: "own",
+    help: "where the log is: own, in the data directory, or postgres://USER@HOST[,HOST]/DATABASE",
+  },
+  logSchema: {
+    ...common,
+    ...schemaName(),
+    argument: "NAME",
+    default: defaultSchema,
+    help: "schema of a log in PostgreSQL",
+    advanced: true,
+  },
+  logPasswordFile: {
+    ...common,
+    ...path(),
+    argument: "FILE",
+    default: undefined,
+    help: "file with the password for PostgreSQL; without it, PGPASSWORD or ~/.pgpass",
+    advanced: true,
   },
   waitForData: {
     ...common,
@@ -168,6 +193,14 @@ export const options = {
     argument: "NAME",
     default: undefined,
     help: "name of this node; without it, one is made once and kept",
+  },
+  documentKeep: {
+    ...common,
+    ...choice(["disk"], (word) => word),
+    argument: "disk",
+    default: undefined,
+    help: "allow documents beside a log in PostgreSQL; they stay on this node's disk",
+    advanced: true,
   },
   documentPeers: {
     ...common,

@@ -11,6 +11,7 @@ export function readPeerToken(
   files: ConfigurationFiles,
   { path, source }: NamedFile,
   problems: Problem[],
+  read: typeof readSecret = readSecret,
 ): string | undefined {
   const refuse = (text: string): undefined => {
     problems.push({ source, text: `${path} ${text}` });
@@ -24,6 +25,6 @@ export function readPeerToken(
   }
   if (bytes === undefined) return refuse("does not exist");
   const text = readText(bytes);
-  const reading = "problem" in text ? text : readSecret(text.text);
+  const reading = "problem" in text ? text : read(text.text);
   return "problem" in reading ? refuse(reading.problem) : reading.secret;
 }

@@ -17,9 +17,11 @@ import { NodeNetwork } from "../base/node-network.ts";
 import { NodeTls } from "../base/node-tls.ts";
 import { SystemClock } from "../base/system-clock.ts";
 import { SystemRandom } from "../base/system-random.ts";
+import { isWildcard } from "../cluster/join.ts";
 import type { Deliveries } from "../delivery/deliveries.ts";
 import type { Links } from "../documents/links/links.ts";
 import { Node } from "../node/node.ts";
+import { PostgresStore } from "../postgres/postgres-store.ts";
 import { ClientPort } from "../server/client-port.ts";
 import { commandTable } from "../server/command-table.ts";
 import { CommandIndex } from "../server/command-index.ts";
@@ -104,6 +106,11 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
       waitForDataMs: values.waitForData,
       requestIdsBytes: values.requestIdsBytes,
       cluster: clusterOptions(values, loaded, version),
+      log: loaded.postgres && {
+        store: new PostgresStore(loaded.postgres, environment),
+        deadAfterMs: values.deadAfter,
+        keepsDocuments: values.documentKeep === "disk",
+      },
       kinds: loaded.sections.sessions,
       documents: { historyDays: values.documentHistoryDays },
     });
@@ -181,8 +188,7 @@ async function serve(parts: {
         ?.listen(values.http)
         .catch(withAddressHint("--http HOST:PORT, or --http off for none"));
     const reached = advertisedHttp({ address: advertised, http: httpAddress }, logger);
-    node.peers.start({ address: advertised, http: reached });
-    await node.peers.settled(limits.peerSilenceMaxMs);
+    await meetOthers(node, { address: advertised, http: reached });
   } catch (error) {
     links.stop();
     await port.close();
@@ -201,10 +207,21 @@ async function serve(parts: {
       ? undefined
       : `${tls === undefined ? "http" : "https"}://${addressText(httpAddress)}`;
   const addresses = url === undefined ? addressText(address) : `${addressText(address)}, ${url}`;
-  process.stdout.write(`truba ${version} ready on ${addresses}, data in ${values.data}\n`);
+  const place = node.cluster.database?.name ?? values.data;
+  process.stdout.write(`truba ${version} ready on ${addresses}, data in ${place}\n`);
   process.stdout.write(
     hints({ address, url, secret: access.required, encrypted: tls !== undefined }),
   );
+}
+
+async function meetOthers(
+  node: Node,
+  own: { address: Address; http: Address | undefined },
+): Promise<void> {
+  if (node.store === undefined) {
+    node.peers.start(own);
+    await node.peers.settled(limits.peerSilenceMaxMs);
+  } else if (!isWildcard(own.address)) await node.store.advertise(own);
 }
 
 /** The port is taken, the address is none of this machine, or it may not be used. */

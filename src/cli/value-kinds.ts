@@ -27,6 +27,8 @@ export interface ValueKind<Value = unknown> {
   readonly item?: ValueKind;
   /** Something is named that must be there: an empty variable, as files of Docker Compose leave them, does not count as none. */
   readonly named?: boolean;
+  /** A refused value may hold a secret, and is not shown. */
+  readonly hidden?: boolean;
   /** What was probably meant, to end the sentence with: `; did you mean 30s?`, or nothing. */
   readonly meant?: (given: string) => string;
 }

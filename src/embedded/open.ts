@@ -1,6 +1,7 @@
 /** The database in this very process: a node on a directory, or in memory, a channel straight to it, and ports if it is to be reached from outside. */
 import { checksum } from "../base/checksum.ts";
 import type { Clock } from "../base/clock.ts";
+import { consoleLogger } from "../base/console-logger.ts";
 import { TrubaError } from "../base/errors.ts";
 import { readPath } from "../base/given-path.ts";
 import { limits } from "../base/limits.ts";
@@ -20,6 +21,7 @@ import { type KindSettings, kindDefaults } from "../machines/sessions/kinds.ts";
 import { LocalChannel } from "../node/local-channel.ts";
 import { Node } from "../node/node.ts";
 import { EmbeddedTruba } from "./embedded-truba.ts";
+import { storeOptionsOf } from "./log-options.ts";
 import { Ports } from "./ports.ts";
 
 /** Size of a log segment where nobody says otherwise: a node in a process is smaller than a server. */
@@ -35,6 +37,17 @@ export interface SessionKind {
 export interface OpenOptions extends TrubaOptions {
   /** All kinds of sessions that there are, as `session()` defines them. A kind that is left out takes no new sessions. Absent: the kinds stay as they were. */
   readonly sessions?: readonly SessionKind[];
+  /**
+   * Where the log is: `"own"` (default), in the directory, or `postgres://USER@HOST[,HOST]/DATABASE`,
+   * which needs the package `pg`. Instances on one database share their state; the directory is a cache.
+   */
+  readonly log?: string | undefined;
+  /** The schema of a log in PostgreSQL. Default `truba`. */
+  readonly logSchema?: string;
+  /** Silence after which another instance is taken for dead, and its work returns; 1 s to 1 day. Default 10 s. */
+  readonly deadAfter?: Duration;
+  /** Allows documents beside a log in PostgreSQL. They stay in this instance's directory. */
+  readonly documents?: { readonly keep: "disk" };
   /** Partitions of a new directory, 1 to 1,024. Default 4; an old directory has its own, and another number is refused. */
   readonly partitions?: number;
   /** Size of a segment of the log, 16 MiB (default) to 1 GiB. */
@@ -59,6 +72,10 @@ export interface MemoryOptions extends OpenOptions {
 
 const openNames: NamesOf<MemoryOptions> = {
   sessions: true,
+  log: true,
+  logSchema: true,
+  deadAfter: true,
+  documents: true,
   partitions: true,
   segmentBytes: true,
   diskReserveBytes: true,
@@ -111,7 +128,9 @@ export async function open(
   );
   const clock = (inMemory ? where.clock : undefined) ?? new SystemClock();
   const random = new SystemRandom();
-  const logger = unfailingLogger(options.logger ?? silentLogger);
+  // Writes that a database has lost must be reported, with a logger or without.
+  const unasked = (options.log ?? "own") === "own" ? silentLogger : consoleLogger;
+  const logger = unfailingLogger(options.logger ?? unasked);
   const files = inMemory ? new MemoryFileSystem() : new NodeFileSystem(undefined, logger);
   // With a clock of its own it does nothing by itself, so nothing is to be waited for.
   const hold = inMemory && where.clock !== undefined ? undefined : new ProcessHold();
@@ -121,6 +140,7 @@ export async function open(
       { clock, random, files, network: new NodeNetwork(), logger },
       {
         dataDirectory: directory,
+        log: storeOptionsOf(options, { clock, logger }),
         partitions: options.partitions,
         walSegmentBytes: options.segmentBytes ?? embeddedSegmentBytes,
         diskReserveBytes: options.diskReserveBytes,

@@ -139,11 +139,11 @@ export class Copies {
     return this.#change(id, async () => {
       const { disk } = this.#parts;
       const before = must(this.partitions[id]);
-      before.freeze();
+      before.abandon();
       await before.checkpointer.settled();
       await (received === undefined ? disk.drop(id) : disk.store(id).adopt(received));
       const partition = this.#make(id, before);
-      await partition.loadInstalled();
+      await partition.loadAnew();
       this.#put(partition);
     });
   }

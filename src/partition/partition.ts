@@ -243,6 +243,13 @@ export class Partition implements Proposing {
     this.#barriers.applied(this.#moment.position);
   }
 
+  /** As {@link load}, in the place of an abandoned state: the log may go back. */
+  async loadAnew(): Promise<void> {
+    const loaded = await this.checkpointer.load();
+    this.#barriers.applied(this.#moment.position);
+    await this.log.resetTo(this.#moment.position, loaded?.token ?? new Uint8Array(0));
+  }
+
   /** Whether the node's own operations may be proposed: on a full disk too, for they end what waits. */
   get admitsOwn(): boolean {
     return this.#refusal === undefined || this.#refusal.takesRoomMakers;
@@ -390,6 +397,14 @@ export class Partition implements Proposing {
     this.checkpointer.stop();
   }
 
+  /** As {@link freeze}, when the log does not continue this state: batches and reads end here. */
+  abandon(): void {
+    this.freeze();
+    const text = "the node had to load a checkpoint before the write was confirmed";
+    this.#outbox.beginAnew(errorOutcome("UNKNOWNOUTCOME", text));
+    this.#barriers.rejectAll(errorOf(this.#noLeader()));
+  }
+
   /** This copy goes: answers all that is in hand, applies and writes nothing any more. */
   retire(why: string): void {
     this.stop();
@@ -504,7 +519,8 @@ export class Partition implements Proposing {
   }
 
   #noLeader(): ErrorOutcome {
-    const text = `partition ${this.id} has no leader: a majority of its copies cannot be reached; nothing was done`;
+    const noMajority = `partition ${this.id} has no leader: a majority of its copies cannot be reached`;
+    const text = `${this.log.outage ?? noMajority}; nothing was done`;
     return errorOutcome("NOQUORUM", text, limits.notLeaderRetryAfterMs);
   }
 }

@@ -1,0 +1,96 @@
+/**
+ * One seed on a database, with the clients and the checks of the cluster simulation. With an
+ * asynchronous standby acknowledged writes may vanish, so the clients' histories are not judged.
+ */
+import { must } from "../../src/base/assert.ts";
+import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { type RunOptions, type SeedReport, describe } from "../cluster/run.ts";
+import { withLimits } from "../cluster/small-limits.ts";
+import { recordLimits } from "../cluster/swarm.ts";
+import { Trace } from "../cluster/trace.ts";
+import { Violation } from "../cluster/violation.ts";
+import { Workload } from "../cluster/workload.ts";
+import { SimulatedClock } from "../simulated-clock.ts";
+import { StoreCluster } from "./store-cluster.ts";
+import { drawStoreSwarm } from "./store-swarm.ts";
+
+export type StoreReport = StoreCluster["counts"] &
+  Pick<
+    SeedReport,
+    "seed" | "hash" | "events" | "virtualMs" | "reads" | "writes" | "undecided" | "violation"
+  >;
+
+/** Virtual time that each step of the end may take. */
+const stepMaxMs = 120_000;
+
+export async function runStoreSeed(
+  seed: number,
+  { onLine }: Pick<RunOptions, "onLine"> = {},
+): Promise<StoreReport> {
+  const random = new SeededRandom(seed);
+  const swarm = drawStoreSwarm(random);
+  const time = new SimulatedClock();
+  const trace = new Trace(() => time.monotonicMs(), onLine);
+  trace.say("fault", -1, `seed ${seed}: ${JSON.stringify(swarm)}`);
+  const cluster = new StoreCluster({ time, random, trace, swarm });
+  const workload = new Workload({
+    random: new SeededRandom(random.u32()),
+    clock: time,
+    cluster,
+    trace: (line, partition = -1) => trace.say("client", partition, line),
+    records: recordLimits(262_144),
+    kinds: swarm.kinds,
+  });
+  const verdict = await withLimits(swarm.limits, () => play(cluster, workload)).then(
+    (undecided) => ({ undecided, violation: undefined }),
+    (error: unknown) => ({ undecided: 0, violation: describe(error) }),
+  );
+  const { hash, events } = trace;
+  return {
+    seed,
+    hash,
+    events,
+    virtualMs: time.monotonicMs(),
+    ...cluster.counts,
+    ...workload.counts,
+    ...verdict,
+  };
+}
+
+/** Returns the number of keys whose history was too long to judge. */
+async function play(cluster: StoreCluster, workload: Workload): Promise<number> {
+  cluster.start();
+  workload.start();
+  await cluster.pass(cluster.swarm.safetyMs);
+  cluster.heal();
+  await until(cluster, "all nodes serve", () =>
+    cluster.machines.every(({ node }) => node?.partitions.every(({ ledTerm }) => ledTerm > 0)),
+  );
+  let isStopped = false;
+  void workload.stop().then(() => (isStopped = true));
+  await until(cluster, "every operation is answered", () => isStopped);
+  await until(cluster, "all states are equal", () => isConverged(cluster));
+  const undecided = cluster.weather.isSynchronous ? workload.check().undecided : 0;
+  must(cluster.machines[0]).die("wipe");
+  await until(cluster, "a node with an empty disk has the same state", () => isConverged(cluster));
+  return undecided;
+}
+
+function isConverged({ machines, database }: StoreCluster): boolean {
+  const first = machines[0]?.node;
+  return machines.every(({ node }) =>
+    node?.partitions.every(
+      ({ id, position, digest, idle }) =>
+        idle &&
+        position === database.tables(id).entries.length - 1 &&
+        digest === first?.partitions[id]?.digest,
+    ),
+  );
+}
+
+async function until(cluster: StoreCluster, goal: string, holds: () => boolean): Promise<void> {
+  for (let waitedMs = 0; !holds(); waitedMs += 100) {
+    if (waitedMs > stepMaxMs) throw new Violation(-1, `liveness: waited in vain until ${goal}`);
+    await cluster.pass(100);
+  }
+}

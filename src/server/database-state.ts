@@ -1,0 +1,60 @@
+/** The connection to the log's database, in the words and numbers of the surfaces. */
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import type { Metric } from "./http/metrics-registry.ts";
+
+interface DatabaseStatus {
+  readonly name: string;
+  readonly connection: "connected" | "polling" | "unavailable";
+  readonly losses: number;
+  readonly lostOperations: number;
+}
+
+/** `undefined` on the own log. */
+export function databaseStatus({ database }: ClusterView): DatabaseStatus | undefined {
+  if (database === undefined) return undefined;
+  const { name, trouble, notifies, losses, lostOperations } = database;
+  const working = notifies ? "connected" : "polling";
+  return {
+    name,
+    connection: trouble === undefined ? working : "unavailable",
+    losses,
+    lostOperations,
+  };
+}
+
+export function databaseWarning({ database }: ClusterView): string | undefined {
+  if (database?.trouble !== undefined) return `the database is unavailable: ${database.trouble}`;
+  if (database === undefined || database.losses === 0) return undefined;
+  return `the database has lost acknowledged writes since this node started, at least ${database.lostOperations} of them made through this node`;
+}
+
+/** Lines of INFO. */
+export function databaseInfo(cluster: ClusterView): (readonly [string, string])[] {
+  const status = databaseStatus(cluster);
+  if (status === undefined) return [];
+  return [
+    ["truba_database", status.name],
+    ["truba_database_connection", status.connection],
+  ];
+}
+
+export function databaseMetrics(cluster: ClusterView): readonly Metric[] {
+  const first = databaseStatus(cluster);
+  if (first === undefined) return [];
+  const metric = (
+    name: string,
+    help: string,
+    read: (status: DatabaseStatus) => unknown,
+  ): Metric => ({
+    name: `truba_database_${name}`,
+    help,
+    kind: name.endsWith("_total") ? "counter" : "gauge",
+    read: () => [{ value: Number(read(databaseStatus(cluster) ?? first)) }],
+  });
+  return [
+    metric("connected", "1 if the database answers.", (is) => is.connection !== "unavailable"),
+    metric("polling", "1 if notifications do not arrive.", (is) => is.connection === "polling"),
+    metric("losses_total", "Times that a partition's log had lost entries.", (is) => is.losses),
+    metric("lost_operations_total", "Lost operations of this node.", (is) => is.lostOperations),
+  ];
+}
