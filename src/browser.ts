@@ -41,15 +41,17 @@ export type {
 export type { HandleOptions, Handling, NextOperation, SessionHandler } from "./client/handling.ts";
 export type {
   CreateOptions,
+  MoveOptions,
   PeekOptions,
   PopOptions,
   Pushed,
   PushOptions,
-  Queue,
-  QueueChanges,
-  SeenTask,
   TaskOptions,
-} from "./client/queue.ts";
+} from "./client/queue-options.ts";
+export type { EventsOptions, SeenEvent } from "./client/queue-events.ts";
+export type { QueueChanges, Rate } from "./client/queue-policies.ts";
+export type { Queue } from "./client/queue.ts";
+export type { SeenTask, TaskStatus } from "./client/seen-task.ts";
 export type {
   DeleteOptions,
   Records,
@@ -65,7 +67,8 @@ export type {
   SessionPlace,
   Sessions,
 } from "./client/sessions.ts";
-export type { NackOptions, Task } from "./client/task.ts";
+export type { ResultOptions } from "./client/task-ends.ts";
+export type { AckOptions, NackOptions, Task } from "./client/task.ts";
 export type { ListOptions, Truba, TrubaOptions } from "./client/truba.ts";
 export type { TaskHandler, Worker, WorkOptions } from "./client/worker.ts";
 export type { Json, JsonArray, JsonObject } from "./base/json.ts";
@@ -93,5 +96,6 @@ export type {
   SessionInfo,
   SessionState,
   StoredResponse,
+  TaskFailure,
   TaskState,
 } from "./protocol/requests.ts";

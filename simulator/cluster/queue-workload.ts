@@ -111,9 +111,10 @@ export class QueueWorkload {
     return this.#request(client, plan, { verb, request: { queue: plan.name } }, random);
   }
 
-  #sweep(client: number, { name, partition }: QueuePlan, random: Random): StateRequest {
+  #sweep(client: number, { name, partition, deadLetter }: QueuePlan, random: Random): StateRequest {
     const steps: readonly AnyRequest[] = [
-      { verb: "queue.revive", request: { queue: name } },
+      // These checks follow a dead letter one way only; task-workload.ts brings them back.
+      { verb: "queue.revive", request: { queue: deadLetter ?? name } },
       { verb: "queue.purge", request: { queue: name } },
       { verb: "queue.purge", request: { queue: name, state: "dead" } },
     ];

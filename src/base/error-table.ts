@@ -142,6 +142,27 @@ export const errorKinds = {
     meaning:
       "The lease does not hold: it ended, or the task was given back, acknowledged or deleted. Somebody else may have the task.",
   },
+  NOTASK: {
+    status: 404,
+    retryable: false,
+    meaning: "The queue has no task of this number, and keeps nothing about its end.",
+  },
+  TASKLEASED: {
+    status: 409,
+    retryable: false,
+    meaning: "A leased task cannot be moved. Cancel it, or wait until its delivery ends.",
+  },
+  TASKFAILED: {
+    status: 409,
+    retryable: false,
+    meaning:
+      "The awaited task is dead, or was cancelled, expired or moved. The cause has its state and reason.",
+  },
+  NOEVENTS: {
+    status: 409,
+    retryable: false,
+    meaning: "The queue keeps no events. Create or alter it with the option keep.",
+  },
   TOOMANY: {
     status: 409,
     retryable: false,

@@ -45,6 +45,26 @@ export const limits = {
   dedupDefaultMs: 300_000,
   /** How long a dedup id may be remembered: a week. */
   dedupMaxMs: 604_800_000,
+  /** Tasks of one bulk push. */
+  pushMaxCount: 5_000,
+  /** Payloads of one bulk push. */
+  pushMaxBytes: 4_194_304,
+  /** Longest name of a group of tasks. */
+  taskGroupMaxBytes: 128,
+  /** Groups of one queue that have tasks; over it a push with a group is QUEUEFULL. */
+  taskGroupsMaxCount: 2_000_000,
+  /** Longest progress of a task. */
+  progressMaxBytes: 1_024,
+  /** Failures that are kept with a task: the last ones. */
+  failuresKeptCount: 10,
+  /** Highest rate of a queue, in deliveries for each period. */
+  rateMaxCount: 1_000_000,
+  /** How long a result is kept unless its queue says otherwise. */
+  keepDefaultMs: 3_600_000,
+  /** How long events and results may be kept, and the longest period of a rate: 30 days. */
+  keepMaxMs: 2_592_000_000,
+  /** Events that one queue keeps; over it the oldest goes. */
+  keptEventsMaxCount: 1_000_000,
   /** Tasks that one pop takes, tasks that one acknowledgement names, sessions that one take takes. */
   takeMaxCount: 1_024,
   /** Payloads that one pop hands out, but for its first task. */

@@ -3,14 +3,13 @@ import { offAbort, onAbort } from "../base/abort.ts";
 import type { Caller } from "./caller.ts";
 import { type Duration, optionalMs } from "./duration.ts";
 import { atLeastOne, type NamesOf } from "./options.ts";
-import { type Task, taskOf } from "./task.ts";
+import { type Task, type TaskCodecs, taskOf } from "./task.ts";
 import type { TaskDesk } from "./task-desk.ts";
 import { TaskFeed } from "./task-feed.ts";
-import type { ValueCodec } from "./values.ts";
 
 /** Options of `consume`. */
 export interface ConsumeOptions {
-  /** Tasks that may be with this consumer at one time, unsettled ones included. Default 16. */
+  /** Tasks that may be with this consumer at one time, unsettled ones included. Default 16; 1 if the definition has a concurrency or a rate. */
   readonly prefetch?: number;
   /** How long a task is lent. Default: the lease of the queue. */
   readonly lease?: Duration;
@@ -25,10 +24,11 @@ export interface Running {
   close(): void;
 }
 
-export interface ConsumerParts<Out> {
+export interface ConsumerParts<Out> extends TaskCodecs<Out> {
   readonly caller: Caller;
   readonly desk: TaskDesk;
-  readonly values: ValueCodec<never, Out>;
+  /** The queue has a concurrency or a rate, which tasks fetched ahead would use up. */
+  readonly isLimited: boolean;
   readonly running: Set<Running>;
 }
 
@@ -52,7 +52,7 @@ export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDis
     this.#feed = new TaskFeed({
       caller: parts.caller,
       desk: parts.desk,
-      prefetch: atLeastOne(options.prefetch ?? 16, "prefetch"),
+      prefetch: atLeastOne(options.prefetch ?? (parts.isLimited ? 1 : 16), "prefetch"),
       leaseMs: optionalMs(options.lease, "lease"),
       ready: () => this.#wakeAll(),
       ended: (error) => {
@@ -74,8 +74,7 @@ export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDis
     for (;;) {
       const held = this.#open ? this.#feed.take() : undefined;
       if (held !== undefined) {
-        const { desk, values } = this.#parts;
-        return { done: false, value: await taskOf(held, desk, values) };
+        return { done: false, value: await taskOf(held, this.#parts.desk, this.#parts) };
       }
       if (!this.#open) {
         const failure = this.#failure;

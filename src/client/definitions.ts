@@ -9,6 +9,7 @@ import { slotOf } from "../placement/slots.ts";
 import type { Int64, QueueOrder, QueueSettings } from "../protocol/requests.ts";
 import { type Duration, durationMs } from "./duration.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
+import { policiesOf, policyOptionNames, type Rate } from "./queue-policies.ts";
 import { rawValues, SchemaValues, type ValueCodec } from "./values.ts";
 
 /** What a definition without a schema takes. */
@@ -25,9 +26,14 @@ export type OutOf<S extends SchemaOrNone> = "~standard" extends keyof S
   : Uint8Array;
 
 /** Settings of a queue, for {@link queue}. */
-export interface QueueOptions<S extends SchemaOrNone = undefined> {
+export interface QueueOptions<
+  S extends SchemaOrNone = undefined,
+  R extends SchemaOrNone = undefined,
+> {
   /** What its tasks are. Without one they are bytes: pushed as Uint8Array or string, delivered as Uint8Array. */
   readonly schema?: S;
+  /** The schema of results. With it a worker keeps what its handler returns, and `keep` is 1 h unless given. */
+  readonly result?: R;
   /** Which priorities it takes: none (default; strictly first in, first out), any signed 64-bit number, or those from `min` to `max`. */
   readonly priorities?: "any" | { readonly min: Int64; readonly max: Int64 };
   /** Which priority goes first. Default lowest. In one priority tasks go in the order in which they were pushed. */
@@ -44,19 +50,16 @@ export interface QueueOptions<S extends SchemaOrNone = undefined> {
   readonly deadLetter?: string | true;
   /** How long the dedup id of a push is remembered. Default 5 min. */
   readonly dedupWindow?: Duration;
+  /** Tasks in hand at one time, at most, over all consumers. Default no limit. */
+  readonly concurrency?: number;
+  /** Deliveries in any period, at most, over all consumers. Default no limit. */
+  readonly rate?: Rate;
+  /** How long events and results are kept, 1 s to 30 days. Without it the queue has no events. */
+  readonly keep?: Duration;
 }
 
-/** Of a queue, what may be altered later. */
-export const policyOptionNames = {
-  maxSize: true,
-  maxPayload: true,
-  lease: true,
-  maxDeliveries: true,
-  deadLetter: true,
-  dedupWindow: true,
-} as const;
-
-const queueNames: NamesOf<QueueOptions<SchemaOrNone>> = {
+const queueNames: NamesOf<QueueOptions> = {
+  result: true,
   schema: true,
   priorities: true,
   order: true,
@@ -64,10 +67,11 @@ const queueNames: NamesOf<QueueOptions<SchemaOrNone>> = {
 };
 
 /** A queue, defined by {@link queue}. */
-export interface QueueDefinition<In, Out> {
+export interface QueueDefinition<In, Out, Result = unknown> {
   readonly name: string;
   readonly settings: QueueSettings;
   readonly values: ValueCodec<In, Out>;
+  readonly results?: ValueCodec<unknown, Result>;
 }
 
 /**
@@ -80,13 +84,15 @@ export interface QueueDefinition<In, Out> {
  *
  * Throws TrubaError BADVALUE for a duration that is none, and for a dead-letter name that cannot be made.
  */
-export function queue<S extends SchemaOrNone = undefined>(
+export function queue<S extends SchemaOrNone = undefined, R extends SchemaOrNone = undefined>(
   name: string,
-  options?: QueueOptions<S>,
-): QueueDefinition<InOf<S>, OutOf<S>> {
+  options?: QueueOptions<S, R>,
+): QueueDefinition<InOf<S>, OutOf<S>, OutOf<R>> {
   const of = `queue "${nameGiven(name, "the name of a queue")}"`;
-  const given = optionsOf<QueueOptions<S>>(options, queueNames, of);
-  return { name, settings: queueSettings(name, given), values: codecOf(given.schema, of) };
+  const given = optionsOf<QueueOptions<S, R>>(options, queueNames, of);
+  const defined = { name, settings: queueSettings(name, given), values: codecOf(given.schema, of) };
+  if (given.result === undefined) return defined;
+  return { ...defined, results: codecOf<R>(given.result, `a result of ${of}`) };
 }
 
 /** Settings of a kind of sessions, for {@link session}. All but `record` are of the configuration: `open` takes them, `connect` leaves them to the node's. */
@@ -198,24 +204,21 @@ function codecOf<S extends SchemaOrNone>(
   return values as ValueCodec<InOf<S>, OutOf<S>>;
 }
 
-function queueSettings(name: string, options: QueueOptions<SchemaOrNone>): QueueSettings {
-  const { priorities, order, maxSize, maxPayload, lease, maxDeliveries, dedupWindow } = options;
-  const { deadLetter } = options;
+function queueSettings(
+  name: string,
+  options: QueueOptions<SchemaOrNone, SchemaOrNone>,
+): QueueSettings {
+  const { priorities, order, deadLetter, result, ...policies } = options;
   const range = typeof priorities === "object" ? priorities : undefined;
   return {
     implementation: implementationOf(name, priorities),
     ...(order === undefined ? {} : { order }),
     ...(range === undefined ? {} : { priorityMin: range.min, priorityMax: range.max }),
-    ...(maxSize === undefined ? {} : { maxSize }),
-    ...(maxPayload === undefined ? {} : { maxPayloadBytes: maxPayload }),
-    ...(lease === undefined ? {} : { leaseMs: durationMs(lease, `lease of queue "${name}"`) }),
-    ...(maxDeliveries === undefined ? {} : { maxDeliveries }),
+    ...(result === undefined ? {} : { keepMs: limits.keepDefaultMs }),
+    ...policiesOf(policies, name),
     ...(deadLetter === undefined
       ? {}
       : { deadLetter: deadLetter === true ? deadLetterOf(name) : deadLetter }),
-    ...(dedupWindow === undefined
-      ? {}
-      : { dedupMs: durationMs(dedupWindow, `dedup window of queue "${name}"`) }),
   };
 }
 

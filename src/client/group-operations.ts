@@ -6,7 +6,7 @@ import type { QueueDefinition, RecordDefinition, SessionDefinition } from "./def
 import { type Duration, optionalDelayMs } from "./duration.ts";
 import type { SessionDesk } from "./held-session.ts";
 import { nameGiven, optionsOf } from "./options.ts";
-import { type Pushed, pushRequest, taskNames, type TaskOptions } from "./queue.ts";
+import { type Pushed, pushRequest, taskNames, type TaskOptions } from "./queue-options.ts";
 import {
   conditionNames,
   type DeleteOptions,

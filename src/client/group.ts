@@ -18,7 +18,6 @@ import {
   type SessionDefinition,
   session,
 } from "./definitions.ts";
-import { optionalDelayMs } from "./duration.ts";
 import {
   GroupQueue,
   GroupRecords,
@@ -29,7 +28,7 @@ import {
 import type { SessionDesk } from "./held-session.ts";
 import { optionsOf } from "./options.ts";
 import type { Session } from "./session.ts";
-import { nackNames, type NackOptions, Task } from "./task.ts";
+import { ackNames, type AckOptions, nackManner, type NackOptions, Task } from "./task.ts";
 
 /** What `db.atomic` hands to its callback. All keys must be on one partition: give queues, records and sessions one `{tag}`. */
 export class Group {
@@ -60,17 +59,27 @@ export class Group {
   }
 
   /** The task is done. The group is not applied unless its lease holds. */
-  ack(task: Task<unknown>): void {
-    this.#settle(task, "acknowledged", (leases) => ({ verb: "queue.ack", request: leases }));
+  ack(task: Task<unknown>, options?: AckOptions): void {
+    const { result } = optionsOf(options, ackNames, "ack");
+    this.#settle(task, "acknowledged", (leases) => {
+      const verb = "queue.ack";
+      if (result === undefined) return { verb, request: leases };
+      const request = Task.encodeResult(task, result).then((bytes): AnyRequest => ({
+        verb,
+        request: { ...leases, result: bytes },
+      }));
+      // The commit reports it, unless the callback throws first.
+      request.catch(() => {});
+      return request;
+    });
   }
 
   /** The task goes back, after a delay perhaps. The group is not applied unless its lease holds. */
   nack(task: Task<unknown>, options?: NackOptions): void {
-    const delayMs = optionalDelayMs(optionsOf(options, nackNames, "nack").delay, "delay");
-    const delay = delayMs === undefined ? {} : { delayMs };
+    const manner = nackManner(options);
     this.#settle(task, "given back", (leases) => ({
       verb: "queue.nack",
-      request: { ...leases, ...delay },
+      request: { ...leases, ...manner },
     }));
   }
 
@@ -113,7 +122,10 @@ export class Group {
   #settle(
     task: Task<unknown>,
     fate: "acknowledged" | "given back",
-    request: (leases: { queue: string; leases: { task: number; lease: number }[] }) => AnyRequest,
+    request: (leases: {
+      queue: string;
+      leases: { task: number; lease: number }[];
+    }) => Recorded["request"],
   ): void {
     const { held, desk } = Task.partsOf(task);
     held.mustBeHeld(desk.queue);

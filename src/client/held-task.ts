@@ -18,6 +18,8 @@ export class HeldTask {
   readonly deliveries: number;
   readonly pushedAtMs: number;
   readonly payload: Uint8Array;
+  readonly group: string | undefined;
+  readonly traceparent: string | undefined;
   /** How long the lease was when it began. */
   readonly leaseMs: number;
   readonly holder: TaskHolder | undefined;
@@ -40,6 +42,8 @@ export class HeldTask {
     this.deliveries = delivered.deliveries;
     this.pushedAtMs = delivered.pushedAtMs;
     this.payload = delivered.payload;
+    this.group = delivered.group;
+    this.traceparent = delivered.traceparent;
     this.leaseEndsAtMs = delivered.leaseEndsAtMs;
     this.leaseMs = leaseMs;
     this.holder = holder;

@@ -1,14 +1,8 @@
 /** A queue as its users see it. */
+import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
-import {
-  type DeliveredTask,
-  type Int64,
-  type PeekedTask,
-  type QueuePolicies,
-  type QueueStats,
-  type TaskState,
-  policyDefaults,
-} from "../protocol/requests.ts";
+import { shown } from "../base/shown-value.ts";
+import { type DeliveredTask, type QueueStats, policyDefaults } from "../protocol/requests.ts";
 import {
   type Caller,
   type CallLimits,
@@ -23,92 +17,31 @@ import {
   type ConsumerParts,
   type Running,
 } from "./consumer.ts";
-import { policyOptionNames, type QueueDefinition } from "./definitions.ts";
-import { type Duration, optionalDelayMs, optionalMs } from "./duration.ts";
-import { handlerGiven, type NamesOf, optionsOf } from "./options.ts";
+import type { QueueDefinition } from "./definitions.ts";
+import { optionalMs } from "./duration.ts";
+import { handlerGiven, nameGiven, optionsOf } from "./options.ts";
+import { eventsOf, type EventsOptions, type SeenEvent } from "./queue-events.ts";
+import {
+  createNames,
+  type CreateOptions,
+  moveNames,
+  type MoveOptions,
+  peekNames,
+  type PeekOptions,
+  popNames,
+  type PopOptions,
+  type Pushed,
+  pushFields,
+  pushNames,
+  type PushOptions,
+  pushRequest,
+} from "./queue-options.ts";
+import { policiesOf, policyOptionNames, type QueueChanges } from "./queue-policies.ts";
+import { decoded, resultOf, type SeenTask, type TaskStatus } from "./seen-task.ts";
 import { type Task, taskOf } from "./task.ts";
 import type { TaskDesk } from "./task-desk.ts";
-import { withValue } from "./values.ts";
+import type { ResultOptions } from "./task-ends.ts";
 import { type TaskHandler, Worker, workNames, type WorkOptions } from "./worker.ts";
-
-/** Options of `push`. */
-export interface PushOptions extends WriteOptions {
-  /** Default 0. A queue without priorities takes no other (PRIORITYOUTOFRANGE). */
-  readonly priority?: Int64;
-  /** Not handed out before. */
-  readonly delay?: Duration;
-  /** Dropped if nobody has it then. */
-  readonly expiry?: Duration;
-  /** A second push with the same id within the queue's window adds nothing and answers the first task. */
-  readonly dedup?: string;
-}
-
-/** What a push in a group may say. */
-export type TaskOptions = Omit<PushOptions, keyof WriteOptions>;
-
-export const taskNames: NamesOf<TaskOptions> = {
-  priority: true,
-  delay: true,
-  expiry: true,
-  dedup: true,
-};
-const pushNames: NamesOf<PushOptions> = { ...taskNames, ...writeNames };
-
-/** What `push` answers. */
-export interface Pushed {
-  /** The task's number. */
-  readonly task: number;
-  /** The dedup id was known: `task` is the one pushed then, which may be gone. */
-  readonly duplicate: boolean;
-}
-
-/** Options of `pop`. */
-export interface PopOptions extends CallLimits {
-  /** How long to wait for a task. Default: not at all. */
-  readonly wait?: Duration;
-  /** How long the task is lent. Default: the lease of the queue. */
-  readonly lease?: Duration;
-}
-
-const popNames: NamesOf<PopOptions> = { wait: true, lease: true, ...limitNames };
-
-/** Options of `create`. */
-export interface CreateOptions extends WriteOptions {
-  /** Default true. With false a queue that is there is QUEUEEXISTS always. */
-  readonly ifAbsent?: boolean;
-  /** One that is there is altered to what the definition says, defaults included; tasks that are in it stay. Default false: it stays as it is. */
-  readonly alter?: boolean;
-}
-
-const createNames: NamesOf<CreateOptions> = { ifAbsent: true, alter: true, ...writeNames };
-
-/** What `alter` may change; `undefined` leaves it, `null` takes it away. */
-export interface QueueChanges {
-  readonly maxSize?: number | null;
-  readonly maxPayload?: number | null;
-  readonly lease?: Duration;
-  readonly maxDeliveries?: number;
-  readonly deadLetter?: string | null;
-  readonly dedupWindow?: Duration;
-}
-
-/** Options of `peek`. */
-export interface PeekOptions extends CallLimits {
-  /** Tasks at most, 1 to 1,000. */
-  readonly count?: number;
-  /** Default: those that would be handed out next. */
-  readonly state?: TaskState;
-  /** Behind the task with this number; with a state. */
-  readonly after?: number;
-}
-
-const peekNames: NamesOf<PeekOptions> = { count: true, state: true, after: true, ...limitNames };
-
-/** A task that was looked at, not taken. */
-export interface SeenTask<Out> extends Omit<PeekedTask, "payload"> {
-  /** What was pushed. Throws TrubaError BADVALUE if it does not fit the schema. */
-  readonly value: Out;
-}
 
 export interface QueueParts {
   readonly caller: Caller;
@@ -120,17 +53,19 @@ export interface QueueParts {
  * A queue. `In` is what is pushed, `Out` what is delivered. Every method rejects with TrubaError; NOQUEUE until the queue is made, by {@link Queue.create} or by
  * somebody else, but for the queue `default`, which makes itself.
  */
-export class Queue<In, Out> {
-  readonly #definition: QueueDefinition<In, Out>;
+export class Queue<In, Out, Result = unknown> {
+  readonly #definition: QueueDefinition<In, Out, Result>;
   readonly #caller: Caller;
   readonly #desk: TaskDesk;
   readonly #parts: ConsumerParts<Out>;
 
-  constructor(definition: QueueDefinition<In, Out>, { caller, desk, running }: QueueParts) {
+  constructor(definition: QueueDefinition<In, Out, Result>, { caller, desk, running }: QueueParts) {
     this.#definition = definition;
     this.#caller = caller;
     this.#desk = desk;
-    this.#parts = { caller, desk, running, values: definition.values };
+    const { values, results, settings } = definition;
+    const isLimited = settings.concurrency !== undefined || settings.rate !== undefined;
+    this.#parts = { caller, desk, running, values, results, isLimited };
   }
 
   get name(): string {
@@ -160,21 +95,7 @@ export class Queue<In, Out> {
 
   /** Alters what the queue checks; tasks that are in it stay. Says whether anything was altered. */
   async alter(changes: QueueChanges, options?: WriteOptions): Promise<boolean> {
-    const { maxSize, maxPayload, lease, maxDeliveries, deadLetter, dedupWindow } = optionsOf(
-      changes,
-      policyOptionNames,
-      "alter",
-    );
-    const leaseMs = optionalMs(lease, "lease");
-    const dedupMs = optionalMs(dedupWindow, "dedupWindow");
-    const policies: QueuePolicies = {
-      ...(maxSize === undefined ? {} : { maxSize }),
-      ...(maxPayload === undefined ? {} : { maxPayloadBytes: maxPayload }),
-      ...(leaseMs === undefined ? {} : { leaseMs }),
-      ...(maxDeliveries === undefined ? {} : { maxDeliveries }),
-      ...(deadLetter === undefined ? {} : { deadLetter }),
-      ...(dedupMs === undefined ? {} : { dedupMs }),
-    };
+    const policies = policiesOf(optionsOf(changes, policyOptionNames, "alter"), this.name);
     const request = { queue: this.name, ...policies };
     const limited = optionsOf(options, writeNames, "alter");
     return (await this.#caller.call("queue.alter", request, limited)).altered;
@@ -192,6 +113,82 @@ export class Queue<In, Out> {
     const encoded = this.#definition.values.encode(value);
     const payload = encoded instanceof Promise ? await encoded : encoded;
     return this.#caller.call("queue.push", pushRequest(this.name, payload, given), given);
+  }
+
+  /** Adds up to 5,000 tasks (4 MiB) with the same options, all or none. A dedup id stands for the whole list. */
+  async pushMany(values: readonly In[], options?: PushOptions): Promise<Pushed[]> {
+    const given = optionsOf(options, pushNames, "pushMany");
+    if (!Array.isArray(values) || values.length > limits.pushMaxCount) {
+      const got = Array.isArray(values) ? `${values.length} values` : shown(values);
+      throw new TrubaError(
+        "BADVALUE",
+        `pushMany got ${got}; it takes an array of up to ${limits.pushMaxCount}`,
+      );
+    }
+    if (values.length === 0) return [];
+    const payloads = await Promise.all(
+      values.map(async (value: In) => this.#definition.values.encode(value)),
+    );
+    const bytes = payloads.reduce((sum, payload) => sum + payload.length, 0);
+    if (bytes > limits.pushMaxBytes)
+      throw new TrubaError(
+        "TOOLARGE",
+        `the values are ${bytes} bytes; pushMany takes ${limits.pushMaxBytes}`,
+      );
+    const request = pushFields({ queue: this.name, payloads }, given);
+    const { task, duplicate } = await this.#caller.call("queue.pushmany", request, given);
+    return payloads.map((_, i) => ({ task: task + i, duplicate }));
+  }
+
+  /** Removes a task in any state; says whether it was there. Its holder loses the lease. */
+  async cancel(task: number, options?: WriteOptions): Promise<boolean> {
+    const limited = optionsOf(options, writeNames, "cancel");
+    return (await this.#caller.call("queue.cancel", this.#about(task), limited)).cancelled;
+  }
+
+  /** Gives a task another time, priority or queue; a dead one lives again. Rejects with NOTASK or TASKLEASED. */
+  async move(task: number, options: MoveOptions): Promise<void> {
+    const given = optionsOf(options, moveNames, "move");
+    const { to = this.name } = given;
+    const name = nameGiven(typeof to === "object" && to !== null ? to.name : to, "to");
+    await this.#caller.call(
+      "queue.move",
+      pushFields({ ...this.#about(task), to: name }, given),
+      given,
+    );
+  }
+
+  /** State, progress, failures and result of a task; `undefined` if the queue knows none of this number. */
+  async task(task: number, options?: CallLimits): Promise<TaskStatus<Out, Result> | undefined> {
+    const limited = optionsOf(options, limitNames, "task");
+    try {
+      const status = await this.#caller.call("queue.task", this.#about(task), limited);
+      return await decoded<TaskStatus<Out, Result>>(status, this.#definition);
+    } catch (error) {
+      if (error instanceof TrubaError && error.code === "NOTASK") return undefined;
+      throw error;
+    }
+  }
+
+  /**
+   * Waits until a task is done, in whichever process, and gives its result. Rejects with TASKFAILED
+   * if it ends otherwise, NOTASK if it is unknown, and NOEVENTS if the queue has no `keep`.
+   */
+  async result(task: number, options?: ResultOptions): Promise<Result> {
+    const given = optionsOf(options, { onProgress: true, ...limitNames }, "result");
+    return resultOf(await this.#desk.ends.wait(this.#about(task).task, given), this.#definition);
+  }
+
+  /**
+   * The events of a queue that has `keep`, in order, from this call on or behind `after`.
+   *
+   * ```ts
+   * for await (const event of db.queue(emails).events()) if (event.type === "dead") alarm(event);
+   * ```
+   */
+  events(options?: EventsOptions): AsyncIterableIterator<SeenEvent<Result>> {
+    const given = optionsOf(options, { after: true, ...limitNames }, "events");
+    return eventsOf(this.#caller, this.#definition, given);
   }
 
   /** Takes the next task; `undefined` if there is none, nor comes one in the time to wait. */
@@ -214,7 +211,7 @@ export class Queue<In, Out> {
       leftMs -= waitMs;
     } while (tasks.length === 0 && leftMs > 0);
     const held = tasks.map((task) => this.#desk.hold(task, undefined));
-    return Promise.all(held.map(async (one) => taskOf(one, this.#desk, this.#definition.values)));
+    return Promise.all(held.map(async (one) => taskOf(one, this.#desk, this.#parts)));
   }
 
   /**
@@ -260,10 +257,7 @@ export class Queue<In, Out> {
       ...(after === undefined ? {} : { after }),
     };
     const { tasks } = await this.#caller.call("queue.peek", request, given);
-    const { values } = this.#definition;
-    return Promise.all(
-      tasks.map(({ payload, ...facts }) => withValue(facts, "value", () => values.decode(payload))),
-    );
+    return Promise.all(tasks.map((task) => decoded<SeenTask<Out>>(task, this.#definition)));
   }
 
   /** How many tasks there are, by state. */
@@ -303,37 +297,19 @@ export class Queue<In, Out> {
     return (await this.#caller.call("queue.resume", { queue: this.name }, limited)).changed;
   }
 
-  /** Dead tasks of this queue wait again, as if never delivered: all, or one by its number. Answers how many. */
+  /** Dead tasks of this queue wait again, also from its dead-letter queue: all, or one by its number. Answers how many. */
   async revive(options?: { readonly task?: number } & WriteOptions): Promise<number> {
     const given = optionsOf(options, { task: true, ...writeNames }, "revive");
     const { task } = given;
     const request = { queue: this.name, ...(task === undefined ? {} : { task }) };
     return (await this.#caller.call("queue.revive", request, given)).count;
   }
-}
 
-/** A push as a request. */
-export function pushRequest(
-  queue: string,
-  payload: Uint8Array,
-  options: TaskOptions,
-): {
-  queue: string;
-  payload: Uint8Array;
-  priority?: Int64;
-  delayMs?: number;
-  expiryMs?: number;
-  dedup?: string;
-} {
-  const { priority, delay, expiry, dedup } = options;
-  const delayMs = optionalDelayMs(delay, "delay");
-  const expiryMs = optionalMs(expiry, "expiry");
-  return {
-    queue,
-    payload,
-    ...(priority === undefined ? {} : { priority }),
-    ...(delayMs === undefined ? {} : { delayMs }),
-    ...(expiryMs === undefined ? {} : { expiryMs }),
-    ...(dedup === undefined ? {} : { dedup }),
-  };
+  #about(task: number): { queue: string; task: number } {
+    if (Number.isSafeInteger(task) && task > 0) return { queue: this.name, task };
+    throw new TrubaError(
+      "BADVALUE",
+      `task is ${shown(task)}; it must be the number of a task, the field task of a push's answer`,
+    );
+  }
 }

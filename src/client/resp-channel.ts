@@ -33,7 +33,7 @@ import { RespGroup } from "./resp-group.ts";
 import type { RespLink } from "./resp-link.ts";
 import { writeDocumentRequest, writeRequest } from "./resp-requests.ts";
 import { readPush, RespSubscription, type Subject } from "./resp-subscription.ts";
-import { takeWaiting } from "./resp-waiting.ts";
+import { type EventsPage, eventsWaiting, takeWaiting } from "./resp-waiting.ts";
 
 export interface RespChannelOptions extends FailoverOptions {
   /** How long a request may take. Default: as long as its connection lasts. */
@@ -44,6 +44,7 @@ export interface RespChannelOptions extends FailoverOptions {
 type AnySubscription =
   | RespSubscription<DeliveredTask>
   | RespSubscription<DeliveredSession>
+  | RespSubscription<EventsPage>
   | RespSubscription<DocumentEvent>;
 
 export class RespChannel implements Channel {
@@ -85,6 +86,8 @@ export class RespChannel implements Channel {
       (asked.request.waitMs ?? 0) > 0
     )
       return takeWaiting(this, this.#options, asked, options);
+    if (asked.verb === "queue.events" && (asked.request.waitMs ?? 0) > 0)
+      return eventsWaiting(this, this.#options, asked.request, options);
     return new Promise((resolve, reject) => {
       const endMs = this.#watch.endMs(options.untilMs);
       const call = new RespCall(endMs, { resolve, reject, lost: () => reject(unknownOutcome()) });
@@ -154,6 +157,14 @@ export class RespChannel implements Channel {
         refuse: (error) => call.refuse(error),
       });
     });
+  }
+
+  /** Brings the next answer of `queue.events` that has events. */
+  events(
+    from: { readonly queue: string; readonly after: number },
+    sink: SubscriptionSink<EventsPage>,
+  ): RespSubscription<EventsPage> {
+    return this.#subscribe(from, 1, sink, () => {});
   }
 
   watch(document: string, sink: WatchSink): Watching {
@@ -246,7 +257,7 @@ export class RespChannel implements Channel {
     await over;
   }
 
-  #subscribe<Item extends DeliveredTask | DeliveredSession | DocumentEvent>(
+  #subscribe<Item extends DeliveredTask | DeliveredSession | DocumentEvent | EventsPage>(
     subject: Subject,
     credit: number,
     sink: SubscriptionSink<Item>,

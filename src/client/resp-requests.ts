@@ -53,6 +53,7 @@ export function writeRequest(
     if (value === undefined || value === false) continue;
     if (word !== undefined) out.fixed(word);
     if (field.type === "leases") writeLeases(out, value as readonly Lease[]);
+    else if (field.type === "payloads") writePayloads(out, value as readonly Uint8Array[]);
     else if (field.type !== "flag") writeValue(out, field, value);
   }
   writeRequestId(out, requestId);
@@ -67,6 +68,7 @@ function wordsOf(field: VerbField, word: Buffer | undefined, value: unknown): nu
   const own = word === undefined ? 0 : 1;
   if (field.type === "flag") return own;
   if (field.type === "leases") return own + (value as readonly Lease[]).length * 2;
+  if (field.type === "payloads") return own + 1 + (value as readonly Uint8Array[]).length;
   return own + 1;
 }
 
@@ -83,6 +85,11 @@ function writeLeases(out: RequestBuffer, leases: readonly Lease[]): void {
     out.text(String(task));
     out.text(String(lease));
   }
+}
+
+function writePayloads(out: RequestBuffer, payloads: readonly Uint8Array[]): void {
+  out.text(String(payloads.length));
+  for (const payload of payloads) out.raw(payload);
 }
 
 function writeRequestId(out: RequestBuffer, requestId: string | undefined): void {

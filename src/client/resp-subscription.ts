@@ -12,6 +12,8 @@ const words = {
   tasks: fixedWord("QUEUE.SUBSCRIBE"),
   sessions: fixedWord("SESSION.SUBSCRIBE"),
   document: fixedWord("DOC.WATCH"),
+  events: fixedWord("QUEUE.WATCH"),
+  after: fixedWord("AFTER"),
   credit: fixedWord("CREDIT"),
   lease: fixedWord("LEASE"),
   give: fixedWord("SUBSCRIPTION.CREDIT"),
@@ -21,6 +23,7 @@ const words = {
 /** What is subscribed to. */
 export type Subject =
   | { readonly queue: string; readonly leaseMs: number | undefined }
+  | { readonly queue: string; readonly after: number }
   | { readonly kinds: readonly string[] }
   | { readonly document: string };
 
@@ -128,6 +131,12 @@ export class RespSubscription<Item> implements Subscription {
       out.begin(4);
       out.fixed(words.sessions);
       out.text(subject.kinds.join(","));
+    } else if ("after" in subject) {
+      out.begin(6);
+      out.fixed(words.events);
+      out.text(subject.queue);
+      out.fixed(words.after);
+      out.text(String(subject.after));
     } else {
       out.begin(subject.leaseMs === undefined ? 4 : 6);
       out.fixed(words.tasks);
@@ -135,7 +144,7 @@ export class RespSubscription<Item> implements Subscription {
     }
     out.fixed(words.credit);
     out.text(String(this.#credit));
-    if ("kinds" in subject || subject.leaseMs === undefined) return;
+    if (!("leaseMs" in subject) || subject.leaseMs === undefined) return;
     out.fixed(words.lease);
     out.text(secondsText(subject.leaseMs));
   }
@@ -180,7 +189,8 @@ export function readPush(
   const kind = textIn(items[0]);
   const id = items[1];
   if (typeof id !== "number") return undefined;
-  if (kind === "truba.tasks" || kind === "truba.sessions") return { id, items: itemsIn(items[2]) };
+  if (kind === "truba.tasks" || kind === "truba.sessions" || kind === "truba.events")
+    return { id, items: itemsIn(items[2]) };
   if (kind === "truba.document") return { id, items: [documentAnswerIn(items[2] ?? null)] };
   if (kind !== "truba.ended") return undefined;
   return { id, error: new TrubaError(codeOf(textIn(items[2])), textIn(items[3])) };

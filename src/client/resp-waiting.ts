@@ -1,16 +1,24 @@
 /**
- * Takes that wait. Answers of one connection come in order, so a take that waited at the node would hold up all that is asked behind it. Instead, what is there is taken
+ * Takes and reads of events that wait. Answers of one connection come in order, so a take that waited at the node would hold up all that is asked behind it. Instead, what is there is taken
  * at once; if nothing is, a subscription brings what comes first and is closed again. All that it brought until the node has said that it is closed belongs to the take:
  * nothing is lost in between.
  */
 import { offAbort, onAbort } from "../base/abort.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
-import type { AnyRequest, DeliveredSession, DeliveredTask } from "../protocol/requests.ts";
+import type {
+  AnyRequest,
+  DeliveredSession,
+  DeliveredTask,
+  RequestOf,
+  ResponseOf,
+} from "../protocol/requests.ts";
 import type { CallOptions, Channel, SubscriptionSink } from "./channel.ts";
 import type { RespSubscription } from "./resp-subscription.ts";
 
 type Take = Extract<AnyRequest, { readonly verb: "queue.pop" | "session.take" }>;
+
+export type EventsPage = ResponseOf<"queue.events">;
 
 /** The channel, as far as it is needed here. */
 interface TakingChannel {
@@ -23,6 +31,10 @@ interface TakingChannel {
     request: Parameters<Channel["sessions"]>[0],
     sink: SubscriptionSink<DeliveredSession>,
   ): RespSubscription<DeliveredSession>;
+  events(
+    from: { readonly queue: string; readonly after: number },
+    sink: SubscriptionSink<EventsPage>,
+  ): RespSubscription<EventsPage>;
 }
 
 export async function takeWaiting(
@@ -54,6 +66,19 @@ export async function takeWaiting(
     wait,
   );
   return { sessions };
+}
+
+export async function eventsWaiting(
+  channel: TakingChannel,
+  { clock, timeoutMs }: { readonly clock: Clock; readonly timeoutMs?: number },
+  { waitMs = 0, ...now }: RequestOf<"queue.events">,
+  options: CallOptions,
+): Promise<EventsPage> {
+  const page = await channel.call("queue.events", now, options);
+  if (page.events.length > 0 || page.missed > 0) return page;
+  const from = { queue: now.queue, after: page.last };
+  const wait = { clock, timeoutMs, waitMs, signal: options.signal };
+  return (await firstItems<EventsPage>((sink) => channel.events(from, sink), wait))[0] ?? page;
 }
 
 interface Wait {

@@ -9,14 +9,16 @@ import { limits } from "../base/limits.ts";
 import type { DeliveredTask, Lease, RequestOf } from "../protocol/requests.ts";
 import type { Caller } from "./caller.ts";
 import { HeldTask, type TaskHolder } from "./held-task.ts";
+import { TaskEnds } from "./task-ends.ts";
 
 type SettleVerb = "queue.ack" | "queue.nack" | "queue.extend";
 
+export type NackManner = Omit<RequestOf<"queue.nack">, "queue" | "leases">;
+
 /** What the settlements of one request have in common. */
-interface Manner {
+interface Manner extends NackManner {
   readonly verb: SettleVerb;
-  readonly delayMs?: number;
-  readonly uncounted?: boolean;
+  readonly result?: Uint8Array;
   readonly leaseMs?: number;
 }
 
@@ -35,6 +37,7 @@ const acknowledge: Manner = { verb: "queue.ack" };
 
 export class TaskDesk {
   readonly queue: string;
+  readonly ends: TaskEnds;
   readonly #caller: Caller;
   readonly #held = new Set<HeldTask>();
   /** Of this turn. */
@@ -52,6 +55,7 @@ export class TaskDesk {
   constructor(caller: Caller, queue: string) {
     this.#caller = caller;
     this.queue = queue;
+    this.ends = new TaskEnds(caller, queue);
     caller.channel.onTimeJump?.(() => this.#look());
   }
 
@@ -78,15 +82,16 @@ export class TaskDesk {
   }
 
   /** Throws TrubaError LEASELOST if the task is not held; rejects with it if the node says so. */
-  ack(held: HeldTask): Promise<void> {
+  ack(held: HeldTask, result?: Uint8Array): Promise<void> {
     this.#mustBeHeld(held);
     this.#release(held, "acknowledged");
+    if (result !== undefined) return this.#add(this.#open({ ...acknowledge, result }), held);
     if (this.#acks === undefined) this.#acks = this.#open(acknowledge);
     return this.#add(this.#acks, held);
   }
 
   /** As {@link ack}. */
-  nack(held: HeldTask, manner: { delayMs?: number; uncounted?: boolean } = {}): Promise<void> {
+  nack(held: HeldTask, manner: NackManner = {}): Promise<void> {
     this.#mustBeHeld(held);
     this.#release(held, "given back");
     return this.#add(this.#batchOf({ ...manner, verb: "queue.nack" }), held);
@@ -100,6 +105,20 @@ export class TaskDesk {
       ...(leaseMs === undefined ? {} : { leaseMs }),
     };
     return this.#add(this.#batchOf(manner), held);
+  }
+
+  /** Rejects with TrubaError LEASELOST if the task is not held. */
+  async progress(held: HeldTask, progress: string): Promise<void> {
+    this.#mustBeHeld(held);
+    const { task, lease } = held;
+    try {
+      await this.#caller.call("queue.progress", { queue: this.queue, task, lease, progress });
+    } catch (error) {
+      // A report that nobody awaited may arrive behind the settlement.
+      if (held.fate === "acknowledged" || held.fate === "given back") return;
+      if (error instanceof TrubaError && error.code === "LEASELOST") this.lose(held, error);
+      throw error;
+    }
   }
 
   /** An atomic group did to it what `fate` says. */
@@ -293,6 +312,8 @@ function sameManner(a: Manner, b: Manner): boolean {
     a.verb === b.verb &&
     a.delayMs === b.delayMs &&
     a.uncounted === b.uncounted &&
+    a.reason === b.reason &&
+    a.dead === b.dead &&
     a.leaseMs === b.leaseMs
   );
 }

@@ -1,20 +1,41 @@
 /** A task as a consumer has it. */
-import { TrubaError } from "../base/errors.ts";
+import { errorText, TrubaError } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
+import { cutReason } from "../protocol/reason.ts";
 import type { Int64 } from "../protocol/requests.ts";
 import { type Duration, optionalDelayMs, optionalMs } from "./duration.ts";
 import type { HeldTask } from "./held-task.ts";
+import { jsonText } from "./json-value.ts";
 import { type NamesOf, optionsOf } from "./options.ts";
-import type { TaskDesk } from "./task-desk.ts";
-import type { ValueCodec } from "./values.ts";
+import type { NackManner, TaskDesk } from "./task-desk.ts";
+import { rawValues, type ValueCodec } from "./values.ts";
 
 /** Options of `nack`. */
 export interface NackOptions {
   /** Not handed out before. Default: at once. */
   readonly delay?: Duration;
+  /** Why it failed, as text or as the error that was caught. Kept with the task and shown by `peek`. */
+  readonly reason?: unknown;
+  /** No further delivery: the task is dead at once. */
+  readonly dead?: boolean;
 }
 
-export const nackNames: NamesOf<NackOptions> = { delay: true };
+const nackNames: NamesOf<NackOptions> = { delay: true, reason: true, dead: true };
+
+/** Options of `ack`. */
+export interface AckOptions {
+  /** Kept for `queue.result`. It must fit the queue's `result` schema; without one it is bytes or text. */
+  readonly result?: unknown;
+}
+
+export const ackNames: NamesOf<AckOptions> = { result: true };
+
+/** How the tasks of a queue are decoded and their results encoded. */
+export interface TaskCodecs<Out> {
+  readonly values: ValueCodec<never, Out>;
+  readonly results?: ValueCodec<unknown, unknown> | undefined;
+}
 
 /** What an atomic group needs of a task. */
 export interface TaskParts {
@@ -30,11 +51,18 @@ export class Task<Out> implements AsyncDisposable {
   readonly #held: HeldTask;
   readonly #desk: TaskDesk;
   readonly #decoded: Out | TrubaError;
+  readonly #results: TaskCodecs<Out>["results"];
 
-  constructor(held: HeldTask, desk: TaskDesk, decoded: Out | TrubaError) {
+  constructor(
+    held: HeldTask,
+    desk: TaskDesk,
+    decoded: Out | TrubaError,
+    results?: TaskCodecs<Out>["results"],
+  ) {
     this.#held = held;
     this.#desk = desk;
     this.#decoded = decoded;
+    this.#results = results;
   }
 
   /** For atomic groups. */
@@ -42,6 +70,17 @@ export class Task<Out> implements AsyncDisposable {
     if (typeof task !== "object" || task === null || !(#held in task))
       throw new TrubaError("BADVALUE", `${shown(task)} is no task that this queue handed out`);
     return { held: task.#held, desk: task.#desk };
+  }
+
+  /** For workers and atomic groups. Rejects with TrubaError BADVALUE or TOOLARGE. */
+  static async encodeResult(task: Task<unknown>, result: unknown): Promise<Uint8Array> {
+    const codec: ValueCodec<unknown, unknown> = task.#results ?? rawValues;
+    const bytes = await codec.encode(result);
+    if (bytes.length <= limits.valueMaxBytes) return bytes;
+    throw new TrubaError(
+      "TOOLARGE",
+      `result is ${bytes.length} bytes; the limit is ${limits.valueMaxBytes}`,
+    );
   }
 
   /** What was pushed. Throws TrubaError BADVALUE if it does not fit the schema. */
@@ -62,6 +101,15 @@ export class Task<Out> implements AsyncDisposable {
 
   get priority(): Int64 {
     return this.#held.priority;
+  }
+
+  get group(): string | undefined {
+    return this.#held.group;
+  }
+
+  /** The W3C trace context of its push. */
+  get traceparent(): string | undefined {
+    return this.#held.traceparent;
   }
 
   /** How often it was handed out, this time included. */
@@ -92,15 +140,20 @@ export class Task<Out> implements AsyncDisposable {
    * It is done: resolves when it is gone, durably. All acknowledgements of one turn of the event loop go as one request. Rejects with TrubaError LEASELOST when the
    * lease does not hold any more, or when the task was settled before.
    */
-  async ack(): Promise<void> {
-    await this.#desk.ack(this.#held);
+  async ack(options?: AckOptions): Promise<void> {
+    const { result } = optionsOf(options, ackNames, "ack");
+    const bytes = result === undefined ? undefined : await Task.encodeResult(this, result);
+    await this.#desk.ack(this.#held, bytes);
   }
 
   /** It returns to its place in the queue, after a delay perhaps; after its last delivery it is dead instead. Rejects as {@link ack}. */
   async nack(options?: NackOptions): Promise<void> {
-    const { delay } = optionsOf(options, nackNames, "nack");
-    const delayMs = optionalDelayMs(delay, "delay");
-    await this.#desk.nack(this.#held, delayMs === undefined ? {} : { delayMs });
+    await this.#desk.nack(this.#held, nackManner(options));
+  }
+
+  /** Tells others how far the work has come: any JSON value of up to 1 KiB. Rejects as {@link ack}. */
+  async progress(value: unknown): Promise<void> {
+    await this.#desk.progress(this.#held, jsonText(value, "the progress"));
   }
 
   /** The lease begins anew, as long as it was, or as long as named. Rejects as {@link ack}. */
@@ -118,21 +171,41 @@ export class Task<Out> implements AsyncDisposable {
   }
 }
 
+/** The options of a nack as fields of its request. */
+export function nackManner(options: NackOptions | undefined): NackManner {
+  const { delay, reason, dead } = optionsOf(options, nackNames, "nack");
+  const delayMs = optionalDelayMs(delay, "delay");
+  return {
+    ...(delayMs === undefined ? {} : { delayMs }),
+    ...(reason === undefined ? {} : { reason: reasonOf(reason) }),
+    ...(dead === true ? { dead } : {}),
+  };
+}
+
+/** A handler may throw anything, also a value that has no text. */
+function reasonOf(thrown: unknown): string {
+  try {
+    return cutReason(errorText(thrown));
+  } catch {
+    return "an error without a text";
+  }
+}
+
 /** The task that was held, with its value or why it has none. */
 export function taskOf<Out>(
   held: HeldTask,
   desk: TaskDesk,
-  values: ValueCodec<never, Out>,
+  { values, results }: TaskCodecs<Out>,
 ): Task<Out> | Promise<Task<Out>> {
   try {
     const decoded = values.decode(held.payload);
-    if (!(decoded instanceof Promise)) return new Task(held, desk, decoded);
+    if (!(decoded instanceof Promise)) return new Task(held, desk, decoded, results);
     return decoded.then(
-      (value) => new Task(held, desk, value),
-      (error: unknown) => new Task<Out>(held, desk, badValue(error)),
+      (value) => new Task(held, desk, value, results),
+      (error: unknown) => new Task<Out>(held, desk, badValue(error), results),
     );
   } catch (error) {
-    return new Task<Out>(held, desk, badValue(error));
+    return new Task<Out>(held, desk, badValue(error), results);
   }
 }
 

@@ -108,8 +108,10 @@ export class Truba implements AsyncDisposable {
    * await db.queue("default").push("hello");
    * ```
    */
-  queue<In, Out>(definition: QueueDefinition<In, Out>): Queue<In, Out>;
-  queue(name: string): Queue<RawIn, Uint8Array>;
+  queue<In, Out, Result = unknown>(
+    definition: QueueDefinition<In, Out, Result>,
+  ): Queue<In, Out, Result>;
+  queue(name: string): Queue<RawIn, Uint8Array, Uint8Array>;
   queue<In, Out>(definition: QueueDefinition<In, Out> | string): Queue<In, Out> {
     // Called with a name it is the overload for bytes.
     const defined = definitionOf(definition, queue as (name: string) => QueueDefinition<In, Out>);

@@ -8,14 +8,14 @@ import type { ConsumerParts, Running } from "./consumer.ts";
 import { type Duration, optionalMs } from "./duration.ts";
 import type { HeldTask } from "./held-task.ts";
 import { atLeastOne, type NamesOf } from "./options.ts";
-import { type Task, taskOf } from "./task.ts";
+import { nackManner, Task, taskOf } from "./task.ts";
 import { TaskFeed } from "./task-feed.ts";
 
 /** Options of `work`. */
 export interface WorkOptions {
   /** Handlers at one time. Default 1. */
   readonly concurrency?: number;
-  /** Tasks that may be here, those being handled included; at least the concurrency. Default twice the concurrency. */
+  /** Tasks that may be here, those being handled included; at least the concurrency. Default twice that, or once if the definition has a concurrency or a rate. */
   readonly prefetch?: number;
   /** How long a task is lent; the lease is extended while its handler runs. Default: the lease of the queue. */
   readonly lease?: Duration;
@@ -39,7 +39,10 @@ export const workNames: NamesOf<WorkOptions> = {
   onError: true,
 };
 
-/** Returning acknowledges the task, throwing gives it back with back-off. A handler that settles its task itself is left to it. */
+/**
+ * Returning acknowledges the task; with a `result` schema the returned value is its result. Throwing
+ * gives it back with back-off and the error as reason. A handler may also settle its task itself.
+ */
 export type TaskHandler<Out> = (task: Task<Out>, context: HandlerContext) => unknown;
 
 /** A worker that runs. It stops when it is told to, when its signal aborts, when the queue ends, and when the database is closed. */
@@ -70,7 +73,8 @@ export class Worker<Out> implements AsyncDisposable, Running {
     this.#backoff = Backoff.of(parts.caller.random, options.backoff);
     this.#concurrency = atLeastOne(options.concurrency ?? 1, "concurrency");
     this.#timeoutMs = optionalMs(options.timeout, "timeout");
-    const prefetch = atLeastOne(options.prefetch ?? this.#concurrency * 2, "prefetch");
+    const ahead = parts.isLimited ? 0 : this.#concurrency;
+    const prefetch = atLeastOne(options.prefetch ?? this.#concurrency + ahead, "prefetch");
     this.#feed = new TaskFeed({
       caller: parts.caller,
       desk: parts.desk,
@@ -153,25 +157,27 @@ export class Worker<Out> implements AsyncDisposable, Running {
   }
 
   async #handle(held: HeldTask): Promise<void> {
-    const { caller, desk, values } = this.#parts;
+    const { caller, desk, results } = this.#parts;
     held.kept = true;
     const attempt = new Attempt(caller.clock, this.#timeoutMs, [
       () => held.signal,
       () => this.#closed.signal,
     ]);
-    const made = taskOf(held, desk, values);
+    const made = taskOf(held, desk, this.#parts);
     const task = made instanceof Promise ? await made : made;
     try {
-      await attempt.run(() => {
+      const returned = await attempt.run(() => {
         // What does not fit the schema is a failure of its own, not the handler's.
         void task.value;
         return this.#handler(task, attempt);
       });
+      const hasResult = results !== undefined && !task.settled;
+      const result = hasResult ? await Task.encodeResult(task, returned) : undefined;
       // Its work was in vain, and will be done again.
       if (held.lostBy !== undefined) throw held.lostBy;
-      if (!task.settled) this.#settle(task, desk.ack(held));
+      if (!task.settled) this.#settle(task, desk.ack(held, result));
     } catch (error) {
-      if (!task.settled) this.#settle(task, this.#putOff(held));
+      if (!task.settled) this.#settle(task, this.#putOff(held, error));
       this.#tell(error, task);
     } finally {
       attempt.end();
@@ -181,10 +187,11 @@ export class Worker<Out> implements AsyncDisposable, Running {
     }
   }
 
-  #putOff(held: HeldTask): Promise<void> {
+  #putOff(held: HeldTask, reason: unknown): Promise<void> {
     // A handler that the end of the worker interrupted has not failed.
     if (this.#closed.signal.aborted) return this.#parts.desk.nack(held, { uncounted: true });
-    return this.#parts.desk.nack(held, { delayMs: this.#backoff.delayMs(held.deliveries) });
+    const delay = this.#backoff.delayMs(held.deliveries);
+    return this.#parts.desk.nack(held, nackManner({ delay, reason }));
   }
 
   /** Whoever waits for the worker's end waits for it; the next handler does not. */

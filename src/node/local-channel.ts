@@ -51,7 +51,7 @@ export class LocalChannel implements Channel {
   readonly #owner: Owner;
   readonly #subscriptions = new Set<TakeSubscription>();
   readonly #watches = new Set<Watching>();
-  /** Pops and takes that wait. */
+  /** Pops, takes and reads that wait. */
   readonly #waiting = new Set<AbortController>();
   readonly #onClose: () => Promise<void>;
   /** Has the process live until a call is answered. */
@@ -97,7 +97,7 @@ export class LocalChannel implements Channel {
   ): Promise<ResponseOf<V>> {
     const { requestId, signal } = options;
     const context = { owner: this.#owner, requestId };
-    if (verb !== "queue.pop" && verb !== "session.take")
+    if (verb !== "queue.pop" && verb !== "session.take" && verb !== "queue.events")
       return this.#requests.call(verb, request, { ...context, signal });
     const waiting = new AbortController();
     const abort = (): void => waiting.abort(signal?.reason);

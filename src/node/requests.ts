@@ -28,6 +28,7 @@ import { readOf, slotOfRequest } from "./request-read.ts";
 import { Room } from "./room.ts";
 import { Sweep } from "./sweep.ts";
 import { Takes } from "./takes.ts";
+import { Watches } from "./watches.ts";
 
 export interface RequestContext {
   readonly owner: Owner;
@@ -56,6 +57,7 @@ export interface RequestedNode {
 
 export class Requests {
   readonly takes: Takes;
+  readonly watches: Watches;
   /** For operations; whoever submits one by itself asks it before. */
   readonly room: Room;
   readonly #node: RequestedNode;
@@ -66,6 +68,7 @@ export class Requests {
   constructor(node: RequestedNode) {
     this.#node = node;
     this.room = new Room(node.load, () => node.copies.partitions[0]?.admitsOwn === false);
+    this.watches = new Watches(node.clock, () => node.copies.partitions);
     this.takes = new Takes({
       clock: node.clock,
       partitions: () => node.copies.partitions,
@@ -125,9 +128,13 @@ export class Requests {
     const { signal } = context;
     signal?.throwIfAborted();
     if (kindOf(verb) === "read") {
-      const found = context.consistency === "local" ? this.find(verb, request) : undefined;
+      const isLocal = context.consistency === "local" && !("waitMs" in request);
+      const found = isLocal ? this.find(verb, request) : undefined;
       if (found !== undefined) return found;
       await this.barrier(this.slot(verb, request));
+      const asked = { verb, request } as AnyRequest;
+      if (asked.verb === "queue.task") return this.watches.task(asked.request, signal);
+      if (asked.verb === "queue.events") return this.watches.events(asked.request, signal);
       return this.read(verb, request);
     }
     if (context.requestId !== undefined && this.idRoom.isFull(context.requestId))

@@ -15,6 +15,7 @@ import type { MachineStack } from "../machines/stack.ts";
 import type { OutcomeSink } from "./answer.ts";
 import { LogAlarm } from "./log-alarm.ts";
 import type { Proposing } from "./proposing.ts";
+import { Watchers } from "./watchers.ts";
 
 export interface Taker {
   /** How many it would take now; 0 = none, it stays in the line. */
@@ -47,6 +48,8 @@ interface Asked {
 }
 
 export class Takers implements OutcomeSink {
+  /** Reads that wait. Like takers, they outlast a state that is replaced. */
+  readonly watchers = new Watchers();
   #stack: MachineStack;
   #partition: Proposing;
   /** Rings when sessions are due that somebody waits for. */
@@ -73,6 +76,7 @@ export class Takers implements OutcomeSink {
     this.#partition = partition;
     this.#stack = stack;
     for (const line of this.#lines.values()) this.#noted.add(line);
+    this.watchers.standAt(stack.queues);
     stack.queues.onReady = (queue) => {
       if (this.#lines.size === 0) return;
       const line = this.#lines.get(queueKey(queue));
@@ -82,7 +86,7 @@ export class Takers implements OutcomeSink {
 
   /** Whether anybody waits. */
   get waits(): boolean {
-    return this.#lines.size > 0;
+    return this.#lines.size > 0 || this.watchers.isStale;
   }
 
   /** Takers that wait. */
@@ -138,6 +142,7 @@ export class Takers implements OutcomeSink {
 
   /** Asks for what there is. Called when all that is confirmed is applied. */
   serve(): void {
+    if (this.watchers.isStale) this.watchers.wakeAll();
     const nowMs = this.#partition.time.now();
     const noted = [...this.#noted];
     this.#noted.clear();
@@ -157,6 +162,7 @@ export class Takers implements OutcomeSink {
 
   /** Nobody is to wait any more: those who do are told `outcome`. */
   refuseAll(outcome: ErrorOutcome): void {
+    this.watchers.wakeAll(outcome);
     this.#due.clear();
     const lines = [...this.#lines.values()];
     this.#lines.clear();

@@ -28,6 +28,8 @@ export type FieldType =
   | "kinds"
   /** A list of pairs of task and lease. */
   | "leases"
+  /** A list of byte strings, behind their number. */
+  | "payloads"
   /** These two have no words, so they stand in responses only. */
   | "list"
   | "object";

@@ -11,6 +11,7 @@ import {
   moment,
   name,
   object,
+  text,
 } from "./field.ts";
 
 export const queue = name("queue", "name of the queue", {
@@ -26,6 +27,18 @@ export const leaseMs = duration("how long a task is lent out (30s)", {
   min: limits.leaseMinMs,
   max: limits.leaseMaxMs,
   example: limits.leaseDefaultMs,
+});
+
+export const atMs = moment("not handed out before this moment of the wall clock");
+export const taskGroup = text("tasks of one group are handed out in order, one at a time");
+export const traceparent = text("W3C trace context, given back with each delivery");
+export const reason = text("why the delivery failed");
+export const progress = text("how far the work has come, best as JSON", { example: "50" });
+export const result = bytes("the result of the task");
+export const payloads = list(payload, "the number of payloads, then each of them").with({
+  type: "payloads",
+  min: 1,
+  max: limits.pushMaxCount,
 });
 
 const lease = count("number of the delivery", { example: 57 });
@@ -64,6 +77,19 @@ const deadLetter = queue
   .with({ help: "queue that dead tasks go to, on the same partition", example: "emails.dead" })
   .orNull();
 const dedupMs = duration("how long a dedup id is remembered (5m)", { max: limits.dedupMaxMs });
+const concurrency = count("tasks leased at one time, at most, over all consumers", {
+  min: 1,
+  max: limits.queueSizeMaxCount,
+});
+const rate = count("deliveries in any period, at most, over all consumers", {
+  min: 1,
+  max: limits.rateMaxCount,
+});
+const ratePeriodMs = duration("the period of the rate (1s)", { min: 1, max: limits.keepMaxMs });
+const keepMs = duration("how long events and results are kept", {
+  min: 1_000,
+  max: limits.keepMaxMs,
+});
 
 /** Settings that may be altered later. */
 export const policies = {
@@ -73,6 +99,10 @@ export const policies = {
   maxDeliveries: maxDeliveries.option("MAXDELIVERIES"),
   deadLetter: deadLetter.option("DEADLETTER"),
   dedupMs: dedupMs.option("DEDUPWINDOW"),
+  concurrency: concurrency.orNull().option("CONCURRENCY"),
+  rate: rate.orNull().option("RATE"),
+  ratePeriodMs: ratePeriodMs.option("PER"),
+  keepMs: keepMs.orNull().option("KEEP"),
 };
 
 export const settings = {
@@ -107,7 +137,26 @@ export const stats = {
   ...counts,
   payloadBytes: count("payloads of all its tasks"),
   nextPushedAtMs: moment("when the task that goes next was pushed, or 0"),
+  concurrency: concurrency.optional(),
+  rate: rate.optional(),
+  ratePeriodMs: ratePeriodMs.optional(),
+  keepMs: keepMs.optional(),
+  groups: count("groups that have tasks, if any").optional(),
+  deadLetters: count("its dead tasks in the dead-letter queue, if any").optional(),
 };
+
+const labels = { group: taskGroup.optional(), traceparent: traceparent.optional() };
+const failure = object({
+  delivery: count("which delivery"),
+  atMs: moment("when it ended"),
+  reason,
+});
+const notes = {
+  failures: list(failure, `the last ${limits.failuresKeptCount} failed deliveries`).optional(),
+  progress: progress.optional(),
+};
+const dueAtMs = moment("when its delay or lease ends, or 0");
+const expiresAtMs = moment("when it expires, or 0");
 
 export const deliveredTask = object({
   task,
@@ -119,6 +168,7 @@ export const deliveredTask = object({
   payload,
   // Nodes before 0.4 do not send it.
   leaseMs: leaseMs.with({ help: "the length of the lease when it began" }).optional(),
+  ...labels,
 });
 
 export const peekedTask = object({
@@ -127,9 +177,44 @@ export const peekedTask = object({
   priority,
   deliveries,
   pushedAtMs,
-  dueAtMs: moment("when its delay or lease ends, or 0"),
-  expiresAtMs: moment("when it expires, or 0"),
+  dueAtMs,
+  expiresAtMs,
   payload,
+  ...labels,
+  ...notes,
+});
+
+const ends = ["dead", "done", "cancelled", "expired", "moved"] as const;
+const endDetails = {
+  result: result.optional(),
+  reason: reason.optional(),
+  to: queue.with({ help: "the queue it was moved to" }).optional(),
+};
+
+/** A task that is there has the fields of a peeked one; one that has ended has the others. */
+export const taskStatus = {
+  task,
+  state: choice(["waiting", "delayed", "leased", ...ends], "state of the task, or how it ended"),
+  deliveries,
+  priority: priority.optional(),
+  pushedAtMs: pushedAtMs.optional(),
+  dueAtMs: dueAtMs.optional(),
+  expiresAtMs: expiresAtMs.optional(),
+  payload: payload.optional(),
+  ...labels,
+  ...notes,
+  endedAtMs: moment("when it ended").optional(),
+  ...endDetails,
+};
+
+export const queueEvent = object({
+  event: count("number of the event in its queue"),
+  type: choice([...ends, "failed", "progress", "empty"], "type of the event"),
+  task: task.with({ help: "number of the task; 0 for empty" }),
+  deliveries,
+  atMs: moment("when it happened"),
+  ...endDetails,
+  progress: progress.optional(),
 });
 
 /** A single lost lease is the error LEASELOST, and so is any lost lease in a group. */

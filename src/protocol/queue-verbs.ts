@@ -13,21 +13,30 @@ import {
   text,
 } from "./field.ts";
 import {
+  atMs,
   counts,
   delayMs,
   deliveredTask,
   leaseMs,
   leases,
   payload,
+  payloads,
   peekedTask,
   policies,
   priority,
+  progress,
   queue,
+  queueEvent,
+  reason,
+  result,
   settings,
   settled,
   state,
   stats,
   task,
+  taskGroup,
+  taskStatus,
+  traceparent,
 } from "./queue-fields.ts";
 import { defineVerbs } from "./verb-facts.ts";
 
@@ -37,6 +46,24 @@ const dedup = text("a second push with the same id within the window does nothin
   example: "order-7",
 });
 const changed = flag("false if it was so already");
+const duplicate = flag("whether the dedup id was known");
+const pushOptions = {
+  priority: priority.option("PRIORITY", "signed, 64 bits (0)"),
+  delayMs: delayMs.option("DELAY"),
+  expiryMs: expiryMs.option("EXPIRE"),
+  dedup: dedup.option("DEDUP"),
+  atMs: atMs.option("AT"),
+  group: taskGroup.option("GROUP"),
+  traceparent: traceparent.option("TRACEPARENT"),
+};
+const pushErrors = [
+  "NOQUEUE",
+  "QUEUEFULL",
+  "PAYLOADTOOLARGE",
+  "PRIORITYOUTOFRANGE",
+  "TOOLARGE",
+] as const;
+const since = "0.5.0";
 
 const group = { group: "queues", since: "0.2.0" } as const;
 
@@ -68,16 +95,20 @@ export const queueVerbs = defineVerbs(group, {
   "queue.push": {
     kind: "write",
     help: "Adds a task.",
-    request: {
-      queue,
-      payload,
-      priority: priority.option("PRIORITY", "signed, 64 bits (0)"),
-      delayMs: delayMs.option("DELAY"),
-      expiryMs: expiryMs.option("EXPIRE"),
-      dedup: dedup.option("DEDUP"),
+    request: { queue, payload, ...pushOptions },
+    response: { task, duplicate },
+    errors: pushErrors,
+  },
+  "queue.pushmany": {
+    kind: "write",
+    since,
+    help: "Adds several tasks with the same options, all or none.",
+    request: { queue, payloads, ...pushOptions },
+    response: {
+      task: task.with({ help: "the first task; the others have the next numbers" }),
+      duplicate,
     },
-    response: { task, duplicate: flag("whether the dedup id was known") },
-    errors: ["NOQUEUE", "QUEUEFULL", "PAYLOADTOOLARGE", "PRIORITYOUTOFRANGE", "TOOLARGE"],
+    errors: pushErrors,
   },
   "queue.pop": {
     kind: "take",
@@ -89,7 +120,11 @@ export const queueVerbs = defineVerbs(group, {
   "queue.ack": {
     kind: "write",
     help: "Tasks are done; they go.",
-    request: { queue, leases },
+    request: {
+      queue,
+      leases,
+      result: result.option("RESULT", "kept for others; with one task only"),
+    },
     response: settled,
     errors: ["NOQUEUE", "LEASELOST"],
   },
@@ -101,6 +136,8 @@ export const queueVerbs = defineVerbs(group, {
       leases,
       delayMs: delayMs.option("DELAY"),
       uncounted: flag("the delivery does not count").option("UNCOUNTED"),
+      reason: reason.option("REASON", `kept with the task; cut to ${limits.reasonMaxBytes} bytes`),
+      dead: flag("no further delivery: the task is dead at once").option("DEAD"),
     },
     response: settled,
     errors: ["NOQUEUE", "LEASELOST"],
@@ -118,6 +155,64 @@ export const queueVerbs = defineVerbs(group, {
     request: { queue, leases },
     response: settled,
     errors: ["NOQUEUE", "LEASELOST"],
+  },
+  "queue.progress": {
+    kind: "write",
+    since,
+    help: "Reports the progress of a leased task. The lease stays as it is.",
+    request: { queue, task, lease: count("number of the delivery", { example: 57 }), progress },
+    response: settled,
+    errors: ["NOQUEUE", "LEASELOST"],
+  },
+  "queue.cancel": {
+    kind: "write",
+    since,
+    help: "Removes one task in any state. Its holder loses the lease.",
+    request: { queue, task },
+    response: { cancelled: flag("false if the queue has no such task") },
+    errors: ["NOQUEUE"],
+  },
+  "queue.move": {
+    kind: "write",
+    since,
+    help: "Gives a task that is not leased another queue, priority or time. A dead task lives again.",
+    request: {
+      queue,
+      task,
+      to: queue.option("TO", "a queue with the same {tag}"),
+      priority: priority.option("PRIORITY"),
+      delayMs: delayMs.option("DELAY", "from now on; 0 ends a delay"),
+      atMs: pushOptions.atMs,
+    },
+    response: { moved: flag("true") },
+    errors: [...pushErrors, "NOTASK", "TASKLEASED", "CROSSSLOT"],
+  },
+  "queue.task": {
+    kind: "read",
+    since,
+    help: "State, progress, failures and result of one task. With WAIT it waits for the task's end.",
+    request: { queue, task, waitMs: taking.waitMs },
+    response: taskStatus,
+    errors: ["NOQUEUE", "NOTASK"],
+  },
+  "queue.events": {
+    kind: "read",
+    since,
+    help: "Events of a queue that has KEEP, in order. With WAIT it waits for the first.",
+    request: {
+      queue,
+      after: count("events behind this one; 0 = all that are kept (default: from now on)").option(
+        "AFTER",
+      ),
+      count: page.count,
+      waitMs: taking.waitMs,
+    },
+    response: {
+      events: list(queueEvent),
+      last: count("the AFTER of the next request"),
+      missed: count("events up to there that are no longer kept"),
+    },
+    errors: ["NOQUEUE", "NOEVENTS"],
   },
   "queue.peek": {
     kind: "read",
@@ -179,7 +274,7 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.revive": {
     kind: "admin",
-    help: "Dead tasks of this queue wait again.",
+    help: "Dead tasks of this queue wait again, those in its dead-letter queue too.",
     request: { queue, task: task.option("TASK", "only this one") },
     response: { count: count("tasks revived") },
     errors: ["NOQUEUE"],

@@ -44,6 +44,9 @@ export type DeliveredTask = ResponseOf<"queue.pop">["tasks"][number];
 export type PeekedTask = ResponseOf<"queue.peek">["tasks"][number];
 /** Handed out next; not before its time; in somebody's hands; dead after its last delivery. */
 export type TaskState = PeekedTask["state"];
+/** A delivery that ended without an acknowledgement. */
+export type TaskFailure = NonNullable<PeekedTask["failures"]>[number];
+export type QueueEvent = ResponseOf<"queue.events">["events"][number];
 
 /** A session as its owner has it: writes name the id and the epoch. */
 export type SessionHandle = ResponseOf<"session.new">;
@@ -65,4 +68,13 @@ export const policyDefaults: Required<QueuePolicies> = {
   maxDeliveries: limits.deliveriesDefaultCount,
   deadLetter: null,
   dedupMs: limits.dedupDefaultMs,
+  concurrency: null,
+  rate: null,
+  ratePeriodMs: 1_000,
+  keepMs: null,
 };
+
+/** Whether a task is still to be done. */
+export function isPending(state: ResponseOf<"queue.task">["state"]): boolean {
+  return state === "waiting" || state === "delayed" || state === "leased";
+}

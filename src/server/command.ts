@@ -116,6 +116,8 @@ export interface PreparedRequest {
   readonly scope: ReadScope;
   /** It may wait for others; so it begins when everything before it is answered. */
   readonly waits: boolean;
+  /** It hands out nothing, so a client that has ended its side is still answered. */
+  readonly onlyReads?: boolean;
   /** Its answer may be so large. */
   readonly answerMaxBytes: number;
   /** The outcome goes to the sink. Returns how to give up waiting. Throws TrubaError. */

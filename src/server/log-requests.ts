@@ -19,7 +19,13 @@ export class LogRequests {
   /** What the answers that are not written yet may come to. */
   #answersBytes = 0;
   /** The take that waits. */
-  #waiting: { readonly tag: number; readonly giveUp: (() => void) | undefined } | undefined;
+  #waiting:
+    | {
+        readonly tag: number;
+        readonly request: PreparedRequest;
+        readonly giveUp: (() => void) | undefined;
+      }
+    | undefined;
   /** The client can settle nothing any more, so nothing is waited for on its behalf. */
   #inputEnded = false;
   readonly #waitingSink: OutcomeSink = {
@@ -69,7 +75,7 @@ export class LogRequests {
   inputEnded(): void {
     this.#inputEnded = true;
     const waiting = this.#waiting;
-    if (waiting === undefined) return;
+    if (waiting === undefined || waiting.request.onlyReads === true) return;
     this.giveUp();
     this.#flow.queue.settle(waiting.tag, clientEnded);
     // No turn of the node may be coming that would send it.
@@ -98,13 +104,13 @@ export class LogRequests {
 
   #begin(request: PreparedRequest, requestId: string | undefined, tag: number): void {
     const { queue } = this.#flow;
-    if (request.waits && this.#inputEnded) {
+    if (request.waits && this.#inputEnded && request.onlyReads !== true) {
       queue.settle(tag, clientEnded);
       return;
     }
     try {
       const giveUp = request.begin(requestId, request.waits ? this.#waitingSink : queue, tag);
-      if (request.waits) this.#waiting = { tag, giveUp };
+      if (request.waits) this.#waiting = { tag, request, giveUp };
     } catch (error) {
       queue.settle(tag, outcomeOf(error));
     }

@@ -3,6 +3,7 @@
  *
  *     >3 truba.tasks <id> <array of tasks>
  *     >3 truba.sessions <id> <array of sessions>
+ *     >3 truba.events <id> <array of answers of QUEUE.EVENTS>
  *     >3 truba.document <id> <event>          a map: see protocol/document-fields.ts
  *     >4 truba.ended <id> <code> <text>      it brings nothing more
  *
@@ -48,7 +49,7 @@ export class Subscriptions {
 
   /** Opens one; `kind` names its pushes. Returns its id, before anything is pushed. Throws TrubaError. */
   open(
-    kind: "truba.tasks" | "truba.sessions",
+    kind: "truba.tasks" | "truba.sessions" | "truba.events",
     begin: (sink: PushSink) => TakeSubscription,
   ): number {
     this.#mustHaveRoom();
@@ -58,6 +59,7 @@ export class Subscriptions {
         this.#push(3, kind, id);
         writeResponse(items, this.#reply);
         this.#flow.mark();
+        if (kind === "truba.events") this.#flushSoon();
       },
       ended: ({ code, message }) => {
         this.#open.delete(id);

@@ -26,6 +26,7 @@ type FieldValue =
   | null
   | Uint8Array
   | readonly string[]
+  | readonly Uint8Array[]
   | readonly { readonly task: number; readonly lease: number }[];
 
 /** A request under construction: `RequestOf` of the parser's verb, once it is parsed. */
@@ -65,6 +66,7 @@ export class VerbParser {
       const plan = places[i] as Plan;
       if (at >= call.count) throw new TrubaError("ERR", `${this.#name} needs its ${plan.label}`);
       if (plan.field.type === "leases") at = this.#leases(call, at, request);
+      else if (plan.field.type === "payloads") at = this.#payloads(call, at, request);
       else request[plan.field.name] = valueOf(plan, call, at++);
     }
     while (at < call.count) at = this.#option(call, at, request);
@@ -101,6 +103,21 @@ export class VerbParser {
     const words = this.#options.map(({ label }) => label).join(", ");
     const known = words === "" ? "it has none" : `it has ${words}`;
     return new TrubaError("ERR", `${this.#name} has no option ${quoted(call, at)}; ${known}`);
+  }
+
+  /** A count, and so many payloads. */
+  #payloads(call: Call, at: number, request: ParsedRequest): number {
+    const count = countOf(call, at, { least: 1, label: "the number of payloads" });
+    const first = at + 1;
+    if (first + count > call.count)
+      throw new TrubaError(
+        "ERR",
+        `${this.#name} announces ${count} payloads and has ${call.count - first}`,
+      );
+    request["payloads"] = Array.from({ length: count }, (_, i) =>
+      call.buffer.subarray(call.start(first + i), call.end(first + i)),
+    );
+    return first + count;
   }
 
   /** One pair of task and lease, and more as long as numbers follow. */
@@ -173,6 +190,7 @@ function valueOf(plan: Plan, call: Call, index: number): FieldValue {
       return choiceOf(call, index, plan);
     case "flag":
     case "leases":
+    case "payloads":
     case "list":
     case "object":
       throw new Error(`${field.type} is no single value`);

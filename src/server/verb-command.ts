@@ -20,11 +20,14 @@ import { writeResponse } from "./response-writer.ts";
 import { type Session, writeError } from "./session.ts";
 import { VerbParser, numberIn } from "./verb-call.ts";
 import { argumentFacts, usageLine } from "./verb-usage.ts";
+import { waitingReadCommand } from "./waiting-read.ts";
 
 export function verbCommand(verb: TableVerb): Command {
   const facts: VerbFacts & { kind: Exclude<VerbFacts["kind"], "change"> } = verbs[verb];
   const base = commandFacts(verb, facts);
   const parser = new VerbParser(base.name, facts.fields);
+  if (facts.kind === "read" && "waitMs" in facts.request)
+    return waitingReadCommand(verb, base, parser);
   if (facts.kind === "read") return readCommand(verb, base, parser);
   if (facts.kind !== "write") return logCommand(verb, base, parser, facts.kind);
   return verb === "session.new" ? openingCommand(base, parser) : writeCommand(verb, base, parser);

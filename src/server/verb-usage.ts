@@ -12,6 +12,7 @@ const values: Partial<Record<FieldType, string>> = {
 
 function usageOf(field: VerbField): string {
   const { word, type, nullable = false, choices = [] } = field;
+  if (type === "payloads") return "count payload [payload ...]";
   if (word === undefined) return type === "leases" ? "task lease [task lease ...]" : field.name;
   if (type === "flag") return `[${word}]`;
   if (type === "choice") return `[${choices.map((choice) => `${word} ${choice}`).join(" | ")}]`;

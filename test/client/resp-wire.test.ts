@@ -86,6 +86,11 @@ function valuesOf(field: VerbField): fc.Arbitrary<unknown> {
       return fc.constant(true);
     case "choice":
       return fc.constantFrom(...must(field.choices));
+    case "payloads":
+      return fc.array(
+        fc.uint8Array().map((bytes) => Buffer.from(bytes)),
+        { minLength: 1 },
+      );
     case "leases": {
       const number = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
       return fc.array(fc.record({ task: number, lease: number }, { noNullPrototype: true }), {

@@ -154,6 +154,8 @@ function titleOf(name: string): string {
 }
 
 function fieldText(name: string, value: RespReply): string {
+  if (name === "failures" && Array.isArray(value))
+    return value.map((each) => plainText(fieldsOf(each).get("reason") ?? null)).join("; ");
   if (!isNumber(value) || !name.endsWith("Ms")) return plainText(value);
   if (isMoment(name)) return momentText(Number(value));
   return `${Number(value) / 1_000} s`;
@@ -165,7 +167,7 @@ function isNumber(value: RespReply | undefined): boolean {
 
 /** Whether the field is a moment, in milliseconds since 1970, and not a duration. */
 function isMoment(name: string): boolean {
-  return name.endsWith("AtMs");
+  return name.endsWith("AtMs") || name === "atMs";
 }
 
 /** `2026-11-21 06:35:49.123Z`; 0 is none. */

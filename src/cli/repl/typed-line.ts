@@ -136,7 +136,9 @@ function verbRequest(verb: WordVerb, given: readonly Buffer[]): TypedLine {
   let at = 0;
   const usage = `usage: ${usageOf(verb)}`;
   for (const field of placedFields(facts)) {
-    const count = field.type === "leases" ? leaseWords(facts, given, at) : 1;
+    let count = field.type === "leases" ? leaseWords(facts, given, at) : 1;
+    if (field.type === "payloads")
+      count = /^\d+$/.test(String(given[at])) ? 1 + Number(String(given[at])) : 0;
     if (at + count > given.length || count === 0) {
       return refused(`invalid command: ${field.help} is missing; ${usage}`);
     }

@@ -50,6 +50,7 @@ const placeholders: Partial<Record<FieldType, string>> = {
   count: "number",
   flag: "",
   leases: "task lease [task lease ...]",
+  payloads: "count payload [payload ...]",
 };
 
 /** `queue push queue payload [PRIORITY number] …` */

@@ -15,6 +15,7 @@ interface Sender {
 const senders: ReadonlyMap<number, Sender> = new Map([
   [operationCodes.sessionNew, { ownerBytes }],
   [operationCodes.sessionOpen, { ownerBytes, untracedCode: operationCodes.sessionNew }],
+  [operationCodes.queuePushTraced, { ownerBytes: 0, untracedCode: operationCodes.queuePush }],
 ]);
 
 /** Of code and body, without the sender. */

@@ -2,9 +2,10 @@
  * What became of a task, as a row beside its own; a task without one waits and was never handed out.
  *
  *     key    f64 number of the task
- *     body    0  u8   0 waiting, 1 delayed, 2 leased, 3 dead
+ *     body    0  u8   0 waiting, 1 delayed, 2 leased, 3 dead; 5 delayed by the wall clock
  *             1  u32  deliveries so far
  *             5  f64  log time at which the delay or the lease ends, ms; 0 = neither
+ *                     of a waiting task: its turn (`task-groups.ts`); 0 = none
  *            13  f64  number of the operation that handed it out, while it is leased
  *            21       whoever holds it, if that is anybody: f64 node, f64 run, f64 connection
  */
@@ -18,6 +19,8 @@ const keyBytes = 8;
 const plainBytes = 13;
 const leasedBytes = 21;
 const heldBytes = 45;
+const stateMask = 3;
+const delayedByWall = 5;
 
 export const waiting = 0;
 export const delayed = 1;
@@ -49,7 +52,18 @@ export class DeliveryRows {
   /** State of the task with this delivery row, or none. */
   stateAt(address: number): number {
     if (address === 0) return waiting;
-    return this.table.slab.buffer(address)[this.table.bodyStart(address)] as number;
+    return (this.table.slab.buffer(address)[this.table.bodyStart(address)] as number) & stateMask;
+  }
+
+  /** Whether the task is delayed until a moment of the wall clock. */
+  isByWall(address: number): boolean {
+    if (address === 0) return false;
+    return this.table.slab.buffer(address)[this.table.bodyStart(address)] === delayedByWall;
+  }
+
+  /** Of a waiting task. */
+  turnAt(address: number): number {
+    return this.dueAt(address);
   }
 
   deliveriesAt(address: number): number {
@@ -92,6 +106,15 @@ export class DeliveryRows {
 
   putDelayed(number: number, deliveries: number, dueAtMs: number): void {
     this.#put(number, delayed, deliveries, dueAtMs);
+  }
+
+  putUntil(number: number, deliveries: number, wallMs: number): void {
+    this.#put(number, delayedByWall, deliveries, wallMs);
+  }
+
+  /** Only for a waiting task that its group still holds back: the turn is read when that ends. */
+  putTurn(number: number, deliveries: number, turn: number): void {
+    this.#put(number, waiting, deliveries, turn);
   }
 
   putDead(number: number, deliveries: number): void {

@@ -1,18 +1,34 @@
 /** The end of a delivery that was not acknowledged: the task waits again at its old place, is delayed, has expired, or is dead. */
 import { assert } from "../../base/assert.ts";
+import { limits } from "../../base/limits.ts";
 import type { Moment } from "../machine.ts";
 import { makeQueue } from "./queue-admin.ts";
 import { defaultRules, fittedPriority } from "./queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { Queue } from "./queue.ts";
+import { announce, announceEnd, cancelled, endTask, expired } from "./task-end.ts";
 
 export interface GiveBackOptions {
   readonly delayMs: number;
   /** The delivery does not count. */
   readonly uncounted: boolean;
+  /** The task is dead, however many deliveries it has left. */
+  readonly dead?: boolean;
+  /** The holder's reason, which is always noted. */
+  readonly reason?: string | undefined;
+  /** The node's reason. It is noted if the task has notes already or its queue keeps events. */
+  readonly cause?: string;
 }
 
-export const plainGiveBack: GiveBackOptions = { delayMs: 0, uncounted: false };
+export const leaseEnded: GiveBackOptions = {
+  delayMs: 0,
+  uncounted: false,
+  cause: "the lease ended",
+};
+export const holderGone: GiveBackOptions = {
+  ...leaseEnded,
+  cause: "the holder's connection ended",
+};
 
 /** Ends the delivery of a task that is leased. */
 export function giveBack(
@@ -25,16 +41,27 @@ export function giveBack(
   assert(task !== 0, "a leased task has no row");
   const queue = tables.queueOf(task);
   if (queue.gone) {
-    tables.removeTask(number, task);
+    endTask(tables, moment, number, cancelled);
     return;
   }
   const counted = tables.deliveries.deliveriesAt(tables.deliveries.find(number));
   const deliveries = options.uncounted ? Math.max(0, counted - 1) : counted;
   const { maxDeliveries } = queue.rules;
   const expiry = tables.tasks.expiresAtMs(task);
-  if (maxDeliveries > 0 && deliveries >= maxDeliveries)
+  const notes = tables.notes.of(number);
+  const isNoted = notes !== undefined || queue.rules.keepMs !== null;
+  const reason = options.reason ?? (isNoted ? options.cause : undefined);
+  if (reason !== undefined) {
+    const failure = { delivery: counted, atMs: moment.timestamp, reason };
+    const failures = [...(notes?.failures ?? []), failure].slice(-limits.failuresKeptCount);
+    tables.notes.put(number, { ...notes, failures });
+  }
+  const detail = reason === undefined ? undefined : Buffer.from(reason, "utf8");
+  if (!options.uncounted) announce(tables, moment, queue, number, { type: "failed", detail });
+  if (options.dead === true || (maxDeliveries > 0 && deliveries >= maxDeliveries)) {
+    announceEnd(tables, moment, number, task, { type: "dead", detail });
     bury(tables, moment, { number, task, queue, deliveries });
-  else if (expiry !== 0 && expiry <= moment.timestamp) tables.removeTask(number, task);
+  } else if (expiry !== 0 && expiry <= moment.timestamp) endTask(tables, moment, number, expired);
   else if (options.delayMs > 0)
     tables.deliveries.putDelayed(number, deliveries, moment.timestamp + options.delayMs);
   else tables.deliveries.putWaiting(number, deliveries);
@@ -60,14 +87,12 @@ function bury(
     name === null
       ? undefined
       : (tables.named(name) ?? makeQueue(tables, moment, name, defaultRules));
-  const priority = tables.tasks.priorityOf(task);
-  const pushedAtMs = tables.tasks.pushedAtMs(task);
-  const expires = tables.tasks.expiresAtMs(task) !== 0;
+  const row = tables.tasks.read(task);
+  const { priority } = row;
   if (grave === undefined) {
-    if (expires) {
+    if (row.expiresAtMs !== 0) {
       const payload = tables.tasks.payload(task);
-      const row = { number, queue: queue.number, priority, pushedAtMs, expiresAtMs: 0 };
-      tables.tasks.put(row, payload, 0, payload.length);
+      tables.tasks.put({ ...row, expiresAtMs: 0 }, payload, 0, payload.length);
     }
     tables.deliveries.putDead(number, deliveries);
     return;
@@ -76,11 +101,11 @@ function bury(
   tables.removeTask(number, task);
   tables.tasks.put(
     {
-      number,
+      ...row,
       queue: grave.number,
       priority: fittedPriority(grave.rules, priority),
-      pushedAtMs,
       expiresAtMs: 0,
+      origin: queue.rules.marksDead ? { queue: queue.number, priority, deliveries } : undefined,
     },
     payload,
     0,

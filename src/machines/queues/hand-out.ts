@@ -7,6 +7,7 @@ import { type Owner, readOwner } from "../owner.ts";
 import type { ErrorOutcome, TasksOutcome } from "../outcome.ts";
 import { queueFor, readName } from "./queue-admin.ts";
 import type { QueueTables } from "./queue-tables.ts";
+import { endTask, expired } from "./task-end.ts";
 
 interface Lending {
   readonly lease: number;
@@ -23,11 +24,10 @@ export function popTasks(
 ): TasksOutcome | ErrorOutcome {
   const queue = queueFor(tables, moment, readName(operation));
   if ("kind" in queue) return queue;
-  const count = operation.u16();
+  const count = Math.min(operation.u16(), tables.allowance(queue));
   const leaseMs = operation.f64();
   const owner = readOwner(operation);
   const tasks: DeliveredTask[] = [];
-  if (queue.paused) return { kind: "tasks", tasks };
   const lentMs = leaseMs === 0 ? queue.rules.leaseMs : leaseMs;
   const lending = {
     lease: moment.number,
@@ -36,20 +36,24 @@ export function popTasks(
     owner,
   };
   let bytes = 0;
-  let expired = 0;
-  while (tasks.length < count && expired < limits.sweepMaxRows) {
-    const number = queue.order.first();
+  let dropped = 0;
+  while (tasks.length < count && dropped < limits.sweepMaxRows) {
+    const number = queue.next();
     if (number === 0) break;
     const task = tables.tasks.find(number);
     const expiry = tables.tasks.expiresAtMs(task);
     if (expiry !== 0 && expiry <= moment.timestamp) {
-      tables.removeTask(number, task);
-      expired++;
+      endTask(tables, moment, number, expired);
+      dropped++;
       continue;
     }
     bytes += tables.tasks.payloadBytes(task);
     if (tasks.length > 0 && bytes > limits.takeMaxBytes) break;
     tasks.push(lend(tables, number, task, lending));
+  }
+  if (queue.rules.rate !== null && tasks.length > 0) {
+    const untilMs = moment.timestamp + queue.rules.ratePeriodMs;
+    tables.rates.put({ lease: lending.lease, queue: queue.number, count: tasks.length, untilMs });
   }
   return { kind: "tasks", tasks };
 }
@@ -62,7 +66,7 @@ function lend(
 ): DeliveredTask {
   const deliveries = tables.deliveries.deliveriesAt(tables.deliveries.find(number)) + 1;
   tables.deliveries.putLeased(number, deliveries, leaseEndsAtMs, lease, owner);
-  return {
+  const delivered = {
     task: number,
     lease,
     priority: tables.tasks.priorityOf(task),
@@ -73,4 +77,6 @@ function lend(
     // Behind what was there before: RESP2 gives fields as a list.
     leaseMs,
   };
+  if (tables.tasks.isPlain(task)) return delivered;
+  return Object.assign(delivered, tables.tasks.labelsOf(task));
 }

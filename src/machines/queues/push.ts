@@ -1,4 +1,4 @@
-/** A task is pushed. */
+/** Tasks are pushed. */
 import { limits } from "../../base/limits.ts";
 import type { Int64 } from "../../protocol/requests.ts";
 import type { Moment } from "../machine.ts";
@@ -14,18 +14,42 @@ export const pushPriority = 1;
 export const pushDelay = 2;
 export const pushExpiry = 4;
 export const pushDedup = 8;
+export const pushAt = 16;
+export const pushGroup = 32;
+export const pushMany = 64;
 
-/** Body: name, u8 flags as above, [i64 priority], [f64 delay ms], [f64 expiry ms], [u8 bytes of the dedup id, id], payload. */
+/** The options of a push. Times are 0 where none is given. */
+interface Push {
+  readonly priority: Int64;
+  readonly delayMs: number;
+  readonly expiryMs: number;
+  readonly atMs: number;
+  readonly group: Buffer | undefined;
+}
+
+/**
+ * Body: name, u8 flags as above, [i64 priority], [f64 delay ms], [f64 expiry ms], [f64 moment ms],
+ * [u8 bytes, group], [u8 bytes, dedup id], payload.
+ *
+ * Instead of the payload, a bulk push has u16 count, u32 bytes of the largest payload, and each
+ * payload behind its u32 bytes. Its tasks take consecutive operation numbers.
+ * With the code `queuePushTraced` the body begins with u8 bytes and the traceparent.
+ */
 export function pushTask(
   tables: QueueTables,
   operation: OperationReader,
   moment: Moment,
+  traceparent?: Buffer,
 ): PushedOutcome | ErrorOutcome {
   const name = readName(operation);
   const flags = operation.u8();
-  const priority = (flags & pushPriority) === 0 ? 0 : readInt64(operation);
-  const delayMs = (flags & pushDelay) === 0 ? 0 : operation.f64();
-  const expiryMs = (flags & pushExpiry) === 0 ? 0 : operation.f64();
+  const push: Push = {
+    priority: (flags & pushPriority) === 0 ? 0 : readInt64(operation),
+    delayMs: (flags & pushDelay) === 0 ? 0 : operation.f64(),
+    expiryMs: (flags & pushExpiry) === 0 ? 0 : operation.f64(),
+    atMs: (flags & pushAt) === 0 ? 0 : operation.f64(),
+    group: (flags & pushGroup) === 0 ? undefined : readBytes(operation, operation.u8()),
+  };
   const idBytes = (flags & pushDedup) === 0 ? 0 : operation.u8();
   const idStart = operation.skip(idBytes);
   const { buffer, at, end } = operation;
@@ -36,24 +60,46 @@ export function pushTask(
     const task = tables.dedup.find(queue.number, buffer, idStart, idBytes, timestamp);
     if (task !== 0) return { kind: "pushed", task, duplicate: true };
   }
-  const refused = refusal(queue, priority, end - at);
+  const isBulk = (flags & pushMany) !== 0;
+  const count = isBulk ? operation.u16() : 1;
+  const refused = refusedPush(queue, push, isBulk ? operation.u32() : end - at, count);
   if (refused !== undefined) return refused;
   if (idBytes > 0 && queue.rules.dedupMs > 0) {
     const id = { source: buffer, start: idStart, bytes: idBytes };
     tables.dedup.put(queue.number, id, number, timestamp + queue.rules.dedupMs);
   }
-  if (delayMs > 0) tables.deliveries.putDelayed(number, 0, timestamp + delayMs);
-  const expiresAtMs = expiryMs === 0 ? 0 : timestamp + expiryMs;
-  tables.tasks.put(
-    { number, queue: queue.number, priority, pushedAtMs: timestamp, expiresAtMs },
-    buffer,
-    at,
-    end,
-  );
+  for (let task = number; task < number + count; task++) {
+    if (push.atMs > 0) tables.deliveries.putUntil(task, 0, push.atMs);
+    else if (push.delayMs > 0) tables.deliveries.putDelayed(task, 0, timestamp + push.delayMs);
+    const start = operation.skip(isBulk ? operation.u32() : end - at);
+    const row = {
+      number: task,
+      queue: queue.number,
+      priority: push.priority,
+      pushedAtMs: timestamp,
+      expiresAtMs: push.expiryMs === 0 ? 0 : timestamp + push.expiryMs,
+      origin: undefined,
+      group: push.group,
+      traceparent,
+    };
+    tables.tasks.put(row, buffer, start, operation.at);
+  }
+  moment.number += count - 1;
   return { kind: "pushed", task: number, duplicate: false };
 }
 
-function refusal(queue: Queue, priority: Int64, payloadBytes: number): ErrorOutcome | undefined {
+/** A view of the next bytes of the operation. */
+export function readBytes(operation: OperationReader, bytes: number): Buffer {
+  return operation.buffer.subarray(operation.skip(bytes), operation.at);
+}
+
+/** Why the queue does not take `count` more tasks; `undefined` if it does. */
+export function refusedPush(
+  queue: Queue,
+  { priority, group }: Pick<Push, "priority" | "group">,
+  payloadBytes: number,
+  count: number,
+): ErrorOutcome | undefined {
   const { rules, name } = queue;
   const maxPayloadBytes = rules.maxPayloadBytes ?? limits.valueMaxBytes;
   if (payloadBytes > maxPayloadBytes)
@@ -61,15 +107,24 @@ function refusal(queue: Queue, priority: Int64, payloadBytes: number): ErrorOutc
       "PAYLOADTOOLARGE",
       `payload is ${payloadBytes} bytes; queue "${name}" allows ${maxPayloadBytes}`,
     );
-  const wrongPriority = refusedPriority(rules, priority);
-  if (wrongPriority !== undefined)
+  const refused = wrongPriority(queue, priority);
+  if (refused !== undefined) return refused;
+  if (group !== undefined && (queue.groups?.count ?? 0) >= limits.taskGroupsMaxCount)
     return errorOutcome(
-      "PRIORITYOUTOFRANGE",
-      `priority ${priority} does not go into queue "${name}": ${wrongPriority}`,
+      "QUEUEFULL",
+      `queue "${name}" has tasks in ${limits.taskGroupsMaxCount} groups, the limit`,
     );
-  if (rules.maxSize === null || queue.size < rules.maxSize) return undefined;
+  if (rules.maxSize === null || queue.size + count <= rules.maxSize) return undefined;
+  const more = count === 1 ? "" : ` and no room for ${count} more`;
   return errorOutcome(
     "QUEUEFULL",
-    `queue "${name}" has ${queue.size} tasks; its greatest size is ${rules.maxSize}`,
+    `queue "${name}" has ${queue.size} tasks${more}; its greatest size is ${rules.maxSize}`,
   );
+}
+
+export function wrongPriority({ rules, name }: Queue, priority: Int64): ErrorOutcome | undefined {
+  const why = refusedPriority(rules, priority);
+  if (why === undefined) return undefined;
+  const text = `priority ${priority} does not go into queue "${name}": ${why}`;
+  return errorOutcome("PRIORITYOUTOFRANGE", text);
 }

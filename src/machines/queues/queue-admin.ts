@@ -5,13 +5,7 @@ import type { Moment } from "../machine.ts";
 import type { OperationReader } from "../operation.ts";
 import { type ErrorOutcome, type QueueOutcome, errorOutcome } from "../outcome.ts";
 import type { Queue } from "./queue.ts";
-import {
-  type QueueRules,
-  alteredRules,
-  decodeRules,
-  defaultRules,
-  policiesOf,
-} from "./queue-rules.ts";
+import { type QueueRules, alteredRules, decodeRules, defaultRules } from "./queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
 
 /** The queue that makes itself. */
@@ -92,18 +86,22 @@ export function createQueue(
   );
 }
 
-/** Body: name, u8 mask of the policies that are given, rules that hold their values. */
+/**
+ * Body: name, mask of the policies that are given, rules that hold their values. The mask is a u8
+ * with its low 7 bits; if the top bit of that is set, a u8 with the higher bits follows.
+ */
 export function alterQueue(
   tables: QueueTables,
   operation: OperationReader,
   moment: Moment,
 ): QueueOutcome | ErrorOutcome {
   const place = readName(operation);
-  const mask = operation.u8();
+  const low = operation.u8();
+  const mask = low < 0x80 ? low : (low & 0x7f) | (operation.u8() << 7);
   const queue = queueFor(tables, moment, place);
   if ("kind" in queue) return queue;
-  const policies = policiesOf(decodeRules(operation.buffer, operation.at), mask);
-  tables.queues.put({ ...queue.row, rules: alteredRules(queue.rules, policies) });
+  const changes = decodeRules(operation.buffer, operation.at);
+  tables.queues.put({ ...queue.row, rules: alteredRules(queue.rules, changes, mask) });
   return changed;
 }
 
@@ -113,6 +111,7 @@ export function deleteQueue(tables: QueueTables, operation: OperationReader): Qu
   const queue = tables.find(source, start, bytes);
   if (queue === undefined) return unchanged;
   tables.queues.remove(queue.nameBytes);
+  tables.events.removeCounter(queue.number);
   return changed;
 }
 

@@ -1,29 +1,33 @@
 /** Requests for queues as operations of the log. What the request alone tells is checked here; the rest is checked where the operation is applied. */
+import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { slotOf } from "../../placement/slots.ts";
-import type { Int64, Lease, RequestOf, Verb } from "../../protocol/requests.ts";
+import { cutReason } from "../../protocol/reason.ts";
+import type { Lease, RequestOf, VerbOf } from "../../protocol/requests.ts";
 import { checkedCount, checkedMilliseconds } from "../checked-count.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
 import { writeInt64 } from "./int64.ts";
-import { pushDedup, pushDelay, pushExpiry, pushPriority } from "./push.ts";
+import { PushOperation } from "./push-operation.ts";
+import { pushAt, pushDelay, pushPriority } from "./push.ts";
+import { Name } from "./queue-name.ts";
 import {
-  checkedDedup,
+  checkedAt,
   checkedDelay,
   checkedInt64,
   checkedLeaseMs,
   checkedLeases,
-  checkedPayload,
   checkedPolicies,
   checkedQueueName,
   checkedRules,
+  checkedTask,
+  checkedText,
 } from "./queue-request-check.ts";
-import { alteredRules, defaultRules, encodeRules, policyNames } from "./queue-rules.ts";
+import { encodeRules, policyNames, rulesOf } from "./queue-rules.ts";
+import { nackDead, nackReason, nackUncounted } from "./settle.ts";
 
-export type QueueVerb = Extract<Verb, `queue.${string}`>;
-type ReadVerb = "queue.peek" | "queue.count" | "queue.stats" | "queue.list";
-type WriteVerb = Exclude<QueueVerb, ReadVerb>;
+export type QueueVerb = VerbOf<"queue">;
+type WriteVerb = Exclude<QueueVerb, VerbOf<"queue", "read">>;
 
 type Makers = {
   readonly [V in WriteVerb]: (request: RequestOf<V>, owner: Owner) => Operation;
@@ -34,12 +38,16 @@ const makers: Makers = {
   "queue.alter": (request) => alterOperation(request),
   "queue.delete": ({ queue }) => named(queue, operationCodes.queueDelete, nothing),
   "queue.push": (request) => new PushOperation(request),
+  "queue.pushmany": (request) => new PushOperation(request),
   "queue.pop": (request, owner) => new PopOperation(request, owner),
-  "queue.ack": ({ queue, leases }) => new SettleOperation(queue, operationCodes.queueAck, leases),
+  "queue.ack": (request) => ackOperation(request),
   "queue.nack": (request) => nackOperation(request),
   "queue.extend": (request) => extendOperation(request),
   "queue.check": ({ queue, leases }) =>
     new SettleOperation(queue, operationCodes.queueCheck, leases),
+  "queue.progress": (request) => progressOperation(request),
+  "queue.cancel": (request) => cancelOperation(request),
+  "queue.move": (request) => moveOperation(request),
   "queue.purge": (request) => purgeOperation(request, 0),
   "queue.pause": ({ queue }) => named(queue, operationCodes.queuePause, (writer) => writer.u8(1)),
   "queue.resume": ({ queue }) => named(queue, operationCodes.queuePause, (writer) => writer.u8(0)),
@@ -73,7 +81,7 @@ export function purgeOperation(request: RequestOf<"queue.purge">, upTo: number):
 /** `upTo`: as of {@link purgeOperation}. */
 export function reviveOperation(request: RequestOf<"queue.revive">, upTo: number): Operation {
   const { task } = request;
-  const one = task === undefined ? 0 : checkedCount("task", task, 1, Number.MAX_SAFE_INTEGER);
+  const one = task === undefined ? 0 : checkedTask(task);
   return named(request.queue, operationCodes.queueRevive, (writer) => {
     writer.f64(one);
     writer.f64(upTo);
@@ -86,22 +94,6 @@ function isWrite(verb: QueueVerb): verb is WriteVerb {
 
 function make<V extends WriteVerb>(verb: V, request: RequestOf<V>, owner: Owner): Operation {
   return makers[verb](request, owner);
-}
-
-/** A checked name as bytes, and the slot that it decides. */
-class Name {
-  readonly bytes: Buffer;
-  readonly slot: number;
-
-  constructor(name: string) {
-    this.bytes = Buffer.from(checkedQueueName("queue", name), "latin1");
-    this.slot = slotOf(this.bytes);
-  }
-
-  write(writer: OperationWriter): void {
-    writer.u8(this.bytes.length);
-    writer.bytesOf(this.bytes, 0, this.bytes.length);
-  }
 }
 
 /** An operation of little traffic: a name, and what `body` writes. */
@@ -123,6 +115,11 @@ function writeBytes(writer: OperationWriter, bytes: Buffer): void {
   writer.bytesOf(bytes, 0, bytes.length);
 }
 
+function writeDetail(writer: OperationWriter, detail: Buffer): void {
+  writer.u32(detail.length);
+  writeBytes(writer, detail);
+}
+
 function createOperation(request: RequestOf<"queue.create">): Operation {
   const name = checkedQueueName("queue", request.queue);
   const rules = encodeRules(checkedRules(name, request));
@@ -138,19 +135,79 @@ function alterOperation(request: RequestOf<"queue.alter">): Operation {
   let mask = 0;
   for (const [bit, policy] of policyNames.entries())
     if (policies[policy] !== undefined) mask |= 1 << bit;
-  const rules = encodeRules(alteredRules(defaultRules, policies));
+  const rules = encodeRules(rulesOf(policies));
   return named(name, operationCodes.queueAlter, (writer) => {
-    writer.u8(mask);
+    writer.u8(mask < 0x80 ? mask : 0x80 | (mask & 0x7f));
+    if (mask >= 0x80) writer.u8(mask >> 7);
     writeBytes(writer, rules);
   });
 }
 
+function cancelOperation({ queue, task }: RequestOf<"queue.cancel">): Operation {
+  checkedTask(task);
+  return named(queue, operationCodes.queueCancel, (writer) => writer.f64(task));
+}
+
+function moveOperation(request: RequestOf<"queue.move">): Operation {
+  const { queue, to = queue, delayMs } = request;
+  const { slot } = new Name(queue);
+  const target = new Name(checkedQueueName("to", to));
+  if (target.slot !== slot)
+    throw new TrubaError(
+      "CROSSSLOT",
+      `queues "${queue}" and "${to}" share no {tag}, so a task cannot move between them`,
+    );
+  const task = checkedTask(request.task);
+  const priority = checkedInt64("priority", request.priority ?? 0);
+  const atMs = checkedAt(request);
+  const timeMs = atMs || checkedDelay("delayMs", delayMs ?? 0);
+  const flags =
+    (request.priority === undefined ? 0 : pushPriority) |
+    (delayMs === undefined ? 0 : pushDelay) |
+    (atMs === 0 ? 0 : pushAt);
+  return named(queue, operationCodes.queueMove, (writer) => {
+    target.write(writer);
+    writer.f64(task);
+    writer.u8(flags);
+    writeInt64(writer, priority);
+    writer.f64(timeMs);
+  });
+}
+
+function ackOperation({ queue, leases, result }: RequestOf<"queue.ack">): Operation {
+  if (result === undefined) return new SettleOperation(queue, operationCodes.queueAck, leases);
+  if (leases.length > 1)
+    throw new TrubaError("BADVALUE", `leases are ${leases.length}; a result belongs to one task`);
+  if (result.length > limits.valueMaxBytes)
+    throw new TrubaError(
+      "TOOLARGE",
+      `result is ${result.length} bytes; the limit is ${limits.valueMaxBytes}`,
+    );
+  return new SettleOperation(queue, operationCodes.queueResult, leases, (writer) =>
+    writeDetail(writer, asBuffer(result)),
+  );
+}
+
+function progressOperation(request: RequestOf<"queue.progress">): Operation {
+  const { queue, task, lease } = request;
+  const progress = checkedText("progress", request.progress, limits.progressMaxBytes);
+  return new SettleOperation(queue, operationCodes.queueProgress, [{ task, lease }], (writer) =>
+    writeDetail(writer, progress),
+  );
+}
+
 function nackOperation(request: RequestOf<"queue.nack">): Operation {
-  const { queue, leases, uncounted } = request;
+  const { queue, leases, uncounted, dead } = request;
+  const reason = request.reason === undefined ? undefined : Buffer.from(cutReason(request.reason));
   const delayMs = checkedDelay("delayMs", request.delayMs ?? 0);
   return new SettleOperation(queue, operationCodes.queueNack, leases, (writer) => {
-    writer.u8(uncounted === true ? 1 : 0);
+    writer.u8(
+      (uncounted === true ? nackUncounted : 0) |
+        (dead === true ? nackDead : 0) |
+        (reason === undefined ? 0 : nackReason),
+    );
     writer.f64(delayMs);
+    if (reason !== undefined) writeDetail(writer, reason);
   });
 }
 
@@ -160,49 +217,6 @@ function extendOperation(request: RequestOf<"queue.extend">): Operation {
   return new SettleOperation(queue, operationCodes.queueExtend, leases, (writer) =>
     writer.f64(leaseMs),
   );
-}
-
-class PushOperation implements Operation {
-  readonly code = operationCodes.queuePush;
-  readonly slot: number;
-  readonly #name: Name;
-  readonly #payload: Buffer;
-  readonly #priority: Int64;
-  readonly #delayMs: number;
-  readonly #expiryMs: number;
-  readonly #dedup: Buffer | undefined;
-
-  constructor(request: RequestOf<"queue.push">) {
-    const { queue, payload, priority, delayMs, expiryMs, dedup } = request;
-    this.#name = new Name(queue);
-    this.slot = this.#name.slot;
-    this.#payload = checkedPayload(queue, payload);
-    this.#priority = priority === undefined ? 0 : checkedInt64("priority", priority);
-    this.#delayMs = delayMs === undefined ? 0 : checkedDelay("delayMs", delayMs);
-    this.#expiryMs =
-      expiryMs === undefined ? 0 : checkedMilliseconds("expiryMs", expiryMs, 1, limits.delayMaxMs);
-    this.#dedup = dedup === undefined ? undefined : checkedDedup(dedup);
-  }
-
-  encode(writer: OperationWriter): void {
-    const priority = this.#priority;
-    const dedup = this.#dedup;
-    this.#name.write(writer);
-    writer.u8(
-      (priority === 0 ? 0 : pushPriority) |
-        (this.#delayMs === 0 ? 0 : pushDelay) |
-        (this.#expiryMs === 0 ? 0 : pushExpiry) |
-        (dedup === undefined ? 0 : pushDedup),
-    );
-    if (priority !== 0) writeInt64(writer, priority);
-    if (this.#delayMs !== 0) writer.f64(this.#delayMs);
-    if (this.#expiryMs !== 0) writer.f64(this.#expiryMs);
-    if (dedup !== undefined) {
-      writer.u8(dedup.length);
-      writeBytes(writer, dedup);
-    }
-    writeBytes(writer, this.#payload);
-  }
 }
 
 class PopOperation implements Operation {

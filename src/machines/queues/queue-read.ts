@@ -1,22 +1,30 @@
 /** What is read of queues outside of the log: from the tables as they are, in one go. */
+import { assert, must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type {
   PeekedTask,
+  QueueEvent,
   QueueStats,
   RequestOf,
   ResponseOf,
   TaskState,
+  VerbOf,
 } from "../../protocol/requests.ts";
 import { checkedCount } from "../checked-count.ts";
 import { dead, delayed, leased, taskStates, waiting } from "./delivery-row.ts";
 import { defaultName } from "./queue-admin.ts";
-import { checkedQueueName, checkedTaskNumber, checkedTaskState } from "./queue-request-check.ts";
+import {
+  checkedQueueName,
+  checkedTask,
+  checkedTaskNumber,
+  checkedTaskState,
+} from "./queue-request-check.ts";
 import { type QueueRules, defaultRules } from "./queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { Queue } from "./queue.ts";
 
-export type QueueReadVerb = "queue.peek" | "queue.count" | "queue.stats" | "queue.list";
+export type QueueReadVerb = VerbOf<"queue", "read">;
 
 const peekDefaultCount = 10;
 const listDefaultCount = 100;
@@ -30,6 +38,8 @@ export class QueueReader {
     "queue.count": (request) => countsOf(this.#queue(request.queue)),
     "queue.stats": (request) => this.#stats(request.queue, this.#queue(request.queue)),
     "queue.list": (request) => this.#list(request),
+    "queue.task": (request) => this.#task(request),
+    "queue.events": (request) => this.#events(request),
   };
 
   constructor(tables: QueueTables) {
@@ -58,29 +68,84 @@ export class QueueReader {
     if (queue === undefined) return { tasks };
     let bytes = 0;
     // Never more than one pop would hand out, so that a look at large tasks costs no more.
-    walk(queue, state, after, (number) => {
+    for (const number of this.#numbers(queue, state, { after, count })) {
       const task = this.#tables.tasks.find(number);
-      bytes += this.#tables.tasks.payloadBytes(task);
-      if (tasks.length > 0 && bytes > limits.takeMaxBytes) return false;
-      tasks.push(this.#peeked(number, task, state));
-      return tasks.length < count;
-    });
+      bytes += this.#tables.tasks.payloadBytes(task) + this.#tables.notes.bytesOf(number);
+      if (tasks.length > 0 && bytes > limits.takeMaxBytes) break;
+      tasks.push(this.#peeked(queue, number, task));
+    }
     return { tasks };
   }
 
-  #peeked(number: number, task: number, state: TaskState): PeekedTask {
-    const { tasks, deliveries } = this.#tables;
+  #numbers(
+    queue: Queue,
+    state: TaskState,
+    { after, count }: { after: number; count: number },
+  ): number[] {
+    const own: number[] = [];
+    const collect = (number: number): boolean => own.push(number) < count;
+    if (state === "waiting") queue.walkWaiting(after, Infinity, collect);
+    else queue.walk(taskStates.indexOf(state), after, collect);
+    if (state !== "dead") return own;
+    const letters: number[] = [];
+    this.#tables.deadLetters.get(queue.number)?.each(after, (each) => letters.push(each) < count);
+    return [...own, ...letters].sort((a, b) => a - b).slice(0, count);
+  }
+
+  /** To its own queue a dead letter is dead, as it was when it left. */
+  #peeked(queue: Queue, number: number, task: number): PeekedTask {
+    const { tasks, deliveries, notes } = this.#tables;
     const delivery = deliveries.find(number);
+    const origin = tasks.queueOf(task) === queue.number ? undefined : tasks.originOf(task);
+    const state = origin === undefined ? deliveries.stateAt(delivery) : dead;
     return {
       task: number,
-      state,
-      priority: tasks.priorityOf(task),
-      deliveries: deliveries.deliveriesAt(delivery),
+      state: must(taskStates[state]),
+      priority: origin?.priority ?? tasks.priorityOf(task),
+      deliveries: origin?.deliveries ?? deliveries.deliveriesAt(delivery),
       pushedAtMs: tasks.pushedAtMs(task),
-      dueAtMs: deliveries.dueAt(delivery),
+      dueAtMs: state === delayed || state === leased ? deliveries.dueAt(delivery) : 0,
       expiresAtMs: tasks.expiresAtMs(task),
       payload: tasks.payload(task),
+      ...tasks.labelsOf(task),
+      ...notes.of(number),
     };
+  }
+
+  #task(request: RequestOf<"queue.task">): ResponseOf<"queue.task"> {
+    const queue = this.#queue(request.queue);
+    const number = checkedTask(request.task);
+    const task = queue === undefined ? 0 : this.#tables.taskOf(queue, number);
+    if (task !== 0) return this.#peeked(must(queue), number, task);
+    const end = queue && this.#tables.events.endOf(queue.number, number);
+    if (end === undefined)
+      throw new TrubaError(
+        "NOTASK",
+        `queue "${request.queue}" has no task ${number}; an ended task is known as long as the queue's option keep says`,
+      );
+    const { event: _, task: __, type: state, atMs, ...details } = end;
+    assert(state !== "failed" && state !== "progress" && state !== "empty", "it ends no task");
+    return { task: number, state, endedAtMs: atMs, ...details };
+  }
+
+  #events(request: RequestOf<"queue.events">): ResponseOf<"queue.events"> {
+    const queue = this.#queue(request.queue);
+    const count = checkedCount("count", request.count ?? listDefaultCount, 1, limits.listMaxCount);
+    if (queue === undefined || queue.rules.keepMs === null)
+      throw new TrubaError(
+        "NOEVENTS",
+        `queue "${request.queue}" keeps no events; create or alter it with the option keep, as KEEP 1h`,
+      );
+    const newest = this.#tables.events.lastOf(queue.number);
+    const after = checkedCount("after", request.after ?? newest, 0, newest);
+    const events: QueueEvent[] = [];
+    let bytes = 0;
+    const isAll = this.#tables.events.each(queue.number, after, (event) => {
+      bytes += event.result?.length ?? 0;
+      return events.push(event) < count && bytes < limits.takeMaxBytes;
+    });
+    const last = isAll ? newest : must(events.at(-1)).event;
+    return { events, last, missed: last - after - events.length };
   }
 
   #list(request: RequestOf<"queue.list">): ResponseOf<"queue.list"> {
@@ -95,7 +160,7 @@ export class QueueReader {
   }
 
   #stats(name: string, queue: Queue | undefined): QueueStats {
-    const next = queue?.order.first() ?? 0;
+    const next = queue?.next() ?? 0;
     return {
       queue: name,
       ...settingsOf(queue?.rules ?? defaultRules),
@@ -104,18 +169,21 @@ export class QueueReader {
       ...countsOf(queue),
       payloadBytes: queue?.payloadBytes ?? 0,
       nextPushedAtMs: next === 0 ? 0 : this.#tables.tasks.pushedAtMs(this.#tables.tasks.find(next)),
+      ...(queue && this.#optionalStats(queue)),
     };
   }
-}
 
-function walk(
-  queue: Queue,
-  state: TaskState,
-  after: number,
-  visit: (number: number) => boolean,
-): void {
-  if (state === "waiting") queue.walkWaiting(after, Infinity, visit);
-  else queue.walk(taskStates.indexOf(state), after, visit);
+  #optionalStats({ rules, groups, number }: Queue): Partial<QueueStats> {
+    const { concurrency, rate, ratePeriodMs, keepMs } = rules;
+    const deadLetters = this.#tables.deadLetters.get(number)?.size;
+    return {
+      ...(concurrency === null ? {} : { concurrency }),
+      ...(rate === null ? {} : { rate, ratePeriodMs }),
+      ...(keepMs === null ? {} : { keepMs }),
+      ...(groups === undefined || groups.count === 0 ? {} : { groups: groups.count }),
+      ...(deadLetters === undefined ? {} : { deadLetters }),
+    };
+  }
 }
 
 function countsOf(queue: Queue | undefined): ResponseOf<"queue.count"> {
@@ -127,7 +195,7 @@ function countsOf(queue: Queue | undefined): ResponseOf<"queue.count"> {
   };
 }
 
-function settingsOf(rules: QueueRules): QueueRules {
+function settingsOf(rules: QueueRules) {
   const { implementation, order, priorityMin, priorityMax, maxSize, maxPayloadBytes } = rules;
   const { leaseMs, maxDeliveries, deadLetter, dedupMs } = rules;
   return {

@@ -4,6 +4,7 @@ import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import { slotOf } from "../../placement/slots.ts";
 import { canonicalInt64, int64Max, int64Min } from "../../protocol/int64.ts";
+import { timeMsOf } from "../../protocol/moment.ts";
 import type {
   Int64,
   Lease,
@@ -13,7 +14,7 @@ import type {
 } from "../../protocol/requests.ts";
 import { checkedCount, checkedMilliseconds } from "../checked-count.ts";
 import { taskStates } from "./delivery-row.ts";
-import { type QueueRules, alteredRules, defaultRules } from "./queue-rules.ts";
+import { type QueueRules, rulesOf } from "./queue-rules.ts";
 
 const namePattern = /^[\x21-\x7e]{1,255}$/;
 const implementations: readonly string[] = ["fifo", "priority", "range"];
@@ -91,14 +92,38 @@ export function checkedPayload(queue: string, payload: Uint8Array): Buffer {
   return Buffer.from(payload.buffer, payload.byteOffset, payload.length);
 }
 
-/** Throws BADVALUE. */
-export function checkedDedup(id: string): Buffer {
-  const bytes = Buffer.from(id, "utf8");
-  if (bytes.length >= 1 && bytes.length <= limits.dedupIdMaxBytes) return bytes;
+/** Throws BADVALUE, PAYLOADTOOLARGE or TOOLARGE. */
+export function checkedPayloads(queue: string, payloads: readonly Uint8Array[]): Buffer[] {
+  checkedCount("the number of payloads", payloads.length, 1, limits.pushMaxCount);
+  const checked = payloads.map((payload) => checkedPayload(queue, payload));
+  const bytes = checked.reduce((sum, payload) => sum + payload.length, 0);
+  if (bytes <= limits.pushMaxBytes) return checked;
+  throw new TrubaError(
+    "TOOLARGE",
+    `the payloads are ${bytes} bytes; one push takes ${limits.pushMaxBytes}`,
+  );
+}
+
+/** Text as UTF-8. Throws BADVALUE. */
+export function checkedText(field: string, text: string, maxBytes: number): Buffer {
+  const bytes = Buffer.from(text, "utf8");
+  if (bytes.length >= 1 && bytes.length <= maxBytes) return bytes;
   throw new TrubaError(
     "BADVALUE",
-    `dedup is ${bytes.length} bytes; it must be 1 to ${limits.dedupIdMaxBytes}`,
+    `${field} is ${bytes.length} bytes; it must be 1 to ${maxBytes}`,
   );
+}
+
+/** The moment of a push or a move; 0 = none. Throws BADVALUE. */
+export function checkedAt({ atMs, delayMs }: { atMs?: number; delayMs?: number }): number {
+  if (atMs === undefined) return 0;
+  if (delayMs === undefined) return timeMsOf(String(atMs), "atMs");
+  throw new TrubaError("BADVALUE", "a delay and a moment are given; a task takes one of them");
+}
+
+/** Throws BADVALUE. */
+export function checkedTask(task: number): number {
+  return checkedCount("task", task, 1, Number.MAX_SAFE_INTEGER);
 }
 
 /** The policies that are given. Throws BADMAXSIZE, BADMAXPAYLOAD, BADQUEUENAME, BADVALUE. */
@@ -113,6 +138,12 @@ export function checkedPolicies(queue: string, policies: QueuePolicies): QueuePo
     checkedCount("maxDeliveries", maxDeliveries, 0, limits.deliveriesMaxCount);
   if (deadLetter !== undefined && deadLetter !== null) checkDeadLetter(queue, deadLetter);
   if (dedupMs !== undefined) checkedMilliseconds("dedupMs", dedupMs, 0, limits.dedupMaxMs);
+  const { concurrency = null, rate = null, ratePeriodMs, keepMs = null } = policies;
+  if (concurrency !== null) checkedCount("concurrency", concurrency, 1, limits.queueSizeMaxCount);
+  if (rate !== null) checkedCount("rate", rate, 1, limits.rateMaxCount);
+  if (ratePeriodMs !== undefined)
+    checkedMilliseconds("ratePeriodMs", ratePeriodMs, 1, limits.keepMaxMs);
+  if (keepMs !== null) checkedMilliseconds("keepMs", keepMs, 1_000, limits.keepMaxMs);
   return policies;
 }
 
@@ -128,7 +159,7 @@ export function checkedRules(queue: string, settings: QueueSettings): QueueRules
     throw new TrubaError("BADVALUE", `order is ${shown(order)}; it must be lowest or highest`);
   const range = checkedRange(implementation, settings);
   return {
-    ...alteredRules(defaultRules, checkedPolicies(queue, settings)),
+    ...rulesOf(checkedPolicies(queue, settings)),
     implementation,
     order,
     priorityMin: range?.min ?? null,

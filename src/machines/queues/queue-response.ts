@@ -37,6 +37,8 @@ function changeResponse(verb: QueueVerb, changed: boolean): ResponseOf<QueueVerb
   if (verb === "queue.create") return { created: changed };
   if (verb === "queue.alter") return { altered: changed };
   if (verb === "queue.delete") return { deleted: changed };
+  if (verb === "queue.cancel") return { cancelled: changed };
+  if (verb === "queue.move") return { moved: changed };
   assert(verb === "queue.pause" || verb === "queue.resume", "a verb changes no queue");
   return { changed };
 }

@@ -2,12 +2,14 @@
  * What a queue is and what it checks, with every default filled in, and its bytes, which stand in operations and in rows:
  *
  *      0  u8   0 fifo, 1 priority, 2 range
- *      1  u8   flags: 1 highest first, 2 has a priority range, 4 has a greatest size, 8 has a greatest payload
+ *      1  u8   flags: 1 highest first, 2 has a priority range, 4 has a greatest size, 8 has a greatest payload,
+ *              16 marks its dead letters, 32 has the part behind the name
  *      2  i64  lowest priority         10  i64  highest priority
  *     18  u32  greatest size           22  u32  greatest payload, bytes
  *     26  f64  lease, ms               34  u32  deliveries, 0 = any
  *     38  f64  dedup window, ms        46  u8   bytes of the dead-letter queue's name, 0 = none
  *     47       that name
+ *              [u32 concurrency, u32 rate, f64 period of the rate in ms, f64 keep in ms; 0 = none]
  */
 import { must } from "../../base/assert.ts";
 import {
@@ -31,6 +33,12 @@ export interface QueueRules {
   readonly maxDeliveries: number;
   readonly deadLetter: string | null;
   readonly dedupMs: number;
+  readonly concurrency: number | null;
+  readonly rate: number | null;
+  readonly ratePeriodMs: number;
+  readonly keepMs: number | null;
+  /** Its dead letters name it as their origin. False if version 0.4 or older set `deadLetter`. */
+  readonly marksDead: boolean;
 }
 
 /** Of a queue that makes itself: any priorities, no limits of its own. */
@@ -40,6 +48,7 @@ export const defaultRules: QueueRules = {
   priorityMin: null,
   priorityMax: null,
   ...policyDefaults,
+  marksDead: false,
 };
 
 const implementations = ["fifo", "priority", "range"] as const;
@@ -51,23 +60,35 @@ export const policyNames = [
   "maxDeliveries",
   "deadLetter",
   "dedupMs",
+  "concurrency",
+  "rate",
+  "ratePeriodMs",
+  "keepMs",
 ] as const satisfies readonly (keyof QueuePolicies)[];
 
 const flagHighest = 1;
 const flagRange = 2;
 const flagMaxSize = 4;
 const flagMaxPayload = 8;
+const flagMarksDead = 16;
+const flagTail = 32;
 const fixedBytes = 47;
+const tailBytes = 24;
+const tailNames = ["concurrency", "rate", "ratePeriodMs", "keepMs"] as const;
 
 export function encodeRules(rules: QueueRules): Buffer {
   const name = Buffer.from(rules.deadLetter ?? "", "latin1");
-  const bytes = Buffer.alloc(fixedBytes + name.length);
+  const hasTail = tailNames.some((policy) => rules[policy] !== defaultRules[policy]);
+  const tail = fixedBytes + name.length;
+  const bytes = Buffer.alloc(tail + (hasTail ? tailBytes : 0));
   bytes[0] = implementations.indexOf(rules.implementation);
   bytes[1] =
     (rules.order === "highest" ? flagHighest : 0) |
     (rules.priorityMin === null ? 0 : flagRange) |
     (rules.maxSize === null ? 0 : flagMaxSize) |
-    (rules.maxPayloadBytes === null ? 0 : flagMaxPayload);
+    (rules.maxPayloadBytes === null ? 0 : flagMaxPayload) |
+    (rules.marksDead ? flagMarksDead : 0) |
+    (hasTail ? flagTail : 0);
   setInt64At(bytes, 2, rules.priorityMin ?? 0);
   setInt64At(bytes, 10, rules.priorityMax ?? 0);
   bytes.writeUInt32LE(rules.maxSize ?? 0, 18);
@@ -77,6 +98,11 @@ export function encodeRules(rules: QueueRules): Buffer {
   bytes.writeDoubleLE(rules.dedupMs, 38);
   bytes[46] = name.length;
   name.copy(bytes, fixedBytes);
+  if (!hasTail) return bytes;
+  bytes.writeUInt32LE(rules.concurrency ?? 0, tail);
+  bytes.writeUInt32LE(rules.rate ?? 0, tail + 4);
+  bytes.writeDoubleLE(rules.ratePeriodMs, tail + 8);
+  bytes.writeDoubleLE(rules.keepMs ?? 0, tail + 16);
   return bytes;
 }
 
@@ -85,6 +111,8 @@ export function decodeRules(bytes: Buffer, at: number): QueueRules {
   const hasRange = (flags & flagRange) !== 0;
   const nameBytes = must(bytes[at + 46]);
   const nameStart = at + fixedBytes;
+  const tail = nameStart + nameBytes;
+  const hasTail = (flags & flagTail) !== 0;
   return {
     implementation: must(implementations[must(bytes[at])]),
     order: (flags & flagHighest) === 0 ? "lowest" : "highest",
@@ -95,30 +123,33 @@ export function decodeRules(bytes: Buffer, at: number): QueueRules {
     leaseMs: bytes.readDoubleLE(at + 26),
     maxDeliveries: bytes.readUInt32LE(at + 34),
     dedupMs: bytes.readDoubleLE(at + 38),
-    deadLetter: nameBytes === 0 ? null : bytes.toString("latin1", nameStart, nameStart + nameBytes),
+    deadLetter: nameBytes === 0 ? null : bytes.toString("latin1", nameStart, tail),
+    concurrency: hasTail ? bytes.readUInt32LE(tail) || null : null,
+    rate: hasTail ? bytes.readUInt32LE(tail + 4) || null : null,
+    ratePeriodMs: hasTail ? bytes.readDoubleLE(tail + 8) : defaultRules.ratePeriodMs,
+    keepMs: hasTail ? bytes.readDoubleLE(tail + 16) || null : null,
+    marksDead: (flags & flagMarksDead) !== 0,
   };
 }
 
-/** The rules with the policies that are given; `null` takes one away. */
-export function alteredRules(rules: QueueRules, policies: QueuePolicies): QueueRules {
+/** The default rules with the policies that are given. */
+export function rulesOf(policies: QueuePolicies): QueueRules {
+  const given = policyNames.filter((name) => policies[name] !== undefined);
+  return {
+    ...defaultRules,
+    ...Object.fromEntries(given.map((name) => [name, policies[name]])),
+    marksDead: typeof policies.deadLetter === "string",
+  };
+}
+
+/** `rules` with those policies of `changes` whose bit is set, in the order of {@link policyNames}. */
+export function alteredRules(rules: QueueRules, changes: QueueRules, mask: number): QueueRules {
+  const given = policyNames.filter((_, bit) => (mask & (1 << bit)) !== 0);
   return {
     ...rules,
-    ...(policies.maxSize === undefined ? {} : { maxSize: policies.maxSize }),
-    ...(policies.maxPayloadBytes === undefined
-      ? {}
-      : { maxPayloadBytes: policies.maxPayloadBytes }),
-    ...(policies.leaseMs === undefined ? {} : { leaseMs: policies.leaseMs }),
-    ...(policies.maxDeliveries === undefined ? {} : { maxDeliveries: policies.maxDeliveries }),
-    ...(policies.deadLetter === undefined ? {} : { deadLetter: policies.deadLetter }),
-    ...(policies.dedupMs === undefined ? {} : { dedupMs: policies.dedupMs }),
+    ...Object.fromEntries(given.map((name) => [name, changes[name]])),
+    marksDead: given.includes("deadLetter") ? changes.marksDead : rules.marksDead,
   };
-}
-
-/** Of the policies in `rules`, those whose bit is set, in the order of {@link policyNames}. */
-export function policiesOf(rules: QueueRules, mask: number): QueuePolicies {
-  return Object.fromEntries(
-    policyNames.filter((_, bit) => (mask & (1 << bit)) !== 0).map((name) => [name, rules[name]]),
-  );
 }
 
 /** Why a task of this priority does not go into a queue of these rules; `undefined` if it does. */

@@ -12,9 +12,13 @@ import { Holdings } from "../owner.ts";
 import { SortedRows } from "../sorted-rows.ts";
 import { DedupRows } from "./dedup-rows.ts";
 import { DeliveryRows, delayed, leased, waiting } from "./delivery-row.ts";
-import { Queue } from "./queue.ts";
+import { EventRows } from "./event-rows.ts";
+import { NoteRows } from "./note-rows.ts";
+import { Queue, orderOf } from "./queue.ts";
 import { QueueRows } from "./queue-row.ts";
 import { defaultRules } from "./queue-rules.ts";
+import { RateRows } from "./rate-rows.ts";
+import { TaskGroups, absent } from "./task-groups.ts";
 import { TaskRows } from "./task-row.ts";
 
 /** Tasks of all queues. */
@@ -31,9 +35,14 @@ export class QueueTables {
   readonly tasks: TaskRows;
   readonly deliveries: DeliveryRows;
   readonly dedup: DedupRows;
+  readonly notes: NoteRows;
+  readonly rates: RateRows;
+  readonly events: EventRows;
   /** Ends of leases, with the numbers of tasks. */
   readonly leases = new SortedRows(2);
   readonly delays = new SortedRows(2);
+  /** Ends of delays that go by the wall clock. */
+  readonly moments = new SortedRows(2);
   /** Of tasks that wait or are delayed. */
   readonly expiries = new SortedRows(2);
   readonly holdings = new Holdings();
@@ -41,6 +50,10 @@ export class QueueTables {
   readonly #gone = new NumberSet();
   /** A task of the queue can be handed out now. */
   onReady: ((queue: string) => void) | undefined;
+  /** Something happened to a task; without a task, the queue was altered or deleted. */
+  onEvent: ((queue: string, task?: number) => void) | undefined;
+  /** Number of a queue → its dead tasks that are in other queues. */
+  readonly deadLetters = new Map<number, NumberSet>();
   readonly #byNumber = new Map<number, Queue>();
   readonly #byName = new Map<string, Queue>();
   #sortedNames: string[] | undefined;
@@ -54,6 +67,9 @@ export class QueueTables {
     this.tasks = new TaskRows(state);
     this.deliveries = new DeliveryRows(state);
     this.dedup = new DedupRows(state);
+    this.notes = new NoteRows(state);
+    this.rates = new RateRows(state, (queue) => this.#tellReady(this.#byNumber.get(queue)));
+    this.events = new EventRows(state);
     this.queues.table.onChange = (before, after) => this.#queueChanged(before, after);
     this.tasks.table.onChange = (before, after) => this.#taskChanged(before, after);
     this.deliveries.table.onChange = (before, after) => this.#deliveryChanged(before, after);
@@ -78,6 +94,8 @@ export class QueueTables {
       this.#noteDelivery(address, this.deliveries.numberOf(address)),
     );
     this.dedup.loaded();
+    this.rates.loaded();
+    this.events.loaded();
     this.#loading = false;
   }
 
@@ -102,13 +120,29 @@ export class QueueTables {
     return this.#latest?.number === number ? this.#latest : this.#withNumber(number);
   }
 
+  /** The address of a task of this queue or of one of its dead letters, or 0. */
+  taskOf(queue: Queue, number: number): number {
+    const task = this.tasks.find(number);
+    if (task === 0 || this.tasks.queueOf(task) === queue.number) return task;
+    return this.tasks.originOf(task)?.queue === queue.number ? task : 0;
+  }
+
+  /** How many more tasks the pause, the concurrency and the rate of a queue let out now. */
+  allowance(queue: Queue): number {
+    if (queue.paused) return 0;
+    const { concurrency, rate } = queue.rules;
+    const slots = concurrency === null ? Infinity : concurrency - queue.count(leased);
+    const window = rate === null ? Infinity : rate - this.rates.usedBy(queue.number);
+    return Math.max(0, Math.min(slots, window));
+  }
+
   /** Names of all queues in the order of their bytes. */
   get names(): readonly string[] {
     this.#sortedNames ??= [...this.#byName.keys()].sort();
     return this.#sortedNames;
   }
 
-  /** Takes the task and its delivery row away. */
+  /** Takes the task and its delivery row away. Its notes stay, for it may enter another queue. */
   removeTask(number: number, task: number): void {
     this.tasks.removeAt(task);
     this.deliveries.remove(number);
@@ -172,9 +206,10 @@ export class QueueTables {
 
   #queueAltered(row: Queue["row"]): void {
     const queue = must(this.#byNumber.get(row.number));
-    const resumed = queue.paused && !row.paused;
+    const before = this.allowance(queue);
     queue.row = row;
-    if (resumed && queue.count(waiting) > 0) this.onReady?.(queue.name);
+    if (this.allowance(queue) > before) this.#tellReady(queue);
+    this.onEvent?.(queue.name);
   }
 
   #queueGone(number: number): void {
@@ -186,6 +221,7 @@ export class QueueTables {
     queue.gone = true;
     // Whoever waits for its tasks is to be told.
     this.onReady?.(queue.name);
+    this.onEvent?.(queue.name);
     if (queue.isEmpty) this.#byNumber.delete(number);
     else this.#gone.add(number);
   }
@@ -202,13 +238,47 @@ export class QueueTables {
       const queue = this.queueOf(before);
       queue.payloadBytes -= this.tasks.payloadBytes(before);
       this.#leave(queue, state, before, number);
+      if (!this.tasks.isPlain(before)) {
+        this.#regroup(queue, before, state, absent);
+        this.#indexDeadLetter(before, "delete");
+      }
       if (after === 0) this.#maybeForget(queue);
     }
     if (after !== 0) {
       const queue = this.queueOf(after);
       queue.payloadBytes += this.tasks.payloadBytes(after);
+      const isPlain = this.tasks.isPlain(after);
+      if (!isPlain && this.tasks.isGrouped(after))
+        queue.groups ??= new TaskGroups(this, orderOf(queue.rules));
       this.#enter(queue, state, after, number);
+      if (isPlain) return;
+      this.#regroup(queue, after, absent, state);
+      this.#indexDeadLetter(after, "add");
     }
+  }
+
+  #isGrouped(queue: Queue, task: number): boolean {
+    return queue.groups !== undefined && this.tasks.isGrouped(task);
+  }
+
+  #regroup(queue: Queue, task: number, from: number, to: number): void {
+    if (!this.#isGrouped(queue, task)) return;
+    if (must(queue.groups).changed(this.tasks.numberOf(task), task, from, to))
+      this.#tellReady(queue);
+  }
+
+  #indexDeadLetter(task: number, change: "add" | "delete"): void {
+    const origin = this.tasks.originOf(task)?.queue;
+    if (origin === undefined) return;
+    const letters = this.deadLetters.get(origin) ?? new NumberSet();
+    letters[change](this.tasks.numberOf(task));
+    if (letters.size > 0) this.deadLetters.set(origin, letters);
+    else this.deadLetters.delete(origin);
+  }
+
+  #tellReady(queue: Queue | undefined): void {
+    if (queue === undefined || queue.gone || queue.paused || this.#loading) return;
+    if (queue.count(waiting) > 0) this.onReady?.(queue.name);
   }
 
   #deliveryChanged(before: number, after: number): void {
@@ -224,6 +294,7 @@ export class QueueTables {
     const queue = this.queueOf(task);
     this.#leave(queue, from, task, number);
     this.#enter(queue, to, task, number);
+    this.#regroup(queue, task, from, to);
   }
 
   /** Its deadline, and who holds it. */
@@ -233,7 +304,7 @@ export class QueueTables {
     if (state === leased) {
       this.leases.add(deliveries.dueAt(address), number);
       if (deliveries.isHeld(address)) this.holdings.add(deliveries.ownerAt(address), number);
-    } else if (state === delayed) this.delays.add(deliveries.dueAt(address), number);
+    } else if (state === delayed) this.#delaysOf(address).add(deliveries.dueAt(address), number);
   }
 
   #forgetDelivery(address: number, number: number): void {
@@ -242,13 +313,17 @@ export class QueueTables {
     if (state === leased) {
       this.leases.delete(deliveries.dueAt(address), number);
       if (deliveries.isHeld(address)) this.holdings.remove(deliveries.ownerAt(address), number);
-    } else if (state === delayed) this.delays.delete(deliveries.dueAt(address), number);
+    } else if (state === delayed) this.#delaysOf(address).delete(deliveries.dueAt(address), number);
+  }
+
+  #delaysOf(delivery: number): SortedRows {
+    return this.deliveries.isByWall(delivery) ? this.moments : this.delays;
   }
 
   #enter(queue: Queue, state: number, task: number, number: number): void {
     const priority = this.tasks.priorityOf(task);
     queue.counts[state] = queue.count(state) + 1;
-    queue.enter(state, priority, number);
+    if (state !== waiting || !this.#isGrouped(queue, task)) queue.enter(state, priority, number);
     if (state === waiting || state === delayed) {
       const expiry = this.tasks.expiresAtMs(task);
       if (expiry !== 0) this.expiries.add(expiry, number);
@@ -260,7 +335,9 @@ export class QueueTables {
 
   #leave(queue: Queue, state: number, task: number, number: number): void {
     queue.counts[state] = queue.count(state) - 1;
-    queue.leave(state, this.tasks.priorityOf(task), number);
+    if (state === leased && queue.rules.concurrency !== null) this.#tellReady(queue);
+    if (state !== waiting || !this.#isGrouped(queue, task))
+      queue.leave(state, this.tasks.priorityOf(task), number);
     if (state === waiting || state === delayed) {
       const expiry = this.tasks.expiresAtMs(task);
       if (expiry !== 0) this.expiries.delete(expiry, number);

@@ -8,6 +8,7 @@ import type { QueueRow } from "./queue-row.ts";
 import type { QueueRules } from "./queue-rules.ts";
 import { RangeOrder } from "./range-order.ts";
 import { SingleOrder } from "./single-order.ts";
+import type { TaskGroups } from "./task-groups.ts";
 
 export class Queue {
   readonly number: number;
@@ -20,7 +21,10 @@ export class Queue {
   readonly counts: number[] = [0, 0, 0, 0];
   /** Payloads of all its tasks. */
   payloadBytes = 0;
+  /** The waiting tasks without a group. */
   readonly order: Order;
+  /** Made for its first task with a group. */
+  groups: TaskGroups | undefined;
   readonly #delayed = new NumberSet();
   readonly #leased = new NumberSet();
   readonly #dead = new NumberSet();
@@ -63,6 +67,12 @@ export class Queue {
     return this.size === 0 && this.count(dead) === 0;
   }
 
+  /** The task that is handed out next, or 0. */
+  next(): number {
+    const single = this.order.first();
+    return this.groups?.next(single, this.rules.order === "lowest") ?? single;
+  }
+
   /** A task came into a state. `counts` are the caller's. */
   enter(state: number, priority: Int64, number: number): void {
     if (state === waiting) this.order.add(priority, number);
@@ -77,15 +87,37 @@ export class Queue {
 
   /** The lowest number of all its tasks; Infinity: it has none. */
   lowest(): number {
-    const { order } = this;
-    return [order.lowest(), this.#delayed.first, this.#leased.first, this.#dead.first].reduce(
-      (least, number) => (number === 0 ? least : Math.min(least, number)),
-      Infinity,
-    );
+    const { order, groups } = this;
+    return [
+      order.lowest(),
+      groups?.waiting.first ?? 0,
+      this.#delayed.first,
+      this.#leased.first,
+      this.#dead.first,
+    ].reduce((least, number) => (number === 0 ? least : Math.min(least, number)), Infinity);
   }
 
-  /** Calls `visit` for the tasks that wait, in the order in which they would be handed out, with numbers above `after` and up to `upTo`, until it returns false. */
+  /**
+   * Calls `visit` for the waiting tasks with numbers above `after` and up to `upTo`, until it
+   * returns false. Tasks without a group come in the order of delivery; the others are merged in by
+   * number.
+   */
   walkWaiting(after: number, upTo: number, visit: (number: number) => boolean): void {
+    let last = after;
+    let goesOn = true;
+    const visitGrouped = (until: number): boolean => {
+      this.groups?.waiting.each(last, (number) => {
+        if (number > until) return false;
+        last = number;
+        return (goesOn = visit(number));
+      });
+      return goesOn;
+    };
+    this.#walkSingle(after, upTo, (number) => visitGrouped(number) && (goesOn = visit(number)));
+    if (goesOn) visitGrouped(upTo);
+  }
+
+  #walkSingle(after: number, upTo: number, visit: (number: number) => boolean): void {
     if (this.order.lowest() > upTo) return;
     this.order.each((fifo) => {
       let goesOn = true;
@@ -109,7 +141,7 @@ export class Queue {
   }
 }
 
-function orderOf(rules: QueueRules): Order {
+export function orderOf(rules: QueueRules): Order {
   const { implementation, priorityMin, priorityMax } = rules;
   if (implementation === "fifo") return new SingleOrder();
   if (implementation === "range" && priorityMin !== null && priorityMax !== null)

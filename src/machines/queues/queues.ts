@@ -1,7 +1,7 @@
 /**
  * The queues machine (docs/queues-and-sessions.md#queues): tasks with payloads in named queues, handed out in the order of priority and, within a priority, of their numbers, that is in the order in
  * which they were pushed; for the time of a lease, after which they are at their old place again. Its tables are drawn in `queue-row.ts`, `task-row.ts`, `delivery-row.ts` and
- * `dedup-rows.ts`; what lies beside them in memory is in `queue-tables.ts`.
+ * the files `*-rows.ts`; what lies beside them in memory is in `queue-tables.ts`.
  *
  * What a deadline means does not depend on when it is handled, with one exception that hides it: a task that has expired is not handed out, whether its row is there still or not.
  * A lease holds until the `due` operation that ends it.
@@ -14,14 +14,16 @@ import { type OperationReader, operationCodes } from "../operation.ts";
 import type { Holder, Owner } from "../owner.ts";
 import type { Outcome } from "../outcome.ts";
 import { waiting } from "./delivery-row.ts";
-import { giveBack, plainGiveBack } from "./give-back.ts";
+import { giveBack, holderGone, leaseEnded } from "./give-back.ts";
 import { popTasks } from "./hand-out.ts";
-import { pushTask } from "./push.ts";
+import { cancelTask, moveTask } from "./move.ts";
+import { pushTask, readBytes } from "./push.ts";
 import { alterQueue, createQueue, deleteQueue, pauseQueue } from "./queue-admin.ts";
 import { QueueReader, type QueueReadVerb } from "./queue-read.ts";
 import { type QueueTotals, QueueTables } from "./queue-tables.ts";
 import { settleTasks } from "./settle.ts";
 import { dropGone, purgeTasks, reviveTasks } from "./sweep.ts";
+import { endTask, expired } from "./task-end.ts";
 
 export class Queues implements Machine, Holder {
   readonly codes = [
@@ -37,6 +39,11 @@ export class Queues implements Machine, Holder {
     operationCodes.queueNack,
     operationCodes.queueExtend,
     operationCodes.queueCheck,
+    operationCodes.queueCancel,
+    operationCodes.queueMove,
+    operationCodes.queuePushTraced,
+    operationCodes.queueResult,
+    operationCodes.queueProgress,
   ];
   readonly #moment: Moment;
   readonly #tables: QueueTables;
@@ -57,10 +64,20 @@ export class Queues implements Machine, Holder {
     this.#tables.onReady = listener;
   }
 
+  /**
+   * Has `listener` told of events, kept or not, under the same terms as {@link onReady}. Without a
+   * task, the queue was altered or deleted.
+   */
+  watch(listener: (queue: string, task?: number) => void): void {
+    this.#tables.onEvent = listener;
+  }
+
   /** Tasks that a pop would hand out now: 0 for a queue that is paused or not there. Those that have expired and not gone yet are among them. */
   readyCount(queue: string): number {
     const found = this.#tables.named(queue);
-    return found === undefined || found.paused ? 0 : found.count(waiting);
+    if (found === undefined) return 0;
+    const ready = found.count(waiting) - (found.groups?.blockedCount ?? 0);
+    return Math.min(ready, this.#tables.allowance(found));
   }
 
   has(queue: string): boolean {
@@ -88,7 +105,15 @@ export class Queues implements Machine, Holder {
       case operationCodes.queueNack:
       case operationCodes.queueExtend:
       case operationCodes.queueCheck:
+      case operationCodes.queueResult:
+      case operationCodes.queueProgress:
         return settleTasks(tables, operation, moment);
+      case operationCodes.queuePushTraced:
+        return pushTask(tables, operation, moment, readBytes(operation, operation.u8()));
+      case operationCodes.queueCancel:
+        return cancelTask(tables, operation, moment);
+      case operationCodes.queueMove:
+        return moveTask(tables, operation, moment);
       case operationCodes.queueCreate:
         return createQueue(tables, operation, moment);
       case operationCodes.queueAlter:
@@ -111,29 +136,44 @@ export class Queues implements Machine, Holder {
   }
 
   nextDue(): number {
-    const { leases, delays, expiries, dedup, hasGone } = this.#tables;
+    const { leases, delays, expiries, dedup, rates, events, hasGone } = this.#tables;
     if (hasGone) return this.#moment.timestamp;
-    return Math.min(leases.first(), delays.first(), expiries.first(), dedup.nextDue());
+    return Math.min(
+      leases.first(),
+      delays.first(),
+      expiries.first(),
+      dedup.nextDue(),
+      rates.nextDue(),
+      events.nextDue(),
+    );
   }
 
-  /** Ends of leases first, then of delays, expiries, dedup ids; then what is left of queues that are gone. */
+  /** Ends of leases first, then of delays, expiries, dedup ids, rate windows, events; then what is left of queues that are gone. */
   handleDue(moment: Moment, maxRows: number): number {
     const tables = this.#tables;
     const { timestamp } = moment;
     let rows = 0;
     for (; rows < maxRows && tables.leases.first() <= timestamp; rows++)
-      giveBack(tables, moment, tables.leases.first(1), plainGiveBack);
-    for (; rows < maxRows && tables.delays.first() <= timestamp; rows++) {
-      const number = tables.delays.first(1);
-      const delivery = tables.deliveries.find(number);
-      tables.deliveries.putWaiting(number, tables.deliveries.deliveriesAt(delivery));
-    }
-    for (; rows < maxRows && tables.expiries.first() <= timestamp; rows++) {
-      const number = tables.expiries.first(1);
-      tables.removeTask(number, tables.tasks.find(number));
-    }
+      giveBack(tables, moment, tables.leases.first(1), leaseEnded);
+    for (; rows < maxRows && tables.delays.first() <= timestamp; rows++)
+      this.#endDelay(tables.delays.first(1));
+    for (; rows < maxRows && tables.expiries.first() <= timestamp; rows++)
+      endTask(tables, moment, tables.expiries.first(1), expired);
     rows += tables.dedup.forget(timestamp, maxRows - rows);
-    return rows + dropGone(tables, maxRows - rows);
+    rows += tables.rates.forget(timestamp, maxRows - rows);
+    rows += tables.events.forget(timestamp, maxRows - rows);
+    return rows + dropGone(tables, moment, maxRows - rows);
+  }
+
+  nextByWall(): number {
+    return this.#tables.moments.first();
+  }
+
+  handleByWall(wallMs: number, _moment: Moment, maxRows: number): number {
+    const { moments } = this.#tables;
+    let rows = 0;
+    for (; rows < maxRows && moments.first() <= wallMs; rows++) this.#endDelay(moments.first(1));
+    return rows;
   }
 
   heldBy(owner: Owner): number {
@@ -151,8 +191,13 @@ export class Queues implements Machine, Holder {
     return this.#giveBackAll(numbers, moment);
   }
 
+  #endDelay(number: number): void {
+    const { deliveries } = this.#tables;
+    deliveries.putWaiting(number, deliveries.deliveriesAt(deliveries.find(number)));
+  }
+
   #giveBackAll(numbers: readonly number[], moment: Moment): number {
-    for (const number of numbers) giveBack(this.#tables, moment, number, plainGiveBack);
+    for (const number of numbers) giveBack(this.#tables, moment, number, holderGone);
     return numbers.length;
   }
 }

@@ -1,17 +1,25 @@
-/** Deliveries are acknowledged, given back, extended or checked, each by its task and lease. */
+/** Deliveries are acknowledged, given back, extended, checked or reported on, each by its task and lease. */
 import { must } from "../../base/assert.ts";
 import type { Moment } from "../machine.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";
 import { type ErrorOutcome, type SettledOutcome, errorOutcome } from "../outcome.ts";
 import { leased } from "./delivery-row.ts";
-import { type GiveBackOptions, giveBack, plainGiveBack } from "./give-back.ts";
+import { type GiveBackOptions, giveBack } from "./give-back.ts";
+import { readBytes } from "./push.ts";
 import { isMissingDefault, nameText, noQueue, readName } from "./queue-admin.ts";
 import type { QueueTables } from "./queue-tables.ts";
+import { announce, done, endTask } from "./task-end.ts";
+
+export const nackUncounted = 1;
+export const nackDead = 2;
+export const nackReason = 4;
 
 /**
  * Body: name, then
  *
- *     nack      u8 1 if the delivery does not count, f64 delay ms
+ *     nack      u8 flags as above, f64 delay ms, [u32 bytes, reason]
+ *     result    u32 bytes, result: an ack that has one
+ *     progress  u32 bytes, progress
  *     extend    f64 lease ms, 0 = that of the queue
  *     all       u16 count, so many times f64 task and f64 lease
  */
@@ -24,7 +32,9 @@ export function settleTasks(
   const name = readName(operation);
   const queue = tables.find(name.source, name.start, name.bytes);
   if (queue === undefined && !isMissingDefault(tables, name)) return noQueue(nameText(name));
-  const options = code === operationCodes.queueNack ? readNack(operation) : plainGiveBack;
+  const options = code === operationCodes.queueNack ? readNack(operation) : undefined;
+  const hasDetail = code === operationCodes.queueResult || code === operationCodes.queueProgress;
+  const detail = hasDetail ? readBytes(operation, operation.u32()) : undefined;
   const leaseMs = code === operationCodes.queueExtend ? operation.f64() : 0;
   const leaseEndsAtMs =
     code === operationCodes.queueExtend && queue !== undefined
@@ -37,10 +47,16 @@ export function settleTasks(
     const lease = operation.f64();
     const delivery = queue === undefined ? 0 : heldDelivery(tables, queue.number, number, lease);
     if (delivery === 0) lost.push(number);
-    else if (code === operationCodes.queueAck) tables.removeTask(number, tables.tasks.find(number));
-    else if (code === operationCodes.queueNack) giveBack(tables, moment, number, options);
+    else if (code === operationCodes.queueAck) endTask(tables, moment, number, done);
+    else if (options !== undefined) giveBack(tables, moment, number, options);
     else if (code === operationCodes.queueExtend)
       tables.deliveries.putExtended(delivery, leaseEndsAtMs);
+    else if (code === operationCodes.queueResult)
+      endTask(tables, moment, number, { type: "done", detail });
+    else if (detail !== undefined) {
+      tables.notes.put(number, { ...tables.notes.of(number), progress: detail.toString("utf8") });
+      announce(tables, moment, must(queue), number, { type: "progress", detail });
+    }
   }
   if (count === 1 && lost.length === 1)
     return errorOutcome("LEASELOST", `the lease of task ${must(lost[0])} does not hold`);
@@ -48,8 +64,14 @@ export function settleTasks(
 }
 
 function readNack(operation: OperationReader): GiveBackOptions {
-  const uncounted = operation.u8() === 1;
-  return { uncounted, delayMs: operation.f64() };
+  const flags = operation.u8();
+  const hasReason = (flags & nackReason) !== 0;
+  return {
+    uncounted: (flags & nackUncounted) !== 0,
+    dead: (flags & nackDead) !== 0,
+    delayMs: operation.f64(),
+    reason: hasReason ? readBytes(operation, operation.u32()).toString("utf8") : undefined,
+  };
 }
 
 /** The delivery row of a task of the queue that is leased by this lease, or 0. */

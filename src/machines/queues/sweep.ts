@@ -1,11 +1,14 @@
 /** What takes many rows away, or changes them, in slices: purge, revive, and the tasks of queues that are gone. */
+import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { Moment } from "../machine.ts";
 import type { OperationReader } from "../operation.ts";
 import type { CountOutcome, ErrorOutcome } from "../outcome.ts";
-import { dead, delayed } from "./delivery-row.ts";
+import { dead, delayed, leased } from "./delivery-row.ts";
 import { isMissingDefault, nameText, noQueue, readName } from "./queue-admin.ts";
 import type { QueueTables } from "./queue-tables.ts";
+import type { Queue } from "./queue.ts";
+import { announceEnd, cancelled, endTask } from "./task-end.ts";
 
 const none: CountOutcome = { kind: "count", count: 0 };
 
@@ -31,7 +34,7 @@ export function purgeTasks(
   };
   if (!ofDead) queue.walkWaiting(0, upTo, collect);
   queue.walk(ofDead ? dead : delayed, 0, collect);
-  for (const number of numbers) tables.removeTask(number, tables.tasks.find(number));
+  for (const number of numbers) endTask(tables, moment, number, cancelled);
   return { kind: "count", count: numbers.length };
 }
 
@@ -47,22 +50,47 @@ export function reviveTasks(
   const one = operation.f64();
   const upTo = one || operation.f64() || moment.number;
   const numbers: number[] = [];
-  queue.walk(dead, one === 0 ? 0 : one - 1, (number) => {
+  const { deliveries } = tables;
+  const collect = (number: number): boolean => {
     if (number > upTo || numbers.length === limits.sweepMaxRows) return false;
-    numbers.push(number);
+    // A consumer of the dead-letter queue may hold it.
+    if (deliveries.stateAt(deliveries.find(number)) !== leased) numbers.push(number);
     return true;
-  });
-  for (const number of numbers) tables.deliveries.putWaiting(number, 0);
+  };
+  const after = Math.max(0, one - 1);
+  queue.walk(dead, after, collect);
+  tables.deadLetters.get(queue.number)?.each(after, collect);
+  for (const number of numbers) revive(tables, moment, queue, number);
   return { kind: "count", count: numbers.length };
 }
 
+function revive(tables: QueueTables, moment: Moment, queue: Queue, number: number): void {
+  const { tasks } = tables;
+  const task = tasks.find(number);
+  if (tasks.queueOf(task) === queue.number) {
+    tables.deliveries.putWaiting(number, 0);
+    return;
+  }
+  const row = tasks.read(task);
+  const { priority } = must(row.origin);
+  const payload = tasks.payload(task);
+  announceEnd(tables, moment, number, task, { type: "moved", detail: queue.nameBytes });
+  tables.removeTask(number, task);
+  tasks.put(
+    { ...row, queue: queue.number, priority, origin: undefined },
+    payload,
+    0,
+    payload.length,
+  );
+}
+
 /** Drops up to `maxRows` tasks of queues that are gone: of the oldest such queue, the lowest number first. Returns how many. */
-export function dropGone(tables: QueueTables, maxRows: number): number {
+export function dropGone(tables: QueueTables, moment: Moment, maxRows: number): number {
   let rows = 0;
   for (; rows < maxRows; rows++) {
     const number = tables.lowestGone();
     if (number === undefined) break;
-    tables.removeTask(number, tables.tasks.find(number));
+    endTask(tables, moment, number, cancelled);
   }
   return rows;
 }

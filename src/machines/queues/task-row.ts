@@ -4,8 +4,11 @@
  *     key    f64 number of the operation that pushed it
  *     body    0  f64  number of its queue
  *             8  u48  log time at which it was pushed, ms
- *            14  u8   flags: 1 has a priority (else 0), 2 has an expiry
- *            15       [i64 priority], [f64 expiry, log time in ms], payload
+ *            14  u8   flags: 1 has a priority (else 0), 2 has an expiry, 4 is a dead letter,
+ *                     8 has a group, 16 has a traceparent
+ *            15       [i64 priority], [f64 expiry, log time in ms],
+ *                     [f64 queue in which it died, i64 priority and u32 deliveries there],
+ *                     [u8 bytes, group], [u8 bytes, traceparent], payload
  */
 import type { Int64 } from "../../protocol/requests.ts";
 import type { State } from "../../state/state.ts";
@@ -18,6 +21,19 @@ const flagsAt = 14;
 const fixedBytes = 15;
 const flagPriority = 1;
 const flagExpiry = 2;
+const flagOrigin = 4;
+const flagGroup = 8;
+const flagTrace = 16;
+/** Stands for the payload, which is behind all optional parts. */
+const behindAll = 32;
+const originBytes = 20;
+
+/** The queue in which a dead letter died, and its priority and deliveries there. */
+interface Origin {
+  readonly queue: number;
+  readonly priority: Int64;
+  readonly deliveries: number;
+}
 
 export interface NewTask {
   readonly number: number;
@@ -26,6 +42,9 @@ export interface NewTask {
   readonly pushedAtMs: number;
   /** 0 = it does not expire. */
   readonly expiresAtMs: number;
+  readonly origin: Origin | undefined;
+  readonly group: Buffer | undefined;
+  readonly traceparent: Buffer | undefined;
 }
 
 export class TaskRows {
@@ -46,22 +65,57 @@ export class TaskRows {
     const { table } = this;
     const hasPriority = task.priority !== 0;
     const hasExpiry = task.expiresAtMs > 0;
-    const headBytes = fixedBytes + (hasPriority ? 8 : 0) + (hasExpiry ? 8 : 0);
+    const { origin, group, traceparent } = task;
+    const headBytes =
+      fixedBytes +
+      (hasPriority ? 8 : 0) +
+      (hasExpiry ? 8 : 0) +
+      (origin === undefined ? 0 : originBytes) +
+      (group === undefined ? 0 : 1 + group.length) +
+      (traceparent === undefined ? 0 : 1 + traceparent.length);
     this.#key.writeDoubleLE(task.number);
     const address = table.prepare(this.#key, 0, keyBytes, headBytes + end - start);
     const buffer = table.slab.buffer(address);
     let at = table.bodyStart(address);
     buffer.writeDoubleLE(task.queue, at);
     buffer.writeUIntLE(task.pushedAtMs, at + 8, 6);
-    buffer[at + flagsAt] = (hasPriority ? flagPriority : 0) | (hasExpiry ? flagExpiry : 0);
+    buffer[at + flagsAt] =
+      (hasPriority ? flagPriority : 0) |
+      (hasExpiry ? flagExpiry : 0) |
+      (origin === undefined ? 0 : flagOrigin) |
+      (group === undefined ? 0 : flagGroup) |
+      (traceparent === undefined ? 0 : flagTrace);
     at += fixedBytes;
     if (hasPriority) {
       setInt64At(buffer, at, task.priority);
       at += 8;
     }
     if (hasExpiry) at = buffer.writeDoubleLE(task.expiresAtMs, at);
+    if (origin !== undefined) {
+      buffer.writeDoubleLE(origin.queue, at);
+      setInt64At(buffer, at + 8, origin.priority);
+      at = buffer.writeUInt32LE(origin.deliveries, at + 16);
+    }
+    if (group !== undefined) at = writeText(buffer, at, group);
+    if (traceparent !== undefined) at = writeText(buffer, at, traceparent);
     source.copy(buffer, at, start, end);
     table.put(address);
+  }
+
+  /** Everything but the payload, as a copy. */
+  read(address: number): NewTask {
+    const group = this.groupOf(address);
+    const traceparent = this.traceparentOf(address);
+    return {
+      number: this.numberOf(address),
+      queue: this.queueOf(address),
+      priority: this.priorityOf(address),
+      pushedAtMs: this.pushedAtMs(address),
+      expiresAtMs: this.expiresAtMs(address),
+      origin: this.originOf(address),
+      group: group === undefined ? undefined : Buffer.from(group),
+      traceparent: traceparent === undefined ? undefined : Buffer.from(traceparent),
+    };
   }
 
   removeAt(address: number): void {
@@ -97,27 +151,86 @@ export class TaskRows {
     return buffer.readDoubleLE(body + fixedBytes + ((flags & flagPriority) === 0 ? 0 : 8));
   }
 
+  /** Whether it has no origin, no group and no traceparent. */
+  isPlain(address: number): boolean {
+    return this.#flagsOf(address) < flagOrigin;
+  }
+
+  /** Whether its group decides when it goes. A dead letter only remembers its group. */
+  isGrouped(address: number): boolean {
+    return (this.#flagsOf(address) & (flagGroup | flagOrigin)) === flagGroup;
+  }
+
+  originOf(address: number): Origin | undefined {
+    if ((this.#flagsOf(address) & flagOrigin) === 0) return undefined;
+    const buffer = this.table.slab.buffer(address);
+    const at = this.#startOf(address, flagOrigin);
+    return {
+      queue: buffer.readDoubleLE(at),
+      priority: int64At(buffer, at + 8),
+      deliveries: buffer.readUInt32LE(at + 16),
+    };
+  }
+
+  groupOf(address: number): string | undefined {
+    return this.#text(address, flagGroup);
+  }
+
+  traceparentOf(address: number): string | undefined {
+    return this.#text(address, flagTrace);
+  }
+
+  /** The group and the traceparent as fields of an answer, as far as the task has them. */
+  labelsOf(address: number): { readonly group?: string; readonly traceparent?: string } {
+    const group = this.groupOf(address);
+    const traceparent = this.traceparentOf(address);
+    if (group === undefined) return traceparent === undefined ? {} : { traceparent };
+    return traceparent === undefined ? { group } : { group, traceparent };
+  }
+
   payloadBytes(address: number): number {
-    return this.table.bodyEnd(address) - this.#payloadStart(address);
+    return this.table.bodyEnd(address) - this.#startOf(address, behindAll);
   }
 
   /** A copy. */
   payload(address: number): Buffer {
     const end = this.table.bodyEnd(address);
-    const start = this.#payloadStart(address);
+    const start = this.#startOf(address, behindAll);
     const copy = Buffer.allocUnsafe(end - start);
     this.table.slab.buffer(address).copy(copy, 0, start, end);
     return copy;
   }
 
-  #payloadStart(address: number): number {
-    const body = this.table.bodyStart(address);
-    const flags = this.table.slab.buffer(address)[body + flagsAt] as number;
-    return (
-      body +
-      fixedBytes +
-      ((flags & flagPriority) === 0 ? 0 : 8) +
-      ((flags & flagExpiry) === 0 ? 0 : 8)
-    );
+  #flagsOf(address: number): number {
+    return this.table.slab.buffer(address)[this.table.bodyStart(address) + flagsAt] as number;
   }
+
+  #text(address: number, flag: number): string | undefined {
+    if ((this.#flagsOf(address) & flag) === 0) return undefined;
+    const buffer = this.table.slab.buffer(address);
+    const at = this.#startOf(address, flag);
+    return buffer.toString("utf8", at + 1, at + 1 + (buffer[at] as number));
+  }
+
+  /** Where the part with this flag begins. */
+  #startOf(address: number, flag: number): number {
+    const buffer = this.table.slab.buffer(address);
+    const body = this.table.bodyStart(address);
+    const before = (buffer[body + flagsAt] as number) & (flag - 1);
+    let at = body + fixedBytes;
+    if (before === 0) return at;
+    if ((before & flagPriority) !== 0) at += 8;
+    if ((before & flagExpiry) !== 0) at += 8;
+    if ((before & flagOrigin) !== 0) at += originBytes;
+    if ((before & flagGroup) !== 0) at += 1 + (buffer[at] as number);
+    if ((before & flagTrace) !== 0) at += 1 + (buffer[at] as number);
+    return at;
+  }
+}
+
+/** Returns the position behind it. */
+function writeText(buffer: Buffer, at: number, text: Buffer): number {
+  buffer[at] = text.length;
+  buffer.set(text, at + 1);
+  return at + 1 + text.length;
 }

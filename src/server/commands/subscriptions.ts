@@ -3,6 +3,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { TakeSubscription } from "../../node/takes.ts";
 import type { VerbField } from "../../protocol/verb-facts.ts";
+import { verbs } from "../../protocol/verbs.ts";
 import { errorOutcome, outcomeOf } from "../../machines/outcome.ts";
 import type { Call } from "../call.ts";
 import type { Command, CommandFacts, ControlCommand } from "../command.ts";
@@ -36,7 +37,7 @@ interface SubscribeParts {
   readonly fields: readonly VerbField[];
   readonly help: string;
   readonly keys: CommandFacts["keys"];
-  readonly pushes: "truba.tasks" | "truba.sessions";
+  readonly pushes: "truba.tasks" | "truba.sessions" | "truba.events";
   begin(parsed: ParsedRequest, credit: number, session: Session, sink: PushSink): TakeSubscription;
 }
 
@@ -155,6 +156,25 @@ export const subscriptionCommands: readonly Command[] = [
       return context.node.requests.takes.sessions(request, owner, sink);
     },
   }),
+  {
+    ...subscribe({
+      name: "QUEUE.WATCH",
+      fields: [
+        ...verbs["queue.events"].fields.filter(({ name }) => name !== "waitMs"),
+        creditField,
+      ],
+      help: "Pushes events as they come, one answer of QUEUE.EVENTS for each credit: `>3 truba.events id answers`. RESP3 only.",
+      keys: [1, 1, 1],
+      pushes: "truba.events",
+      begin(parsed, count, { context }, sink) {
+        const request = { ...parsed, queue: textIn(parsed, "queue") };
+        return context.node.requests.watches.subscribe(request, count, sink);
+      },
+    }),
+    role: "read",
+    since: verbs["queue.events"].since,
+    flags: ["readonly", ...facts.flags],
+  },
   credit,
   close,
 ];

@@ -121,6 +121,7 @@ export async function doRequest(
     const context = {
       owner: detached,
       requestId: call.requestId,
+      signal: "waitMs" in asked.request ? call.signal : undefined,
       consistency: consistencyOf(call),
     };
     const response = await requests.call(asked.verb, asked.request, context);

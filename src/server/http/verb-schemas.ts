@@ -40,6 +40,14 @@ export function jsonRequestOf(verb: Verb): z.ZodObject {
     description: `the same as text, instead of ${field.name}; it is kept in UTF-8`,
     example: "hello",
   });
+  if (field.type === "payloads")
+    return request.extend({
+      payloads: inBase64.optional(),
+      texts: z
+        .array(asText)
+        .meta({ examples: [["hello", "world"]] })
+        .optional(),
+    });
   return request.extend({ [field.name]: inBase64.optional(), text: asText.optional() });
 }
 
@@ -90,6 +98,7 @@ function valueSchema(field: FieldFacts, side: Side): z.ZodType {
       return z.enum(must(field.choices)).meta(notes(described()));
     case "kinds":
     case "leases":
+    case "payloads":
     case "list": {
       const items = z.array(valueSchema(must(field.item), side));
       const bounded = field.max === undefined ? items : items.min(field.min ?? 0).max(field.max);

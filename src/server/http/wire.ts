@@ -8,9 +8,9 @@ import type { AnyRequest, Verb } from "../../protocol/requests.ts";
 import type { VerbField } from "../../protocol/verb-facts.ts";
 import { verbs } from "../../protocol/verbs.ts";
 
-/** The field of a request that `text` may stand for. */
+/** The field of a request that `text` may stand for, or `texts` for a list. */
 export function textFieldOf(verb: Verb): VerbField | undefined {
-  return verbs[verb].fields.find(({ type }) => type === "bytes");
+  return verbs[verb].fields.find(({ type }) => type === "bytes" || type === "payloads");
 }
 
 /** The request that JSON describes, whose form was checked against the verb's schema. Throws TrubaError BADVALUE. */
@@ -23,22 +23,26 @@ export function fromWire<V extends AnyRequest["verb"]>(
     const value = fields[field.name];
     if (value !== undefined) request[field.name] = valueFrom(field, value);
   }
-  const { name, optional = false } = textFieldOf(verb) ?? {};
-  if (name !== undefined && typeof fields["text"] === "string") {
+  const { name, type, optional = false } = textFieldOf(verb) ?? {};
+  const textName = type === "payloads" ? "texts" : "text";
+  const text = fields[textName] as string | readonly string[] | undefined;
+  if (name !== undefined && text !== undefined) {
     if (name in request)
-      throw new TrubaError("BADVALUE", `${name} and text are given; one of them must be`);
-    request[name] = bytesOfText(fields["text"]);
+      throw new TrubaError("BADVALUE", `${name} and ${textName} are given; one of them must be`);
+    request[name] = typeof text === "string" ? bytesOfText(text) : text.map(bytesOfText);
   }
   if (name !== undefined && !optional && !(name in request))
     throw new TrubaError(
       "BADVALUE",
-      `${name} is missing: it is base64; text stands in the field text instead`,
+      `${name} is missing: it is base64; text stands in the field ${textName} instead`,
     );
   return { verb, request } as unknown as Extract<AnyRequest, { verb: V }>;
 }
 
 function valueFrom({ name, type }: VerbField, value: unknown): unknown {
   if (type === "moment") return timeMsOf(String(value), name);
+  if (type === "payloads")
+    return (value as readonly string[]).map((each, i) => bytesFrom(`${name}[${i}]`, each, "texts"));
   if (typeof value !== "string") return value;
   if (type === "bytes") return bytesFrom(name, value);
   return type === "int64" ? int64From(name, value) : value;
@@ -55,12 +59,12 @@ export function toWire(value: unknown): unknown {
 }
 
 /** Nothing is skipped: Node's own decoder drops what is not base64 in silence. */
-function bytesFrom(name: string, text: string): Buffer {
+function bytesFrom(name: string, text: string, textName = "text"): Buffer {
   const bytes = Buffer.from(text, "base64");
   if (text.length % 4 === 0 && bytes.toString("base64") === text) return bytes;
   throw new TrubaError(
     "BADVALUE",
-    `${name} is ${text.length} characters that are not base64 (RFC 4648 §4, with padding); text stands in the field text instead`,
+    `${name} is ${text.length} characters that are not base64 (RFC 4648 §4, with padding); text stands in the field ${textName} instead`,
   );
 }
 

@@ -24,6 +24,8 @@ export interface ModelTask {
   due: number;
   lease: number;
   owner: Owner | undefined;
+  /** Of a dead letter: itself as it died. */
+  origin?: ModelTask | undefined;
 }
 
 export interface Dedup {

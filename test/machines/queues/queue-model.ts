@@ -41,6 +41,11 @@ export class QueueModel {
     );
   }
 
+  lettersOf(name: string): ModelTask[] {
+    const number = this.#named(name)?.number ?? 0;
+    return this.content.tasks.filter(({ origin }) => origin?.queue === number);
+  }
+
   get nextDue(): number {
     const { tasks, dedup } = this.content;
     if (tasks.some((task) => this.#isGone(task))) return this.timestamp;
@@ -119,7 +124,13 @@ export class QueueModel {
       case "queue.count":
       case "queue.stats":
       case "queue.list":
-        throw new Error(`${asked.verb} is no operation`);
+      case "queue.task":
+      case "queue.events":
+      case "queue.pushmany":
+      case "queue.progress":
+      case "queue.cancel":
+      case "queue.move":
+        throw new Error(`${asked.verb} is not in this model`);
       default:
         return asked satisfies never;
     }
@@ -290,6 +301,7 @@ export class QueueModel {
 
   #bury(task: ModelTask, name: string): void {
     const grave = this.#named(name) ?? this.#make(name, { implementation: "priority" });
+    task.origin = { ...task, origin: undefined };
     task.state = "waiting";
     task.deliveries = 0;
     task.queue = grave.number;
@@ -314,10 +326,12 @@ export class QueueModel {
   #revive({ queue: name, task: one }: RequestOf<"queue.revive">): Outcome {
     if (this.#named(name) === undefined)
       return name === "default" ? { kind: "count", count: 0 } : error("NOQUEUE");
-    const dead = this.tasksOf(name, "dead").filter(
+    const letters = this.lettersOf(name).filter(({ state }) => state !== "leased");
+    const dead = [...this.tasksOf(name, "dead"), ...letters].filter(
       ({ number }) => one === undefined || number === one,
     );
     for (const task of dead.slice(0, sweepRows)) {
+      if (letters.includes(task)) Object.assign(task, task.origin);
       task.state = "waiting";
       task.deliveries = 0;
     }

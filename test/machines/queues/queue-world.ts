@@ -237,7 +237,7 @@ export class QueueWorld {
     const { digest } = state;
     const run: RunRow[] = [];
     // All rows, whether a checkpoint has them already or not.
-    for (let id = 1; id <= 9; id++) {
+    for (let id = 1; id <= 255; id++) {
       const table = state.table(id);
       table?.each((address) => {
         const buffer = table.slab.buffer(address);

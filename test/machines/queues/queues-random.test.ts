@@ -241,11 +241,14 @@ function compareReads(replica: QueueReplica, model: QueueModel): void {
     let bytes = 0;
     for (const state of states) {
       const expected = model.tasksOf(queue, state);
+      const letters = state === "dead" ? model.lettersOf(queue) : [];
+      const shown = [...expected, ...letters.flatMap(({ origin }) => origin ?? [])];
+      if (state === "dead") shown.sort((a, b) => a.number - b.number);
       const { tasks } = queues.read("queue.peek", { queue, state, count: 1_000 });
       assert.equal(
         textOf(tasks),
         textOf(
-          expected.map((task) => ({
+          shown.map((task) => ({
             task: task.number,
             state,
             priority: short(task.priority),

@@ -9,7 +9,6 @@ import { type HttpCall, type Route, jsonAnswer } from "../route.ts";
 import { verbs } from "../../../protocol/verbs.ts";
 import { type VerbRoute, doRequest, verbRoute } from "../verb-routes.ts";
 import { jsonRequestOf, verbSchemas } from "../verb-schemas.ts";
-import { object } from "../wire-fields.ts";
 import { fromWire, toWire } from "../wire.ts";
 
 export function queueRoutes(requests: Requests): readonly Route[] {
@@ -58,6 +57,9 @@ export function queueRoutes(requests: Requests): readonly Route[] {
           : new TrubaError("NOQUEUE", `there is no queue ${JSON.stringify(queue)}`),
     }),
     pushRoute(requests),
+    ...taskRoutes.map(([verb, method, path]) =>
+      route({ verb, method, path: `/v1/queues/{queue}/${path}`, summary: verbs[verb].help }),
+    ),
     route({
       verb: "queue.pop",
       method: "POST",
@@ -91,6 +93,15 @@ export function queueRoutes(requests: Requests): readonly Route[] {
   ];
 }
 
+const taskRoutes = [
+  ["queue.pushmany", "POST", "pushmany"],
+  ["queue.task", "GET", "task"],
+  ["queue.cancel", "POST", "cancel"],
+  ["queue.move", "POST", "move"],
+  ["queue.progress", "POST", "progress"],
+  ["queue.events", "GET", "events"],
+] as const;
+
 /** A PUT may be sent again (RFC 9110 §9.2.2): who makes his queues at each start finds them as he wants them. */
 function createRoute(requests: Requests, route: Route): Route {
   return {
@@ -102,7 +113,9 @@ function createRoute(requests: Requests, route: Route): Route {
         if (!(error instanceof TrubaError) || error.code !== "QUEUEEXISTS") throw error;
         const queue = must(call.parameters["queue"]);
         const stats = await requests.call("queue.stats", { queue }, { owner: detached });
-        const found = toWire(stats) as Readonly<Record<string, unknown>>;
+        const found = toWire({ concurrency: null, rate: null, keepMs: null, ...stats }) as Readonly<
+          Record<string, unknown>
+        >;
         const wanted: Readonly<Record<string, unknown>> = {
           implementation: "fifo",
           order: "lowest",
@@ -136,12 +149,7 @@ const managingSummaries = {
 const pushed = verbSchemas["queue.push"];
 
 /** All but the payload, which is the body. */
-const rawQuery = object({
-  priority: pushed.request.shape.priority,
-  delayMs: pushed.request.shape.delayMs,
-  expiryMs: pushed.request.shape.expiryMs,
-  dedup: pushed.request.shape.dedup,
-});
+const rawQuery = pushed.request.omit({ queue: true, payload: true });
 const jsonBody = jsonRequestOf("queue.push").omit({ queue: true });
 
 /** A task may come as JSON, or its payload as it is: then the rest is in the query. */
@@ -154,7 +162,7 @@ function pushRoute(requests: Requests): Route {
     role: "write",
     summary: "Adds a task",
     description:
-      "In JSON the payload is `text`, or `payload` in base64. A body of another type is the payload as it is; priority, delay, expiry and dedup id then stand in the query.",
+      "In JSON the payload is `text`, or `payload` in base64. A body of another type is the payload as it is; the options then stand in the query.",
     parameters: { queue: pushed.request.shape.queue },
     query: rawQuery,
     body: { json: jsonBody, raw: "the payload as it is", maxBytes: limits.httpBodyMaxBytes },

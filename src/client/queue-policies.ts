@@ -1,0 +1,66 @@
+/** The settings of a queue that may be altered, from options to the fields of a request. */
+import { TrubaError } from "../base/errors.ts";
+import type { QueuePolicies } from "../protocol/requests.ts";
+import { type Duration, durationMs } from "./duration.ts";
+import { type NamesOf, optionsOf } from "./options.ts";
+
+/** At most `max` deliveries in any period of length `per` (default 1 s). */
+export interface Rate {
+  readonly max: number;
+  readonly per?: Duration;
+}
+
+/** What `alter` may change; `undefined` leaves it, `null` takes it away. */
+export interface QueueChanges {
+  readonly maxSize?: number | null;
+  readonly maxPayload?: number | null;
+  readonly lease?: Duration;
+  readonly maxDeliveries?: number;
+  readonly deadLetter?: string | null;
+  readonly dedupWindow?: Duration;
+  readonly concurrency?: number | null;
+  readonly rate?: Rate | null;
+  readonly keep?: Duration | null;
+}
+
+export const policyOptionNames: NamesOf<QueueChanges> = {
+  maxSize: true,
+  maxPayload: true,
+  lease: true,
+  maxDeliveries: true,
+  deadLetter: true,
+  dedupWindow: true,
+  concurrency: true,
+  rate: true,
+  keep: true,
+};
+
+/** Throws TrubaError BADVALUE for a wrong duration or rate. */
+export function policiesOf(changes: QueueChanges, queue: string): QueuePolicies {
+  const { maxSize, maxPayload, lease, maxDeliveries, deadLetter, dedupWindow } = changes;
+  const { concurrency, rate, keep } = changes;
+  const of = `of queue "${queue}"`;
+  return {
+    ...(maxSize === undefined ? {} : { maxSize }),
+    ...(maxPayload === undefined ? {} : { maxPayloadBytes: maxPayload }),
+    ...(lease === undefined ? {} : { leaseMs: durationMs(lease, `lease ${of}`) }),
+    ...(maxDeliveries === undefined ? {} : { maxDeliveries }),
+    ...(deadLetter === undefined ? {} : { deadLetter }),
+    ...(dedupWindow === undefined
+      ? {}
+      : { dedupMs: durationMs(dedupWindow, `dedup window ${of}`) }),
+    ...(concurrency === undefined ? {} : { concurrency }),
+    ...(rate === undefined ? {} : rateOf(rate, `the rate ${of}`)),
+    ...(keep === undefined
+      ? {}
+      : { keepMs: keep === null ? null : durationMs(keep, `keep ${of}`) }),
+  };
+}
+
+function rateOf(rate: Rate | null, name: string): QueuePolicies {
+  if (rate === null) return { rate };
+  if (rate.max === undefined)
+    throw new TrubaError("BADVALUE", `${name} has no max; write it as { max: 10, per: "1s" }`);
+  const { per = "1s" } = optionsOf(rate, { max: true, per: true }, name);
+  return { rate: rate.max, ratePeriodMs: durationMs(per, `per of ${name}`) };
+}

@@ -1,0 +1,184 @@
+/**
+ * The events that queues keep. They are rows, so a reader can go on at any node and after a restart.
+ *
+ *     key    f64 number of the queue, f64 number of the event: 1, 2, 3 in each queue
+ *     body    0  u8   type, its index in `types`
+ *             1  u8   1 if it has a detail
+ *             2  u32  deliveries of the task
+ *             6  f64  task, 0 = none
+ *            14  f64  log time, ms
+ *            22  f64  log time until which it is kept, ms
+ *            30       detail: the result, the reason, the progress or the name of the new queue
+ *
+ * The row with event number 0 holds the queue's last event number, as f64.
+ */
+import { must } from "../../base/assert.ts";
+import { limits } from "../../base/limits.ts";
+import type { QueueEvent } from "../../protocol/requests.ts";
+import type { State } from "../../state/state.ts";
+import type { Table } from "../../state/table.ts";
+import { NumberSet } from "../number-set.ts";
+import { SortedRows } from "../sorted-rows.ts";
+
+const tableId = 15;
+const keyBytes = 16;
+const fixedBytes = 30;
+const counter = 0;
+
+/** Order is the byte in rows. The types before `failed` end a task in its queue. */
+const types = [
+  "done",
+  "dead",
+  "cancelled",
+  "expired",
+  "moved",
+  "failed",
+  "progress",
+  "empty",
+] as const satisfies readonly QueueEvent["type"][];
+const endTypesCount = types.indexOf("failed");
+
+export interface NewEvent {
+  readonly type: QueueEvent["type"];
+  readonly task: number;
+  readonly deliveries: number;
+  readonly detail: Buffer | undefined;
+  readonly atMs: number;
+  readonly untilMs: number;
+}
+
+interface QueueEvents {
+  readonly numbers: NumberSet;
+  /** Task and event number of each event that ended a task. */
+  readonly ends: SortedRows;
+}
+
+export class EventRows {
+  readonly #table: Table;
+  /** Time, queue, event. */
+  readonly #deadlines = new SortedRows(3);
+  readonly #byQueue = new Map<number, QueueEvents>();
+  readonly #key = Buffer.alloc(keyBytes);
+
+  constructor(state: State) {
+    this.#table = state.addTable(tableId);
+    this.#table.onChange = (before, after) => {
+      if (before !== 0) this.#index(before, "delete");
+      if (after !== 0) this.#index(after, "add");
+    };
+  }
+
+  loaded(): void {
+    this.#table.each((address) => this.#index(address, "add"));
+  }
+
+  /** The number of the queue's last event, kept or not; 0 = it had none. */
+  lastOf(queue: number): number {
+    const table = this.#table;
+    const address = table.find(this.#keyOf(queue, counter), 0, keyBytes);
+    return address === 0 ? 0 : table.slab.buffer(address).readDoubleLE(table.bodyStart(address));
+  }
+
+  add(queue: number, event: NewEvent): void {
+    const table = this.#table;
+    const number = this.lastOf(queue) + 1;
+    const counted = table.prepare(this.#keyOf(queue, counter), 0, keyBytes, 8);
+    table.slab.buffer(counted).writeDoubleLE(number, table.bodyStart(counted));
+    table.put(counted);
+    const { detail } = event;
+    const bytes = fixedBytes + (detail?.length ?? 0);
+    const address = table.prepare(this.#keyOf(queue, number), 0, keyBytes, bytes);
+    const buffer = table.slab.buffer(address);
+    const body = table.bodyStart(address);
+    buffer[body] = types.indexOf(event.type);
+    buffer[body + 1] = detail === undefined ? 0 : 1;
+    buffer.writeUInt32LE(event.deliveries, body + 2);
+    buffer.writeDoubleLE(event.task, body + 6);
+    buffer.writeDoubleLE(event.atMs, body + 14);
+    buffer.writeDoubleLE(event.untilMs, body + 22);
+    detail?.copy(buffer, body + fixedBytes);
+    table.put(address);
+    if (number > limits.keptEventsMaxCount) this.#remove(queue, number - limits.keptEventsMaxCount);
+  }
+
+  /** Calls `visit` with the kept events behind `after` until it returns false. Returns whether it went through. */
+  each(queue: number, after: number, visit: (event: QueueEvent) => boolean): boolean {
+    const numbers = this.#byQueue.get(queue)?.numbers;
+    return numbers?.each(after, (number) => visit(this.#read(queue, number))) ?? true;
+  }
+
+  /** The last kept event that ended the task in this queue. */
+  endOf(queue: number, task: number): QueueEvent | undefined {
+    let last = 0;
+    this.#byQueue.get(queue)?.ends.each(task - 1, (each, number) => {
+      if (each === task) last = number;
+      return each === task;
+    });
+    return last === 0 ? undefined : this.#read(queue, last);
+  }
+
+  /** The queue is deleted. Its events go when their time is over. */
+  removeCounter(queue: number): void {
+    this.#remove(queue, counter);
+  }
+
+  nextDue(): number {
+    return this.#deadlines.first();
+  }
+
+  /** Removes up to `maxRows` events whose time is over; returns how many. */
+  forget(timestamp: number, maxRows: number): number {
+    const deadlines = this.#deadlines;
+    let rows = 0;
+    for (; rows < maxRows && deadlines.first() <= timestamp; rows++)
+      this.#remove(deadlines.first(1), deadlines.first(2));
+    return rows;
+  }
+
+  #read(queue: number, event: number): QueueEvent {
+    const table = this.#table;
+    const address = table.find(this.#keyOf(queue, event), 0, keyBytes);
+    const buffer = table.slab.buffer(address);
+    const body = table.bodyStart(address);
+    const type = must(types[buffer.readUInt8(body)]);
+    const facts = {
+      event,
+      type,
+      task: buffer.readDoubleLE(body + 6),
+      deliveries: buffer.readUInt32LE(body + 2),
+      atMs: buffer.readDoubleLE(body + 14),
+    };
+    if (buffer[body + 1] === 0) return facts;
+    const detail = buffer.subarray(body + fixedBytes, table.bodyEnd(address));
+    if (type === "done") return { ...facts, result: Buffer.from(detail) };
+    const text = detail.toString("utf8");
+    if (type === "progress") return { ...facts, progress: text };
+    return type === "moved" ? { ...facts, to: text } : { ...facts, reason: text };
+  }
+
+  #index(address: number, change: "add" | "delete"): void {
+    const buffer = this.#table.slab.buffer(address);
+    const key = this.#table.keyStart(address);
+    const queue = buffer.readDoubleLE(key);
+    const number = buffer.readDoubleLE(key + 8);
+    if (number === counter) return;
+    const body = key + keyBytes;
+    const kept = this.#byQueue.get(queue) ?? { numbers: new NumberSet(), ends: new SortedRows(2) };
+    this.#deadlines[change](buffer.readDoubleLE(body + 22), queue, number);
+    kept.numbers[change](number);
+    if (buffer.readUInt8(body) < endTypesCount)
+      kept.ends[change](buffer.readDoubleLE(body + 6), number);
+    if (kept.numbers.size > 0) this.#byQueue.set(queue, kept);
+    else this.#byQueue.delete(queue);
+  }
+
+  #remove(queue: number, event: number): void {
+    this.#table.remove(this.#keyOf(queue, event), 0, keyBytes);
+  }
+
+  #keyOf(queue: number, event: number): Buffer {
+    this.#key.writeDoubleLE(queue);
+    this.#key.writeDoubleLE(event, 8);
+    return this.#key;
+  }
+}

@@ -1,0 +1,77 @@
+/** One task is cancelled, or moved to another time, priority or queue. */
+import type { Moment } from "../machine.ts";
+import type { OperationReader } from "../operation.ts";
+import { type ErrorOutcome, type QueueOutcome, errorOutcome } from "../outcome.ts";
+import { dead, delayed, leased } from "./delivery-row.ts";
+import { readInt64 } from "./int64.ts";
+import { pushAt, pushDelay, pushPriority, refusedPush, wrongPriority } from "./push.ts";
+import { queueFor, readName } from "./queue-admin.ts";
+import { fittedPriority } from "./queue-rules.ts";
+import type { QueueTables } from "./queue-tables.ts";
+import { announce, announceEnd, cancelled, endTask } from "./task-end.ts";
+
+/** Body: name, f64 task. */
+export function cancelTask(
+  tables: QueueTables,
+  operation: OperationReader,
+  moment: Moment,
+): QueueOutcome | ErrorOutcome {
+  const queue = queueFor(tables, moment, readName(operation));
+  if ("kind" in queue) return queue;
+  const number = operation.f64();
+  const task = tables.taskOf(queue, number);
+  if (task === 0) return { kind: "queue", changed: false };
+  if (tables.queueOf(task) !== queue) announce(tables, moment, queue, number, cancelled);
+  endTask(tables, moment, number, cancelled);
+  return { kind: "queue", changed: true };
+}
+
+/**
+ * Body: name, name of the new queue (the same one to stay), f64 task, u8 flags as of a push,
+ * i64 priority, f64 delay or moment in ms. The flags say which of the last two count.
+ */
+export function moveTask(
+  tables: QueueTables,
+  operation: OperationReader,
+  moment: Moment,
+): QueueOutcome | ErrorOutcome {
+  const { tasks, deliveries } = tables;
+  const queue = queueFor(tables, moment, readName(operation));
+  if ("kind" in queue) return queue;
+  const to = queueFor(tables, moment, readName(operation));
+  if ("kind" in to) return to;
+  const number = operation.f64();
+  const flags = operation.u8();
+  const newPriority = readInt64(operation);
+  const timeMs = operation.f64();
+
+  const task = tables.taskOf(queue, number);
+  if (task === 0) return errorOutcome("NOTASK", `queue "${queue.name}" has no task ${number}`);
+  const delivery = deliveries.find(number);
+  const state = deliveries.stateAt(delivery);
+  if (state === leased)
+    return errorOutcome("TASKLEASED", `task ${number} of queue "${queue.name}" is leased`);
+  const row = tasks.read(task);
+  const stays = row.queue === to.number;
+  const own = stays ? row.priority : (row.origin?.priority ?? row.priority);
+  const priority = (flags & pushPriority) === 0 ? fittedPriority(to.rules, own) : newPriority;
+  const refused = stays
+    ? wrongPriority(to, priority)
+    : refusedPush(to, { priority, group: row.group }, tasks.payloadBytes(task), 1);
+  if (refused !== undefined) return refused;
+
+  const count = stays && state !== dead ? deliveries.deliveriesAt(delivery) : 0;
+  const dueAtMs = deliveries.dueAt(delivery);
+  const byWall = deliveries.isByWall(delivery);
+  const payload = tasks.payload(task);
+  if (!stays) announceEnd(tables, moment, number, task, { type: "moved", detail: to.nameBytes });
+  tables.removeTask(number, task);
+  if ((flags & pushAt) !== 0) deliveries.putUntil(number, count, timeMs);
+  else if (timeMs > 0) deliveries.putDelayed(number, count, moment.timestamp + timeMs);
+  else if ((flags & pushDelay) !== 0 || state !== delayed) deliveries.putWaiting(number, count);
+  else if (byWall) deliveries.putUntil(number, count, dueAtMs);
+  else deliveries.putDelayed(number, count, dueAtMs);
+  const origin = stays ? row.origin : undefined;
+  tasks.put({ ...row, queue: to.number, priority, origin }, payload, 0, payload.length);
+  return { kind: "queue", changed: true };
+}

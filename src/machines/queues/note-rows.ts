@@ -1,0 +1,60 @@
+/**
+ * Failures and progress of a task, as a row beside its own. Most tasks have none.
+ *
+ *     key    f64 number of the task
+ *     body   {@link TaskNotes} as JSON
+ */
+import type { TaskFailure } from "../../protocol/requests.ts";
+import type { State } from "../../state/state.ts";
+import type { Table } from "../../state/table.ts";
+
+const tableId = 13;
+const keyBytes = 8;
+
+export interface TaskNotes {
+  readonly failures?: readonly TaskFailure[];
+  readonly progress?: string;
+}
+
+export class NoteRows {
+  readonly #table: Table;
+  readonly #key = Buffer.alloc(keyBytes);
+
+  constructor(state: State) {
+    this.#table = state.addTable(tableId);
+  }
+
+  of(number: number): TaskNotes | undefined {
+    const table = this.#table;
+    const address = this.#find(number);
+    if (address === 0) return undefined;
+    const buffer = table.slab.buffer(address);
+    const text = buffer.toString("utf8", table.bodyStart(address), table.bodyEnd(address));
+    return JSON.parse(text) as TaskNotes;
+  }
+
+  bytesOf(number: number): number {
+    const address = this.#find(number);
+    return address === 0 ? 0 : this.#table.bodyEnd(address) - this.#table.bodyStart(address);
+  }
+
+  put(number: number, { failures, progress }: TaskNotes): void {
+    const table = this.#table;
+    const body = Buffer.from(JSON.stringify({ failures, progress }), "utf8");
+    this.#key.writeDoubleLE(number);
+    const address = table.prepare(this.#key, 0, keyBytes, body.length);
+    body.copy(table.slab.buffer(address), table.bodyStart(address));
+    table.put(address);
+  }
+
+  remove(number: number): void {
+    const address = this.#find(number);
+    if (address !== 0) this.#table.removeAt(address);
+  }
+
+  #find(number: number): number {
+    if (this.#table.count === 0) return 0;
+    this.#key.writeDoubleLE(number);
+    return this.#table.find(this.#key, 0, keyBytes);
+  }
+}

@@ -1,0 +1,67 @@
+/** A task leaves its queue: the event is kept, and its group's turn passes to the next task. */
+import { limits } from "../../base/limits.ts";
+import type { QueueEvent } from "../../protocol/requests.ts";
+import type { Moment } from "../machine.ts";
+import { dead, waiting } from "./delivery-row.ts";
+import type { QueueTables } from "./queue-tables.ts";
+import type { Queue } from "./queue.ts";
+
+/** An event, before it has a task and a time. */
+export interface Happening {
+  readonly type: QueueEvent["type"];
+  readonly detail?: Buffer | undefined;
+}
+
+export const done: Happening = { type: "done" };
+export const cancelled: Happening = { type: "cancelled" };
+export const expired: Happening = { type: "expired" };
+const empty: Happening = { type: "empty" };
+
+/** Removes a task for good. */
+export function endTask(tables: QueueTables, moment: Moment, number: number, end: Happening): void {
+  const task = tables.tasks.find(number);
+  announceEnd(tables, moment, number, task, end);
+  tables.removeTask(number, task);
+  tables.notes.remove(number);
+}
+
+/** Must precede the change of rows by which a task is removed, moved away or dead. */
+export function announceEnd(
+  tables: QueueTables,
+  moment: Moment,
+  number: number,
+  task: number,
+  end: Happening,
+): void {
+  const queue = tables.queueOf(task);
+  if (queue.gone) return;
+  const { deliveries } = tables;
+  announce(tables, moment, queue, number, end);
+  const isLast = queue.rules.keepMs !== null && queue.size === 1;
+  if (isLast && deliveries.stateAt(deliveries.find(number)) !== dead)
+    announce(tables, moment, queue, 0, empty);
+  if (queue.groups === undefined || !tables.tasks.isGrouped(task)) return;
+  const next = queue.groups.successor(number, task);
+  if (next === 0) return;
+  const delivery = deliveries.find(next);
+  // A fresh operation number puts the group behind everything that waits now.
+  if (deliveries.stateAt(delivery) === waiting)
+    deliveries.putTurn(next, deliveries.deliveriesAt(delivery), ++moment.number);
+}
+
+/** Keeps an event if the queue keeps events. A result is kept in any case. */
+export function announce(
+  tables: QueueTables,
+  { timestamp: atMs }: Moment,
+  queue: Queue,
+  task: number,
+  { type, detail }: Happening,
+): void {
+  tables.onEvent?.(queue.name, task);
+  const { keepMs } = queue.rules;
+  if (keepMs === null && (type !== "done" || detail === undefined)) return;
+  // Whole seconds: one `due` operation then removes the events of a second.
+  const untilMs = Math.ceil((atMs + (keepMs ?? limits.keepDefaultMs)) / 1_000) * 1_000;
+  const deliveries = tables.deliveries.deliveriesAt(tables.deliveries.find(task));
+  tables.events.add(queue.number, { type, task, deliveries, detail, atMs, untilMs });
+}

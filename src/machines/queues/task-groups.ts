@@ -1,0 +1,129 @@
+/**
+ * The groups of one queue, in memory. A group hands out one task at a time, the oldest first.
+ *
+ * A group stands in line while none of its tasks is leased and its oldest task waits. Its place is
+ * the turn of that task (`delivery-row.ts`), or else the task's number. Both are operation numbers,
+ * so groups and tasks without a group compare directly. Everything here follows from the rows.
+ */
+import { must } from "../../base/assert.ts";
+import type { Int64 } from "../../protocol/requests.ts";
+import { NumberSet } from "../number-set.ts";
+import { type DeliveryRows, dead, leased, waiting } from "./delivery-row.ts";
+import type { Order } from "./order.ts";
+import type { TaskRows } from "./task-row.ts";
+
+/** The state of a task before its push and after its removal. Dead tasks are in no group either. */
+export const absent = dead;
+
+/** The numbers of the waiting, delayed and leased tasks of one group. */
+class Group extends NumberSet {
+  readonly name: string;
+  /** The leased task, or 0. */
+  leased = 0;
+  /** Its place in the line; 0 while it is not in line. */
+  place = 0;
+  priority: Int64 = 0;
+
+  constructor(name: string) {
+    super();
+    this.name = name;
+  }
+}
+
+export class TaskGroups {
+  /** All waiting tasks that have a group, those behind the oldest included. */
+  readonly waiting = new NumberSet();
+  readonly #tasks: TaskRows;
+  readonly #deliveries: DeliveryRows;
+  readonly #line: Order;
+  readonly #byName = new Map<string, Group>();
+  readonly #byPlace = new Map<number, Group>();
+  /** By leased task: settling a task needs no lookup by name. */
+  readonly #byLeased = new Map<number, Group>();
+
+  constructor(rows: { readonly tasks: TaskRows; readonly deliveries: DeliveryRows }, line: Order) {
+    this.#tasks = rows.tasks;
+    this.#deliveries = rows.deliveries;
+    this.#line = line;
+  }
+
+  get count(): number {
+    return this.#byName.size;
+  }
+
+  /** Waiting tasks that are held back by another task of their group. */
+  get blockedCount(): number {
+    return this.waiting.size - this.#byPlace.size;
+  }
+
+  /** The task to hand out next: `single`, the first task without a group (or 0), or a group's. */
+  next(single: number, lowestFirst: boolean): number {
+    const group = this.#byPlace.get(this.#line.first());
+    if (group === undefined) return single;
+    if (single === 0) return group.first;
+    const priority = this.#tasks.priorityOf(this.#tasks.find(single));
+    if (priority === group.priority) return single < group.place ? single : group.first;
+    const isLower = priority < group.priority;
+    return isLower === lowestFirst ? single : group.first;
+  }
+
+  /** The task that gets the group's turn when this one leaves; 0 if the turn does not pass on. */
+  successor(number: number, task: number): number {
+    const group = this.#byLeased.get(number) ?? this.#byName.get(must(this.#tasks.groupOf(task)));
+    if (group === undefined || group.size === 1) return 0;
+    if ((group.leased || group.first) !== number) return 0;
+    return group.first === number ? group.above(number) : group.first;
+  }
+
+  /** A task went from one state to another. Returns whether its group has entered the line. */
+  changed(number: number, task: number, from: number, to: number): boolean {
+    if (from === to) return false;
+    const group = from === leased ? must(this.#byLeased.get(number)) : this.#groupOf(task);
+    if (from === absent) group.add(number);
+    const isBehind = number !== group.first && from !== leased && to !== leased;
+    if (to === absent) group.delete(number);
+    if (from === waiting) this.waiting.delete(number);
+    if (to === waiting) this.waiting.add(number);
+    if (isBehind) return false;
+    if (from === leased) {
+      group.leased = 0;
+      this.#byLeased.delete(number);
+    } else if (to === leased) {
+      group.leased = number;
+      this.#byLeased.set(number, group);
+    }
+    this.#leaveLine(group);
+    if (group.size > 0) return this.#maybeEnterLine(group);
+    this.#byName.delete(group.name);
+    return false;
+  }
+
+  #groupOf(task: number): Group {
+    const name = must(this.#tasks.groupOf(task));
+    let group = this.#byName.get(name);
+    if (group === undefined) {
+      group = new Group(name);
+      this.#byName.set(name, group);
+    }
+    return group;
+  }
+
+  #leaveLine(group: Group): void {
+    if (group.place === 0) return;
+    this.#line.leave(group.priority, group.place);
+    this.#byPlace.delete(group.place);
+    group.place = 0;
+  }
+
+  #maybeEnterLine(group: Group): boolean {
+    if (group.leased !== 0) return false;
+    const { first } = group;
+    const delivery = this.#deliveries.find(first);
+    if (this.#deliveries.stateAt(delivery) !== waiting) return false;
+    group.place = this.#deliveries.turnAt(delivery) || first;
+    group.priority = this.#tasks.priorityOf(this.#tasks.find(first));
+    this.#line.add(group.priority, group.place);
+    this.#byPlace.set(group.place, group);
+    return true;
+  }
+}

@@ -1,0 +1,56 @@
+/**
+ * Reads that wait at this copy for an event of a queue or of one task. They are only woken, and read
+ * again once the apply turn is over. So a wake-up by a group that is undone does no harm.
+ */
+import type { ErrorOutcome } from "../machines/outcome.ts";
+import type { Queues } from "../machines/queues/queues.ts";
+
+export interface Watcher {
+  readonly queue: string;
+  /** 0 = any event of the queue. */
+  readonly task: number;
+  /** Called while an operation is applied: must only take a note. With a refusal, waiting is over. */
+  wake(refusal?: ErrorOutcome): void;
+}
+
+export class Watchers {
+  /** By queue, then by task. */
+  readonly #watchers = new Map<string, Map<number, Set<Watcher>>>();
+  /** The state was replaced while some waited. */
+  isStale = false;
+
+  standAt(queues: Queues): void {
+    this.isStale = this.#watchers.size > 0;
+    queues.watch((queue, task) => {
+      if (this.#watchers.size === 0) return;
+      const byTask = this.#watchers.get(queue);
+      if (byTask === undefined) return;
+      const woken = task === undefined ? byTask.keys() : [0, task];
+      for (const key of woken) wake(byTask.get(key));
+    });
+  }
+
+  enter(watcher: Watcher): void {
+    const { queue, task } = watcher;
+    const byTask = this.#watchers.get(queue) ?? new Map<number, Set<Watcher>>();
+    this.#watchers.set(queue, byTask.set(task, (byTask.get(task) ?? new Set()).add(watcher)));
+  }
+
+  leave(watcher: Watcher): void {
+    const byTask = this.#watchers.get(watcher.queue);
+    const watchers = byTask?.get(watcher.task);
+    watchers?.delete(watcher);
+    if (watchers?.size === 0) byTask?.delete(watcher.task);
+    if (byTask?.size === 0) this.#watchers.delete(watcher.queue);
+  }
+
+  wakeAll(refusal?: ErrorOutcome): void {
+    this.isStale = false;
+    for (const byTask of this.#watchers.values())
+      for (const watchers of byTask.values()) wake(watchers, refusal);
+  }
+}
+
+function wake(watchers: Iterable<Watcher> = [], refusal?: ErrorOutcome): void {
+  for (const watcher of watchers) watcher.wake(refusal);
+}

@@ -1,0 +1,203 @@
+/** Groups, limits and events in the machine (docs/tasks.md). */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { must } from "../../../src/base/assert.ts";
+import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
+import { SeededRandom } from "../../../src/base/seeded-random.ts";
+import type { Lease, PeekedTask, TaskState } from "../../../src/protocol/requests.ts";
+import {
+  type AnyQueueRequest,
+  QueueWorld,
+  type Step,
+  newWorld,
+  pictureOf,
+  textOf,
+} from "./queue-world.ts";
+
+const queue = "jobs";
+
+/** `a1` is in group `a`; a payload of one letter has no group. */
+function pushAll(world: QueueWorld, payloads: string, priority = 0): void {
+  for (const payload of payloads.split(" "))
+    world.push({
+      queue,
+      payload,
+      priority,
+      ...(payload.length > 1 && { group: payload.charAt(0) }),
+    });
+}
+
+suite("groups of tasks", () => {
+  test("groups take turns with each other and with single tasks, also over a restart", () => {
+    const world = newWorld();
+    pushAll(world, "a1 a2 a3 a4 b1 b2 x c1");
+    world.ack(queue, world.popOne(queue));
+    world.restart();
+    pushAll(world, "y");
+    assert.equal(world.drain(queue).join(" "), "b1 x c1 a2 y b2 a3 a4");
+  });
+
+  test("priority counts between groups, never inside one", () => {
+    const world = newWorld({ implementation: "priority", order: "highest" });
+    pushAll(world, "a1 x");
+    pushAll(world, "a2 b1 y", 9);
+    assert.equal(world.drain(queue).join(" "), "b1 y a1 a2 x");
+  });
+
+  test("a retry holds its group back, a dead task does not, and a revived one waits for the leased", () => {
+    const world = newWorld({ maxDeliveries: 2, deadLetter: "{jobs}.dead" });
+    pushAll(world, "a1 a2 a3");
+    world.nack(queue, world.popOne(queue), { delayMs: 10 });
+    assert.deepEqual(world.pop(queue), []);
+    world.pass(10);
+    world.due();
+    world.nack(queue, world.popOne(queue));
+    const second = world.popOne(queue);
+    world.do("queue.revive", { queue });
+    assert.deepEqual(world.pop(queue), []);
+    world.ack(queue, second);
+    assert.deepEqual(world.drain(queue), ["a1", "a3"]);
+  });
+});
+
+suite("limits and events of a queue", () => {
+  test("the window of a rate slides, also over a restart", () => {
+    const world = newWorld({ rate: 3, ratePeriodMs: 100 });
+    pushAll(world, "a b c d e f g h");
+    world.popOne(queue);
+    const counts = [60, 39, 1, 59, 1].map((ms) => {
+      world.restart();
+      world.pass(ms);
+      world.due();
+      return world.pop(queue, 9).length;
+    });
+    assert.deepEqual(counts, [2, 0, 1, 0, 2]);
+  });
+
+  test("the last ten failures stay with a task, ended leases among them", () => {
+    const world = newWorld({ keepMs: 1_000, leaseMs: 100 });
+    const task = world.push({ queue });
+    for (let i = 0; i < 12; i++) {
+      world.popOne(queue);
+      world.pass(100);
+      world.due();
+    }
+    const failures = must(world.queues.read("queue.task", { queue, task }).failures);
+    assert.equal(failures.length, 10);
+    assert.deepEqual(failures.at(-1), { delivery: 12, atMs: world.now, reason: "the lease ended" });
+    world.pass(2_000);
+    world.due();
+    assert.deepEqual(world.queues.read("queue.events", { queue, after: 2 }), {
+      events: [],
+      last: 12,
+      missed: 10,
+    });
+  });
+
+  test("a result is kept for an hour by a queue without keep", () => {
+    const world = newWorld();
+    const task = world.push({ queue });
+    world.do("queue.ack", { queue, leases: [world.popOne(queue)], result: Buffer.from("7") });
+    assert.deepEqual(world.queues.read("queue.task", { queue, task }).result, Buffer.from("7"));
+    world.pass(3_600_000);
+    world.due();
+    assert.throws(() => world.queues.read("queue.task", { queue, task }), { code: "NOTASK" });
+  });
+});
+
+const names = ["{q}a", "{q}b", "{q}dead"] as const;
+
+function tasksOf(world: QueueWorld, name: string, states: readonly TaskState[]): PeekedTask[] {
+  return states.flatMap(
+    (state) => world.queues.read("queue.peek", { queue: name, state, count: 1_000 }).tasks,
+  );
+}
+
+function drawRequest(
+  random: Random,
+  world: QueueWorld,
+  leases: Map<number, Lease>,
+): AnyQueueRequest {
+  const pick = <T>(from: readonly T[]): T => must(from[randomBelow(random, from.length)]);
+  const some = <T>(fields: T): T | undefined => (chance(random, 0.3) ? fields : undefined);
+  const name = pick([...names, names[0], names[0]]);
+  const numberIn = (...states: TaskState[]): number =>
+    pick([1, ...tasksOf(world, name, states).map(({ task }) => task)]);
+  const task = numberIn("waiting", "delayed", "leased", "dead");
+  const lease = leases.get(numberIn("leased")) ?? { task, lease: 1 };
+  const payload = Buffer.from("x");
+  const when = {
+    queue: name,
+    ...some({ priority: pick([0, 1]) }),
+    ...some({ delayMs: pick([0, 50]) }),
+  };
+  const push = { ...when, ...some({ expiryMs: 300 }), group: pick(["a", "b", "c"]) };
+  const held = { queue: name, leases: [lease] };
+  if (chance(random, 0.02)) return { verb: "queue.purge", request: { queue: name } };
+  return pick<AnyQueueRequest>([
+    { verb: "queue.push", request: { ...pick([push, when]), payload } },
+    { verb: "queue.pushmany", request: { ...push, payloads: [payload, payload] } },
+    { verb: "queue.ack", request: { ...held, ...some({ result: payload }) } },
+    {
+      verb: "queue.nack",
+      request: { ...held, reason: "r", ...some({ dead: true }), ...some({ delayMs: 30 }) },
+    },
+    { verb: "queue.progress", request: { queue: name, ...lease, progress: "p" } },
+    { verb: "queue.cancel", request: { queue: name, task } },
+    { verb: "queue.move", request: { ...when, task, ...some({ to: pick(names) }) } },
+    { verb: "queue.revive", request: { queue: name } },
+  ]);
+}
+
+/** By the rules alone: waiting, and neither behind a task of its group nor beside a leased one. */
+function deliverable(world: QueueWorld, name: string): number[] {
+  const live = tasksOf(world, name, ["waiting", "delayed", "leased"]);
+  const isBlocked = ({ task, group }: PeekedTask): boolean =>
+    group !== undefined &&
+    live.some((other) => other.group === group && (other.task < task || other.state === "leased"));
+  return live.filter((one) => one.state === "waiting" && !isBlocked(one)).map(({ task }) => task);
+}
+
+test("P5: random requests, undone groups and restarts keep the rules, and leave no row behind", () => {
+  for (let seed = 1; seed <= 8; seed++) {
+    const random = new SeededRandom(seed);
+    const [steady, restarted] = [new QueueWorld(), new QueueWorld()];
+    const leases = new Map<number, Lease>();
+    const both = (step: Step): void => {
+      const outcome = steady.step(step);
+      assert.equal(textOf(restarted.step(step)), textOf(outcome), `seed ${seed}`);
+      if (outcome.kind === "tasks") for (const one of outcome.tasks) leases.set(one.task, one);
+    };
+    const common = { leaseMs: 200, maxDeliveries: 2, keepMs: 1_000 };
+    for (const world of [steady, restarted]) {
+      world.create({
+        queue: names[0],
+        ...common,
+        implementation: "priority",
+        deadLetter: names[2],
+      });
+      world.create({ queue: names[1], ...common, concurrency: 2, rate: 3, ratePeriodMs: 300 });
+      world.create({ queue: names[2], ...common });
+    }
+    for (let round = 0; round < 250; round++) {
+      const draw = (): AnyQueueRequest => drawRequest(random, steady, leases);
+      both(chance(random, 0.3) ? { verb: "group", requests: [draw(), draw(), draw()] } : draw());
+      for (const world of [steady, restarted]) world.pass(10);
+      both({ verb: "due" });
+      const allowed = deliverable(steady, names[0]);
+      assert.equal(steady.queues.readyCount(names[0]), allowed.length, `seed ${seed}`);
+      const popped = names[randomBelow(random, 6)];
+      if (popped !== undefined) both({ verb: "queue.pop", request: { queue: popped } });
+      if (popped === names[0])
+        assert.equal(deliverable(steady, popped).length, Math.max(0, allowed.length - 1));
+      if (round % 25 > 0) continue;
+      restarted.restart();
+      assert.deepEqual(pictureOf(restarted.replica), pictureOf(steady.replica), `seed ${seed}`);
+    }
+    for (const name of names) both({ verb: "queue.delete", request: { queue: name } });
+    restarted.restart();
+    restarted.pass(2_000);
+    restarted.due();
+    assert.equal(restarted.replica.state.rows, 1, "only the counter of queues is left");
+  }
+});

@@ -1,0 +1,75 @@
+/** Reads that wait work at any node of a cluster; a task's moment goes by the wall clock. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { VirtualClock } from "../../src/base/virtual-clock.ts";
+import { open } from "../../src/embedded/open.ts";
+import { detached } from "../../src/machines/owner.ts";
+import type { RequestOf, ResponseOf, Verb } from "../../src/protocol/requests.ts";
+import { Cluster } from "./cluster-world.ts";
+
+const queue = "jobs";
+const context = { owner: detached };
+
+suite("a result and its event, awaited at a follower", () => {
+  for (const byCheckpoint of [false, true]) {
+    test(`they arrive by ${byCheckpoint ? "a checkpoint that replaces its state" : "the log"}`, async () => {
+      const cluster = await Cluster.open();
+      const leader = await cluster.leader();
+      await cluster.run(300);
+      const follower = must(cluster.followers(leader)[0]);
+      const call = <V extends Verb>(verb: V, request: RequestOf<V>): Promise<ResponseOf<V>> =>
+        cluster.clock.drive(leader.node.requests.call(verb, request, context));
+      await call("queue.create", { queue, keepMs: 600_000 });
+      const { task } = await call("queue.push", { queue, payload: Buffer.from("x") });
+      const { requests } = follower.node;
+      const waitMs = 60_000;
+      const waits = Promise.all([
+        requests.call("queue.task", { queue, task, waitMs }, context),
+        requests.call("queue.events", { queue, waitMs }, context),
+      ]);
+      await cluster.run(200);
+      const startMs = cluster.clock.monotonicMs();
+      follower.cutOff = byCheckpoint;
+      const { tasks: leases } = await call("queue.pop", { queue });
+      await call("queue.ack", { queue, leases, result: Buffer.from("7") });
+      if (byCheckpoint) {
+        await cluster.run(3_000);
+        await cluster.clock.drive(leader.node.checkpoint());
+        follower.cutOff = false;
+      }
+      const [{ state, result }, { events }] = await cluster.clock.drive(waits);
+      assert.ok(cluster.clock.monotonicMs() - startMs < waitMs / 2, "woken, not timed out");
+      await cluster.run(100);
+      assert.deepEqual(follower.installed, byCheckpoint ? [true] : []);
+      assert.deepEqual([state, result], ["done", Buffer.from("7")]);
+      assert.deepEqual(
+        events.map(({ type }) => type),
+        ["done", "empty"],
+      );
+
+      const stopped = assert.rejects(requests.call("queue.events", { queue, waitMs }, context), {
+        code: "STOPPED",
+      });
+      await cluster.run(200);
+      await cluster.stop();
+      await stopped;
+    });
+  }
+});
+
+test("a task is due at its moment of the wall clock, also while log time is a day ahead", async () => {
+  const clock = new VirtualClock();
+  await using db = await open({ memory: true, clock });
+  const jobs = db.queue("default");
+  clock.shiftWall(86_400_000);
+  await jobs.pop();
+  clock.shiftWall(-86_400_000);
+  await jobs.push("soon", { at: clock.wallMs() + 60_000 });
+  await clock.advance(59_999);
+  assert.equal(await jobs.pop(), undefined);
+  await clock.advance(1);
+  assert.equal((await jobs.popMany(9)).length, 1);
+  await jobs.push("past", { at: clock.wallMs() - 1 });
+  assert.equal((await jobs.popMany(9)).length, 1);
+});
