@@ -69,7 +69,9 @@ export type {
 } from "./client/sessions.ts";
 export type { ResultOptions } from "./client/task-ends.ts";
 export type { AckOptions, NackOptions, Task } from "./client/task.ts";
-export type { ListOptions, Truba, TrubaOptions } from "./client/truba.ts";
+export type { ListOptions } from "./client/list-options.ts";
+export type { ScheduleOptions, Schedules, SeenSchedule } from "./client/schedules.ts";
+export type { Truba, TrubaOptions } from "./client/truba.ts";
 export type { TaskHandler, Worker, WorkOptions } from "./client/worker.ts";
 export type { Json, JsonArray, JsonObject } from "./base/json.ts";
 export type {
@@ -99,3 +101,4 @@ export type {
   TaskFailure,
   TaskState,
 } from "./protocol/requests.ts";
+export type { ScheduleInfo } from "./protocol/schedule-verbs.ts";

@@ -2,6 +2,7 @@
 import { durationExamples, meantDuration, readDuration } from "../base/duration.ts";
 import { TrubaError } from "../base/errors.ts";
 import { shown } from "../base/shown-value.ts";
+import { timeMsOf } from "../protocol/moment.ts";
 
 /** Milliseconds, or numbers with their units, the larger ones first: `"250ms"`, `"30s"`, `"1.5m"`, `"1m30s"`, `"12h"`, `"7d"`. */
 export type Duration =
@@ -38,4 +39,9 @@ export function optionalMs(duration: Duration | undefined, name: string): number
 /** As {@link optionalMs}, for what is to happen after so long. A moment that has just gone by, as in `moment - Date.now()`, is now. */
 export function optionalDelayMs(delay: Duration | undefined, name: string): number | undefined {
   return typeof delay === "number" && delay < 0 ? 0 : optionalMs(delay, name);
+}
+
+/** A moment in milliseconds since 1970. Throws TrubaError BADVALUE. */
+export function momentMs(moment: Date | string | number, name: string): number {
+  return timeMsOf(String(moment instanceof Date ? moment.getTime() : moment), name);
 }

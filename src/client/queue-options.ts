@@ -1,8 +1,7 @@
 /** The options of the methods of a queue, and pushes as requests. */
-import { timeMsOf } from "../protocol/moment.ts";
 import type { Int64, RequestOf, TaskState } from "../protocol/requests.ts";
 import { type CallLimits, limitNames, writeNames, type WriteOptions } from "./caller.ts";
-import { type Duration, optionalDelayMs, optionalMs } from "./duration.ts";
+import { type Duration, momentMs, optionalDelayMs, optionalMs } from "./duration.ts";
 import { nameGiven, type NamesOf } from "./options.ts";
 
 /** Options of `push`. */
@@ -118,8 +117,7 @@ export function pushFields<Request extends object>(
   const expiryMs = optionalMs(expiry, "expiry");
   if (priority !== undefined) fields.priority = priority;
   if (delayMs !== undefined) fields.delayMs = delayMs;
-  if (at !== undefined)
-    fields.atMs = timeMsOf(String(at instanceof Date ? at.getTime() : at), "at");
+  if (at !== undefined) fields.atMs = momentMs(at, "at");
   if (expiryMs !== undefined) fields.expiryMs = expiryMs;
   if (dedup !== undefined) fields.dedup = dedup;
   if (group !== undefined) fields.group = nameGiven(group, "group");

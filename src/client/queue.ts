@@ -38,6 +38,7 @@ import {
 } from "./queue-options.ts";
 import { policiesOf, policyOptionNames, type QueueChanges } from "./queue-policies.ts";
 import { decoded, resultOf, type SeenTask, type TaskStatus } from "./seen-task.ts";
+import { Schedules } from "./schedules.ts";
 import { type Task, taskOf } from "./task.ts";
 import type { TaskDesk } from "./task-desk.ts";
 import type { ResultOptions } from "./task-ends.ts";
@@ -70,6 +71,11 @@ export class Queue<In, Out, Result = unknown> {
 
   get name(): string {
     return this.#definition.name;
+  }
+
+  /** The schedules that push tasks into this queue. */
+  get schedules(): Schedules<In, Out> {
+    return new Schedules({ queue: this.name }, this.#definition.values, this.#caller);
   }
 
   /**

@@ -31,7 +31,7 @@ import { RespCall } from "./resp-call.ts";
 import { documentAnswerIn } from "./resp-documents.ts";
 import { RespGroup } from "./resp-group.ts";
 import type { RespLink } from "./resp-link.ts";
-import { writeDocumentRequest, writeRequest } from "./resp-requests.ts";
+import { writeRequest } from "./resp-requests.ts";
 import { readPush, RespSubscription, type Subject } from "./resp-subscription.ts";
 import { type EventsPage, eventsWaiting, takeWaiting } from "./resp-waiting.ts";
 
@@ -135,7 +135,7 @@ export class RespChannel implements Channel {
         endMs,
         send(link) {
           if (call.isSettled) return;
-          writeDocumentRequest(link.out, { verb, request } as AnyDocumentRequest);
+          writeRequest(link.out, { verb, request } as AnyDocumentRequest, undefined);
           link.expect(call);
         },
         refuse: (error) => call.refuse(error),

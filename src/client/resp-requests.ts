@@ -59,10 +59,6 @@ export function writeRequest(
   writeRequestId(out, requestId);
 }
 
-export function writeDocumentRequest(out: RequestBuffer, asked: AnyDocumentRequest): void {
-  writeRequest(out, asked, undefined);
-}
-
 function wordsOf(field: VerbField, word: Buffer | undefined, value: unknown): number {
   if (value === undefined || value === false) return 0;
   const own = word === undefined ? 0 : 1;

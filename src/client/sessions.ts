@@ -16,6 +16,7 @@ import { type Duration, optionalDelayMs } from "./duration.ts";
 import { handleNames, type HandleOptions, Handling, type SessionHandler } from "./handling.ts";
 import type { SessionDesk } from "./held-session.ts";
 import { handlerGiven, nameGiven, type NamesOf, optionsOf } from "./options.ts";
+import { Schedules } from "./schedules.ts";
 import { Session } from "./session.ts";
 import { withValue } from "./values.ts";
 
@@ -96,6 +97,11 @@ export class Sessions<In, Out> {
 
   get kind(): string {
     return this.#definition.kind;
+  }
+
+  /** The schedules that open sessions of this kind, for its handler. */
+  get schedules(): Schedules<In, Out> {
+    return new Schedules({ kind: this.kind }, this.#definition.values, this.#desk.caller);
   }
 
   /**

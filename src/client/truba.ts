@@ -9,6 +9,7 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { Json } from "../base/json.ts";
 import type { KeyPlace } from "../protocol/heartbeat.ts";
 import type { QueueStats } from "../protocol/requests.ts";
+import type { ScheduleInfo } from "../protocol/schedule-verbs.ts";
 import { Caller, type CallLimits, limitNames, writeNames, type WriteOptions } from "./caller.ts";
 import type { Channel } from "./channel.ts";
 import type { Running } from "./consumer.ts";
@@ -27,6 +28,7 @@ import { anyJson, type DocumentValues, schemaValues } from "./document-values.ts
 import { type Duration, durationMs } from "./duration.ts";
 import { Group } from "./group.ts";
 import { SessionDesk } from "./held-session.ts";
+import { type ListOptions, listNames } from "./list-options.ts";
 import { functionGiven, nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { Queue } from "./queue.ts";
 import { Records } from "./records.ts";
@@ -51,16 +53,6 @@ export const trubaNames: NamesOf<TrubaOptions> = { timeout: true };
 export function clientTimeoutMs({ timeout = limits.clientTimeoutMs }: TrubaOptions): number {
   return durationMs(timeout, "timeout");
 }
-
-/** Options of `queues` and `documents`. */
-export interface ListOptions extends CallLimits {
-  /** Behind this name. */
-  readonly after?: string;
-  /** At most so many, 1 to 1,000. Default 100. */
-  readonly count?: number;
-}
-
-const listNames: NamesOf<ListOptions> = { after: true, count: true, ...limitNames };
 
 /**
  * A database: queues, sessions and records, atomic groups over all three, and documents. `open` and `connect` make one. Close it, or declare it with `await using`.
@@ -137,6 +129,12 @@ export class Truba implements AsyncDisposable {
     const make = session as (kind: string) => SessionDefinition<In, Out>;
     const defined = definitionOf(definition, make);
     return new Sessions(defined, this.#sessionDesk, this.#running);
+  }
+
+  /** The schedules of all queues and kinds, by name. */
+  async schedules(options?: ListOptions): Promise<readonly ScheduleInfo[]> {
+    const { signal, ...request } = optionsOf(options, listNames, "schedules");
+    return (await this.#caller.call("schedule.list", request, { signal })).schedules;
   }
 
   /** Records of a type, or of bytes. */

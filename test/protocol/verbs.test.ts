@@ -25,7 +25,7 @@ suite("the table of verbs", () => {
 
   test("without the schemas of HTTP before it, the node refuses each number beyond its limits", async () => {
     const world = await RequestsWorld.open();
-    await world.call("queue.create", { queue: "emails" }, detached);
+    await world.call("queue.create", { queue: "emails", keepMs: 60_000 }, detached);
     const taken: string[] = [];
     for (const verb of verbNames) {
       const json = exampleOf(jsonSchemaOf(verbSchemas[verb].request)) as Record<string, unknown>;

@@ -113,6 +113,7 @@ const listColumns: Readonly<Partial<Record<string, readonly string[]>>> = {
     "dead",
     "payloadBytes",
   ],
+  schedules: ["schedule", "queue", "kind", "state", "cron", "timeZone", "nextAtMs", "error"],
   transactions: ["position", "source", "id", "final", "verdict", "operations"],
 };
 
@@ -167,7 +168,7 @@ function isNumber(value: RespReply | undefined): boolean {
 
 /** Whether the field is a moment, in milliseconds since 1970, and not a duration. */
 function isMoment(name: string): boolean {
-  return name.endsWith("AtMs") || name === "atMs";
+  return name === "atMs" || name.endsWith("AtMs") || name === "atMs";
 }
 
 /** `2026-11-21 06:35:49.123Z`; 0 is none. */

@@ -1,0 +1,123 @@
+/** The schedules of one queue, or of one kind of sessions. */
+import type { Int64, RequestOf, ResponseOf } from "../protocol/requests.ts";
+import type { ScheduleInfo } from "../protocol/schedule-verbs.ts";
+import {
+  type Caller,
+  type CallLimits,
+  limitNames,
+  writeNames,
+  type WriteOptions,
+} from "./caller.ts";
+import { momentMs } from "./duration.ts";
+import { type ListOptions, listNames } from "./list-options.ts";
+import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
+import { type ValueCodec, withValue } from "./values.ts";
+
+/** Options of `create`. One of `cron` and `at` is required. */
+export interface ScheduleOptions extends WriteOptions {
+  /** `[second] minute hour day month weekday`, or a name such as `@daily`. */
+  readonly cron?: string;
+  /** IANA time zone of `cron`. Default UTC. */
+  readonly timeZone?: string;
+  /** A single due time: a date, RFC 3339, or milliseconds since 1970. */
+  readonly at?: Date | string | number;
+  /** Which missed due times fire: none, the latest one (default), or all. */
+  readonly catchUp?: ScheduleInfo["catchUp"];
+  /** Text in the value. Its first occurrence is replaced by the due time, in RFC 3339. */
+  readonly placeholder?: string;
+  /** Of the tasks. Default 0. */
+  readonly priority?: Int64;
+}
+
+const createNames: NamesOf<ScheduleOptions> = {
+  cron: true,
+  timeZone: true,
+  at: true,
+  catchUp: true,
+  placeholder: true,
+  priority: true,
+  ...writeNames,
+};
+
+/** A schedule with its value. */
+export interface SeenSchedule<Out> extends Omit<ResponseOf<"schedule.get">, "payload"> {
+  /** Throws TrubaError BADVALUE if it does not fit the schema. */
+  readonly value: Out;
+}
+
+type Target = { readonly queue: string } | { readonly kind: string };
+
+/** Schedules push a task, or open a session for its handler, once at each due time. */
+export class Schedules<In, Out> {
+  readonly #target: Target;
+  readonly #values: ValueCodec<In, Out>;
+  readonly #caller: Caller;
+
+  constructor(target: Target, values: ValueCodec<In, Out>, caller: Caller) {
+    this.#target = target;
+    this.#values = values;
+    this.#caller = caller;
+  }
+
+  /**
+   * Creates a schedule (true) or replaces it (false). Every instance of a program may call it at
+   * each start: a schedule whose timing stays the same keeps its next due time.
+   *
+   * ```ts
+   * await db.queue(reports).schedules.create("nightly", { full: true }, { cron: "0 3 * * *" });
+   * ```
+   */
+  async create(name: string, value: In, options: ScheduleOptions): Promise<boolean> {
+    const given = optionsOf(options, createNames, "create");
+    const { at, signal: _, requestId: __, ...settings } = given;
+    const request = {
+      ...settings,
+      ...this.#named(name),
+      ...(at === undefined ? {} : { atMs: momentMs(at, "at") }),
+      payload: await this.#values.encode(value),
+    };
+    return (await this.#caller.call("schedule.create", request, given)).created;
+  }
+
+  /** Rejects with NOSCHEDULE if there is none, as `pause`, `resume` and `run` do. */
+  async get(name: string, options?: CallLimits): Promise<SeenSchedule<Out>> {
+    const given = optionsOf(options, limitNames, "get");
+    const { payload, ...info } = await this.#caller.call("schedule.get", this.#named(name), given);
+    return withValue(info, "value", () => this.#values.decode(payload));
+  }
+
+  /** Sorted by name. */
+  async list(options?: ListOptions): Promise<readonly ScheduleInfo[]> {
+    const { signal, ...page } = optionsOf(options, listNames, "list");
+    const request = { ...page, ...this.#target };
+    return (await this.#caller.call("schedule.list", request, { signal })).schedules;
+  }
+
+  /** Stops firing. False if it was paused already. */
+  async pause(name: string, options?: WriteOptions): Promise<boolean> {
+    const given = optionsOf(options, writeNames, "pause");
+    return (await this.#caller.call("schedule.pause", this.#named(name), given)).changed;
+  }
+
+  /** Fires again; a pattern goes on from now. False if it was not paused. */
+  async resume(name: string, options?: WriteOptions): Promise<boolean> {
+    const given = optionsOf(options, writeNames, "resume");
+    return (await this.#caller.call("schedule.resume", this.#named(name), given)).changed;
+  }
+
+  /** Fires once now, even if paused. Resolves with the task's number or the session's id. */
+  async run(name: string, options?: WriteOptions): Promise<ResponseOf<"schedule.run">> {
+    const given = optionsOf(options, writeNames, "run");
+    return this.#caller.call("schedule.run", this.#named(name), given);
+  }
+
+  /** Deletes a schedule; says whether there was one. */
+  async delete(name: string, options?: WriteOptions): Promise<boolean> {
+    const given = optionsOf(options, writeNames, "delete");
+    return (await this.#caller.call("schedule.delete", this.#named(name), given)).deleted;
+  }
+
+  #named(name: string): RequestOf<"schedule.get"> {
+    return { schedule: nameGiven(name, "the name of a schedule"), ...this.#target };
+  }
+}

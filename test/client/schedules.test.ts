@@ -1,0 +1,70 @@
+/** Schedules in the library, by each way to a node. When they fire: test/node/schedules.test.ts. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { z } from "zod";
+import { queue, session } from "../../src/client/definitions.ts";
+import { until, ways, world } from "./ways.ts";
+
+const schema = z.object({ due: z.string() });
+const reports = queue("reports", { schema, priorities: "any" });
+const closing = session("closing", { record: schema });
+const past = "2020-02-29T12:00:00.000Z";
+
+for (const way of ways)
+  suite(`schedules ${way}`, () => {
+    test("create, get, list, pause, run, resume, delete", async () => {
+      await using here = await world(way);
+      const target = here.db.queue(reports);
+      const { schedules } = target;
+      await target.create();
+      const options = { at: "2999-01-01T01:00:00+01:00", priority: 2n ** 60n };
+      assert.equal(await schedules.create("s", { due: "old" }, options), true);
+      assert.equal(await schedules.create("s", { due: "né" }, options), false);
+      const { value, priority, nextAtMs } = await schedules.get("s");
+      assert.deepEqual([value, priority, nextAtMs], [{ due: "né" }, 2n ** 60n, Date.UTC(2999, 0)]);
+      assert.equal(await schedules.pause("s"), true);
+      assert.equal((await schedules.list())[0]?.state, "paused");
+      assert.deepEqual(await here.db.schedules(), await schedules.list());
+      const { task } = await schedules.run("s");
+      const [seen] = await target.peek();
+      assert.deepEqual([seen?.task, seen?.value, seen?.priority], [task, value, priority]);
+      assert.equal(await schedules.resume("s"), true);
+      assert.equal(await schedules.delete("s"), true);
+      await assert.rejects(schedules.get("s"), { code: "NOSCHEDULE" });
+    });
+
+    test("a due time brings a session to its handler", async () => {
+      await using here = await world(way, { sessions: [closing] });
+      const sessions = here.db.sessions(closing);
+      const seen: unknown[] = [];
+      await using _ = sessions.handle(({ records }) => {
+        seen.push(...records);
+        return { delete: true };
+      });
+      await sessions.schedules.create("s", { due: "?" }, { at: new Date(past), placeholder: "?" });
+      await until(() => seen.length > 0, "the handler ran");
+      assert.deepEqual(seen, [{ due: past }]);
+    });
+
+    test("bad options are refused by name, and nothing is created", async () => {
+      await using here = await world(way);
+      const { schedules } = here.db.queue("default");
+      const cron = "@daily";
+      for (const [options, message] of [
+        [undefined, /one of cron and at/],
+        [{ cron, timezone: "UTC" }, /timeZone/],
+        [{ cron: 5 }, /^cron is/],
+        [{ cron: "1,".repeat(300) }, /at most 512/],
+        [{ at: new Date(NaN) }, /^at is/],
+        [{ cron, catchUp: true }, /none, one, all/],
+      ] as const)
+        await assert.rejects(schedules.create("s", "", options as object), {
+          code: "BADVALUE",
+          message,
+        });
+      await assert.rejects(schedules.create("s", "x".repeat(65_537), { cron }), {
+        code: "TOOLARGE",
+      });
+      assert.deepEqual(await schedules.list(), []);
+    });
+  });
