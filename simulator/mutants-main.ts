@@ -93,10 +93,20 @@ async function judge(mutant: Mutant): Promise<Verdict> {
 }
 
 function play(mutant: Mutant, directory: string): Promise<Verdict> {
+  const mode = mutant.name.startsWith("handler-") ? ["--handlers"] : [];
   return new Promise((resolve, reject) => {
     const child = spawn(
       process.execPath,
-      ["--import", "tsx", "simulator/main.ts", "--seed", values.seed, "--seeds", values.seeds],
+      [
+        "--import",
+        "tsx",
+        "simulator/main.ts",
+        "--seed",
+        values.seed,
+        "--seeds",
+        values.seeds,
+        ...mode,
+      ],
       { cwd: directory, stdio: ["ignore", "pipe", "pipe"] },
     );
     let output = "";

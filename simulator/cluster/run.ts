@@ -8,6 +8,7 @@ import { Cluster } from "./cluster.ts";
 import { drawDocuments } from "./document-shape.ts";
 import type { DocumentShape } from "./document-shape.ts";
 import { Drills } from "./drills.ts";
+import { HandlerWorkload, handlerSwarm } from "./handler-workload.ts";
 import { Liveness } from "./liveness.ts";
 import { withLimits } from "./small-limits.ts";
 import { Steadiness } from "./steadiness.ts";
@@ -46,6 +47,8 @@ export interface RunOptions {
   readonly onLine?: ((line: TraceLine) => void) | undefined;
   /** Changes what the seed has drawn. */
   readonly adjust?: ((swarm: Swarm) => Swarm) | undefined;
+  /** The nodes deliver to a handler, in the place of all other load. */
+  readonly handlers?: boolean | undefined;
   /** The run has documents, whatever the seed says. */
   readonly documents?: boolean | undefined;
   readonly adjustDocuments?:
@@ -57,7 +60,8 @@ export interface RunOptions {
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<SeedReport> {
   const random = new SeededRandom(seed);
   const drawn = drawSwarm(random, new SeededRandom(seed ^ 0x51ce));
-  const swarm = options.adjust?.(drawn) ?? drawn;
+  const fitted = options.handlers === true ? handlerSwarm(drawn) : drawn;
+  const swarm = options.adjust?.(fitted) ?? fitted;
   return withLimits(swarm.limits, () => runSwarm(seed, random, swarm, options));
 }
 
@@ -71,7 +75,10 @@ async function runSwarm(
   const trace = new Trace(() => time.monotonicMs(), options.onLine);
   trace.say("fault", -1, `seed ${seed}: ${JSON.stringify(swarm)}`);
   const documentRandom = new SeededRandom(~seed);
-  const documentsDrawn = drawDocuments(documentRandom, swarm.hosts, options.documents);
+  const documentsDrawn =
+    options.handlers === true
+      ? undefined
+      : drawDocuments(documentRandom, swarm.hosts, options.documents);
   const shape =
     options.adjustDocuments === undefined
       ? documentsDrawn
@@ -89,10 +96,15 @@ async function runSwarm(
     kinds: swarm.kinds,
     slowestWallMs: () => Math.min(...cluster.machines.map(({ clock }) => clock?.wallMs() ?? 0)),
   });
+  const handled =
+    options.handlers === true
+      ? new HandlerWorkload(cluster, new SeededRandom(random.u32()))
+      : undefined;
   let violation: SeedReport["violation"];
   let undecided = 0;
   try {
-    undecided = await play(cluster, workload);
+    if (handled === undefined) undecided = await play(cluster, workload);
+    else await handled.play();
   } catch (error) {
     violation = describe(error);
     trace.say("fault", violation.partition, `violation: ${violation.text}`);
@@ -109,7 +121,7 @@ async function runSwarm(
     snapshots: cluster.checkpointsInstalled,
     configurations: cluster.checks.configurations,
     reads: workload.counts.reads,
-    writes: workload.counts.writes,
+    writes: handled?.jobs ?? workload.counts.writes,
     patches: cluster.documents?.acknowledged ?? 0,
     undecided,
     faults: cluster.nemesis.counts,

@@ -1,0 +1,16 @@
+/** A few seeds with handlers; `npm run test:long` plays hundreds. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { runSeed } from "../../simulator/cluster/run.ts";
+
+suite("simulated nodes that deliver to a handler", () => {
+  test("P4: every job is finished, each step is recorded once, and none comes early", async () => {
+    let jobs = 0;
+    for (let seed = 1; seed <= 6; seed++) {
+      const { violation, writes } = await runSeed(seed, { handlers: true });
+      assert.equal(violation?.text, undefined, `npm run simulate -- --handlers --seed ${seed}`);
+      jobs += writes;
+    }
+    assert.ok(jobs > 100, `${jobs} jobs`);
+  });
+});
