@@ -11,6 +11,7 @@ import { type HeldSession, type SessionDesk, signsInSilence } from "./held-sessi
 import { LastingSubscription } from "./lasting-subscription.ts";
 import { atLeastOne, type NamesOf } from "./options.ts";
 import { Session } from "./session.ts";
+import { processing } from "./traced-caller.ts";
 import type { ValueCodec } from "./values.ts";
 
 /** Options of `handle`. */
@@ -191,13 +192,20 @@ export class Handling<In, Out> implements AsyncDisposable, Running {
 
   async #handle(held: HeldSession, delivered: DeliveredSession): Promise<void> {
     let session: Session<In, Out> | undefined;
-    try {
-      session = await this.#sessionOf(held, delivered);
-      for (let more = true; more;) more = await this.#step(session, held);
-    } catch (error) {
-      await this.#putOff(held, delivered.repeats, session, error);
-      this.#tell(error, held, session);
-    }
+    const { kind: destination, session: id, repeats: attempt, traceparent } = delivered;
+    const run = async (): Promise<void> => {
+      try {
+        session = await this.#sessionOf(held, delivered);
+        for (let more = true; more;) more = await this.#step(session, held);
+      } catch (error) {
+        await this.#putOff(held, attempt, session, error);
+        throw error;
+      }
+    };
+    const work = { destination, id, attempt, traceparent };
+    await processing(this.#parts.desk.caller, work, run).catch((error: unknown) =>
+      this.#tell(error, held, session),
+    );
   }
 
   async #sessionOf(held: HeldSession, delivered: DeliveredSession): Promise<Session<In, Out>> {

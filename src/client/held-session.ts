@@ -1,9 +1,10 @@
 /** Sessions while a client has them: signs of life for those that are worked on, and who is told when one is lost. */
-import { TrubaError, errorText } from "../base/errors.ts";
+import { TrubaError } from "../base/errors.ts";
 import type { Timer } from "../base/clock.ts";
-import { cutReason } from "../protocol/reason.ts";
+import { reasonOf } from "../protocol/reason.ts";
 import type { SessionHandle, StoredResponse } from "../protocol/requests.ts";
 import type { Caller, WriteOptions } from "./caller.ts";
+import type { Traced } from "./traced-caller.ts";
 
 /** `held` alone can be written to. `grouped`: an atomic group is about to end it. */
 export type SessionFate = "held" | "grouped" | "deleted" | "stored" | "lost";
@@ -15,6 +16,7 @@ export class HeldSession implements SessionHandle {
   readonly session: string;
   readonly epoch: number;
   readonly detached: boolean;
+  readonly traceparent: string | undefined;
   fate: SessionFate = "held";
   /** When the node last heard of it, by log time. */
   signMs: number;
@@ -24,9 +26,10 @@ export class HeldSession implements SessionHandle {
   /** Why it is lost. */
   lostBy: Error | undefined;
 
-  constructor(handle: SessionHandle, detached: boolean, nowMs: number) {
+  constructor(handle: SessionHandle & Traced, detached: boolean, nowMs: number) {
     this.session = handle.session;
     this.epoch = handle.epoch;
+    this.traceparent = handle.traceparent;
     this.detached = detached;
     this.signMs = nowMs;
   }
@@ -67,7 +70,10 @@ export class SessionDesk {
     caller.channel.onTimeJump?.(() => this.#look());
   }
 
-  hold(handle: SessionHandle, options: { detached: boolean; touchEveryMs?: number }): HeldSession {
+  hold(
+    handle: SessionHandle & Traced,
+    options: { detached: boolean; touchEveryMs?: number },
+  ): HeldSession {
     const held = new HeldSession(handle, options.detached, this.caller.channel.serverNowMs());
     held.touchEveryMs = options.touchEveryMs;
     this.#keep(held);
@@ -77,14 +83,14 @@ export class SessionDesk {
   async append(held: HeldSession, data: Uint8Array, options?: WriteOptions): Promise<void> {
     await this.#write(
       held,
-      this.caller.call("session.append", { ...handleOf(held), data }, options),
+      this.caller.call("session.append", { ...handleOf(held), data }, inTraceOf(held, options)),
     );
   }
 
   async replace(held: HeldSession, data: Uint8Array, options?: WriteOptions): Promise<void> {
     await this.#write(
       held,
-      this.caller.call("session.replace", { ...handleOf(held), data }, options),
+      this.caller.call("session.replace", { ...handleOf(held), data }, inTraceOf(held, options)),
     );
   }
 
@@ -94,7 +100,10 @@ export class SessionDesk {
 
   async delete(held: HeldSession, options?: WriteOptions): Promise<void> {
     this.#end(held, "deleted");
-    await this.#lastWrite(held, this.caller.call("session.delete", handleOf(held), options));
+    await this.#lastWrite(
+      held,
+      this.caller.call("session.delete", handleOf(held), inTraceOf(held, options)),
+    );
   }
 
   store(
@@ -106,14 +115,14 @@ export class SessionDesk {
     const after = afterMs === undefined ? {} : { afterMs };
     return this.#lastWrite(
       held,
-      this.caller.call("session.store", { ...handleOf(held), ...after }, options),
+      this.caller.call("session.store", { ...handleOf(held), ...after }, inTraceOf(held, options)),
     );
   }
 
   /** Stores it, and keeps the error's text as its last error. */
   fail(held: HeldSession, afterMs: number, error: unknown): Promise<StoredResponse> {
     this.#end(held, "stored");
-    const request = { ...handleOf(held), afterMs, reason: cutReason(errorText(error)) };
+    const request = { ...handleOf(held), afterMs, reason: reasonOf(error) };
     return this.#lastWrite(held, this.caller.call("session.store", request));
   }
 
@@ -210,6 +219,10 @@ export class SessionDesk {
 /** Whether an error says that the session is somebody else's, or gone. */
 function isLoss({ code }: TrubaError): boolean {
   return code === "FENCED" || code === "NOSESSION" || code === "REPEATLIMIT";
+}
+
+function inTraceOf({ traceparent }: HeldSession, options?: WriteOptions): WriteOptions & Traced {
+  return { ...options, traceparent };
 }
 
 function handleOf({ session, epoch }: SessionHandle): SessionHandle {

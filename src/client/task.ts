@@ -1,8 +1,8 @@
 /** A task as a consumer has it. */
-import { errorText, TrubaError } from "../base/errors.ts";
+import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
-import { cutReason } from "../protocol/reason.ts";
+import { reasonOf } from "../protocol/reason.ts";
 import type { Int64 } from "../protocol/requests.ts";
 import { type Duration, optionalDelayMs, optionalMs } from "./duration.ts";
 import type { HeldTask } from "./held-task.ts";
@@ -180,15 +180,6 @@ export function nackManner(options: NackOptions | undefined): NackManner {
     ...(reason === undefined ? {} : { reason: reasonOf(reason) }),
     ...(dead === true ? { dead } : {}),
   };
-}
-
-/** A handler may throw anything, also a value that has no text. */
-function reasonOf(thrown: unknown): string {
-  try {
-    return cutReason(errorText(thrown));
-  } catch {
-    return "an error without a text";
-  }
 }
 
 /** The task that was held, with its value or why it has none. */

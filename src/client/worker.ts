@@ -10,6 +10,7 @@ import type { HeldTask } from "./held-task.ts";
 import { atLeastOne, type NamesOf } from "./options.ts";
 import { nackManner, Task, taskOf } from "./task.ts";
 import { TaskFeed } from "./task-feed.ts";
+import { processing } from "./traced-caller.ts";
 
 /** Options of `work`. */
 export interface WorkOptions {
@@ -166,11 +167,15 @@ export class Worker<Out> implements AsyncDisposable, Running {
     const made = taskOf(held, desk, this.#parts);
     const task = made instanceof Promise ? await made : made;
     try {
-      const returned = await attempt.run(() => {
-        // What does not fit the schema is a failure of its own, not the handler's.
-        void task.value;
-        return this.#handler(task, attempt);
-      });
+      const { traceparent, deliveries } = held;
+      const work = { destination: desk.queue, id: held.task, attempt: deliveries, traceparent };
+      const returned = await processing(caller, work, () =>
+        attempt.run(() => {
+          // What does not fit the schema is a failure of its own, not the handler's.
+          void task.value;
+          return this.#handler(task, attempt);
+        }),
+      );
       const hasResult = results !== undefined && !task.settled;
       const result = hasResult ? await Task.encodeResult(task, returned) : undefined;
       // Its work was in vain, and will be done again.

@@ -3,6 +3,7 @@ import type { Caller } from "../client/caller.ts";
 import type { Subscription, SubscriptionSink } from "../client/channel.ts";
 import type { HeldTask } from "../client/held-task.ts";
 import { TaskDesk } from "../client/task-desk.ts";
+import { reasonOf } from "../protocol/reason.ts";
 import type { DeliveredTask } from "../protocol/requests.ts";
 import type { Courier } from "./dispatcher.ts";
 import type { RemoteHandler } from "./remote-handler.ts";
@@ -37,19 +38,16 @@ export class TaskCourier implements Courier<DeliveredTask> {
 
   async #settle(held: HeldTask, delivered: DeliveredTask): Promise<void> {
     const { queue } = this.#desk;
-    const { task, lease, deliveries: attempt, pushedAtMs } = delivered;
-    const data = { queue, task, attempt, lease, payload: jsonBytes(delivered.payload) };
+    const { task, lease, deliveries: attempt, pushedAtMs, group, traceparent } = delivered;
+    const data = { queue, task, attempt, lease, group, payload: jsonBytes(delivered.payload) };
     // Without the lease: every attempt has the same id, so the handler can drop duplicates by it.
     const identity = [queue, task, pushedAtMs];
     try {
-      await this.#handler.ask(
-        { type: "task.due", identity, data, traceparent: undefined },
-        held.signal,
-      );
+      await this.#handler.ask({ type: "task.due", identity, data, traceparent }, held.signal);
     } catch (error) {
       held.mustBeHeld(queue);
       const delayMs = this.#handler.failed(error, { id: task, attempt });
-      return this.#desk.nack(held, { delayMs });
+      return this.#desk.nack(held, { delayMs, reason: reasonOf(error) });
     }
     return this.#desk.ack(held);
   }

@@ -44,7 +44,7 @@ export interface Listening extends AsyncDisposable {
 
 /** A database in this process: a {@link Truba} that can listen. */
 export class EmbeddedTruba extends Truba {
-  readonly #listen: (options?: ListenOptions) => Promise<Listening>;
+  readonly #ports: Pick<EmbeddedTruba, "listen" | "metrics">;
 
   /** For `open`; others take that. */
   constructor(
@@ -56,10 +56,10 @@ export class EmbeddedTruba extends Truba {
       logger: Logger | undefined;
     },
     options: TrubaOptions,
-    listen: (options?: ListenOptions) => Promise<Listening>,
+    ports: Pick<EmbeddedTruba, "listen" | "metrics">,
   ) {
     super(channel, world, options);
-    this.#listen = listen;
+    this.#ports = ports;
   }
 
   /**
@@ -73,6 +73,11 @@ export class EmbeddedTruba extends Truba {
    * Rejects with the system's error when a port is taken (EADDRINUSE), with TrubaError BADCONFIG when the options are not right, CLOSED when the database is closed.
    */
   listen(options?: ListenOptions): Promise<Listening> {
-    return this.#listen(options);
+    return this.#ports.listen(options);
+  }
+
+  /** The metrics of the database in Prometheus' text format, for your own `/metrics`. Opens no port. */
+  metrics(): Promise<string> {
+    return this.#ports.metrics();
   }
 }

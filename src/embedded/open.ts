@@ -160,7 +160,7 @@ export async function open(
       new LocalChannel(node, clock, stop, hold),
       { clock, random, hold, logger: options.logger },
       options,
-      (reach) => ports.listen(reach),
+      ports,
     );
     hold?.give();
     return truba;

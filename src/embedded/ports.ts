@@ -66,6 +66,13 @@ export class Ports {
     };
   }
 
+  /** Needs no port, but is written by the same code. */
+  async metrics(): Promise<string> {
+    const { metricsText } = await import("../server/embedded-ports.ts");
+    this.#mustBeOpen();
+    return metricsText(this.#parts);
+  }
+
   /** Accepts no more. */
   async close(): Promise<void> {
     this.#closed = true;

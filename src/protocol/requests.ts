@@ -52,7 +52,7 @@ export type QueueEvent = ResponseOf<"queue.events">["events"][number];
 export type SessionHandle = ResponseOf<"session.new">;
 export type DeliveredSession = ResponseOf<"session.take">["sessions"][number];
 /** A session without its records. */
-export type SessionInfo = ResponseOf<"session.list">["sessions"][number];
+export type SessionInfo = Omit<ResponseOf<"session.get">, "records">;
 /** In somebody's hands; stored until it is due; dead after its last repeat. */
 export type SessionState = SessionInfo["state"];
 /** When a stored session comes back, or that it is dead. */

@@ -1,0 +1,204 @@
+/**
+ * Spans for OpenTelemetry. A push or a new session stores the context of its span, and each later
+ * span of that task or session is its descendant, in whichever process. The program hands in the
+ * API package, so Truba does not depend on it and costs nothing without it.
+ */
+import { TrubaError } from "../base/errors.ts";
+import { shown } from "../base/shown-value.ts";
+import { reasonOf } from "../protocol/reason.ts";
+import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
+import { isTraceparent } from "../protocol/traceparent.ts";
+import { Caller, type WriteOptions } from "./caller.ts";
+
+interface SpanContext {
+  readonly traceId: string;
+  readonly spanId: string;
+  readonly traceFlags: number;
+  readonly isRemote?: boolean;
+}
+
+interface Span {
+  spanContext(): SpanContext;
+  setStatus(status: { code: number; message?: string }): unknown;
+  recordException(exception: Error | string): void;
+  end(): void;
+}
+
+interface Tracer {
+  startSpan(name: string, options: object, context: unknown): Span;
+}
+
+/** The part of `@opentelemetry/api` 1.x that Truba uses. */
+export interface OpenTelemetry {
+  readonly ROOT_CONTEXT: unknown;
+  readonly context: {
+    active(): unknown;
+    with<T>(context: unknown, run: () => T): T;
+  };
+  readonly trace: {
+    getTracer(name: string): Tracer;
+    getSpanContext(context: unknown): SpanContext | undefined;
+    setSpanContext(context: unknown, span: SpanContext): unknown;
+    setSpan(context: unknown, span: Span): unknown;
+  };
+}
+
+/** A request, a task or a session that may belong to a trace. */
+export interface Traced {
+  readonly traceparent?: string | undefined;
+}
+
+interface SpanFacts {
+  readonly operation: string;
+  /** The queue or the kind. */
+  readonly destination?: string | undefined;
+  /** The task or the session. */
+  readonly id?: string | number | undefined;
+  readonly attempt?: number;
+}
+
+/** Values of the API's `SpanKind` and `SpanStatusCode`. */
+const spanKinds = { client: 2, producer: 3, consumer: 4 } as const;
+const errorStatus = 2;
+
+const producing: ReadonlySet<Verb> = new Set(["queue.push", "queue.pushmany", "session.new"]);
+const stepping: ReadonlySet<Verb> = new Set([
+  "session.append",
+  "session.replace",
+  "session.store",
+  "session.delete",
+  "session.signal",
+]);
+
+export class TracedCaller extends Caller {
+  readonly #api: OpenTelemetry;
+  readonly #tracer: Tracer;
+
+  /** Throws TrubaError BADVALUE unless `api` is the API package. */
+  constructor(parts: ConstructorParameters<typeof Caller>[0], api: OpenTelemetry) {
+    super(parts);
+    this.#api = checkedOpenTelemetry(api);
+    this.#tracer = api.trace.getTracer("truba");
+  }
+
+  override async call<V extends Verb>(
+    verb: V,
+    request: RequestOf<V>,
+    options?: WriteOptions & Traced,
+  ): Promise<ResponseOf<V>> {
+    if (!producing.has(verb) && !stepping.has(verb)) return super.call(verb, request, options);
+    const { queue, kind, session } = request as { queue?: string; kind?: string; session?: string };
+    const operation = verb.slice(verb.indexOf(".") + 1);
+    const facts = { operation, destination: queue ?? kind, id: session };
+    const spanKind = producing.has(verb) ? "producer" : "client";
+    return this.#inSpan(spanKind, facts, this.#parentIn(options), async (trace) => {
+      const response = await super.call(verb, sentIn(trace, verb, request), options);
+      return answeredIn(trace, verb, response);
+    });
+  }
+
+  override atomic(
+    requests: readonly AnyRequest[],
+    options?: WriteOptions,
+  ): Promise<readonly unknown[]> {
+    return this.#inSpan(
+      "client",
+      { operation: "atomic" },
+      this.#api.context.active(),
+      async (trace) => {
+        const sent = requests.map(
+          ({ verb, request }) => ({ verb, request: sentIn(trace, verb, request) }) as AnyRequest,
+        );
+        const responses = await super.atomic(sent, options);
+        return requests.map(({ verb }, i) => answeredIn(trace, verb, responses[i]));
+      },
+    );
+  }
+
+  /** Runs a handler. The active context is left out: it is that of whoever woke the worker. */
+  process<T>(work: Traced & Omit<SpanFacts, "operation">, run: () => Promise<T>): Promise<T> {
+    const { ROOT_CONTEXT: root, trace } = this.#api;
+    const stored = spanContextOf(work);
+    const parent = stored === undefined ? root : trace.setSpanContext(root, stored);
+    return this.#inSpan("consumer", { ...work, operation: "process" }, parent, run);
+  }
+
+  /** The active context, unless that would leave the trace of the session. */
+  #parentIn(session: Traced | undefined): unknown {
+    const { context, trace } = this.#api;
+    const active = context.active();
+    const stored = session && spanContextOf(session);
+    if (stored === undefined || stored.traceId === trace.getSpanContext(active)?.traceId)
+      return active;
+    return trace.setSpanContext(active, stored);
+  }
+
+  async #inSpan<T>(
+    kind: keyof typeof spanKinds,
+    { operation, destination, id, attempt }: SpanFacts,
+    parent: unknown,
+    run: (trace: Traced) => Promise<T>,
+  ): Promise<T> {
+    const { context, trace } = this.#api;
+    const attributes = {
+      "messaging.system": "truba",
+      "messaging.operation.name": operation,
+      "messaging.destination.name": destination,
+      "messaging.message.id": id?.toString(),
+      "truba.attempt": attempt,
+    };
+    const name = destination === undefined ? operation : `${operation} ${destination}`;
+    const span = this.#tracer.startSpan(name, { kind: spanKinds[kind], attributes }, parent);
+    try {
+      return await context.with(trace.setSpan(parent, span), () => run(traceOf(span)));
+    } catch (error) {
+      const message = reasonOf(error);
+      span.recordException(error instanceof Error ? error : message);
+      span.setStatus({ code: errorStatus, message });
+      throw error;
+    } finally {
+      span.end();
+    }
+  }
+}
+
+/** Runs the handler of a task or a session, within a span if the caller traces. */
+export function processing<T>(
+  caller: Caller,
+  work: Parameters<TracedCaller["process"]>[0],
+  run: () => Promise<T>,
+): Promise<T> {
+  return caller instanceof TracedCaller ? caller.process(work, run) : run();
+}
+
+/** Throws TrubaError BADVALUE. */
+export function checkedOpenTelemetry(api: OpenTelemetry): OpenTelemetry {
+  if (["ROOT_CONTEXT", "context", "trace"].every((name) => name in Object(api))) return api;
+  throw new TrubaError(
+    "BADVALUE",
+    `opentelemetry is ${shown(api)}; it must be the whole package: import * as opentelemetry from "@opentelemetry/api"`,
+  );
+}
+
+/** A traceparent that the program has named goes first. */
+function sentIn<Request>(trace: Traced, verb: Verb, request: Request): Request {
+  return producing.has(verb) ? { ...trace, ...request } : request;
+}
+
+/** The owner of a new session keeps its trace, as a handler does with a delivery's. */
+function answeredIn<Response>(trace: Traced, verb: Verb, response: Response): Response {
+  return verb === "session.new" ? { ...trace, ...response } : response;
+}
+
+/** Empty for the span that the API gives while no SDK is registered. */
+function traceOf(span: Span): Traced {
+  const { traceId, spanId, traceFlags } = span.spanContext();
+  const traceparent = `00-${traceId}-${spanId}-${traceFlags.toString(16).padStart(2, "0")}`;
+  return isTraceparent(traceparent) ? { traceparent } : {};
+}
+
+function spanContextOf({ traceparent }: Traced): SpanContext | undefined {
+  if (traceparent === undefined) return undefined;
+  const [, traceId = "", spanId = "", flags = ""] = traceparent.split("-");
+  return { traceId, spanId, traceFlags: Number.parseInt(flags, 16), isRemote: true };
+}
