@@ -15,12 +15,37 @@ const require = requireOf(import.meta.url);`;
  * @type {import("esbuild").BuildOptions}
  */
 const node = { platform: "node", target: "node20.19", minifySyntax: true, external: ["pg"] };
+
+/**
+ * Evaluates the summary of the verbs now, so that browsers do not load the table with all its help.
+ * @type {import("esbuild").Plugin}
+ */
+const verbSummary = {
+  name: "verb-summary",
+  setup(build) {
+    build.onLoad({ filter: /verb-summary\.ts$/ }, async ({ path: file }) => {
+      const made = await build.esbuild.build({
+        entryPoints: [file],
+        bundle: true,
+        format: "esm",
+        write: false,
+      });
+      const source = encodeURIComponent(made.outputFiles[0]?.text ?? "");
+      return {
+        contents: JSON.stringify(await import(`data:text/javascript,${source}`)),
+        loader: "json",
+      };
+    });
+  },
+};
+
 /** @type {import("esbuild").BuildOptions} */
 const browser = {
   platform: "browser",
   target: "es2022",
   define: { "Symbol.asyncDispose": "asyncDispose" },
   inject: ["scripts/async-dispose.js"],
+  plugins: [verbSummary],
 };
 
 const ports = "cli/embedded-ports";

@@ -17,9 +17,8 @@ import type {
   DocumentResponseOf,
   DocumentVerb,
 } from "../protocol/document-requests.ts";
-import { documentVerbs } from "../protocol/document-verbs.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
-import { verbs } from "../protocol/verbs.ts";
+import { verbKinds } from "../protocol/verb-summary.ts";
 import { Backoff, pause } from "./backoff.ts";
 import type { CallOptions, Channel } from "./channel.ts";
 import type { NamesOf } from "./options.ts";
@@ -226,7 +225,7 @@ export class Caller {
   ): Promise<DocumentResponseOf<V>> {
     const options = callOptions(undefined, signal);
     const endMs = this.#endMs("waitMs" in request ? request.waitMs : 0);
-    const isRepeatable = documentVerbs[verb].kind === "read" || verb === "doc.evict";
+    const isRepeatable = verbKinds[verb] === "read" || verb === "doc.evict";
     return this.channel
       .document(verb, request, options)
       .catch((error: unknown) =>
@@ -325,7 +324,7 @@ const withoutId: ReadonlySet<Verb> = new Set(["record.check", "queue.check"]);
 /** Whether a verb is a write, which a request id makes exactly once. */
 export function takesRequestId(verb: Verb): boolean {
   if (withoutId.has(verb)) return false;
-  const { kind } = verbs[verb];
+  const kind = verbKinds[verb];
   return kind === "write" || kind === "admin";
 }
 

@@ -2,12 +2,12 @@
 import { type ErrorCode, errorTable, TrubaError } from "../base/errors.ts";
 import type { Json } from "../base/json.ts";
 import type { Rejection } from "../protocol/documents.ts";
-import { responseNames } from "../protocol/verbs.ts";
+import { bytesNames, int64Names } from "../protocol/verb-summary.ts";
 import { fromBase64, toBase64 } from "./base64.ts";
 import type { GroupRefusal } from "./channel.ts";
 
-const bytesFields = responseNames("bytes");
-const int64Fields = responseNames("int64");
+const bytesFields = new Set(bytesNames);
+const int64Fields = new Set(int64Names);
 
 /** A request as JSON has it. */
 export function toWire(value: unknown): unknown {

@@ -50,7 +50,7 @@ function overviewText(screen: Screen): string {
     ...verbGroups.map((group) => groupText(group, screen)),
     heading("Here", screen),
     indented(own),
-    "Words of queues, sessions and documents may be quoted as in a shell; durations have units (500ms, 1m30s) or are seconds.",
+    "Words of queues, sessions, schedules and documents may be quoted as in a shell; durations have units (500ms, 1m30s) or are seconds.",
   ].join("\n");
 }
 

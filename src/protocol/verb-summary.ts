@@ -1,0 +1,13 @@
+/**
+ * All that a client over HTTP needs of the table of verbs. The bundles for browsers have these
+ * values instead of the table (scripts/bundle.mjs), so each export must be plain JSON.
+ */
+import type { VerbFacts } from "./verb-facts.ts";
+import { responseNames, verbs, wordVerbs } from "./verbs.ts";
+
+export const verbKinds: Readonly<Record<string, VerbFacts["kind"]>> = Object.fromEntries(
+  Object.entries({ ...verbs, ...wordVerbs }).map(([verb, { kind }]) => [verb, kind]),
+);
+
+export const bytesNames = [...responseNames("bytes")];
+export const int64Names = [...responseNames("int64")];
