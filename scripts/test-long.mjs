@@ -56,6 +56,20 @@ const steps = {
     limitMinutes: 240,
     summary: /^(violation|again): |^\d+ seeds in /,
   }),
+  "simulate-handlers": () => ({
+    title: `Simulation with handlers, ${rounds(300)} seeds from ${seed}`,
+    args: [
+      ...source,
+      "simulator/main.ts",
+      "--handlers",
+      "--seed",
+      String(seed),
+      "--seeds",
+      rounds(300),
+    ],
+    limitMinutes: 60,
+    summary: /^(violation|again): |^\d+ seeds in /,
+  }),
   power: () => ({
     title: `Power loss, ${rounds(3_000)} seeds from ${seed}`,
     args: [

@@ -66,7 +66,9 @@ export type {
   SessionListOptions,
   SessionPlace,
   Sessions,
+  StartOptions,
 } from "./client/sessions.ts";
+export type { OpenTelemetry } from "./client/traced-caller.ts";
 export type { ResultOptions } from "./client/task-ends.ts";
 export type { AckOptions, NackOptions, Task } from "./client/task.ts";
 export type { ListOptions } from "./client/list-options.ts";

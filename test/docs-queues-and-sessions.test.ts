@@ -204,6 +204,7 @@ const sessionEvents: Readonly<Record<string, (story: SessionStory) => Outcome | 
   "its owner's node starts again": ({ replica }) =>
     void replica.apply(restarted(alice.node, alice.run + 1)),
   "`revive`": ({ replica, handle: { session } }) => replica.outcome("session.revive", { session }),
+  "`signal`": ({ replica, handle: { session } }) => replica.outcome("session.signal", { session }),
   "its kind is closed": ({ replica }) => void replica.apply(kindsOperation([], 1)),
 };
 

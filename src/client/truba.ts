@@ -34,6 +34,7 @@ import { Queue } from "./queue.ts";
 import { Records } from "./records.ts";
 import { Sessions } from "./sessions.ts";
 import { TaskDesk } from "./task-desk.ts";
+import { type OpenTelemetry, TracedCaller } from "./traced-caller.ts";
 
 /** Refuses a callback of `atomic` that returns a promise, with a type that says why. */
 type Synchronous<T> = [T] extends [never]
@@ -46,9 +47,11 @@ type Synchronous<T> = [T] extends [never]
 export interface TrubaOptions {
   /** How long a call to a node may take over all its attempts, beside what it is told to wait. Default 30 s. */
   readonly timeout?: Duration;
+  /** The package `@opentelemetry/api`. With it, each task and session has one trace. Default: no spans. */
+  readonly opentelemetry?: OpenTelemetry;
 }
 
-export const trubaNames: NamesOf<TrubaOptions> = { timeout: true };
+export const trubaNames: NamesOf<TrubaOptions> = { timeout: true, opentelemetry: true };
 
 export function clientTimeoutMs({ timeout = limits.clientTimeoutMs }: TrubaOptions): number {
   return durationMs(timeout, "timeout");
@@ -87,7 +90,10 @@ export class Truba implements AsyncDisposable {
     },
     options: TrubaOptions = {},
   ) {
-    this.#caller = new Caller({ channel, ...world, timeoutMs: clientTimeoutMs(options) });
+    const parts = { channel, ...world, timeoutMs: clientTimeoutMs(options) };
+    const { opentelemetry } = options;
+    this.#caller =
+      opentelemetry === undefined ? new Caller(parts) : new TracedCaller(parts, opentelemetry);
     this.#running = new HeldSet(world.hold);
     this.#sessionDesk = new SessionDesk(this.#caller);
     channel.onLoss?.(() => this.#lose());

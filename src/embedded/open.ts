@@ -16,7 +16,8 @@ import { SystemRandom } from "../base/system-random.ts";
 import type { SessionSettings } from "../client/definitions.ts";
 import { type Duration, optionalMs } from "../client/duration.ts";
 import { type NamesOf, optionsOf } from "../client/options.ts";
-import { trubaNames, type TrubaOptions } from "../client/truba.ts";
+import { checkedOpenTelemetry } from "../client/traced-caller.ts";
+import { clientTimeoutMs, trubaNames, type TrubaOptions } from "../client/truba.ts";
 import { type KindSettings, kindDefaults } from "../machines/sessions/kinds.ts";
 import { LocalChannel } from "../node/local-channel.ts";
 import { Node } from "../node/node.ts";
@@ -112,6 +113,9 @@ export async function open(
     "open",
     "BADCONFIG",
   );
+  // The client checks these too, but by then the folder would be locked.
+  clientTimeoutMs(options);
+  if (options.opentelemetry !== undefined) checkedOpenTelemetry(options.opentelemetry);
   checkOption("partitions", options.partitions, 1, limits.partitionsMaxCount);
   checkOption(
     "segmentBytes",

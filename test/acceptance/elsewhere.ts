@@ -28,6 +28,21 @@ export const elsewhere: Readonly<Record<"mpy6a" | "TaskFlux" | "Warehouse", read
         title: "each is finished exactly once in effect",
       },
       {
+        what: "acceptance: kill leader mid-session → the session reappears at its handler",
+        file: "processes/handlers.test.ts",
+        title: "three nodes, kill leader mid-session",
+      },
+      {
+        what: "acceptance: the pipe connects to the handler; Store(2), order",
+        file: "delivery/deliveries.test.ts",
+        title: "New → Append → Store(2)",
+      },
+      {
+        what: "acceptance: repeat limit and too long, at a handler over HTTP",
+        file: "delivery/deliveries.test.ts",
+        title: "the dead session has it as its last error",
+      },
+      {
         what: "no checksum in any file",
         file: "node/damage.test.ts",
         title: "a flipped bit anywhere in a run or a manifest is refused",

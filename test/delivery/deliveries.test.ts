@@ -35,6 +35,20 @@ suite("handlers over HTTP: sessions", () => {
     assert.deepEqual([ids.size, sockets.size], [3, 1]);
   });
 
+  test("New → Append → Store(2): records in order, not before 2 s, sessions in store order", async () => {
+    await using here = await deliveryWorld({ kind: { concurrency: 1 } });
+    const second = await here.jobs.new("second", { tag: "t" });
+    const first = await here.jobs.new("a", { tag: "t" });
+    await first.append("b");
+    const storedMs = here.channel.serverNowMs();
+    await Promise.all([first.store("2s"), second.store("2s")]);
+    const request = await here.next();
+    assert.ok(here.channel.serverNowMs() >= storedMs + 2_000);
+    assert.deepEqual(request.data["records"], [{ text: "a" }, { text: "b" }]);
+    request.answer({ delete: true });
+    assert.equal((await here.next()).data.session, second.id);
+  });
+
   test("the public library verifies a request by each secret; headers and trace come along", async () => {
     await using here = await deliveryWorld({
       kind: { "secret-file": "secret", "headers-file": "headers" },
@@ -233,6 +247,8 @@ suite("handlers over HTTP: tasks", () => {
       payload: { text: "hello" },
     });
     assert.equal(second.headers["webhook-id"], first.headers["webhook-id"]);
+    const [seen] = await mails.peek({ state: "leased" });
+    assert.equal(seen?.failures?.[0]?.reason, 'the handler answered 500: "no relay"');
     second.response.writeHead(204).end();
     await here.deliveries.stop(60_000);
     assert.deepEqual(await mails.count(), { waiting: 0, delayed: 0, leased: 0, dead: 0 });

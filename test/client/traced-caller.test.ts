@@ -1,0 +1,121 @@
+/** One trace for each task and session, with the real SDK of OpenTelemetry, by every way. */
+import assert from "node:assert/strict";
+import { after, before, beforeEach, suite, test } from "node:test";
+import * as opentelemetry from "@opentelemetry/api";
+import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
+import * as sdk from "@opentelemetry/sdk-trace-base";
+import { connect } from "../../src/client/connect.ts";
+import { session } from "../../src/client/definitions.ts";
+import type { Truba } from "../../src/client/truba.ts";
+import { open } from "../../src/embedded/open.ts";
+import { TestNode } from "./test-node.ts";
+import { until, ways, world } from "./ways.ts";
+
+const { context, trace } = opentelemetry;
+const exporter = new sdk.InMemorySpanExporter();
+const job = session("job");
+
+/** Each span with its ancestors; `!` marks an error. */
+function paths(): string[] {
+  const spans = exporter.getFinishedSpans();
+  const pathOf = (span: sdk.ReadableSpan): string => {
+    const name = span.name + (span.status.code === opentelemetry.SpanStatusCode.ERROR ? "!" : "");
+    const parent = spans.find(
+      (each) => each.spanContext().spanId === span.parentSpanContext?.spanId,
+    );
+    if (parent === undefined) return name;
+    assert.equal(span.spanContext().traceId, parent.spanContext().traceId);
+    return `${pathOf(parent)} > ${name}`;
+  };
+  return spans.map(pathOf).sort();
+}
+
+function within<T>(name: string, run: () => Promise<T>): Promise<T> {
+  return trace.getTracer("test").startActiveSpan(name, (span) => run().finally(() => span.end()));
+}
+
+suite("OpenTelemetry", () => {
+  before(() => {
+    const spanProcessors = [new sdk.SimpleSpanProcessor(exporter)];
+    trace.setGlobalTracerProvider(new sdk.BasicTracerProvider({ spanProcessors }));
+    context.setGlobalContextManager(new AsyncLocalStorageContextManager());
+  });
+  beforeEach(() => exporter.reset());
+  after(() => {
+    trace.disable();
+    context.disable();
+  });
+
+  for (const way of ways) {
+    test(`one trace from push to each attempt of its handler, ${way}`, async () => {
+      await using here = await world(way, { opentelemetry });
+      const retried = { backoff: { first: 0 }, onError() {} };
+      (await here.other()).queue("default").work(retried, async ({ deliveries }) => {
+        if (deliveries === 1) throw new Error("not yet");
+        await within("send", () => Promise.resolve());
+      });
+      await within("request", () => here.db.queue("default").push("a"));
+      await until(() => paths().length === 5, "the task is done");
+      assert.deepEqual(paths(), [
+        "request",
+        "request > push default",
+        "request > push default > process default",
+        "request > push default > process default > send",
+        "request > push default > process default!",
+      ]);
+    });
+
+    test(`one trace from new to delete, also from a group, ${way}`, async () => {
+      await using here = await world(way, { opentelemetry, sessions: [job] });
+      const own = await here.db.sessions(job).new();
+      await within("other", () => own.append("a"));
+      await own.store(0);
+      await here.db.atomic((group) => group.sessions(job).start());
+      (await here.other()).sessions(job).handle(() => ({ delete: true }));
+      await until(() => paths().length === 9, "both are done");
+      assert.deepEqual(paths(), [
+        "atomic",
+        "atomic > process job",
+        "atomic > process job > delete",
+        "new job",
+        "new job > append",
+        "new job > process job",
+        "new job > process job > delete",
+        "new job > store",
+        "other",
+      ]);
+    });
+  }
+
+  test("P3: a request id holds when the write is repeated from another trace, or from none", async (t) => {
+    const node = await TestNode.start({ sessions: [job] });
+    t.after(() => node.stop());
+    await using traced = await connect(node.address, { opentelemetry });
+    await using plain = await connect(node.address);
+    const write = async (db: Truba): Promise<unknown[]> => {
+      const later = await db.atomic(
+        (group) => [group.sessions(job).new("a"), group.queue("default").push("b")] as const,
+        { requestId: "group" },
+      );
+      const { id } = await db.sessions(job).new("a", { requestId: "new" });
+      return [id, later[0].value.id, later[1].value];
+    };
+    const first = await write(traced);
+    assert.deepEqual([await write(traced), await write(plain)], [first, first]);
+  });
+});
+
+suite("OpenTelemetry without an SDK", () => {
+  test("nothing is stored with a task", async () => {
+    await using db = await open({ memory: true, opentelemetry });
+    await db.queue("default").push("a");
+    assert.deepEqual(
+      (await db.queue("default").peek()).map((task) => task.traceparent),
+      [undefined],
+    );
+  });
+
+  test("anything but the API package is refused, with the import to write", async () => {
+    await assert.rejects(open({ memory: true, opentelemetry: true as never }), /import \* as/);
+  });
+});

@@ -1,0 +1,20 @@
+/** The examples of docs/from-temporal.md and docs/telemetry.md. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { ExampleFolder, examplesOf } from "./docs-examples.ts";
+import { TemporaryDirectory } from "./processes/fixtures/program.ts";
+
+test("the examples about Temporal and telemetry compile, run and print what they say", async () => {
+  const examples = ["from-temporal", "telemetry"].flatMap((page) =>
+    examplesOf(readFileSync(new URL(`../docs/${page}.md`, import.meta.url), "utf8")),
+  );
+  assert.equal(examples.length, 4);
+  using folder = new TemporaryDirectory();
+  const ran = new ExampleFolder(folder.path, examples, {});
+  assert.equal(await ran.typeErrors(), "");
+  assert.deepEqual(
+    await ran.outcomes(),
+    examples.map(({ expected }) => ({ printed: expected, error: undefined })),
+  );
+});
