@@ -5,9 +5,12 @@
  *     npm run mutants -- --only aba --seeds 500 --jobs 1
  *     npm run mutants -- --write             and puts the table into docs/simulator.md
  *
+ * A name that begins with `store-` is played on a simulated database. One that begins with `postgres-`
+ * is in the SQL or its driver, and must fail the tests on a real database.
+ *
  * Exit code 1 when one is not caught within the seeds, or does not apply.
  */
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import {
   cpSync,
   mkdtempSync,
@@ -47,10 +50,21 @@ const { values } = parseArgs({
 });
 const firstSeed = Number(values.seed);
 
+/** These are played on both engines. */
+const onBoth = new Set([
+  "batch-applied-twice",
+  "batch-behind-a-lost-one-applied",
+  "read-without-barrier",
+]);
+
 const mutants = readdirSync(folder)
-  .filter((name) => name.endsWith(".patch") && name.includes(values.only))
+  .filter((name) => name.endsWith(".patch"))
   .sort()
-  .map((name) => parseMutant(name.slice(0, -6), readFileSync(join(folder, name), "utf8")));
+  .map((name) => parseMutant(name.slice(0, -6), readFileSync(join(folder, name), "utf8")))
+  .flatMap((mutant) =>
+    onBoth.has(mutant.name) ? [mutant, { ...mutant, name: `store-${mutant.name}` }] : mutant,
+  )
+  .filter(({ name }) => name.includes(values.only));
 
 const verdicts = new Map<string, Verdict>();
 const queue = [...mutants];
@@ -78,7 +92,7 @@ async function work(): Promise<void> {
 async function judge(mutant: Mutant): Promise<Verdict> {
   const copy = mkdtempSync(join(tmpdir(), "truba-mutant-"));
   try {
-    for (const name of ["src", "simulator", "package.json", "tsconfig.json"])
+    for (const name of ["src", "simulator", "test", "package.json", "tsconfig.json"])
       cpSync(join(root, name), join(copy, name), { recursive: true });
     symlinkSync(join(root, "node_modules"), join(copy, "node_modules"));
     try {
@@ -86,7 +100,7 @@ async function judge(mutant: Mutant): Promise<Verdict> {
     } catch (error) {
       return { mutant, seeds: undefined, caughtBy: String(error) };
     }
-    return await play(mutant, copy);
+    return await (mutant.name.startsWith("postgres-") ? runTests : play)(mutant, copy);
   } finally {
     rmSync(copy, { recursive: true });
   }
@@ -94,6 +108,7 @@ async function judge(mutant: Mutant): Promise<Verdict> {
 
 function play(mutant: Mutant, directory: string): Promise<Verdict> {
   const mode = mutant.name.startsWith("handler-") ? ["--handlers"] : [];
+  if (mutant.name.startsWith("store-")) mode.push("--store");
   return new Promise((resolve, reject) => {
     const child = spawn(
       process.execPath,
@@ -120,6 +135,19 @@ function play(mutant: Mutant, directory: string): Promise<Verdict> {
         resolve({ mutant, seeds: Number(seed) - firstSeed + 1, caughtBy: violation });
       else if (code === 0) resolve({ mutant, seeds: undefined, caughtBy: "all seeds passed" });
       else resolve({ mutant, seeds: undefined, caughtBy: `the run broke: ${output.slice(-400)}` });
+    });
+  });
+}
+
+function runTests(mutant: Mutant, cwd: string): Promise<Verdict> {
+  const suite = mutant.name.startsWith("postgres-failover-") ? "postgres-failover" : "postgres";
+  const args = ["--import", "tsx", "--test-reporter=tap", `test/processes/${suite}.test.ts`];
+  return new Promise((resolve) => {
+    execFile(process.execPath, args, { cwd }, (_error, output) => {
+      const failed = /not ok \d+ - (.*)/.exec(output)?.[1];
+      if (failed !== undefined) resolve({ mutant, seeds: 1, caughtBy: `test: ${failed}` });
+      else
+        resolve({ mutant, seeds: undefined, caughtBy: "no test failed; is PostgreSQL installed?" });
     });
   });
 }

@@ -16,6 +16,7 @@ import { bytesText } from "./documents/words.js";
  * @property {string} condition
  * @property {boolean} ready
  * @property {string} [warning]
+ * @property {{ name: string, connection: string }} [database]
  * @property {number} startedAtMs
  * @property {number} timeMs
  * @property {string} [clientAddress]
@@ -97,7 +98,7 @@ const deadNumber = (value) => ({ ...number(value), bad: value > 0 });
 
 /** @param {Status} status */
 function showFacts(status) {
-  const { tasks, sessions, connections } = status;
+  const { tasks, sessions, connections, database } = status;
   /** @type {readonly (readonly [string, string])[]} */
   const facts = [
     ["Running for", durationText(status.timeMs - status.startedAtMs)],
@@ -105,8 +106,10 @@ function showFacts(status) {
     ["Tasks", whole.format(sum(tasks))],
     ["Sessions", whole.format(sum(sessions))],
     ["Connections", `${whole.format(connections.client)} + ${whole.format(connections.http)} HTTP`],
-    ["Replication factor", String(status.replicationFactor)],
-    ["Log on disk", bytesText(status.logBytes)],
+    database
+      ? ["Database", database.connection]
+      : ["Replication factor", String(status.replicationFactor)],
+    database ? ["Log", "PostgreSQL"] : ["Log on disk", bytesText(status.logBytes)],
     ...(status.memoryBytes === 0
       ? []
       : [/** @type {const} */ (["Memory", bytesText(status.memoryBytes)])]),

@@ -63,6 +63,7 @@ export class MemoryFileSystem implements FileSystem {
   }
 
   unlinkSync(path: string): void {
+    if (this.#directories.has(path)) throw systemError("EISDIR", path);
     if (!this.#files.delete(path)) throw systemError("ENOENT", path);
   }
 

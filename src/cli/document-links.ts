@@ -38,7 +38,8 @@ export function documentLinks(parts: DocumentLinksParts): {
   const dialer = new WebSocketDialer({ token, trust });
   const cluster = {
     dialer: new WebSocketDialer({ token: parts.clusterSecret ?? token, trust }),
-    members: () => otherMembers(node, tls !== undefined),
+    members: () =>
+      node.store?.documentRefusal === undefined ? otherMembers(node, tls !== undefined) : [],
   };
   const links = new Links({
     exchange: node.documents,

@@ -142,6 +142,20 @@ function statusText({ address, info, heartbeat, nodes, partitions }: Status): st
   const number = (name: string): number => Number(info[name] ?? 0);
   const bytes = (name: string): string => bytesText(number(name));
   const operations = partitions.reduce((sum, partition) => sum + partition.number, 0);
+  const log: [string, string][] =
+    "truba_database" in info
+      ? [["Log", `${info["truba_database"]}, ${info["truba_database_connection"]}`]]
+      : [
+          [
+            "Log",
+            `${bytes("truba_log_disk_bytes")} on disk, segments: ${number("truba_log_segments")} in use, ` +
+              `${number("truba_log_spare_segments")} spare`,
+          ],
+          [
+            "Sync",
+            `${info["truba_log_sync_mode"]}, ${number("truba_log_sync_average_ms")} ms on average`,
+          ],
+        ];
   const pairs: [string, string | number][] = [
     ["Node", `${info["truba_node"]} of cluster ${info["truba_cluster"]}, at ${address}`],
     ["Version", `${info["truba_version"]}`],
@@ -154,15 +168,7 @@ function statusText({ address, info, heartbeat, nodes, partitions }: Status): st
     ["Records", number("truba_records")],
     ["Operations", operations],
     ["Connections", `${number("connected_clients")} of at most ${number("maxclients")}`],
-    [
-      "Log",
-      `${bytes("truba_log_disk_bytes")} on disk, segments: ${number("truba_log_segments")} in use, ` +
-        `${number("truba_log_spare_segments")} spare`,
-    ],
-    [
-      "Sync",
-      `${info["truba_log_sync_mode"]}, ${number("truba_log_sync_average_ms")} ms on average`,
-    ],
+    ...log,
     ["Checkpoints", `${bytes("truba_checkpoint_bytes")} on disk`],
     [
       "Memory",

@@ -5,6 +5,7 @@ import { errorOf } from "../machines/outcome.ts";
 import { listedNode } from "../node/key-place.ts";
 import type { Node } from "../node/node.ts";
 import { type Heartbeat, type MemberStatus, sizeWarning } from "../protocol/heartbeat.ts";
+import { databaseWarning } from "./database-state.ts";
 import type { ServerContext } from "./server-context.ts";
 
 export { addressText } from "../client/addresses.ts";
@@ -14,7 +15,9 @@ export function heartbeatOf({ node, advertised }: ServerContext): Heartbeat {
   const members = node.cluster.nodes();
   const up = members.filter(({ isUp }) => isUp);
   const warning =
-    sizeWarning(up.length, replicationFactor) ?? votersWarning(members, replicationFactor);
+    databaseWarning(node.cluster) ??
+    sizeWarning(up.length, replicationFactor) ??
+    votersWarning(members, replicationFactor);
   return {
     cluster: node.identity.clusterName,
     nodes: up.map((known) => listedNode(known, advertised)),

@@ -5,10 +5,11 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect, open, session, TrubaError, VirtualClock } from "../../src/index.ts";
+import { connect, session, TrubaError, VirtualClock } from "../../src/index.ts";
 import { errorTable } from "../../src/base/errors.ts";
 import { kindDefaults } from "../../src/machines/sessions/kinds.ts";
 import { TestNode } from "../client/test-node.ts";
+import { open } from "../engine.ts";
 import { request, TestServer } from "../server/test-server.ts";
 import { LossyProxy } from "./lossy-proxy.ts";
 import { Place, textOf } from "./place.ts";

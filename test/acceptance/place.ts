@@ -2,6 +2,7 @@
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { copiedFrom } from "../engine.ts";
 
 /** Removed at the end of the block with `using`. */
 export class Place implements Disposable {
@@ -17,6 +18,7 @@ export class Place implements Disposable {
   killed(): string {
     const copy = join(this.path, `killed-${++this.#deaths}`);
     cpSync(this.data, copy, { recursive: true });
+    copiedFrom.set(copy, this.data);
     return copy;
   }
 

@@ -7,14 +7,17 @@ import { closeSync, openSync, readdirSync, readSync, statSync, writeSync } from 
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect, open, queue, type Queue, TrubaError, VirtualClock } from "../../src/index.ts";
+import { connect, queue, type Queue, TrubaError, VirtualClock } from "../../src/index.ts";
 import { TestNode } from "../client/test-node.ts";
+import { open } from "../engine.ts";
 import { request, TestServer } from "../server/test-server.ts";
 import { LossyProxy } from "./lossy-proxy.ts";
 import { Place, textOf } from "./place.ts";
 
 type Bytes = Queue<Uint8Array | string, Uint8Array>;
 
+/** For tests of the files of the write-ahead log. */
+const own = { log: "own" };
 const byPriority = queue("orders", { priorities: "any" });
 const byRange = queue("orders", { priorities: { min: -1, max: 8 } });
 
@@ -107,21 +110,21 @@ suite("TaskFlux: acceptance", () => {
   test("corrupt tail: what was not acknowledged is dropped, and all that was is there (defect 16)", async () => {
     using place = new Place();
     {
-      await using db = await open(place.data, { partitions: 1 });
+      await using db = await open(place.data, { ...own, partitions: 1 });
       for (let i = 0; i < 50; i++) await db.queue("default").push(String(i));
     }
     const torn = place.killed();
     // A write that the power cut: half of what stands last, again behind it.
     const { file, end } = lastBytes(torn);
     overwrite(file, end, Buffer.alloc(20, 0xa5));
-    await using db = await open(torn);
+    await using db = await open(torn, own);
     assert.equal((await drain(db.queue("default"))).length, 50);
   });
 
   test("corrupt middle: refused with what is damaged, and nothing is deleted (defect 16)", async () => {
     using place = new Place();
     {
-      await using db = await open(place.data, { partitions: 1 });
+      await using db = await open(place.data, { ...own, partitions: 1 });
       for (let i = 0; i < 50; i++) await db.queue("default").push(`acknowledged ${i}`);
     }
     const damaged = place.killed();
@@ -129,9 +132,9 @@ suite("TaskFlux: acceptance", () => {
     const at = text.indexOf("acknowledged 7");
     assert.ok(at > 0);
     overwrite(file, at, Buffer.from("A"));
-    assert.equal(await codeOf(open(damaged)), "DATADAMAGED");
+    assert.equal(await codeOf(open(damaged, own)), "DATADAMAGED");
     overwrite(file, at, Buffer.from("a"));
-    await using db = await open(damaged);
+    await using db = await open(damaged, own);
     assert.equal((await drain(db.queue("default"))).length, 50, "it was left as it was");
   });
 

@@ -1,8 +1,9 @@
 /** Warehouse 13, one of the sources of Truba: its acceptance checks as far as one node goes. `elsewhere.ts` says where the others are tested. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { connect, open } from "../../src/index.ts";
+import { connect } from "../../src/index.ts";
 import { TestNode } from "../client/test-node.ts";
+import { open } from "../engine.ts";
 import { TestServer } from "../server/test-server.ts";
 import { LossyProxy } from "./lossy-proxy.ts";
 import { Place, textOf } from "./place.ts";

@@ -19,6 +19,7 @@ import { CommandIndex } from "../../src/server/command-index.ts";
 import { commandTable } from "../../src/server/command-table.ts";
 import { HttpPort } from "../../src/server/http/http-port.ts";
 import { ServerContext } from "../../src/server/server-context.ts";
+import { engineLog } from "../engine.ts";
 
 export interface TestNodeOptions {
   readonly partitions?: number;
@@ -60,6 +61,7 @@ export class TestNode {
       },
       {
         dataDirectory: "memory",
+        log: (options.clock ?? options.files) === undefined ? engineLog() : undefined,
         partitions: options.partitions ?? 4,
         walSegmentBytes: 16_777_216,
         requestIdsBytes: options.requestIdsBytes,

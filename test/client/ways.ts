@@ -3,7 +3,7 @@ import { connect as connectHttp } from "../../src/client/connect-http.ts";
 import { connect } from "../../src/client/connect.ts";
 import type { SessionDefinition } from "../../src/client/definitions.ts";
 import type { Truba, TrubaOptions } from "../../src/client/truba.ts";
-import { open } from "../../src/embedded/open.ts";
+import { open } from "../engine.ts";
 import { TestNode } from "./test-node.ts";
 
 export type Way = "in process" | "over RESP" | "over HTTP";

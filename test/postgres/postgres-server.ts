@@ -24,7 +24,9 @@ const folders = [
   ...(existsSync(debian) ? readdirSync(debian).map((version) => join(debian, version, "bin")) : []),
   "/usr/sbin",
 ];
-const binaries = folders.find((folder) => existsSync(join(folder, "initdb")));
+const binaries = folders.find((folder) =>
+  ["initdb", "postgres", "pg_basebackup"].every((name) => existsSync(join(folder, name))),
+);
 const pgbouncer = folders
   .map((folder) => join(folder, "pgbouncer"))
   .find((path) => existsSync(path));

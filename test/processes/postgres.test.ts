@@ -1,16 +1,236 @@
-/** The contracts of the log on a real PostgreSQL. */
-import { after, before, suite } from "node:test";
-import { logStoreContract } from "../contract/log-store.ts";
-import { freshLog, storeOf } from "../postgres/instances.ts";
-import { PostgresServer, noPostgres } from "../postgres/postgres-server.ts";
+/** The log on a real PostgreSQL: its contracts, and several nodes of this process on one database. */
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { after, before, suite, test } from "node:test";
+import { withLimits } from "../../simulator/cluster/small-limits.ts";
+import { ProcessClock } from "../../simulator/process-clock.ts";
+import { must } from "../../src/base/assert.ts";
+import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
+import { SystemClock } from "../../src/base/system-clock.ts";
+import { LossyProxy } from "../acceptance/lossy-proxy.ts";
+import { textOf } from "../acceptance/place.ts";
+import { ask, logStoreContract, shop } from "../contract/log-store.ts";
+import { batch } from "../contract/shared-log.ts";
+import {
+  type Instance,
+  type Log,
+  freshLog,
+  instance,
+  storeOf,
+  until,
+} from "../postgres/instances.ts";
+import { PostgresServer, noPooler, noPostgres } from "../postgres/postgres-server.ts";
+
+let server: PostgresServer;
+
+const tasksOf = ({ db }: Instance) => db.queue("default");
+const waiting = async (at: Instance): Promise<number> => (await tasksOf(at).count()).waiting;
+const firstEntry = ({ schema }: Log) => server.sql(`SELECT min(position) FROM ${schema}.entries`);
+
+/** Pushes a task, and has a checkpoint of it stored. Resolves with its position. */
+async function checkpoint(oldest: Instance, { schema }: Log): Promise<string> {
+  await tasksOf(oldest).push("a task");
+  await oldest.node.checkpoint();
+  const position = String(oldest.node.partitions[0]?.checkpointer.position);
+  await server.until(`SELECT position FROM ${schema}.checkpoints`, position);
+  return position;
+}
 
 suite("the log on PostgreSQL", { skip: noPostgres }, () => {
-  let server: PostgresServer;
-  before(async () => (server = await PostgresServer.create()));
-  after(() => server[Symbol.asyncDispose]());
+  before(async () => {
+    server = await PostgresServer.create();
+  });
+  after(async () => {
+    await server[Symbol.asyncDispose]();
+  });
 
   logStoreContract("PostgreSQL", () => {
     const log = freshLog(server);
     return () => storeOf(log);
+  });
+
+  test("checkpoints follow the log's growth, and digests of several writers raise no alarm", () =>
+    withLimits({ storeCheckpointBytes: 4_096, digestEveryOperations: 8 }, async () => {
+      const log = freshLog(server);
+      await using a = await instance(log);
+      await using b = await instance(log);
+      await until(async () => {
+        await Promise.all([a, b].map((each) => tasksOf(each).push("a task")));
+        return (await firstEntry(log)) !== "0";
+      });
+      assert.doesNotMatch([...a.said, ...b.said].join("\n"), /copies differ/);
+    }));
+
+  suite("nodes on one database", { concurrency: true }, () => {
+    test("only a checkpoint in the database deletes entries; an empty or damaged disk starts from it", async () => {
+      const log = freshLog(server);
+      const files = new MemoryFileSystem();
+      await using a = await instance(log);
+      {
+        await using b = await instance(log, { files });
+        for (let i = 0; i < 3; i++) {
+          await tasksOf(b).push("a task");
+          await b.node.checkpoint();
+        }
+      }
+      const older = await checkpoint(a, log);
+      assert.equal(await firstEntry(log), "0");
+      await checkpoint(a, log);
+      assert.equal(await firstEntry(log), older);
+      const folder = "data/partitions/0000";
+      for (const damaged of [undefined, "manifest", ".run"]) {
+        const name = files.listSync(folder).find((each) => each.endsWith(damaged ?? "/"));
+        if (damaged !== undefined)
+          files.openSync(`${folder}/${must(name)}`, "write").writeSync(batch(0), 60);
+        await using b = await instance(log, { files });
+        assert.equal(await waiting(b), 5);
+        assert.equal(
+          b.said.some((line) => line.includes("damaged")),
+          damaged !== undefined,
+        );
+      }
+      await using fresh = await instance(log);
+      assert.equal(await waiting(fresh), 5);
+      await server.sql(
+        `UPDATE ${log.schema}.runs SET piece = set_bit(piece, 500, 1 - get_bit(piece, 500))`,
+      );
+      await assert.rejects(instance(log), { code: "DATADAMAGED" });
+    });
+
+    test("a node that stood still loses its lease, and catches up from the checkpoint", async () => {
+      const log = freshLog(server);
+      const clock = new ProcessClock(new SystemClock(), { wallOffsetMs: 0 });
+      await using a = await instance(log);
+      await using b = await instance(log, { clock });
+      await tasksOf(a).push("held");
+      const held = must(await tasksOf(b).pop({ lease: "1h" }));
+      clock.pause();
+      try {
+        assert.equal(textOf(must(await tasksOf(a).pop({ wait: "30s" })).value), "held");
+        await checkpoint(a, log);
+        await checkpoint(a, log);
+      } finally {
+        clock.resume();
+      }
+      assert.equal(await waiting(b), 2);
+      assert.ok(b.said.includes("loading the checkpoint from the database"));
+      await assert.rejects(held.ack(), { code: "LEASELOST" });
+    });
+
+    test("an orderly stop returns the node's leases at once, and takes it off the list", async () => {
+      const log = freshLog(server);
+      await using a = await instance(log);
+      await using b = await instance(log);
+      await tasksOf(b).push("held");
+      await tasksOf(b).pop({ lease: "1h" });
+      await b.node.drain();
+      assert.equal(await waiting(a), 1);
+      await b.db.close();
+      assert.equal(await server.sql(`SELECT count(*) FROM ${log.schema}.nodes`), "1");
+    });
+
+    test("a clock that is an hour ahead is named, and neither ends leases nor stops time", async () => {
+      const log = freshLog(server);
+      const clock = new ProcessClock(new SystemClock(), { wallOffsetMs: 3_600_000 });
+      await using a = await instance(log);
+      await using b = await instance(log, { clock });
+      assert.match(
+        b.said.join("\n"),
+        /this machine's clock is 360\d\.\d s ahead of the database's/,
+      );
+      await tasksOf(a).push("held");
+      const held = must(await tasksOf(a).pop({ lease: "10m" }));
+      await tasksOf(b).push("later", { delay: "100ms" });
+      assert.equal(textOf(must(await tasksOf(a).pop({ wait: "30s" })).value), "later");
+      await held.ack();
+      assert.ok(must(a.node.partitions[0]).timestamp <= Date.now());
+    });
+
+    test("a commit whose answer is lost is applied once, and its client hears the result", async () => {
+      await using proxy = await LossyProxy.before(`127.0.0.1:${server.port}`);
+      await using a = await instance(
+        freshLog({ url: `postgres://postgres@${proxy.address}/postgres` }),
+      );
+      proxy.loseAnswerTo("this very task");
+      await tasksOf(a).push("this very task");
+      assert.deepEqual([proxy.lost, await waiting(a)], [1, 1]);
+    });
+
+    test("appends update no row, and reach the other nodes by notification", async (t) => {
+      const log = freshLog(server);
+      const [writer, reader] = [storeOf(log), storeOf(log)];
+      t.after(() => [writer, reader].forEach((store) => store.close()));
+      await Promise.all([writer.open(shop), reader.open(shop)]);
+      await ask(reader, { node: 2 });
+      let news = 0;
+      reader.onNews(() => news++);
+      const tables = ["cluster", "checkpoints", "nodes", "runs", "entries WHERE position = 0"];
+      const versions = () =>
+        Promise.all(
+          tables.map((table) =>
+            server.sql(`SELECT string_agg(concat(ctid, xmax), '') FROM ${log.schema}.${table}`),
+          ),
+        );
+      const untouched = await versions();
+      for (let i = 0; i < 3; i++) await ask(writer, { batches: [batch(i)] });
+      assert.deepEqual(await versions(), untouched);
+      await until(() => news === 3 && reader.notifies);
+    });
+
+    test(
+      "behind a pooler in transaction mode nodes poll, and all works",
+      { skip: noPooler },
+      async () => {
+        await using pooler = await server.pooler();
+        const log = freshLog(pooler);
+        await using a = await instance(log);
+        await using b = await instance(log);
+        const popped = tasksOf(b).pop({ wait: "30s" });
+        await checkpoint(a, log);
+        assert.equal(textOf(must(await popped).value), "a task");
+        assert.equal(b.node.cluster.database?.notifies, false);
+        assert.doesNotMatch([...a.said, ...b.said].join("\n"), /again/);
+      },
+    );
+
+    test("a batch of several megabytes reaches another node whole", async () => {
+      const log = freshLog(server);
+      await using a = await instance(log);
+      await using b = await instance(log);
+      const value = Buffer.alloc(1_048_576, randomUUID());
+      await a.db.atomic((group) => {
+        for (let i = 0; i < 3; i++) group.queue("default").push(value);
+      });
+      for (let i = 0; i < 3; i++) assert.ok(value.equals(must(await tasksOf(b).pop()).value));
+    });
+
+    test("P7: a damaged entry stops the node that reads it", async () => {
+      const log = freshLog(server);
+      await using a = await instance(log);
+      await tasksOf(a).push("a task");
+      await server.sql(
+        `UPDATE ${log.schema}.entries SET batch = batch || 'x'::bytea WHERE position = 2`,
+      );
+      await assert.rejects(instance(log), {
+        code: "DATADAMAGED",
+        message: /entry 2 of partition 0/,
+      });
+    });
+
+    test("while the database has no room, requests are refused with its words, and the node lives", async () => {
+      const log = freshLog(server);
+      await using a = await instance(log);
+      await server.sql(`CREATE FUNCTION ${log.schema}.refuse() RETURNS trigger LANGUAGE plpgsql
+        AS $$ BEGIN RAISE disk_full USING MESSAGE = 'No space left on device'; END $$;
+        CREATE TRIGGER no_room BEFORE INSERT ON ${log.schema}.entries EXECUTE FUNCTION ${log.schema}.refuse()`);
+      const sent = tasksOf(a).push("sent");
+      await until(() => a.node.cluster.database?.trouble !== undefined);
+      const partition = must(a.node.partitions[0]);
+      await assert.rejects(partition.barrier(), { code: "NOQUORUM", message: /No space left/ });
+      assert.match(must(partition.admit()).text, /No space left on device; nothing was done/);
+      await server.sql(`DROP TRIGGER no_room ON ${log.schema}.entries`);
+      await sent;
+      assert.equal(await waiting(a), 1);
+    });
   });
 });

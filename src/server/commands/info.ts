@@ -3,6 +3,7 @@ import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { type Call, textOf } from "../call.ts";
 import { clusterIdText } from "../cluster-id.ts";
 import type { PlainCommand } from "../command.ts";
+import { databaseInfo } from "../database-state.ts";
 import { kindStatuses } from "../kind-status.ts";
 import { redisVersion } from "../redis-version.ts";
 import type { ServerContext } from "../server-context.ts";
@@ -134,6 +135,7 @@ function truba(context: ServerContext): readonly Line[] {
     ["truba_node", identity.name],
     ["truba_node_id", identity.nodeId],
     ["truba_condition", node.condition],
+    ...databaseInfo(node.cluster),
     ["truba_partitions", partitions.length],
     ["truba_replication_factor", node.cluster.replicationFactor],
     ["truba_role", members.find(({ isSelf }) => isSelf)?.role ?? "follower"],

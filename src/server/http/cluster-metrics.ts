@@ -1,6 +1,7 @@
 /** The members of the cluster in /metrics, as this node sees them. */
 import type { KnownNode } from "../../cluster/cluster-view.ts";
 import type { Node } from "../../node/node.ts";
+import { databaseMetrics } from "../database-state.ts";
 import { unready } from "../heartbeat.ts";
 import type { Metric } from "./metrics-registry.ts";
 import { one } from "./surface-metrics.ts";
@@ -38,5 +39,6 @@ export function clusterMetrics(node: Node): readonly Metric[] {
     each("votes", "1 if the member counts towards a majority.", ({ votes }) => votes),
     each("term", "The highest term of the member's partitions.", ({ term }) => term),
     each("lag_entries", "Committed entries that the member has not applied.", ({ lag }) => lag),
+    ...databaseMetrics(node.cluster),
   ];
 }

@@ -3,6 +3,7 @@ import * as z from "zod";
 import { limits } from "../../base/limits.ts";
 import type { Node } from "../../node/node.ts";
 import type { QueueStats } from "../../protocol/requests.ts";
+import { databaseStatus } from "../database-state.ts";
 import { addressText, heartbeatOf, membersOf } from "../heartbeat.ts";
 import { kindStatuses } from "../kind-status.ts";
 import type { ServerContext } from "../server-context.ts";
@@ -33,6 +34,17 @@ export const statusSchema = object({
   replicationFactor: numberOf("full copies that the cluster is to keep of each partition"),
   clusterId: clusterIdSchema,
   nodes: membersSchema,
+  database: object({
+    name: text({
+      description: "where the log is",
+      example: "schema truba of postgres://app@db/shop",
+    }),
+    connection: z
+      .enum(["connected", "polling", "unavailable"])
+      .meta({ description: "polling: connected, but notifications do not arrive" }),
+    losses: numberOf("times that a partition's log had lost entries"),
+    lostOperations: numberOf("operations made through this node among them, at least"),
+  }).optional(),
   connections: object({
     client: numberOf("of RESP and the line protocol"),
     http: numberOf("of HTTP"),
@@ -103,6 +115,7 @@ export function statusOf(
   const { node, advertised, version } = context;
   const { identity, partitions } = node;
   const { warning, replicationFactor, clusterId, ready } = heartbeatOf(context);
+  const database = databaseStatus(node.cluster);
   const tasks = { waiting: 0, delayed: 0, leased: 0, dead: 0 };
   const sessions = { active: 0, stored: 0, dead: 0 };
   let records = 0;
@@ -130,6 +143,7 @@ export function statusOf(
     replicationFactor,
     clusterId,
     nodes: membersOf(context),
+    ...(database && { database }),
     connections: { client: context.sessions.size, http: http.connections },
     memoryBytes: context.processFacts?.memory().residentBytes ?? 0,
     logBytes: node.wal.statistics.diskBytes,

@@ -1,0 +1,34 @@
+/**
+ * Runs the library's suites and the acceptance tests on a PostgreSQL of their own.
+ *
+ *     node --import tsx test/postgres/suites.ts [WORD…]     words as for test/all.ts
+ */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { join } from "node:path";
+import { PostgresServer, noPostgres } from "./postgres-server.ts";
+
+const library = [
+  "atomic",
+  "queues",
+  "sessions",
+  "session-signals",
+  "tasks",
+  "workers",
+  "schedules",
+];
+const given = process.argv.slice(2);
+const words =
+  given.length > 0 ? given : ["acceptance/", ...library.map((name) => `client/${name}.`)];
+
+if (noPostgres === false) {
+  await using server = await PostgresServer.create();
+  const args = [...process.execArgv, join(import.meta.dirname, "..", "all.ts"), ...words];
+  const halves = ["1", "2"].map(async (half) => {
+    const env = { ...process.env, TRUBA_TEST_LOG: server.url, TRUBA_TEST_HALF: half };
+    const child = spawn(process.execPath, args, { env, stdio: "inherit" });
+    await once(child, "exit");
+    if (child.exitCode !== 0) process.exitCode = 1;
+  });
+  await Promise.all(halves);
+} else console.log(`skipped: ${noPostgres}`);

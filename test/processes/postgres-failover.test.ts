@@ -1,0 +1,83 @@
+/** Standbys that are away, lag, or take over; and real nodes that are killed under load. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { textOf } from "../acceptance/place.ts";
+import { ask, shop } from "../contract/log-store.ts";
+import { batch, codeOf, textsOf } from "../contract/shared-log.ts";
+import { freshLog, instance, storeOf, until } from "../postgres/instances.ts";
+import { PostgresServer, noPostgres, urlOf } from "../postgres/postgres-server.ts";
+import { playRounds } from "../postgres/rounds.ts";
+import { notBuilt } from "./fixtures/program.ts";
+
+const waiters = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+
+suite("failovers of PostgreSQL", { skip: noPostgres, concurrency: true }, () => {
+  test("an entry that the synchronous standby lacks is neither acknowledged nor read", async (t) => {
+    await using server = await PostgresServer.create();
+    // A role's own settings must hide neither the wait nor its warning.
+    await server.sql(
+      "ALTER ROLE postgres SET client_min_messages = error; ALTER ROLE postgres SET synchronous_commit = off",
+    );
+    const store = storeOf(freshLog(server));
+    t.after(() => store.close());
+    await store.open(shop);
+    await server.set("synchronous_standby_names", "away");
+    // The checkpointer passes that setting on to the commits.
+    await server.sql("CHECKPOINT");
+    for (const request of [{ batches: [batch(1)] }, {}, { log: 1, isBarrier: true }]) {
+      const outcome = codeOf(ask(store, request));
+      await server.until(`SELECT count(pg_cancel_backend(pid)) ${waiters}`, "1");
+      assert.equal(await outcome, "UNKNOWNOUTCOME");
+    }
+    await server.set("synchronous_standby_names", "");
+    assert.deepEqual(textsOf((await ask(store)).entries), ["batch 1"]);
+  });
+
+  test("writes that an asynchronous standby lacks are counted aloud, and the nodes agree again", async () => {
+    await using primary = await PostgresServer.create();
+    await using standby = await primary.standby();
+    await assert.rejects(instance(freshLog(standby)), {
+      code: "BADCONFIG",
+      message: `127.0.0.1:${standby.port} is a read-only standby; name the primary, or all hosts`,
+    });
+    const log = freshLog({ url: urlOf([primary.port, standby.port]) });
+    await using a = await instance(log);
+    await using b = await instance(log);
+    assert.match(a.said.join("\n"), /names no synchronous standby/);
+    await a.db.queue("default").push("kept");
+    const written = await primary.sql("SELECT pg_current_wal_flush_lsn()");
+    await standby.until(`SELECT pg_last_wal_replay_lsn() >= '${written}'`, "true");
+    await standby.stop();
+    for (let i = 0; i < 5; i++) await a.db.queue("default").push("lost");
+    assert.equal((await b.db.queue("default").count()).waiting, 6);
+    await b.node.checkpoint();
+    await primary.stop();
+    await standby.start();
+    await standby.sql("SELECT pg_promote()");
+    await until(() => [a, b].every(({ node }) => node.cluster.database?.losses === 1));
+    assert.match(a.said.join("\n"), /has lost acknowledged writes .* at least 5 of them/);
+    assert.equal(b.node.cluster.database?.lostOperations, 0);
+    await a.db.queue("default").push("new");
+    const tasks = await b.db.queue("default").popMany(10);
+    assert.deepEqual(
+      tasks.map(({ value }) => textOf(value)),
+      ["kept", "new"],
+    );
+    await until(() => must(a.node.partitions[0]).digest === must(b.node.partitions[0]).digest);
+  });
+
+  test(
+    "P1, P3: kills of a node and the database, and a promotion, lose and double nothing",
+    { skip: notBuilt },
+    async (t) => {
+      const { tasks } = await playRounds({
+        rounds: 1,
+        stopMs: 100,
+        pushes: 20,
+        say: (line) => t.diagnostic(line),
+      });
+      assert.ok(tasks >= 300);
+    },
+  );
+});

@@ -1,0 +1,192 @@
+/** `--log postgres://` as an operator meets it: refusals, `truba log init`, status, documents. */
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, suite, test } from "node:test";
+import { silentLogger } from "../../src/base/logger.ts";
+import { type OpenOptions, connect, open } from "../../src/index.ts";
+import { freshLog, until } from "../postgres/instances.ts";
+import { PostgresServer, noPostgres, urlOf } from "../postgres/postgres-server.ts";
+import {
+  ServerProcess,
+  TemporaryDirectory,
+  freePort,
+  notBuilt,
+  run,
+  runServe,
+} from "./fixtures/program.ts";
+
+const patch = [{ op: "add", path: "/a", value: 1 }] as const;
+
+async function got(node: ServerProcess, path: string): Promise<string> {
+  const response = await fetch(`${/http:\/\/[\d.:]+/.exec(node.stdout)?.[0]}${path}`);
+  return `${response.status} ${await response.text()}`;
+}
+
+suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true }, () => {
+  let server: PostgresServer;
+  let directory: TemporaryDirectory;
+  const place = (): string => join(directory.path, randomUUID());
+  const options = () => ({
+    log: server.url,
+    logSchema: freshLog(server).schema,
+    logger: silentLogger,
+  });
+  before(async () => {
+    directory = new TemporaryDirectory();
+    server = await PostgresServer.create();
+  });
+  after(async () => {
+    await server[Symbol.asyncDispose]();
+    directory[Symbol.dispose]();
+  });
+
+  test("a password in the address is refused and not repeated; so are options of the own log", async () => {
+    const flags = [
+      "--log",
+      urlOf([server.port], "app:hunter2"),
+      "--log-schema",
+      "a;b",
+      "--replication-factor",
+      "3",
+    ];
+    const { code, stderr } = await runServe({
+      data: place(),
+      flags,
+      environment: { TRUBA_LOG: server.url },
+    });
+    assert.equal(code, 2);
+    assert.match(
+      stderr,
+      /--log: .*must not stand in the address[^]*log-schema is "a;b"[^]*replication-factor is for the own log/,
+    );
+    assert.doesNotMatch(stderr, /hunter2/);
+  });
+
+  test("a role without rights works after an owner has run the printed SQL, with its password in a file", async () => {
+    const password = " p@ss/%41 ö";
+    await server.sql(`CREATE ROLE "App" LOGIN PASSWORD '${password}'`);
+    const rules = join(server.folder, "data", "pg_hba.conf");
+    writeFileSync(
+      rules,
+      `host all "App" 127.0.0.1/32 scram-sha-256\n${readFileSync(rules, "utf8")}`,
+    );
+    await server.set("log_connections", "on");
+    const log = urlOf([server.port], "App");
+    await assert.rejects(open(place(), { log }), { code: "BADCONFIG", message: /password/ });
+    const file = place();
+    writeFileSync(file, `${password}\r\n`);
+    const flags = ["--log", log, "--log-password-file", file];
+    await server.sql((await run(["log", "init", "--print", ...flags])).stdout);
+    assert.match(
+      (await run(["log", "init", ...flags])).stdout,
+      /schema truba of .* was there already/,
+    );
+    await using db = await open(place(), {
+      log: urlOf([server.port], `App:${encodeURIComponent(password)}`),
+      logger: silentLogger,
+    });
+    assert.equal((await db.records().set(randomUUID(), "a value")).created, true);
+  });
+
+  test("open refuses bad options, and a folder or a schema of another log", async () => {
+    const [cache, own, first] = [place(), place(), options()];
+    await (await open(cache, first)).close();
+    await (await open(own)).close();
+    const refusals: [string, OpenOptions, RegExp][] = [
+      [cache, {}, /is the cache of a log in PostgreSQL/],
+      [cache, options(), /belongs to another log/],
+      [own, first, /has a log of its own/],
+      [
+        place(),
+        { ...first, partitions: 32 },
+        /holds the cluster "Truba" with 4 partitions; this node wants 32/,
+      ],
+      [place(), { log: `${server.url}_not` }, /database "postgres_not" does not exist/],
+      [place(), { log: "" }, /^log must be own or postgres:/],
+      [place(), { log: "postgres://app:hunter2@127.0.0.1:99999/db" }, /^log must be own or \S+$/],
+      [place(), { ...first, logSchema: "$$" }, /^logSchema is "\$\$"/],
+      [place(), { ...first, deadAfter: 10 }, /^deadAfter is 10 ms/],
+    ];
+    for (const [data, given, message] of refusals)
+      await assert.rejects(open(data, given), { code: "BADCONFIG", message });
+    await assert.rejects(open(place(), { log: urlOf([await freePort()]) }), { code: "NOQUORUM" });
+    await server.sql(
+      `CREATE OR REPLACE FUNCTION ${first.logSchema}.log_format() RETURNS int LANGUAGE sql AS 'SELECT 2'`,
+    );
+    await assert.rejects(open(cache, first), { code: "DATAVERSION" });
+  });
+
+  test("of two processes on copies of one folder the older one stops", async () => {
+    const [original, copy, given] = [place(), place(), options()];
+    await (await open(original, given)).close();
+    cpSync(original, copy, { recursive: true });
+    let said = "";
+    await using _older = await open(original, {
+      ...given,
+      logger: { ...silentLogger, error: (fields) => (said += JSON.stringify(fields)) },
+    });
+    await using newer = await open(copy, given);
+    await until(() => said.includes("another process runs on a copy of this data directory"));
+    assert.equal((await newer.records().set(randomUUID(), "a value")).created, true);
+  });
+
+  test("documents are refused until the configuration keeps them on disk", async () => {
+    await using db = await open({ memory: true, ...options() });
+    await assert.rejects(db.document("notes").patch(patch), {
+      code: "DOCUMENTSOFF",
+      message: /documents: \{keep: disk\}/,
+    });
+  });
+
+  test("two servers share writes and documents, and show the database; unsafe settings are refused", async () => {
+    await using own = await PostgresServer.create();
+    const config = place();
+    writeFileSync(config, `log: ${own.url}\ndocuments: {keep: disk}\nwal-segment-bytes: 16MiB\n`);
+    const start = (name: string) =>
+      ServerProcess.start({
+        data: place(),
+        http: "127.0.0.1:0",
+        flags: ["--config", config, "--name", name],
+      });
+    await using a = await start("anna");
+    await using b = await start("boris");
+    {
+      using writer = await a.connect();
+      using reader = await b.connect();
+      const key = randomUUID();
+      for (let i = 0; i < 50; i++) {
+        await writer.call("SET", key, String(i));
+        assert.deepEqual(await reader.call("GET", key), Buffer.from(String(i)));
+      }
+      await using db = await connect(a.address);
+      await db.document("notes").patch(patch);
+    }
+    await until(async () => (await got(b, "/v1/documents/notes")).includes('"a":1'));
+    const { stdout } = await run(["status", "--address", b.address]);
+    assert.match(stdout, /schema truba of postgres:\S+, connected[^]*lag[^]*anna[^]*boris/);
+    assert.match(await got(b, "/metrics"), /^truba_database_connected 1$/m);
+    await own.stop();
+    await until(async () => /^503 .*is unavailable/.test(await got(b, "/health/ready")));
+    assert.match(await got(b, "/v1/status"), /"connection":"unavailable"/);
+    assert.equal((await a.end("SIGTERM")).code, 0);
+    await own.start();
+    await until(async () => (await got(b, "/health/ready")).startsWith("200"));
+
+    await own.sql(
+      "CREATE ROLE app LOGIN; ALTER ROLE app SET default_transaction_isolation = 'repeatable read'",
+    );
+    await own.set("fsync", "off");
+    await own.set("full_page_writes", "off");
+    const { code, stderr } = await runServe({
+      data: place(),
+      flags: ["--log", urlOf([own.port], "app"), "--log-schema", "other"],
+    });
+    assert.equal(code, 2);
+    assert.match(
+      stderr,
+      /fsync = off.*\n.*full_page_writes = off.*\n.*need read committed.*\nrole app may not make schema other in postgres/,
+    );
+  });
+});
