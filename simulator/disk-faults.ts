@@ -77,3 +77,17 @@ function matches({ on, path, range }: Fault, operation: Operation): boolean {
   const start = operation.position ?? 0;
   return start < range.end && start + (operation.length ?? 0) > range.start;
 }
+
+/** For the hash of a trace. */
+export const operationNumbers: Readonly<Record<OperationKind, number>> = {
+  open: 0,
+  create: 1,
+  list: 2,
+  makeDirectory: 3,
+  rename: 4,
+  unlink: 5,
+  syncDirectory: 6,
+  read: 7,
+  write: 8,
+  sync: 9,
+};

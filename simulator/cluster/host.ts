@@ -13,7 +13,7 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { RaftGroup } from "../../src/log/raft-group.ts";
 import { Node, type NodeOptions } from "../../src/node/node.ts";
 import type { Message } from "../../src/raft/vocabulary.ts";
-import type { Operation, OperationKind } from "../disk-faults.ts";
+import { type Operation, operationNumbers } from "../disk-faults.ts";
 import { SimulationError } from "../node-state.ts";
 import { SimulatedFileSystem } from "../simulated-file-system.ts";
 import type { DiskClock } from "../simulated-file-system.ts";
@@ -398,16 +398,3 @@ export class Host {
       trace.tell("disk", -1, `h${this.number} ${kind} ${path} ${position ?? ""} ${length ?? ""}`);
   }
 }
-
-const operationNumbers: Readonly<Record<OperationKind, number>> = {
-  open: 0,
-  create: 1,
-  list: 2,
-  makeDirectory: 3,
-  rename: 4,
-  unlink: 5,
-  syncDirectory: 6,
-  read: 7,
-  write: 8,
-  sync: 9,
-};

@@ -3,7 +3,8 @@
  * remembers no proposal, so a lost one is made again.
  *
  *     1. A new copy learns first, and votes only when it is level.
- *     2. Voters are odd in number: from one to three in one joint change, never two.
+ *     2. Voters are odd in number: from one to three in one joint change, never two. They grow
+ *        only when all of the new number are sound.
  *     3. A dead or lost voter is replaced, never merely removed.
  */
 import {
@@ -76,6 +77,7 @@ function chooseVoters(status: RaftStatus, seating: Seating): ReplicaId[] {
   ]);
   // An only voter cannot hand over, so only the leader of all partitions makes the voters fewer.
   const least = seating.preferred[0] === status.id ? 1 : voters.length;
-  const count = Math.min(ranked.size, Math.max(least, seating.voters));
+  const most = Math.max(voters.length, copies("up").filter(isSound).length);
+  const count = Math.min(most, Math.max(least, seating.voters));
   return [...ranked].slice(0, count % 2 === 1 ? count : count - 1);
 }

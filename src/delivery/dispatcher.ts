@@ -36,6 +36,9 @@ export class Dispatcher<Item> {
     this.handler = handler;
     this.#caller = caller;
     this.#courier = courier;
+    caller.channel.onLoss?.(() =>
+      courier.abandon(new Error("the node is cut off from its cluster")),
+    );
     handler.onSlots = () => this.#adjust();
   }
 

@@ -312,6 +312,8 @@ export class RaftLog implements SharedLog, GroupCopy {
     if (host === undefined || this.#stopped !== undefined) return false;
     const { raft } = host;
     raft.tick();
+    // A learner never campaigns, and would pass batches on to a silent leader for ever.
+    if (raft.hasElectionTimedOut) raft.forgetLeader();
     if (raft.role === roles.leader || this.changes.count === 0) this.#undecidedTicks = 0;
     else if (++this.#undecidedTicks >= limits.raftUndecidedMaxTicks) {
       this.#rejectUndecided(

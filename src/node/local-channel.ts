@@ -58,6 +58,7 @@ export class LocalChannel implements Channel {
   readonly #hold: ProcessHold | undefined;
   /** Calls since other things last had their turn: a loop of reads, each answered at once, must not keep them out. */
   #inTurn = 0;
+  readonly #lossListeners: (() => void)[] = [];
   #closed = false;
 
   /** `onClose` ends what the channel is to: the node, if it was opened for it. */
@@ -67,7 +68,10 @@ export class LocalChannel implements Channel {
     this.#requests = requests;
     this.#documents = documents;
     this.#clock = clock;
-    this.#owner = requests.openOwner();
+    this.#owner = requests.openOwner(() => {
+      requests.owners.giveBack(this.#owner);
+      for (const listener of this.#lossListeners) listener();
+    });
     this.#onClose = onClose;
     this.#hold = hold;
   }
@@ -188,6 +192,10 @@ export class LocalChannel implements Channel {
 
   serverNowMs(): number {
     return this.#requests.logTimeMs;
+  }
+
+  onLoss(listener: () => void): void {
+    this.#lossListeners.push(listener);
   }
 
   onTimeJump(listener: () => void): void {

@@ -135,6 +135,8 @@ export class Node {
             : options.replication.watch,
         idRoom,
         wake,
+        onCutOff: (partition, isDone) =>
+          clock.soon(() => this.requests.owners.cutOff(partition, isDone)),
       },
     });
     this.#turns = new Turns({

@@ -3,7 +3,7 @@
  * `call`; RESP, which answers in order, `submit`s.
  */
 import { offAbort, onAbort } from "../base/abort.ts";
-import { assert, must } from "../base/assert.ts";
+import { must } from "../base/assert.ts";
 import { checksum } from "../base/checksum.ts";
 import type { Clock } from "../base/clock.ts";
 import { TrubaError, errorTable } from "../base/errors.ts";
@@ -12,10 +12,9 @@ import { type Random, randomHex } from "../base/random.ts";
 import { badRequestId, plainRequestId } from "../machines/once/request-id.ts";
 import { type Operation, makesRoom } from "../machines/operation.ts";
 import type { Outcome } from "../machines/outcome.ts";
-import { type Owner, isDetached } from "../machines/owner.ts";
+import type { Owner } from "../machines/owner.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
 import type { LogClock } from "../partition/log-clock.ts";
-import { disconnected } from "../partition/own-operations.ts";
 import type { PipelineLoad } from "../partition/gather.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { RequestIdRoom } from "../partition/request-id-room.ts";
@@ -25,6 +24,7 @@ import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/reques
 import { Everywhere } from "./everywhere.ts";
 import { kindOf, operationOf, responseOf } from "./request-operation.ts";
 import { readOf, slotOfRequest } from "./request-read.ts";
+import { Owners } from "./owners.ts";
 import { Room } from "./room.ts";
 import { Sweep } from "./sweep.ts";
 import { Takes } from "./takes.ts";
@@ -57,23 +57,22 @@ export interface RequestedNode {
 
 export class Requests {
   readonly takes: Takes;
+  readonly owners: Owners;
   readonly watches: Watches;
   /** For operations; whoever submits one by itself asks it before. */
   readonly room: Room;
   readonly #node: RequestedNode;
-  #connections = 0;
-  /** Connection → partitions on which it may hold something. */
-  readonly #held = new Map<number, Set<number>>();
 
   constructor(node: RequestedNode) {
     this.#node = node;
+    this.owners = new Owners({ node: node.identity.nodeId, run: node.run }, node.copies.partitions);
     this.room = new Room(node.load, () => node.copies.partitions[0]?.admitsOwn === false);
     this.watches = new Watches(node.clock, () => node.copies.partitions);
     this.takes = new Takes({
       clock: node.clock,
       partitions: () => node.copies.partitions,
       submit: (operation, sink, tag) => this.#submit(operation, sink, tag, undefined),
-      holds: (owner, partition) => this.#note(owner, partition),
+      holds: (owner, partition) => this.owners.mayHold(owner, partition),
     });
   }
 
@@ -97,25 +96,18 @@ export class Requests {
   }
 
   /** An owner for a connection that begins. */
-  openOwner(): Owner {
-    return {
-      node: this.#node.identity.nodeId,
-      run: this.#node.run,
-      connection: ++this.#connections,
-    };
+  openOwner(onCutOff?: () => void): Owner {
+    return this.owners.open(onCutOff);
   }
 
   /** The connection has ended: what it holds goes back, behind all its requests. Its takes that wait must have been given up. */
   closeOwner(owner: Owner): void {
-    assert(!isDetached(owner), "what is detached has no owner to close");
-    for (const partition of this.#held.get(owner.connection) ?? [])
-      must(this.#node.copies.partitions[partition]).propose(disconnected(owner));
-    this.#held.delete(owner.connection);
+    this.owners.close(owner);
   }
 
   /** The owner may hold something on this slot from now on. */
   mayHold(owner: Owner, slot: number): void {
-    this.#note(owner, partitionOfSlot(slot, this.#node.copies.partitions.length));
+    this.owners.mayHold(owner, partitionOfSlot(slot, this.#node.copies.partitions.length));
   }
 
   /** Does one request. Rejects with TrubaError, or with the signal's reason. */
@@ -215,7 +207,7 @@ export class Requests {
     const partition = this.#onePartition(operations);
     const requestId = requestIdOf(context);
     if (requests.some((each) => each.verb === "session.new" && each.request.detached !== true))
-      this.#note(context.owner, partition.id);
+      this.owners.mayHold(context.owner, partition.id);
     const group = {
       count: operations.length,
       makesRoom: operations.every(({ code }) => makesRoom(code)),
@@ -255,7 +247,7 @@ export class Requests {
       return undefined;
     }
     if (asked.verb === "session.new" && asked.request.detached !== true)
-      this.#note(
+      this.owners.mayHold(
         context.owner,
         partitionOfSlot(operation.slot, this.#node.copies.partitions.length),
       );
@@ -360,13 +352,6 @@ export class Requests {
     if (released === undefined) return tagOfId(plain);
     const { releasedOnce } = this.#partitionOf(slotOf(Buffer.from(released, "latin1"))).stack;
     return releasedOnce.has(requestId) ? released : tagOfId(plain);
-  }
-
-  #note(owner: Owner, partition: number): void {
-    if (isDetached(owner)) return;
-    const held = this.#held.get(owner.connection);
-    if (held === undefined) this.#held.set(owner.connection, new Set([partition]));
-    else held.add(partition);
   }
 }
 

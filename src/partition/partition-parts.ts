@@ -30,6 +30,8 @@ export interface PartitionParts {
   readonly watch?: NodeWatch | undefined;
   /** The kinds of sessions that the configuration has; absent: those that the state has stay. */
   readonly kinds?: readonly KindSettings[] | undefined;
+  /** The others take this node for dead (`isDone`), or soon will: its clients lose their leases and sessions. */
+  readonly onCutOff?: (partition: number, isDone: boolean) => void;
   /** Asks for a turn of the node: something was gathered. */
   readonly wake: () => void;
 }

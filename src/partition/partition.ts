@@ -364,6 +364,10 @@ export class Partition implements Proposing {
     this.#outbox.look(this.#leadership !== undefined, this.#stamps);
     this.#leaderlessLooks = this.log.reachedTerm > 0 ? 0 : this.#leaderlessLooks + 1;
     if (this.#isLeaderless) this.#gather.refuse(this.#noLeader());
+    const { watch, onCutOff } = this.#parts;
+    // One look may fall into an ordinary election.
+    if (this.#leaderlessLooks === Math.max(2, Math.ceil((watch?.deadAfterLooks ?? Infinity) / 2)))
+      onCutOff?.(this.id, false);
     for (const silent of this.#leadership?.look(this.#writers.living) ?? [])
       this.propose(ended(silent));
   }
@@ -442,6 +446,7 @@ export class Partition implements Proposing {
     this.#writersSeen = this.#writers.changes;
     const before = this.#outbox.writer;
     this.#outbox.noteWriters(this.#writers, this.#stamps);
+    if (before > 0 && this.#outbox.writer === 0) this.#parts.onCutOff?.(this.id, true);
     if (this.#outbox.writer > 0 && this.#outbox.writer !== before)
       this.#own.begin(this.#beginnings());
   }

@@ -268,6 +268,10 @@ export class Raft {
     return this.#copy.transferee;
   }
 
+  get hasElectionTimedOut(): boolean {
+    return this.#copy.electionElapsed >= this.#copy.electionTimeout;
+  }
+
   get electionTimeoutTicks(): number {
     return this.#copy.electionTimeout;
   }

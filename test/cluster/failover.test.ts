@@ -5,8 +5,12 @@ import { limits } from "../../src/base/limits.ts";
 import { type Machine, type Machines, threeNodes } from "./machines.ts";
 
 /** A client of the machine holds a task for an hour. */
-async function lease(world: Machines, { node: { requests } }: Machine): Promise<void> {
-  const context = { owner: requests.openOwner() };
+async function lease(
+  world: Machines,
+  { node: { requests } }: Machine,
+  onCutOff?: () => void,
+): Promise<void> {
+  const context = { owner: requests.openOwner(onCutOff) };
   const queue = "default";
   await world.time.drive(requests.call("queue.push", { queue, payload: Buffer.of(1) }, context));
   await world.time.drive(requests.call("queue.pop", { queue, leaseMs: 3_600_000 }, context));
@@ -79,6 +83,37 @@ suite("cluster: failover", () => {
     await world.pass(8_900);
     assert.equal(leased(a), 1);
     await world.within(2_000, () => leased(a) === 0);
+  });
+
+  test("a node that is cut off tells the holder of a lease before the others hand it out", async () => {
+    const { world, a, c } = await threeNodes();
+    let told = 0;
+    await lease(world, c, () => told++);
+    c.node.requests.openOwner(() => assert.fail("it holds nothing"));
+    for (const host of ["a", "b"]) world.network.partition(host, "c");
+    await world.pass(4_000);
+    assert.equal(told, 0);
+    await world.within(2_500, () => told === 1);
+    assert.equal(leased(a), 1);
+  });
+
+  test("a node that was paused beyond dead-after tells the holder when it goes on", async () => {
+    const { world, a, c } = await threeNodes();
+    let told = 0;
+    await lease(world, c, () => told++);
+    c.clock.pause();
+    await world.within(13_000, () => leased(a) === 0);
+    c.clock.resume();
+    await world.within(1_000, () => told === 1);
+    await c.set("key", "second");
+  });
+
+  test("a node without a vote that is cut off refuses writes, too", async () => {
+    const { world } = await threeNodes();
+    const d = await world.join("d");
+    for (const host of ["a", "b", "c"]) world.network.partition(host, "d");
+    await world.pass(1_100);
+    await assert.rejects(d.set("key", "refused"), { code: "NOQUORUM" });
   });
 
   test("P4: after an orderly stop it returns within a second", async () => {

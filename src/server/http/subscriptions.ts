@@ -87,7 +87,14 @@ class EventSubscription {
     this.#requests = requests;
     this.#output = output;
     this.#event = subscribed.event;
-    this.#owner = requests.openOwner();
+    this.#owner = requests.openOwner(() =>
+      this.end(
+        new TrubaError(
+          "NOCONNECTION",
+          "the node is cut off from its cluster; all that the subscription brought goes back",
+        ),
+      ),
+    );
     this.#lent = Math.min(subscribed.credit, limits.eventWindowCount);
     this.#balance = subscribed.credit - this.#lent;
     try {
