@@ -17,6 +17,8 @@ export const limits = {
   groupMaxOperations: 1_024,
   /** Largest COUNT of SCAN. */
   scanMaxCount: 10_000,
+  /** Keys in the answer of KEYS. */
+  keysMaxCount: 100_000,
 
   // Queues
   /** Longest name of a queue. */
@@ -196,7 +198,7 @@ export const limits = {
 
   // Protocol
   /** Arguments of one RESP command. */
-  respArgumentsMaxCount: 8_192,
+  respArgumentsMaxCount: 32_768,
   /** All bytes of one RESP command; of what is longer the bytes are skipped and the command is refused. */
   respCommandMaxBytes: 8_388_608,
   /** Longest argument of a RESP command: a value and some slack, so that what is a little too long is refused by the command. */
