@@ -48,7 +48,7 @@ const patterns: readonly Pattern[] = [
 ];
 
 /** Verbs by which a line that ends in CRLF is an inline command of RESP. */
-const connectionVerbs = ["PING", "QUIT", "INFO", "ECHO", "HELLO", "COMMAND", "CLIENT"];
+const connectionVerbs = ["AUTH", "PING", "QUIT", "INFO", "ECHO", "HELLO", "COMMAND", "CLIENT"];
 const verbMaxBytes = Math.max(...connectionVerbs.map((verb) => verb.length));
 
 const blank = 0x20;
@@ -65,6 +65,11 @@ export function protocolOf(bytes: Uint8Array): ClientProtocol {
     mayBecome = true;
   }
   return mayBecome ? "more" : lineProtocolOf(bytes);
+}
+
+/** Bytes of the first line if it is an AUTH, which both protocols have; else 0. */
+export function authLineBytes(bytes: Buffer): number {
+  return /^auth /i.test(bytes.toString("latin1", 0, 5)) ? bytes.indexOf(lineFeed) + 1 : 0;
 }
 
 /** `inline`, `line` or `more` for bytes that start like nothing else. */

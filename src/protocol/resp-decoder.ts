@@ -46,6 +46,8 @@ const negative = -3;
 
 /** Digits of a 64-bit number: as many as Redis reads. */
 const lengthMaxDigits = 19;
+/** As in Redis: a larger number of arguments is not RESP. */
+const announcedMaxCount = 2 ** 31 - 1;
 /** No valid `*count\r\n` or `$length\r\n` is longer. */
 const headerMaxBytes = 24;
 /** Offsets kept from one command to the next; a command with more lets go of them. */
@@ -66,6 +68,8 @@ export class RespDecoder {
   tooLargeBytes = 0;
   /** The limit that it broke. */
   tooLargeLimitBytes = 0;
+  /** Its arguments, which may be too many instead. */
+  tooLargeCount = 0;
   #chunk: Buffer = nothing;
   /** Bytes of the chunk that were used. */
   #position = 0;
@@ -202,7 +206,7 @@ export class RespDecoder {
       if (announced === incomplete) return "incomplete";
       this.#at = this.#lengthEnd;
       if (announced === 0 || announced === negative) return "empty";
-      if (announced === malformed || announced > limits.respArgumentsMaxCount) {
+      if (announced === malformed || announced > announcedMaxCount) {
         return this.#fail(respErrors.invalidArgumentsCount);
       }
       this.#expected = announced;
@@ -230,7 +234,11 @@ export class RespDecoder {
         body = length;
         at = this.#lengthEnd;
         const wholeBytes = at + body + 2 - this.#begin;
-        if (body > limits.respArgumentMaxBytes || wholeBytes > limits.respCommandMaxBytes) {
+        if (
+          body > limits.respArgumentMaxBytes ||
+          wholeBytes > limits.respCommandMaxBytes ||
+          count === limits.respArgumentsMaxCount
+        ) {
           this.count = count;
           this.#at = at;
           return this.#startSkipping(bytes, body, wholeBytes);
@@ -297,9 +305,6 @@ export class RespDecoder {
     const split = splitInline(bytes.subarray(this.#begin, end));
     if (split === undefined) return this.#fail(respErrors.inlineUnbalanced);
     if (split.starts.length === 0) return "empty";
-    if (split.starts.length > limits.respArgumentsMaxCount) {
-      return this.#fail(respErrors.inlineTooBig);
-    }
     this.buffer = split.buffer;
     this.count = split.starts.length;
     this.#starts = split.starts;
@@ -312,6 +317,7 @@ export class RespDecoder {
     const end = this.#ends[0] ?? 0;
     const hasName = this.count > 0 && end - start <= nameMaxBytes;
     this.tooLargeName = hasName ? bytes.toString("utf8", start, end) : "";
+    this.tooLargeCount = this.#expected;
     const isArgument = bodyBytes > limits.respArgumentMaxBytes;
     this.tooLargeBytes = isArgument ? bodyBytes : wholeBytes;
     this.tooLargeLimitBytes = isArgument ? limits.respArgumentMaxBytes : limits.respCommandMaxBytes;

@@ -12,7 +12,7 @@ import type {
   Listener,
   Network,
 } from "../base/network.ts";
-import { type ClientProtocol, protocolOf } from "../protocol/first-bytes.ts";
+import { type ClientProtocol, authLineBytes, protocolOf } from "../protocol/first-bytes.ts";
 import type { CommandIndex } from "./command-index.ts";
 import { LineSession } from "./line-session.ts";
 import { RespSession } from "./resp-session.ts";
@@ -37,6 +37,8 @@ interface Client {
   heldBytes: number;
   /** When the first of them came (monotonic ms). */
   firstMs: number;
+  /** It has sent only an inline AUTH: its next request tells the protocol. */
+  isUndecided: boolean;
 }
 
 const sweepEveryMs = 5_000;
@@ -118,6 +120,7 @@ export class ClientPort {
       first: Buffer.alloc(0),
       heldBytes: 0,
       firstMs: 0,
+      isUndecided: false,
     };
     this.#bind(client);
     const { connectionsMaxCount } = this.#context;
@@ -181,8 +184,11 @@ export class ClientPort {
       return;
     }
     this.#context.counters.bytesReceived += chunk.length;
-    if (this.#refused.has(client.connection)) return;
-    if (client.session !== undefined) {
+    if (!this.#refused.has(client.connection)) this.#take(client, chunk);
+  }
+
+  #take(client: Client, chunk: Uint8Array): void {
+    if (client.session !== undefined && !client.isUndecided) {
       this.#feed(client, client.session, chunk);
       return;
     }
@@ -195,7 +201,8 @@ export class ClientPort {
       return;
     }
     client.first = Buffer.alloc(0);
-    this.#begin(client, protocol, first);
+    if (client.isUndecided) this.#serve(client, protocol, first);
+    else this.#begin(client, protocol, first);
   }
 
   #begin(client: Client, protocol: Exclude<ClientProtocol, "more">, first: Buffer): void {
@@ -213,22 +220,9 @@ export class ClientPort {
     switch (protocol) {
       case "resp":
       case "inline":
-      case "line": {
-        const parts = {
-          id: this.#nextId++,
-          context: this.#context,
-          connection,
-          answered: this.#markAnswered,
-        };
-        const session =
-          protocol === "line"
-            ? new LineSession(parts)
-            : new RespSession({ ...parts, commands: this.#commands });
-        client.session = session;
-        this.#context.sessions.set(session.id, session);
-        this.#feed(client, session, first);
+      case "line":
+        this.#serve(client, protocol, first);
         return;
-      }
       case "http":
         // A browser can be made to send such a request to any port: nothing of it must be taken for a command.
         connection.destroy();
@@ -242,6 +236,26 @@ export class ClientPort {
       default:
         protocol satisfies never;
     }
+  }
+
+  #serve(client: Client, protocol: ClientProtocol, first: Buffer): void {
+    const { connection, session: before } = client;
+    const id = before?.id ?? this.#nextId++;
+    const parts = { id, context: this.#context, connection, answered: this.#markAnswered };
+    const session =
+      protocol === "line"
+        ? new LineSession(parts)
+        : (before ?? new RespSession({ ...parts, commands: this.#commands }));
+    if (before !== undefined && before !== session) {
+      session.admission.grant = before.admission.grant;
+      before.closed();
+    }
+    client.session = session;
+    this.#context.sessions.set(id, session);
+    const authBytes = protocol === "inline" && before === undefined ? authLineBytes(first) : 0;
+    if (authBytes > 0) this.#feed(client, session, first.subarray(0, authBytes));
+    client.isUndecided = authBytes > 0 && session.admission.grant !== undefined;
+    if (authBytes < first.length) this.#take(client, first.subarray(authBytes));
   }
 
   /** A link to another node is not counted among the clients, and outlives their stop. */
@@ -336,7 +350,7 @@ export class ClientPort {
       // A session that was paused has let go of bytes since they were counted.
       if (session !== undefined) this.#account(client, session);
       const firstMs = client.first.length > 0 ? client.firstMs : undefined;
-      const since = session === undefined ? firstMs : session.arrivingSinceMs;
+      const since = firstMs ?? session?.arrivingSinceMs;
       if (since === undefined || since > oldestMs) continue;
       this.#context.logger.info(
         { remote: connection.remote.host },

@@ -1,7 +1,7 @@
 /**
  * What a command is, as data: dispatch, help, COMMAND, INFO and the reference page all read it.
  */
-import type { ErrorOutcome, Outcome } from "../machines/outcome.ts";
+import type { ErrorOutcome, Outcome, ValueOutcome } from "../machines/outcome.ts";
 import type { RespWriter } from "../protocol/resp-writer.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
 import type { NeededRole } from "./access.ts";
@@ -93,14 +93,16 @@ export interface WriteCommand extends CommandFacts {
   parse(call: Call, session: Session, context?: WriteContext): Operation | ErrorOutcome;
   /** Of a write that may name no key, and then goes wherever a group goes: the tag that this call names all the same. */
   tagOf?(call: Call): string | undefined;
-  render(outcome: Outcome, reply: RespWriter): void;
+  render(outcome: Outcome, reply: RespWriter, session: Session): void;
 }
 
-/** Becomes an operation for each of its keys, argument 1 and on; answers with how many of them did something. */
+/** Becomes an operation for each of its keys, argument 1 and on. */
 export interface ManyCommand extends CommandFacts {
   readonly kind: "many";
   parse(call: Call, index: number, session: Session): Operation | ErrorOutcome;
-  counts(outcome: Outcome): boolean;
+  /** Its operations are one group, so its keys must be on one partition. */
+  readonly isAtomic: boolean;
+  render(outcomes: readonly Outcome[], reply: RespWriter): void;
 }
 
 /** A request that the log does in its own time, with one operation or several: takes, and what administers queues. Not in MULTI. */
@@ -108,7 +110,7 @@ export interface LogCommand extends CommandFacts {
   readonly kind: "log";
   readonly takesRequestId: boolean;
   prepare(call: Call, session: Session): PreparedRequest | ErrorOutcome;
-  render(outcome: Outcome, reply: RespWriter): void;
+  render(outcome: Outcome, reply: RespWriter, session: Session): void;
 }
 
 /** Holds nothing of the call. */
@@ -124,18 +126,20 @@ export interface PreparedRequest {
   begin(requestId: string | undefined, sink: OutcomeSink, tag: number): (() => void) | undefined;
 }
 
-/** A read that may also stand in MULTI, where it sees what the group did before it. */
+/** A read of records that may also stand in MULTI, where it sees what the group did before it. */
 export interface ReadCommand extends CommandFacts {
   readonly kind: "read";
   run(call: Call, session: Session, reply: RespWriter): void;
-  parse(call: Call, session: Session): Operation | ErrorOutcome;
-  render(outcome: Outcome, reply: RespWriter): void;
+  /** Answers from the records of its keys. */
+  render(records: readonly ValueOutcome[], call: Call, session: Session): void;
 }
 
 /** Changes how the next commands are taken: MULTI, EXEC, DISCARD, REQUEST, FCALL, QUIT, RESET. Runs at once; its answer keeps its place. */
 export interface ControlCommand extends CommandFacts {
   readonly kind: "control";
   control(call: Call, session: Session): void;
+  /** Inside MULTI this is queued in its place. */
+  readonly queued?: PlainCommand;
 }
 
 export type Command =
@@ -145,6 +149,10 @@ export type Command =
   | LogCommand
   | ReadCommand
   | ControlCommand;
+
+export function keysCount({ keys: [first, last, step] }: CommandFacts, call: Call): number {
+  return first === 0 ? 0 : Math.floor(((last > 0 ? last : call.count + last) - first) / step) + 1;
+}
 
 /** Narrows what a parse gave. */
 export function isRefused(

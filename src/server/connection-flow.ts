@@ -56,6 +56,7 @@ export class ConnectionFlow implements Reader {
   #marked = false;
   #flushingSoon = false;
   #paused = false;
+  #inputEnded = false;
   #ending = false;
   #ended = false;
   #closed = false;
@@ -99,6 +100,7 @@ export class ConnectionFlow implements Reader {
         this.#pause();
       }
     }
+    if (this.#inputEnded && !this.#paused) this.#ending = true;
     this.#trackArrival();
     if (this.queue.length === 0 || this.#ending) this.flush();
     else if (this.#output.bufferedBytes > 0) this.mark();
@@ -212,6 +214,9 @@ export class ConnectionFlow implements Reader {
 
   /** The client will send no more: what it asked is answered, then the connection is closed. */
   inputEnded(): void {
+    this.#inputEnded = true;
+    // Requests that have arrived behind a held one are still to be taken.
+    if (this.#paused) return;
     this.#ending = true;
     if (this.queue.length === 0) this.flush();
   }

@@ -5,7 +5,7 @@
 import type { ErrorOutcome } from "../machines/outcome.ts";
 import { slotOf } from "../placement/slots.ts";
 import { type Call, CopiedCall } from "./call.ts";
-import type { PlainCommand, ReadCommand } from "./command.ts";
+import { type PlainCommand, type ReadCommand, keysCount } from "./command.ts";
 import type { ConnectionFlow } from "./connection-flow.ts";
 import { findRecord } from "./record-read.ts";
 import type { ReadScope, RequestOrder } from "./request-order.ts";
@@ -57,7 +57,7 @@ export class ReadRequests {
     if (command.kind === "plain" && command.finds !== undefined)
       return command.finds(call, session);
     const [first] = command.keys;
-    for (let i = first; i > 0 && i <= lastKeyOf(command, call); i++) {
+    for (let i = first; i < first + keysCount(command, call); i++) {
       const found = findRecord(call, i, session.context);
       if (found.failure === undefined && found.address === 0) return false;
     }
@@ -68,14 +68,10 @@ export class ReadRequests {
   #scopeOf(command: Read, call: Call): ReadScope | undefined {
     if (!command.flags.includes("readonly")) return undefined;
     const [first] = command.keys;
-    if (first === 0 || lastKeyOf(command, call) !== first) return "all";
+    if (keysCount(command, call) !== 1) return "all";
     if (command.group !== "records") return slotOf(call.buffer, call.start(first), call.end(first));
     const { key } = this.#session.context;
     const failed = key.parse(call.buffer, call.start(first), call.end(first));
     return failed === undefined ? key.slot : undefined;
   }
-}
-
-function lastKeyOf({ keys: [, last] }: Read, call: Call): number {
-  return last > 0 ? last : call.count + last;
 }

@@ -14,6 +14,7 @@ import {
   encodeRecordExpire,
   encodeRecordGet,
   encodeRecordSet,
+  flagXx,
   plainSet,
 } from "../machines/records/record-encoding.ts";
 import { type ErrorOutcome, errorOutcome } from "../machines/outcome.ts";
@@ -25,7 +26,7 @@ import { RecordKeyParser } from "../machines/records/record-key.ts";
 type Condition = SetOptions["condition"];
 
 const emptyBuffer = Buffer.alloc(0);
-const persistent: Expiry = { ms: undefined, isMoment: false, condition: "xx" };
+export const persistent: Expiry = { ms: undefined, isMoment: false, flags: flagXx };
 
 export class RecordOperation implements Operation {
   code: number = operationCodes.recordSet;
@@ -99,11 +100,11 @@ export class RecordOperation implements Operation {
     return this.#options.answersOld === true;
   }
 
-  /** Takes key and value of a SET at these arguments, with these options. */
-  parseSetWith(call: Call, value: number, options: SetOptions): ErrorOutcome | undefined {
+  /** Takes key and value of a SET, the key at argument `key`, with these options. */
+  parseSetWith(call: Call, value: number, options: SetOptions, key = 1): ErrorOutcome | undefined {
     this.#options = options;
     return (
-      this.parseKey(call, 1, operationCodes.recordSet) ??
+      this.parseKey(call, key, operationCodes.recordSet) ??
       this.#takeValue(call.buffer, call.start(value), call.end(value))
     );
   }
@@ -162,6 +163,7 @@ export class RecordOperation implements Operation {
     }
     let condition: Condition = "none";
     let version = 0;
+    let equalTo: Buffer | undefined;
     let expiryMs = 0;
     let isMoment = false;
     let keepsExpiry = false;
@@ -171,12 +173,15 @@ export class RecordOperation implements Operation {
       if (next !== "none") {
         if (condition !== "none") return syntaxError;
         condition = next;
-        if (next !== "version") continue;
-        const number = ++i < call.count ? integerOf(call, i) : undefined;
+        if (next === "nx" || next === "xx") continue;
+        if (++i === call.count) return syntaxError;
+        if (next === "equal") {
+          equalTo = call.buffer.subarray(call.start(i), call.end(i));
+          continue;
+        }
+        const number = integerOf(call, i);
         if (number === undefined || number < 0)
-          return i < call.count
-            ? badNumber("IFVERSION", call, i, "0 to 9007199254740991")
-            : syntaxError;
+          return badNumber("IFVERSION", call, i, "0 to 9007199254740991");
         version = number;
         continue;
       }
@@ -196,9 +201,9 @@ export class RecordOperation implements Operation {
       expiryMs = ms;
       isMoment = unit.isMoment;
     }
-    if (answersOld && condition !== "none")
-      return errorOutcome("BADVALUE", "GET does not go with NX, XX or IFVERSION");
-    this.#options = { condition, version, expiryMs, isMoment, keepsExpiry, answersOld };
+    if (answersOld && condition === "version")
+      return errorOutcome("BADVALUE", "GET does not go with IFVERSION");
+    this.#options = { condition, version, equalTo, expiryMs, isMoment, keepsExpiry, answersOld };
     return undefined;
   }
 }
@@ -211,7 +216,7 @@ export interface ExpiryUnit {
   readonly isMoment: boolean;
 }
 
-const expiryUnits: readonly ExpiryUnit[] = [
+export const expiryUnits: readonly ExpiryUnit[] = [
   { name: "EX", ms: 1_000, isMoment: false },
   { name: "PX", ms: 1, isMoment: false },
   { name: "EXAT", ms: 1_000, isMoment: true },
@@ -235,6 +240,7 @@ export function expiryMsAt(
 function conditionAt(call: Call, index: number): Condition {
   if (isWord(call, index, "NX")) return "nx";
   if (isWord(call, index, "XX")) return "xx";
+  if (isWord(call, index, "IFEQ")) return "equal";
   return isWord(call, index, "IFVERSION") ? "version" : "none";
 }
 

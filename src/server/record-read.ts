@@ -1,4 +1,4 @@
-/** Reading a record where it lies: on one node what is applied is all that was acknowledged, so the state itself is the linearizable answer. */
+/** Finds a record in this node's copy. The caller takes the barrier. */
 import type { Records } from "../machines/records/records.ts";
 import type { ErrorOutcome } from "../machines/outcome.ts";
 import type { Call } from "./call.ts";

@@ -22,10 +22,7 @@ export class RequestOrder {
 
   /** A write to a slot goes out; `waiting` = answers that are waited for already. */
   write(slot: number, waiting: number): void {
-    this.writeOn(partitionOfSlot(slot, this.#partitions), waiting);
-  }
-
-  writeOn(partition: number, waiting: number): void {
+    const partition = partitionOfSlot(slot, this.#partitions);
     if (waiting === 0) this.#writesOn = partition;
     else if (this.#writesOn !== partition) this.#writesOn = "several";
   }

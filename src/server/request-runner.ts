@@ -1,10 +1,9 @@
 /**
- * Does the requests of one RESP connection: finds the command, gives writes to their partitions, lets reads run in their turn, keeps the open group.
+ * Does the requests of one RESP connection: finds the command, gives writes to their partitions, lets reads run in their turn.
  */
-import { must } from "../base/assert.ts";
 import { type ErrorOutcome, type Outcome, errorOutcome } from "../machines/outcome.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
-import { type Call, CopiedCall, isWord, quoted, withoutRequestId } from "./call.ts";
+import { type Call, CopiedCall, isWord, withoutRequestId } from "./call.ts";
 import type { CommandIndex } from "./command-index.ts";
 import type { ConnectionFlow } from "./connection-flow.ts";
 import {
@@ -13,6 +12,7 @@ import {
   type ManyCommand,
   type WriteCommand,
   isRefused,
+  keysCount,
   neededRole,
 } from "./command.ts";
 import { LogRequests } from "./log-requests.ts";
@@ -23,7 +23,8 @@ import { checkRequestId } from "./request-id.ts";
 import { RequestOrder } from "./request-order.ts";
 import type { ServerContext } from "./server-context.ts";
 import { type Session, writeError } from "./session.ts";
-import { Transaction } from "./transaction.ts";
+import { Transactions } from "./transactions.ts";
+import { unknownCommand } from "./unknown-command.ts";
 
 interface RequestRunnerParts {
   readonly session: Session;
@@ -32,6 +33,7 @@ interface RequestRunnerParts {
 }
 
 export class RequestRunner {
+  readonly transactions: Transactions;
   readonly #session: Session;
   readonly #context: ServerContext;
   readonly #commands: CommandIndex;
@@ -40,7 +42,6 @@ export class RequestRunner {
   readonly #order: RequestOrder;
   readonly #log: LogRequests;
   readonly #reads: ReadRequests;
-  #transaction: Transaction | undefined;
   #rendered: WriteCommand | LogCommand | undefined;
   #render: Render = () => {};
 
@@ -53,27 +54,19 @@ export class RequestRunner {
     this.#order = new RequestOrder(session.context.node.partitions.length);
     this.#log = new LogRequests(flow, this.#order);
     this.#reads = new ReadRequests(session, flow, this.#order);
-  }
-
-  get inTransaction(): boolean {
-    return this.#transaction !== undefined;
-  }
-
-  /** Commands that MULTI has queued. */
-  get queuedBytes(): number {
-    return this.#transaction?.bytes ?? 0;
+    this.transactions = new Transactions(session, flow, this.#order);
   }
 
   dispatch(call: Call): void {
     const command = this.#commands.find(call);
     if (!this.#isAllowed(command, call)) return;
     if (command === undefined) {
-      this.refuse(errorOutcome("ERR", `unknown command ${quoted(call, 0)}`));
+      this.transactions.reject(unknownCommand(call));
       return;
     }
     this.#session.lastCommand = command.name;
     if (command.arity > 0 ? call.count !== command.arity : call.count < -command.arity) {
-      this.refuse(
+      this.transactions.reject(
         errorOutcome(
           "ERR",
           `wrong number of arguments for '${command.name.toLowerCase()}' command`,
@@ -90,11 +83,15 @@ export class RequestRunner {
   }
 
   #take(command: Command, call: Call): void {
-    if (this.#transaction !== undefined && command.flags.includes("no_multi"))
-      this.refuse(notInGroup(command));
-    else if (command.kind === "control") command.control(call, this.#session);
-    else if (this.#transaction !== undefined) this.#queueCommand(command, call, this.#transaction);
-    else this.#run(command, call);
+    if (command.kind !== "control") {
+      if (this.transactions.isOpen) this.transactions.queue(command, call);
+      else this.#run(command, call);
+    } else if (
+      this.transactions.isOpen &&
+      (command.queued !== undefined || command.flags.includes("no_multi"))
+    )
+      this.transactions.queue(command.queued ?? command, call);
+    else command.control(call, this.#session);
   }
 
   #run(command: Exclude<Command, { kind: "control" }>, call: Call): void {
@@ -116,7 +113,7 @@ export class RequestRunner {
 
   /** The connection is gone: nothing is waited for, and a group that was not executed is forgotten. */
   close(): void {
-    this.#transaction = undefined;
+    this.transactions.forget();
     this.#log.giveUp();
   }
 
@@ -125,96 +122,16 @@ export class RequestRunner {
     this.#log.inputEnded();
   }
 
-  /** Refuses a request; inside MULTI, EXEC will refuse too. */
-  refuse(failed: ErrorOutcome): void {
-    if (this.#transaction !== undefined) this.#transaction.broken = true;
-    this.#session.refuse(failed);
-  }
-
   /** Something is under way of which no one knows which partitions it needs. */
   beginElsewhere(): void {
     this.#order.writeAnywhere();
-  }
-
-  forgetTransaction(): void {
-    this.#transaction = undefined;
-  }
-
-  beginTransaction(): void {
-    if (this.#transaction !== undefined) {
-      this.#session.refuse(errorOutcome("ERR", "MULTI calls can not be nested"));
-      return;
-    }
-    this.#transaction = new Transaction(this.#context.node.partitions.length);
-    this.#session.answer((reply) => reply.ok());
-  }
-
-  queueRequestId(call: Call): void {
-    const transaction = this.#transaction;
-    const failed =
-      transaction === undefined
-        ? errorOutcome(
-            "ERR",
-            "REQUEST stands behind a write, or as a command of its own inside MULTI",
-          )
-        : transaction.requestId !== undefined
-          ? errorOutcome("ERR", "a group has one request id")
-          : checkRequestId(call.buffer.subarray(call.start(1), call.end(1)));
-    if (failed !== undefined) {
-      this.refuse(failed);
-      return;
-    }
-    transaction?.setRequestId(call);
-    this.#session.answer((reply) => reply.simple("QUEUED"));
-  }
-
-  discardTransaction(): void {
-    if (this.#transaction === undefined) {
-      this.#session.refuse(errorOutcome("ERR", "DISCARD without MULTI"));
-      return;
-    }
-    this.#transaction = undefined;
-    this.#session.answer((reply) => reply.ok());
-  }
-
-  executeTransaction(): void {
-    const transaction = this.#transaction;
-    this.#transaction = undefined;
-    if (transaction === undefined) {
-      this.#session.refuse(errorOutcome("ERR", "EXEC without MULTI"));
-      return;
-    }
-    if (transaction.broken) {
-      this.#session.refuse(
-        errorOutcome("EXECABORT", "Transaction discarded because of previous errors."),
-      );
-      return;
-    }
-    if (transaction.operations === 0) {
-      this.#session.answer((reply) => transaction.render([], reply));
-      return;
-    }
-    if (this.#order.holds("all") || !this.#flow.admits()) {
-      this.#hold(() => {
-        this.#transaction = transaction;
-        this.executeTransaction();
-      });
-      return;
-    }
-    const { node } = this.#context;
-    const requestId = transaction.requestId?.toString("latin1");
-    const index = transaction.place(() => node.requests.newTag({ requestId }));
-    this.#order.writeOn(index, this.#queue.length);
-    const tag = this.#queue.expect((outcome) => this.#renderGroup(transaction, outcome));
-    const group = transaction.group(this.#session);
-    must(node.partitions[index]).submitGroup(group, this.#queue, tag, transaction.requestId);
   }
 
   /** The one place where it is seen what a connection may do. */
   #isAllowed(command: Command | undefined, call: Call): boolean {
     const { admission } = this.#session;
     const failed = admission.refusalOf(neededRole(command, call), command?.name ?? "");
-    if (failed !== undefined) this.refuse(failed);
+    if (failed !== undefined) this.transactions.reject(failed);
     if (admission.exhausted) this.#session.closeAfterAnswers();
     return failed === undefined;
   }
@@ -224,7 +141,7 @@ export class RequestRunner {
     const bare = requestId === undefined ? call : withoutRequestId(call);
     const failed = requestId === undefined ? undefined : checkRequestId(requestId);
     const prepared = failed ?? command.prepare(bare, this.#session);
-    if (isRefused(prepared)) this.refuse(prepared);
+    if (isRefused(prepared)) this.transactions.reject(prepared);
     else this.#log.take(prepared, requestId?.toString("latin1"), this.#renderOf(command));
   }
 
@@ -239,7 +156,7 @@ export class RequestRunner {
       requestId === undefined
         ? command.parse(call, this.#session)
         : this.#parseWithId(command, call, requestId);
-    if (isRefused(parsed)) this.refuse(parsed);
+    if (isRefused(parsed)) this.transactions.reject(parsed);
     else if (this.#order.holds(parsed.slot)) {
       const copy = new CopiedCall(call);
       this.#hold(() => this.#write(command, copy));
@@ -259,8 +176,8 @@ export class RequestRunner {
 
   /** The id of what is written now. */
   #idToRemember(command: Command, call: Call): Buffer | undefined {
-    if (this.#transaction === undefined) return this.#requestIdOf(call, command);
-    return command.name === "EXEC" ? this.#transaction.requestId : undefined;
+    if (!this.transactions.isOpen) return this.#requestIdOf(call, command);
+    return command.name === "EXEC" ? this.transactions.requestId : undefined;
   }
 
   /** The id in a trailing `REQUEST id`. */
@@ -270,21 +187,23 @@ export class RequestRunner {
     return Buffer.from(call.buffer.subarray(call.start(bare + 1), call.end(bare + 1)));
   }
 
-  /** Each key is an operation of its own; the answer counts those that did something. The first error, if any, is the answer. */
+  /** Each key is an operation of its own. The first error, if any, is the answer. */
   #writeMany(command: ManyCommand, call: Call): void {
-    const keys = call.count - 1;
-    if (this.#requestIdOf(call, command) !== undefined && keys !== 3) {
-      this.refuse(errorOutcome("ERR", "a request id goes with one key; put several into MULTI"));
-      return;
-    }
-    const requestId = keys === 3 ? this.#requestIdOf(call, command) : undefined;
+    const requestId = this.#requestIdOf(call, command);
+    const bare = requestId === undefined ? call : withoutRequestId(call);
+    const count = keysCount(command, bare);
     const failed = requestId === undefined ? undefined : checkRequestId(requestId);
-    const count = requestId === undefined ? keys : 1;
+    if (failed !== undefined) return this.transactions.reject(failed);
+    if (command.isAtomic) return this.transactions.executeOne(command, bare, requestId);
+    if (requestId !== undefined && count > 1)
+      return this.transactions.reject(
+        errorOutcome("ERR", "a request id goes with one key; put several into MULTI"),
+      );
     let slot = 0;
     for (let i = 1; i <= count; i++) {
-      const parsed = failed ?? command.parse(call, i, this.#session);
+      const parsed = command.parse(call, i, this.#session);
       if (isRefused(parsed)) {
-        this.refuse(parsed);
+        this.transactions.reject(parsed);
         return;
       }
       slot = parsed.slot;
@@ -304,7 +223,7 @@ export class RequestRunner {
     const outcomes: Outcome[] = [];
     const tag = this.#queue.expect((outcome) => {
       if (outcome.kind === "error") writeError(this.#session.reply, outcome);
-      else this.#session.reply.integer(outcomes.filter((each) => command.counts(each)).length);
+      else command.render(outcomes, this.#session.reply);
     });
     const collect: OutcomeSink = {
       settle: (_, outcome) => {
@@ -320,46 +239,15 @@ export class RequestRunner {
     }
   }
 
-  #queueCommand(
-    command: Exclude<Command, { kind: "control" }>,
-    call: Call,
-    transaction: Transaction,
-  ): void {
-    const failed =
-      command.kind === "plain" || command.kind === "log"
-        ? notInGroup(command)
-        : transaction.queue(command, call, this.#session);
-    if (failed !== undefined) this.refuse(failed);
-    else this.#session.answer((reply) => reply.simple("QUEUED"));
-  }
-
   /** Clients mostly repeat a command, so what renders the last one is kept: no closure for each write. */
   #renderOf(command: WriteCommand | LogCommand): Render {
     if (this.#rendered !== command) {
       this.#rendered = command;
       this.#render = (outcome) => {
         if (outcome.kind === "error") writeError(this.#session.reply, outcome);
-        else command.render(outcome, this.#session.reply);
+        else command.render(outcome, this.#session.reply, this.#session);
       };
     }
     return this.#render;
   }
-
-  #renderGroup(transaction: Transaction, outcome: Outcome): void {
-    const { reply } = this.#session;
-    if (outcome.kind === "group") transaction.render(outcome.outcomes, reply);
-    else if (outcome.kind === "aborted") {
-      const why = `${outcome.code} ${outcome.index} ${outcome.text}`;
-      writeError(reply, errorOutcome("EXECABORT", why));
-    } else if (outcome.kind === "error") writeError(reply, outcome);
-    else writeError(reply, errorOutcome("ERR", `a group has no outcome ${outcome.kind}`));
-  }
-}
-
-function notInGroup({ name, group }: Command): ErrorOutcome {
-  const why =
-    group === "documents"
-      ? ": documents are on no partition and take no part in atomic groups"
-      : "";
-  return errorOutcome("ERR", `${name} is not allowed inside MULTI${why}`);
 }

@@ -4,7 +4,7 @@
 import { unreachable } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
 import type { Address, Connection } from "../base/network.ts";
-import { type ErrorOutcome, done, errorOutcome } from "../machines/outcome.ts";
+import { type ErrorOutcome, done, errorOutcome, outcomeOf } from "../machines/outcome.ts";
 import type { Owner } from "../machines/owner.ts";
 import { RespDecoder } from "../protocol/resp-decoder.ts";
 import type { RespWriter } from "../protocol/resp-writer.ts";
@@ -17,6 +17,7 @@ import { RequestRunner } from "./request-runner.ts";
 import type { ServerContext } from "./server-context.ts";
 import { type Session, writeError } from "./session.ts";
 import { Subscriptions } from "./subscriptions.ts";
+import type { Transactions } from "./transactions.ts";
 
 export class RespSession implements Session {
   readonly protocol = "resp";
@@ -27,6 +28,7 @@ export class RespSession implements Session {
   readonly connectedMs: number;
   readonly admission: Admission;
   readonly subscriptions: Subscriptions;
+  readonly transactions: Transactions;
   name = "";
   libraryName = "";
   libraryVersion = "";
@@ -76,6 +78,7 @@ export class RespSession implements Session {
       commands: parts.commands,
       flow: this.#flow,
     });
+    this.transactions = this.#runner.transactions;
   }
 
   get owner(): Owner {
@@ -88,13 +91,9 @@ export class RespSession implements Session {
     return this.#gone.signal;
   }
 
-  get inTransaction(): boolean {
-    return this.#runner.inTransaction;
-  }
-
   /** Whether it holds a part of something; one that waits with all that came at once, and is not read, does not count. */
   get holds(): boolean {
-    return this.#flow.arrivingSinceMs !== undefined || this.#runner.queuedBytes > 0;
+    return this.#flow.arrivingSinceMs !== undefined || this.transactions.heldBytes > 0;
   }
 
   get respVersion(): 2 | 3 {
@@ -102,7 +101,7 @@ export class RespSession implements Session {
   }
 
   get heldBytes(): number {
-    return this.#decoder.heldBytes + this.#runner.queuedBytes;
+    return this.#decoder.heldBytes + this.transactions.heldBytes;
   }
 
   /** When the request that is arriving began, or when the client should have closed (monotonic ms); `undefined` between requests. */
@@ -150,7 +149,7 @@ export class RespSession implements Session {
   }
 
   reject(failed: ErrorOutcome): void {
-    this.#runner.refuse(failed);
+    this.transactions.reject(failed);
   }
 
   answer(write: (reply: RespWriter) => void): void {
@@ -188,6 +187,18 @@ export class RespSession implements Session {
     );
   }
 
+  answerAlone(work: () => Promise<(reply: RespWriter) => void>): void {
+    let isDone = false;
+    this.#flow.hold({ ready: () => isDone, take: () => {} });
+    this.answerInTurn((answer) => {
+      const end: typeof answer = (write) => {
+        isDone = true;
+        answer(write);
+      };
+      work().then(end, (error) => end((reply) => writeError(reply, outcomeOf(error))));
+    });
+  }
+
   quit(): void {
     this.answer((reply) => reply.ok());
     this.closeAfterAnswers();
@@ -200,7 +211,7 @@ export class RespSession implements Session {
 
   reset(): void {
     this.subscriptions.closeAll();
-    this.#runner.forgetTransaction();
+    this.transactions.forget();
     this.admission.reset();
     this.name = "";
     this.readsLocally = false;
@@ -214,22 +225,6 @@ export class RespSession implements Session {
     this.#runner.dispatch(call);
   }
 
-  beginTransaction(): void {
-    this.#runner.beginTransaction();
-  }
-
-  queueRequestId(call: Call): void {
-    this.#runner.queueRequestId(call);
-  }
-
-  executeTransaction(): void {
-    this.#runner.executeTransaction();
-  }
-
-  discardTransaction(): void {
-    this.#runner.discardTransaction();
-  }
-
   #takeNext(): boolean {
     const event = this.#decoder.next();
     switch (event) {
@@ -238,12 +233,7 @@ export class RespSession implements Session {
         this.#runner.dispatch(this.#decoder);
         return true;
       case "toolarge":
-        this.#runner.refuse(
-          errorOutcome(
-            "TOOLARGE",
-            `the command is ${this.#decoder.tooLargeBytes} bytes; a value may be ${limits.valueMaxBytes}`,
-          ),
-        );
+        this.reject(tooLarge(this.#decoder));
         return true;
       case "error":
         this.refuse(errorOutcome("ERR", this.#decoder.errorText));
@@ -255,4 +245,16 @@ export class RespSession implements Session {
         return unreachable(event);
     }
   }
+}
+
+function tooLarge({ tooLargeBytes, tooLargeCount, tooLargeLimitBytes }: RespDecoder): ErrorOutcome {
+  const { respArgumentsMaxCount, respCommandMaxBytes, valueMaxBytes } = limits;
+  if (tooLargeCount > respArgumentsMaxCount) {
+    const text = `the command has ${tooLargeCount} arguments; the limit is ${respArgumentsMaxCount}`;
+    return errorOutcome("TOOLARGE", text);
+  }
+  const whole =
+    tooLargeLimitBytes === respCommandMaxBytes ? `, a command ${respCommandMaxBytes}` : "";
+  const text = `the command is ${tooLargeBytes} bytes; a value may be ${valueMaxBytes}${whole}`;
+  return errorOutcome("TOOLARGE", text);
 }

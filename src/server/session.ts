@@ -6,6 +6,18 @@ import type { Call } from "./call.ts";
 import type { ListedSession, ServerContext } from "./server-context.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 
+/** The commands of transactions. All but `unwatch` answer, at their place. */
+export interface TransactionControl {
+  /** Whether MULTI is open. */
+  readonly isOpen: boolean;
+  watch(call: Call): void;
+  unwatch(): void;
+  begin(): void;
+  queueRequestId(call: Call): void;
+  execute(): void;
+  discard(): void;
+}
+
 export interface Session extends ListedSession {
   readonly context: ServerContext;
   /** Where commands that run in turn write their answer. */
@@ -15,13 +27,7 @@ export interface Session extends ListedSession {
   readonly subscriptions: Subscriptions;
   /** READONLY: reads take no barrier unless they find nothing. */
   readsLocally: boolean;
-  /** Whether MULTI is open. */
-  readonly inTransaction: boolean;
-  /** The transaction's own verbs. Their answers keep their place. */
-  beginTransaction(): void;
-  queueRequestId(call: Call): void;
-  executeTransaction(): void;
-  discardTransaction(): void;
+  readonly transactions: TransactionControl;
   /** Takes a call as if it had come by itself: what FCALL stands for. */
   dispatch(call: Call): void;
   /** Answers an error at its place. */
@@ -36,6 +42,11 @@ export interface Session extends ListedSession {
   readonly hasTurns: boolean;
   /** As {@link answerLater}, but begins when everything before it is answered. */
   answerInTurn(begin: (answer: (write: (reply: RespWriter) => void) => void) => void): void;
+  /**
+   * Begins `work` when everything before it is answered, and takes no request until it has ended.
+   * It resolves with the writer of its answer, or rejects with a TrubaError.
+   */
+  answerAlone(work: () => Promise<(reply: RespWriter) => void>): void;
   /** Aborted when the connection is over. */
   readonly gone: AbortSignal;
   /** Answers +OK at its place, then closes. */

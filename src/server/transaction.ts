@@ -1,22 +1,30 @@
 /** The commands between MULTI and EXEC: checked as they come, encoded as one group at EXEC. */
 import { must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
-import { type Operation, type OperationGroup, makesRoom } from "../machines/operation.ts";
-import { type ErrorOutcome, type Outcome, errorOutcome } from "../machines/outcome.ts";
+import {
+  type Operation,
+  type OperationGroup,
+  makesRoom,
+  operationCodes,
+} from "../machines/operation.ts";
+import {
+  type AbortedOutcome,
+  type ErrorOutcome,
+  type Outcome,
+  errorOutcome,
+} from "../machines/outcome.ts";
 import { partitionOfSlot, slotOf } from "../placement/slots.ts";
 import { tagOfKey, tagOfRecordKey } from "../placement/tags.ts";
-import type { RespWriter } from "../protocol/resp-writer.ts";
 import { type Call, CopiedCall, textOf } from "./call.ts";
-import {
-  type ManyCommand,
-  type ReadCommand,
-  type WriteCommand,
-  type WriteContext,
-  isRefused,
-} from "./command.ts";
-import type { Session } from "./session.ts";
+import { type Command, type WriteContext, isRefused, keysCount } from "./command.ts";
+import { type Session, writeError } from "./session.ts";
 
-export type Queueable = WriteCommand | ManyCommand | ReadCommand;
+export type Queueable = Exclude<Command, { kind: "control" | "log" }>;
+
+/** A watched record: the check of its version, and a tag of its slot. */
+export interface Watch extends Operation {
+  readonly tag: string | undefined;
+}
 
 interface Queued {
   /** `undefined` stands for the request id, which is queued like a command. */
@@ -25,138 +33,154 @@ interface Queued {
   readonly operations: number;
 }
 
-export class Transaction {
-  readonly #queued: Queued[] = [];
-  readonly #partitions: number;
-  #partition: number | undefined;
-  /** A tag of one of its keys: that of what names no key. */
-  #tag: string | undefined;
-  #operations = 0;
-  #bytes = 0;
+const crossSlot = errorOutcome(
+  "CROSSSLOT",
+  "the keys of a group must be on one partition; give them one {tag}",
+);
+
+export class Transaction implements OperationGroup {
   requestId: Buffer | undefined;
-  /** All of it is done on a full disk too. */
-  makesRoom = true;
-  /** A command was refused while queueing: EXEC will not run. */
-  broken = false;
-
-  /** `partitions`: how many the node has. */
-  constructor(partitions: number) {
-    this.#partitions = partitions;
-  }
-
-  get operations(): number {
-    return this.#operations;
-  }
-
+  /** Its operations, the checks of watched records included. */
+  count: number;
   /** Of the commands that it keeps. */
-  get bytes(): number {
-    return this.#bytes;
+  bytes = 0;
+  makesRoom = true;
+  /** The first refusal while queueing: EXEC will not run. */
+  failure: ErrorOutcome | undefined;
+  readonly #session: Session;
+  readonly #watches: readonly Watch[];
+  readonly #queued: Queued[] = [];
+  #slot: number | undefined;
+  /** A tag of one of its keys, for operations that name no key. */
+  #tag: string | undefined;
+
+  constructor(session: Session, watches: readonly Watch[] = []) {
+    this.#session = session;
+    this.#watches = watches;
+    this.count = watches.length;
+    for (const { slot, tag } of watches) this.failure ??= this.#placeAt(slot, tag);
   }
 
-  /** Checks a command and keeps a copy of it. A failure breaks the transaction. */
-  queue(command: Queueable, call: Call, session: Session): ErrorOutcome | undefined {
-    const failed = this.#check(command, call, session);
-    if (failed !== undefined) this.broken = true;
-    return failed;
+  /** Checks a command and keeps a copy of it. */
+  queue(command: Queueable, call: Call): ErrorOutcome | undefined {
+    const operations = command.kind === "write" ? 1 : keysCount(command, call);
+    const commands = this.#queued.length + (this.requestId === undefined ? 1 : 0);
+    if (Math.max(this.count + operations, commands) > limits.groupMaxOperations) {
+      const text = `the group has more than ${limits.groupMaxOperations} operations`;
+      return errorOutcome("TOOLARGE", text);
+    }
+    for (let i = 0; i < operations; i++) {
+      const parsed = this.#parse(command, call, i, {});
+      if (isRefused(parsed)) return parsed;
+      this.makesRoom &&= makesRoom(parsed.code);
+      const tag = tagOf(command, call, i);
+      if (tag === undefined && command.keys[0] === 0) continue;
+      const failed = this.#placeAt(parsed.slot, tag);
+      if (failed !== undefined) return failed;
+    }
+    const copy = new CopiedCall(call);
+    this.bytes += copy.buffer.length;
+    if (this.bytes > limits.multiMaxBytes)
+      return errorOutcome("TOOLARGE", `the group is more than ${limits.multiMaxBytes} bytes`);
+    this.count += operations;
+    this.#queued.push({ command, call: copy, operations });
+    return undefined;
   }
 
-  setRequestId(call: Call): void {
+  queueRequestId(call: Call): void {
     const copy = new CopiedCall(call);
     this.#queued.push({ command: undefined, call: copy, operations: 0 });
-    this.requestId = Buffer.from(copy.buffer.subarray(copy.start(1), copy.end(1)));
+    this.requestId = copy.buffer.subarray(copy.start(1), copy.end(1));
   }
 
-  /** The partition of all of it. If nothing in it names a key, `newTag` decides. */
-  place(newTag: () => string): number {
-    this.#tag ??= newTag();
-    this.#partition ??= partitionOfSlot(slotOf(Buffer.from(this.#tag, "utf8")), this.#partitions);
-    return this.#partition;
+  /** A slot of its partition. If nothing in it names a key, a new tag decides. */
+  place(): number {
+    const requestId = this.requestId?.toString("latin1");
+    this.#tag ??= this.#session.context.node.requests.newTag({ requestId });
+    this.#slot ??= slotOf(Buffer.from(this.#tag, "utf8"));
+    return this.#slot;
   }
 
-  /** What goes to the partition; it must have been placed. */
-  group(session: Session): OperationGroup {
-    return {
-      count: this.#operations,
-      makesRoom: this.makesRoom,
-      operations: () => this.#parsed(session),
-    };
-  }
-
-  *#parsed(session: Session): Iterable<Operation> {
+  /** It must have been placed. */
+  *operations(): Iterable<Operation> {
+    yield* this.#watches;
     const context = { tag: must(this.#tag) };
     for (const { command, call, operations } of this.#queued) {
       for (let i = 0; i < operations; i++) {
-        const parsed = parseOne(must(command), call, i, { session, context });
+        const parsed = this.#parse(must(command), call, i, context);
         if (isRefused(parsed)) throw new Error(`a queued command became invalid: ${parsed.text}`);
         yield parsed;
       }
     }
   }
 
-  /** EXEC's answer: one element for each queued command. */
-  render(outcomes: readonly Outcome[], reply: RespWriter): void {
-    reply.array(this.#queued.length);
-    let at = 0;
-    for (const { command, operations } of this.#queued) {
-      if (command === undefined) reply.ok();
-      else if (command.kind === "many") {
-        const slice = outcomes.slice(at, at + operations);
-        reply.integer(slice.filter((outcome) => command.counts(outcome)).length);
-      } else command.render(must(outcomes[at]), reply);
+  /** Writes the answer of EXEC; without `asArray` that of its only command. */
+  render(outcome: Outcome, asArray: boolean): void {
+    const session = this.#session;
+    const { reply } = session;
+    if (outcome.kind === "aborted") return this.#renderAborted(outcome);
+    if (outcome.kind === "error") return writeError(reply, outcome);
+    if (outcome.kind !== "group") throw new Error(`a group has no outcome ${outcome.kind}`);
+    if (asArray) reply.array(this.#queued.length);
+    let at = this.#watches.length;
+    for (const { command, call, operations } of this.#queued) {
+      const outcomes = outcome.outcomes.slice(at, at + operations);
       at += operations;
-    }
-  }
-
-  #check(command: Queueable, call: Call, session: Session): ErrorOutcome | undefined {
-    const operations = command.kind === "many" ? call.count - 1 : 1;
-    if (this.#operations + operations > limits.groupMaxOperations) {
-      return errorOutcome(
-        "TOOLARGE",
-        `the group has more than ${limits.groupMaxOperations} operations`,
-      );
-    }
-    for (let i = 0; i < operations; i++) {
-      const parsed = parseOne(command, call, i, { session, context: {} });
-      if (isRefused(parsed)) return parsed;
-      this.makesRoom &&= makesRoom(parsed.code);
-      const tag = tagOf(command, call, i);
-      if (tag === undefined && command.keys[0] === 0) continue;
-      this.#tag ??= tag;
-      const partition = partitionOfSlot(parsed.slot, this.#partitions);
-      if (this.#partition !== undefined && this.#partition !== partition) {
-        return errorOutcome(
-          "CROSSSLOT",
-          "the keys of a group must be on one partition; give them one {tag}",
+      if (command === undefined) reply.ok();
+      else if (command.kind === "plain") command.run(call, session, reply);
+      else if (command.kind === "write") command.render(must(outcomes[0]), reply, session);
+      else if (command.kind === "many") command.render(outcomes, reply);
+      else
+        command.render(
+          outcomes.filter((each) => each.kind === "value"),
+          call,
+          session,
         );
-      }
-      this.#partition = partition;
     }
-    const copy = new CopiedCall(call);
-    this.#bytes += copy.buffer.length;
-    if (this.#bytes > limits.multiMaxBytes) {
-      return errorOutcome("TOOLARGE", `the group is more than ${limits.multiMaxBytes} bytes`);
-    }
-    this.#operations += operations;
-    this.#queued.push({ command, call: copy, operations });
-    return undefined;
+  }
+
+  /** Nil if a watched record has changed; else the command that failed, counted from 0. */
+  #renderAborted({ index, code, text }: AbortedOutcome): void {
+    const { reply } = this.#session;
+    let end = this.#watches.length;
+    if (index < end) return reply.nullArray();
+    const commands = this.#queued.filter(({ command }) => command !== undefined);
+    const failed = commands.findIndex(({ operations }) => (end += operations) > index);
+    writeError(reply, errorOutcome("EXECABORT", `${code} ${failed} ${text}`));
+  }
+
+  #placeAt(slot: number, tag: string | undefined): ErrorOutcome | undefined {
+    const { length } = this.#session.context.node.partitions;
+    this.#tag ??= tag;
+    this.#slot ??= slot;
+    return partitionOfSlot(slot, length) === partitionOfSlot(this.#slot, length)
+      ? undefined
+      : crossSlot;
+  }
+
+  /** Operation `index` of a command; good until the next parse. */
+  #parse(
+    command: Queueable,
+    call: Call,
+    index: number,
+    context: WriteContext,
+  ): Operation | ErrorOutcome {
+    const session = this.#session;
+    if (command.kind === "write") return command.parse(call, session, context);
+    const at = keyAt(command, index);
+    if (command.kind === "many") return command.parse(call, at, session);
+    const { operation } = session.context;
+    return operation.parseKey(call, at, operationCodes.recordGet) ?? operation;
   }
 }
 
-function parseOne(
-  command: Queueable,
-  call: Call,
-  index: number,
-  { session, context }: { session: Session; context: WriteContext },
-): Operation | ErrorOutcome {
-  if (command.kind === "many") return command.parse(call, index + 1, session);
-  return command.kind === "write"
-    ? command.parse(call, session, context)
-    : command.parse(call, session);
+function keyAt({ keys: [first, , step] }: Queueable, index: number): number {
+  return first + index * step;
 }
 
-/** The tag of operation `index` of a command, or one of the same slot as its key; `undefined` if it has none. */
+/** A tag of the slot of a command's operation `index`; `undefined` if it has none. */
 function tagOf(command: Queueable, call: Call, index: number): string | undefined {
   if (command.kind === "write" && command.tagOf !== undefined) return command.tagOf(call);
-  const key = textOf(call, command.keys[0] + index);
+  const key = textOf(call, keyAt(command, index));
   return command.group === "records" ? tagOfRecordKey(key) : tagOfKey(key);
 }

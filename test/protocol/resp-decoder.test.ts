@@ -79,7 +79,7 @@ suite("RESP requests", () => {
       ["*1 \r\n", "Protocol error: invalid multibulk length"],
       ["*1\n", "Protocol error: invalid multibulk length"],
       ["*1\rx", "Protocol error: invalid multibulk length"],
-      [`*${limits.respArgumentsMaxCount + 1}\r\n`, "Protocol error: invalid multibulk length"],
+      [`*${2 ** 31}\r\n`, "Protocol error: invalid multibulk length"],
       ["*99999999999999999999999\r\n", "Protocol error: invalid multibulk length"],
       [`*${"9".repeat(500)}`, "Protocol error: invalid multibulk length"],
       ["*1\r\n$-1\r\n", "Protocol error: invalid bulk length"],
@@ -253,8 +253,10 @@ suite("RESP inline requests", () => {
   });
 
   test("P8: an inline command has no more arguments than another", () => {
-    const most = "a ".repeat(limits.respArgumentsMaxCount);
-    assert.equal(decode(`${most}\n`).length, 1);
+    const most = "a ".repeat(limits.respInlineMaxBytes / 2);
+    const [decoded] = decode(`${most}\n`);
+    assert.ok(decoded !== undefined && "command" in decoded);
+    assert.ok(decoded.command.length <= limits.respArgumentsMaxCount);
     assert.deepEqual(decode(`${most}a\n`), [{ error: "Protocol error: too big inline request" }]);
   });
 });

@@ -11,12 +11,17 @@ export const flagOld = 16;
 export const flagKeepExpiry = 32;
 /** The expiry is a moment, not a length. */
 export const flagMoment = 64;
-/** Of a DELETE: only a record of this value. */
+/** Of a SET or DELETE: only a record of this value. */
 export const flagIfEqual = 128;
+/** Of an EXPIRE: only if the new expiry is later, or sooner. No expiry is the latest. */
+export const flagLater = 32;
+export const flagSooner = 128;
 
-/** Conditions and expiry of a SET. At most one of NX, XX and IFVERSION. */
+/** Conditions and expiry of a SET. At most one of NX, XX, IFVERSION and IFEQ. */
 export interface SetOptions {
-  readonly condition: "none" | "nx" | "xx" | "version";
+  readonly condition: "none" | "nx" | "xx" | "version" | "equal";
+  /** For condition `equal`: the value that the record must have. */
+  readonly equalTo?: Buffer | undefined;
   /** For condition `version`: the version that the record must have; 0 = it must not exist. */
   readonly version: number;
   /** From the batch's log time on, in ms; 0 = never. */
@@ -25,7 +30,7 @@ export interface SetOptions {
   readonly isMoment?: boolean;
   /** The record keeps the expiry that it has. */
   readonly keepsExpiry?: boolean;
-  /** The outcome is the value that was there; without a condition only. */
+  /** The outcome is the value that was there, whether the condition holds or not. */
   readonly answersOld?: boolean;
 }
 
@@ -34,8 +39,8 @@ export interface Expiry {
   /** From the batch's log time on, in ms, or a moment of it; `undefined` = never. A record whose time has gone by is gone. */
   readonly ms: number | undefined;
   readonly isMoment: boolean;
-  /** Only if the record has no expiry (`nx`), or has one (`xx`). */
-  readonly condition: "none" | "nx" | "xx";
+  /** `flagNx`: only without an expiry; `flagXx`: only with one; `flagLater`, `flagSooner`, `flagOld`. */
+  readonly flags: number;
 }
 
 /** What a DELETE takes; at most one of the first two. */
@@ -49,9 +54,15 @@ export interface DeleteOptions {
 
 export const plainSet: SetOptions = { condition: "none", version: 0, expiryMs: 0 };
 
-const conditionFlags = { none: 0, nx: flagNx, xx: flagXx, version: flagIfVersion } as const;
+const conditionFlags = {
+  none: 0,
+  nx: flagNx,
+  xx: flagXx,
+  version: flagIfVersion,
+  equal: flagIfEqual,
+} as const;
 
-/** Writes a SET's body, between `begin` and `end` of the writer: u8 flags, u8 key bytes, key, [f64 version], [f64 expiry ms], [whole key], value. */
+/** Writes a SET's body, between `begin` and `end` of the writer: u8 flags, u8 key bytes, key, [f64 version], [f64 expiry ms], [u32 bytes, required value], [whole key], value. */
 export function encodeRecordSet(
   writer: OperationWriter,
   key: RecordKey,
@@ -68,6 +79,10 @@ export function encodeRecordSet(
   encodeKey(writer, key);
   if (options.condition === "version") writer.f64(options.version);
   if (options.expiryMs > 0) writer.f64(options.expiryMs);
+  if (options.equalTo !== undefined) {
+    writer.u32(options.equalTo.length);
+    writer.bytesOf(options.equalTo, 0, options.equalTo.length);
+  }
   encodeWhole(writer, key);
   writer.bytesOf(value.source, value.start, value.end);
 }
@@ -92,10 +107,8 @@ export function encodeRecordDelete(
 
 /** Writes an EXPIRE's body: u8 flags, u8 key bytes, key, [f64 expiry ms], [whole key]. */
 export function encodeRecordExpire(writer: OperationWriter, key: RecordKey, expiry: Expiry): void {
-  const { ms, isMoment, condition } = expiry;
-  writer.u8(
-    conditionFlags[condition] | (ms === undefined ? 0 : flagExpiry) | (isMoment ? flagMoment : 0),
-  );
+  const { ms, isMoment, flags } = expiry;
+  writer.u8(flags | (ms === undefined ? 0 : flagExpiry) | (isMoment ? flagMoment : 0));
   encodeKey(writer, key);
   if (ms !== undefined) writer.f64(ms);
   encodeWhole(writer, key);
@@ -135,6 +148,8 @@ export function keyOfOperation(operation: OperationReader): Buffer {
   const { buffer, code, end } = operation;
   if (code === operationCodes.recordCheck || (flags & flagIfVersion) !== 0) operation.skip(8);
   if ((flags & flagExpiry) !== 0) operation.skip(8);
+  if (code === operationCodes.recordSet && (flags & flagIfEqual) !== 0)
+    operation.skip(operation.u32());
   const isHashed = isHashedKey(buffer, start, bytes);
   const wholeBytes = isHashed ? operation.u16() : 0;
   const wholeStart = operation.skip(wholeBytes);

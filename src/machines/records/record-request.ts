@@ -73,9 +73,9 @@ export function recordResponse(verb: RecordVerb, outcome: Outcome): object {
 }
 
 /** Parses a key. Throws TrubaError BADKEY. */
-export function recordKey(key: string): RecordKeyParser {
+export function recordKey(key: string | Buffer): RecordKeyParser {
   const parser = new RecordKeyParser();
-  const bytes = Buffer.from(key, "utf8");
+  const bytes = typeof key === "string" ? Buffer.from(key, "utf8") : key;
   const bad = parser.parse(bytes, 0, bytes.length);
   if (bad !== undefined) throw errorOf(bad);
   return parser;

@@ -24,6 +24,8 @@ import {
   flagKeepExpiry,
   flagMoment,
   flagIfEqual,
+  flagLater,
+  flagSooner,
 } from "./record-encoding.ts";
 import { isHashedKey, recordKeyBytes } from "./record-key.ts";
 
@@ -144,6 +146,18 @@ export class Records implements Machine {
     return buffer.subarray(start, this.valueStart(address));
   }
 
+  /** The record at an address, 0 = none. Its value is good until the next change of the state. */
+  view(address: number): ValueOutcome {
+    if (address === 0) return { kind: "value", version: 0, value: undefined };
+    const seen = {
+      kind: "value",
+      version: this.version(address),
+      value: this.#value(address),
+    } as const;
+    const expiresAtMs = this.#expiry(address);
+    return expiresAtMs === 0 ? seen : { ...seen, expiresAtMs };
+  }
+
   /** Rows from a cursor on: see `Table.scan`. */
   scan(cursor: number, count: number, visit: (address: number) => void): number {
     return this.#table.scan(cursor, count, (address) => {
@@ -163,11 +177,14 @@ export class Records implements Machine {
     const expiryMs = (flags & flagExpiry) !== 0 ? operation.f64() : 0;
     const source = operation.buffer;
     const existing = this.find(source, keyStart, keyBytes);
-    if ((flags & (flagNx | flagXx | flagIfVersion)) !== 0) {
-      const refused = this.#refuse(flags, required, existing);
-      if (refused !== undefined) return refused;
-    }
     const old = (flags & flagOld) !== 0 ? this.#valueAt(existing) : undefined;
+    if ((flags & (flagNx | flagXx | flagIfVersion | flagIfEqual)) !== 0) {
+      const refused =
+        (flags & flagIfEqual) === 0
+          ? this.#refuse(flags, required, existing)
+          : this.#refuseUnequal(operation, existing);
+      if (refused !== undefined) return old ?? refused;
+    }
     const keeps = (flags & flagKeepExpiry) !== 0 && existing !== 0;
     const expiry = keeps ? this.#expiry(existing) : expiryAt(flags, expiryMs, moment);
     const valueBytes = operation.end - operation.at;
@@ -189,12 +206,14 @@ export class Records implements Machine {
     flags: number,
     keyStart: number,
     keyBytes: number,
-  ): RecordOutcome {
+  ): Outcome {
     const expiryMs = (flags & flagExpiry) !== 0 ? operation.f64() : 0;
     const existing = this.find(operation.buffer, keyStart, keyBytes);
-    if (existing === 0) return recordOutcome("missing", 0);
-    const unwanted = this.#expiry(existing) === 0 ? flagXx : flagNx;
-    if ((flags & unwanted) !== 0) return recordOutcome("missing", this.version(existing));
+    const old = (flags & flagOld) !== 0 ? this.#valueAt(existing) : undefined;
+    if (existing === 0) return old ?? recordOutcome("missing", 0);
+    const expiry = expiryAt(flags, expiryMs, moment);
+    if (!mayExpire(flags, { from: this.#expiry(existing), to: expiry }))
+      return old ?? recordOutcome("missing", this.version(existing));
     const table = this.#table;
     const from = this.buffer(existing);
     const start = table.bodyStart(existing);
@@ -204,16 +223,15 @@ export class Records implements Machine {
     const body = table.bodyStart(address);
     from.copy(buffer, body, start, end);
     buffer.writeDoubleLE(moment.number, body);
-    buffer.writeDoubleLE(expiryAt(flags, expiryMs, moment), body + 8);
+    buffer.writeDoubleLE(expiry, body + 8);
     table.put(address);
-    return recordOutcome("updated", moment.number);
+    return old ?? recordOutcome("updated", moment.number);
   }
 
   /** A copy of what the row at an address holds; 0 = there is none. */
   #valueAt(address: number): ValueOutcome {
-    if (address === 0) return { kind: "value", version: 0, value: undefined };
-    const value = this.buffer(address).subarray(this.valueStart(address), this.valueEnd(address));
-    return { kind: "value", version: this.version(address), value: Buffer.from(value) };
+    const seen = this.view(address);
+    return seen.value === undefined ? seen : { ...seen, value: Buffer.from(seen.value) };
   }
 
   #delete(operation: OperationReader, flags: number, keyStart: number, keyBytes: number): Outcome {
@@ -236,15 +254,18 @@ export class Records implements Machine {
   #holds(address: number, { buffer, at, end }: OperationReader): boolean {
     const isHashed = this.#isHashed(address);
     const start = isHashed ? at + 2 + buffer.readUInt16LE(at) : at;
-    return (
-      buffer.compare(
-        this.buffer(address),
-        this.valueStart(address),
-        this.valueEnd(address),
-        start,
-        end,
-      ) === 0
-    );
+    return this.#value(address).equals(buffer.subarray(start, end));
+  }
+
+  #refuseUnequal(operation: OperationReader, existing: number): RecordOutcome | undefined {
+    const required = operation.buffer.subarray(operation.skip(operation.u32()), operation.at);
+    if (existing === 0) return recordOutcome("notfound", 0);
+    if (this.#value(existing).equals(required)) return undefined;
+    return recordOutcome("conflict", this.version(existing));
+  }
+
+  #value(address: number): Buffer {
+    return this.buffer(address).subarray(this.valueStart(address), this.valueEnd(address));
   }
 
   #check(operation: OperationReader, keyStart: number, keyBytes: number): RecordOutcome {
@@ -283,6 +304,13 @@ export class Records implements Machine {
 function expiryAt(flags: number, ms: number, { timestamp }: Moment): number {
   if ((flags & flagExpiry) === 0) return 0;
   return Math.max(1, (flags & flagMoment) !== 0 ? ms : timestamp + ms);
+}
+
+/** Whether the conditions of an EXPIRE allow this change; 0 = no expiry. */
+function mayExpire(flags: number, { from, to }: { from: number; to: number }): boolean {
+  if (from === 0) return (flags & (flagXx | flagLater)) === 0;
+  const unmet = flagNx | (to > from ? 0 : flagLater) | (to < from ? 0 : flagSooner);
+  return (flags & unmet) === 0;
 }
 
 function recordOutcome(status: RecordStatus, version: number): RecordOutcome {

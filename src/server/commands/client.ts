@@ -59,6 +59,9 @@ function list(call: Call, session: Session, reply: RespWriter): void {
 interface KillFilter {
   readonly id?: number;
   readonly address?: string;
+  /** All connections are of the type `normal`. */
+  readonly type?: string;
+  readonly user?: string;
   readonly skipSelf: boolean;
 }
 
@@ -73,15 +76,21 @@ function parseKill(call: Call): KillFilter | ErrorOutcome {
         return errorOutcome("ERR", "client-id should be greater than 0");
       filter = { ...filter, id };
     } else if (isWord(call, i, "ADDR")) filter = { ...filter, address: textOf(call, i + 1) };
-    else if (
+    else if (isWord(call, i, "USER")) filter = { ...filter, user: textOf(call, i + 1) };
+    else if (isWord(call, i, "TYPE")) {
+      const type = textOf(call, i + 1).toLowerCase();
+      if (!["normal", "master", "replica", "slave", "pubsub"].includes(type))
+        return errorOutcome("ERR", `Unknown client type ${quoted(call, i + 1)}`);
+      filter = { ...filter, type };
+    } else if (
       isWord(call, i, "SKIPME") &&
       (isWord(call, i + 1, "YES") || isWord(call, i + 1, "NO"))
     ) {
       filter = { ...filter, skipSelf: isWord(call, i + 1, "YES") };
     } else return syntaxError;
   }
-  if (filter.id === undefined && filter.address === undefined) {
-    return errorOutcome("ERR", "CLIENT KILL needs an ID or an ADDR");
+  if ((filter.id ?? filter.address ?? filter.type ?? filter.user) === undefined) {
+    return errorOutcome("ERR", "CLIENT KILL needs an ID, ADDR, TYPE or USER");
   }
   return filter;
 }
@@ -97,6 +106,8 @@ function kill(call: Call, session: Session, reply: RespWriter): void {
   for (const other of sessions.values()) {
     if (filter.id !== undefined && other.id !== filter.id) continue;
     if (filter.address !== undefined && addressText(other.remote) !== filter.address) continue;
+    if (filter.type !== undefined && filter.type !== "normal") continue;
+    if (filter.user !== undefined && other.admission.grant?.name !== filter.user) continue;
     if (other.id === session.id) {
       if (filter.skipSelf) continue;
       session.closeAfterAnswers();
@@ -206,7 +217,7 @@ const subcommands: readonly Subcommand[] = [
     name: "KILL",
     role: "admin",
     arity: -3,
-    usage: "address | [ID id] [ADDR address] [SKIPME yes | SKIPME no]",
+    usage: "address | [ID id] [ADDR address] [TYPE type] [USER name] [SKIPME yes | SKIPME no]",
     help: "Closes connections; says how many.",
     run: kill,
   },

@@ -133,7 +133,8 @@ function writeInfo(command: Command, reply: RespWriter): void {
     ...(group === "connection" ? ["@connection"] : []),
   ];
   writeInfoFacts({ name, arity, flags, keys, keyCountAt, categories }, reply);
-  reply.array(subcommands.length);
+  if (subcommands.length === 0) reply.set(0);
+  else reply.array(subcommands.length);
   for (const each of subcommands) {
     const key = each.key ?? 0;
     const full = `${name}|${each.name.toLowerCase()}`;
@@ -141,7 +142,7 @@ function writeInfo(command: Command, reply: RespWriter): void {
       { name: full, arity: each.arity, flags, keys: [key, key, key === 0 ? 0 : 1], categories },
       reply,
     );
-    reply.array(0);
+    reply.set(0);
   }
 }
 
@@ -159,8 +160,8 @@ function writeInfoFacts(
   reply.integer(last);
   reply.integer(step);
   writeSet(categories, reply);
-  reply.array(0);
-  reply.array(first === 0 ? 0 : 1);
+  reply.set(0);
+  reply.set(first === 0 ? 0 : 1);
   if (first === 0) return;
   reply.map(3);
   reply.bulkText("flags");

@@ -1,10 +1,18 @@
 /** Writes to records by the names that Redis has for them: with an expiry, for the value that was there, or only if the record has a value. */
+import { operationCodes } from "../../machines/operation.ts";
 import type { Outcome } from "../../machines/outcome.ts";
-import { plainSet } from "../../machines/records/record-encoding.ts";
+import {
+  flagLater,
+  flagNx,
+  flagOld,
+  flagSooner,
+  flagXx,
+  plainSet,
+} from "../../machines/records/record-encoding.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { type Call, isWord } from "../call.ts";
 import type { WriteCommand } from "../command.ts";
-import { type ExpiryUnit, expiryMsAt } from "../record-operation.ts";
+import { type ExpiryUnit, expiryMsAt, expiryUnits, persistent } from "../record-operation.ts";
 import { syntaxError } from "../syntax-error.ts";
 
 const facts = {
@@ -52,26 +60,56 @@ function expire(name: string, unit: ExpiryUnit, words: string): WriteCommand {
     ...facts,
     name,
     arity: -3,
-    usage: `key ${words} [NX | XX] [REQUEST id]`,
-    help: "Says when a record expires, NX: if it had no expiry, XX: if it had one; 1 if so. What is not in the future deletes it.",
+    usage: `key ${words} [NX | XX | GT | LT] [REQUEST id]`,
+    help: "Sets a record's expiry; 1 if so. NX: if it had none, XX: if it had one, GT: if later, LT: if sooner. A past time deletes it.",
     parse(call, session) {
       const { operation } = session.context;
-      const condition = conditionOf(call);
-      if (condition === undefined) return syntaxError;
-      const ms = expiryMsAt(call, 2, unit, unit.isMoment ? 0 : -1_000_000_000);
+      const flags = conditionsOf(call);
+      if (flags === undefined) return syntaxError;
+      const ms = expiryMsAt(call, 2, unit, -1_000_000_000);
       if (typeof ms !== "number") return ms;
-      return operation.parseExpire(call, { ms, isMoment: unit.isMoment, condition }) ?? operation;
+      return operation.parseExpire(call, { ms, isMoment: unit.isMoment, flags }) ?? operation;
     },
     render: renderDone,
   };
 }
 
-function conditionOf(call: Call): "none" | "nx" | "xx" | undefined {
-  if (call.count === 3) return "none";
-  if (call.count !== 4) return undefined;
-  if (isWord(call, 3, "NX")) return "nx";
-  return isWord(call, 3, "XX") ? "xx" : undefined;
+const expiryConditions = Object.entries({ NX: flagNx, XX: flagXx, GT: flagLater, LT: flagSooner });
+
+/** The flags of an EXPIRE; `undefined` for words that are unknown or exclude each other. */
+function conditionsOf(call: Call): number | undefined {
+  let flags = 0;
+  for (let i = 3; i < call.count; i++) {
+    const found = expiryConditions.find(([word]) => isWord(call, i, word));
+    if (found === undefined) return undefined;
+    flags |= found[1];
+  }
+  return flags === flagNx || [0, flagLater, flagSooner].includes(flags & ~flagXx)
+    ? flags
+    : undefined;
 }
+
+const getWithExpiry: WriteCommand = {
+  ...facts,
+  name: "GETEX",
+  arity: -2,
+  usage:
+    "key [EX seconds | PX milliseconds | EXAT seconds-since-1970 | PXAT milliseconds-since-1970 | PERSIST] [REQUEST id]",
+  help: "The value of a record, or nil; changes its expiry.",
+  parse(call, { context: { operation } }) {
+    if (call.count === 2) return operation.parseKey(call, 1, operationCodes.recordGet) ?? operation;
+    if (call.count === 3 && isWord(call, 2, "PERSIST"))
+      return operation.parseExpire(call, { ...persistent, flags: flagXx | flagOld }) ?? operation;
+    const unit = expiryUnits.find(({ name }) => isWord(call, 2, name));
+    if (unit === undefined || call.count !== 4) return syntaxError;
+    const ms = expiryMsAt(call, 3, unit);
+    if (typeof ms !== "number") return ms;
+    return (
+      operation.parseExpire(call, { ms, isMoment: unit.isMoment, flags: flagOld }) ?? operation
+    );
+  },
+  render: renderOld,
+};
 
 /** A lock is given back by who knows its value. */
 function deleteIfEqual(name: string, word: "IFEQ" | undefined): WriteCommand {
@@ -122,6 +160,20 @@ export const recordWrites: readonly WriteCommand[] = [
       return operation.parseDeleteWith(call, { answersOld: true }) ?? operation;
     },
     render: renderOld,
+  },
+  getWithExpiry,
+  {
+    ...facts,
+    name: "SETNX",
+    arity: -3,
+    flags: ["write", "denyoom"],
+    usage: "key value [REQUEST id]",
+    help: "Sets a record if there is none; 1 if so.",
+    parse(call, { context: { operation } }) {
+      if (call.count !== 3) return syntaxError;
+      return operation.parseSetWith(call, 2, { ...plainSet, condition: "nx" }) ?? operation;
+    },
+    render: renderDone,
   },
   deleteIfEqual("DELEX", "IFEQ"),
   deleteIfEqual("DELIFEQ", undefined),

@@ -36,7 +36,7 @@ async function saveAll(context: ServerContext): Promise<boolean> {
 
 /** SAVE is answered when the checkpoint is durable; the connection waits, the node does not. */
 function save(_call: Call, session: Session): void {
-  if (session.inTransaction) {
+  if (session.transactions.isOpen) {
     session.refuse(errorOutcome("ERR", "SAVE is not allowed inside MULTI"));
     return;
   }
@@ -70,16 +70,14 @@ const digest: PlainCommand = {
   },
 };
 
-/** What Redis keeps and this node does not: refused in clear words. */
-function absent(parts: { name: string; help: string; why: string }): PlainCommand {
-  return {
-    ...facts,
-    name: parts.name,
-    arity: -1,
-    usage: "[argument ...]",
-    help: parts.help,
-    run: (_call, _session, reply) => writeError(reply, errorOutcome("NOTSUPPORTED", parts.why)),
-  };
+/** A list that tools for Redis ask for and that is always empty here. */
+function emptyList(name: string, usage = ""): Subcommand {
+  const arity = usage === "" ? 2 : -2;
+  return { name, arity, usage, help: "Empty.", run: (_call, _session, reply) => reply.array(0) };
+}
+
+function forTools(name: string, help: string, subcommands: readonly Subcommand[]): PlainCommand {
+  return container({ name, group: "server", help, flags: ["loading", "stale"] }, subcommands);
 }
 
 const memoryUsage: Subcommand = {
@@ -169,10 +167,18 @@ export const serverCommands: readonly Command[] = [
   container({ name: "MEMORY", group: "server", help: "About memory.", flags: ["readonly"] }, [
     memoryUsage,
   ]),
-  absent({
-    name: "LATENCY",
-    help: "Refused: latency events are not kept.",
-    why: "latency events are not kept; INFO truba tells how late the event loop is",
-  }),
-  absent({ name: "SLOWLOG", help: "Refused: there is no slow log.", why: "there is no slow log" }),
+  forTools("LATENCY", "No events are kept; INFO truba tells how late the event loop is.", [
+    emptyList("LATEST"),
+    emptyList("HISTORY", "event"),
+    {
+      ...emptyList("HISTOGRAM", "[command [command ...]]"),
+      run: (_call, _session, reply) => reply.map(0),
+    },
+  ]),
+  forTools("SLOWLOG", "The slow log is off, as with slowlog-log-slower-than -1.", [
+    emptyList("GET", "[count]"),
+    { ...emptyList("LEN"), help: "0.", run: (_call, _session, reply) => reply.integer(0) },
+    { ...emptyList("RESET"), help: "OK.", run: (_call, _session, reply) => reply.ok() },
+  ]),
+  forTools("MODULE", "There are no modules.", [emptyList("LIST")]),
 ];

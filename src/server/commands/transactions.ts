@@ -1,4 +1,4 @@
-/** Atomic groups: MULTI, EXEC, DISCARD, and the group's request id. */
+/** Atomic groups: WATCH, MULTI, EXEC, DISCARD, and the group's request id. */
 import type { Command } from "../command.ts";
 
 const facts = {
@@ -11,27 +11,29 @@ const facts = {
   keys: [0, 0, 0],
 } as const;
 
+const unwatch = { ...facts, name: "UNWATCH", help: "Forgets the watched records." };
+
 export const transactionCommands: readonly Command[] = [
   {
     ...facts,
     kind: "control",
     name: "MULTI",
     help: "Begins an atomic group: commands are queued until EXEC. All keys must be on one partition.",
-    control: (_, session) => session.beginTransaction(),
+    control: (_, session) => session.transactions.begin(),
   },
   {
     ...facts,
     kind: "control",
     name: "EXEC",
     help: "Applies the group: all of it, or nothing with the index and the reason.",
-    control: (_, session) => session.executeTransaction(),
+    control: (_, session) => session.transactions.execute(),
   },
   {
     ...facts,
     kind: "control",
     name: "DISCARD",
     help: "Forgets the group.",
-    control: (_, session) => session.discardTransaction(),
+    control: (_, session) => session.transactions.discard(),
   },
   {
     ...facts,
@@ -40,13 +42,26 @@ export const transactionCommands: readonly Command[] = [
     arity: 2,
     usage: "id",
     help: "Inside MULTI: the group's request id. A write takes it behind its arguments.",
-    control: (call, session) => session.queueRequestId(call),
+    control: (call, session) => session.transactions.queueRequestId(call),
   },
   {
     ...facts,
-    kind: "plain",
-    name: "UNWATCH",
-    help: "Does nothing: there is no WATCH. Use IFVERSION.",
-    run: (_call, _session, reply) => reply.ok(),
+    kind: "control",
+    name: "WATCH",
+    arity: -2,
+    since: "0.4.0",
+    usage: "key [key ...]",
+    keys: [1, -1, 1],
+    help: "The next EXEC does nothing and answers nil if one of these records has another version by then.",
+    control: (call, session) => session.transactions.watch(call),
+  },
+  {
+    ...unwatch,
+    kind: "control",
+    queued: { ...unwatch, kind: "plain", run: (_call, _session, reply) => reply.ok() },
+    control(_, session) {
+      session.transactions.unwatch();
+      session.answer((reply) => reply.ok());
+    },
   },
 ];

@@ -1,0 +1,121 @@
+/**
+ * KEYS, FLUSHALL and FLUSHDB. They walk all records in slices, so other connections and the
+ * heartbeats of a cluster go on. A record that others write meanwhile may be missed.
+ */
+import { must } from "../../base/assert.ts";
+import { nextTurn } from "../../base/clock.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import { type Operation, operationCodes } from "../../machines/operation.ts";
+import { type Outcome, errorOf } from "../../machines/outcome.ts";
+import { encodeRecordDelete } from "../../machines/records/record-encoding.ts";
+import { recordKey } from "../../machines/records/record-request.ts";
+import type { Partition } from "../../partition/partition.ts";
+import { isWord } from "../call.ts";
+import type { ControlCommand } from "../command.ts";
+import { globMatches } from "../glob.ts";
+import { writeResponse } from "../response-writer.ts";
+import type { ServerContext } from "../server-context.ts";
+import { syntaxError } from "../syntax-error.ts";
+
+const facts = { kind: "control", group: "records", since: "0.4.0", keys: [0, 0, 0] } as const;
+
+const keysCommand: ControlCommand = {
+  ...facts,
+  name: "KEYS",
+  arity: 2,
+  flags: ["readonly", "no_multi"],
+  role: "read",
+  usage: "pattern",
+  help: "All keys of records that match a glob pattern, in no order.",
+  control(call, session) {
+    const pattern = call.buffer.toString("latin1", call.start(1), call.end(1));
+    session.answerAlone(async () => {
+      if (!session.readsLocally) await session.context.node.requests.barrier("all");
+      const found: Buffer[] = [];
+      let bytes = 0;
+      for await (const { keys } of slices(session.context)) {
+        if (session.gone.aborted) break;
+        for (const key of keys.filter((each) => globMatches(pattern, each))) {
+          found.push(Buffer.from(key, "latin1"));
+          bytes += key.length;
+        }
+        if (found.length <= limits.keysMaxCount && bytes <= limits.answerMaxBytes) continue;
+        const text = `more than ${limits.keysMaxCount} keys or ${limits.answerMaxBytes} bytes match; use SCAN`;
+        throw new TrubaError("TOOLARGE", text);
+      }
+      return (reply) => writeResponse(found, reply);
+    });
+  },
+};
+
+const flushAll: ControlCommand = {
+  ...facts,
+  name: "FLUSHALL",
+  arity: -1,
+  flags: ["write", "no_multi"],
+  role: "admin",
+  usage: "[ASYNC | SYNC]",
+  help: "Deletes all records, slice by slice. Queues, sessions, schedules and documents stay.",
+  control(call, session) {
+    const hasMode = call.count === 2 && (isWord(call, 1, "ASYNC") || isWord(call, 1, "SYNC"));
+    if (call.count > 1 && !hasMode) return session.refuse(syntaxError);
+    session.answerAlone(async () => {
+      await session.context.node.requests.barrier("all");
+      await deleteAll(session.context);
+      return (reply) => reply.ok();
+    });
+  },
+};
+
+export const keyspaceCommands = [keysCommand, flushAll, { ...flushAll, name: "FLUSHDB" }];
+
+/** The order of a table differs between copies, so the log names each key. */
+async function deleteAll(context: ServerContext): Promise<void> {
+  let deleted = 0;
+  try {
+    for await (const { partition, keys } of slices(context)) {
+      const group = { count: keys.length, makesRoom: true, operations: () => keys.map(deletion) };
+      const outcome = await new Promise<Outcome>((resolve) => {
+        partition.submitGroup(group, { settle: (_tag, settled) => resolve(settled) }, 0);
+      });
+      if (outcome.kind === "error") throw errorOf(outcome);
+      deleted += keys.length;
+    }
+  } catch (error) {
+    if (deleted === 0 || !(error instanceof TrubaError)) throw error;
+    const text = `${deleted} records were deleted, then ${error.code} ${error.message}`;
+    throw new TrubaError("UNKNOWNOUTCOME", text);
+  }
+}
+
+function deletion(name: string): Operation {
+  const key = recordKey(Buffer.from(name, "latin1"));
+  return {
+    code: operationCodes.recordDelete,
+    slot: key.slot,
+    encode: (writer) => encodeRecordDelete(writer, key, undefined),
+  };
+}
+
+/** The keys of all records, a character for each byte; one slice in each turn. */
+async function* slices({
+  node,
+  clock,
+}: ServerContext): AsyncIterable<{ partition: Partition; keys: string[] }> {
+  for (const id of node.partitions.keys()) {
+    const partition = must(node.partitions[id]);
+    const { records } = partition.stack;
+    let cursor = 0;
+    do {
+      const keys: string[] = [];
+      cursor = records.scan(cursor, limits.sweepMaxRows / 2, (address) => {
+        keys.push(records.key(address).toString("latin1"));
+      });
+      if (keys.length > 0) yield { partition, keys };
+      await nextTurn(clock);
+      if (node.partitions[id] !== partition)
+        throw new TrubaError("LOADING", `this copy of partition ${id} was replaced meanwhile`);
+    } while (cursor !== 0);
+  }
+}

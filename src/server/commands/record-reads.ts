@@ -1,0 +1,144 @@
+/** Reads of records. Each answers from the records of its keys, inside MULTI as outside. */
+import { must } from "../../base/assert.ts";
+import { limits } from "../../base/limits.ts";
+import { type ValueOutcome, errorOutcome } from "../../machines/outcome.ts";
+import { type Call, integerOf } from "../call.ts";
+import { type CommandFacts, type ReadCommand, keysCount } from "../command.ts";
+import { findRecord } from "../record-read.ts";
+import { writeResponse } from "../response-writer.ts";
+import { type Session, writeError } from "../session.ts";
+import { renderOld } from "./record-writes.ts";
+
+type Facts = Pick<CommandFacts, "name" | "help"> & Partial<CommandFacts>;
+
+const ofManyKeys = { arity: -2, usage: "key [key ...]", keys: [1, -1, 1] } as const;
+const since = "0.4.0";
+
+function read(facts: Facts, render: ReadCommand["render"]): ReadCommand {
+  const command: ReadCommand = {
+    kind: "read",
+    arity: 2,
+    flags: ["readonly", "fast"],
+    role: "read",
+    group: "records",
+    since: "0.1.0",
+    usage: "key",
+    keys: [1, 1, 1],
+    ...facts,
+    render,
+    run(call, session, reply) {
+      const records: ValueOutcome[] = [];
+      for (let i = 1; i <= keysCount(command, call); i++) {
+        const found = findRecord(call, i, session.context);
+        if (found.failure !== undefined) return writeError(reply, found.failure);
+        records.push(found.records.view(found.address));
+      }
+      render(records, call, session);
+    },
+  };
+  return command;
+}
+
+function readOne(
+  facts: Facts,
+  render: (record: ValueOutcome, session: Session, call: Call) => void,
+): ReadCommand {
+  return read(facts, ([record], call, session) => render(must(record), session, call));
+}
+
+function readExpiry(facts: Facts, unitMs: number, from: "now" | "1970"): ReadCommand {
+  const help = `${facts.help}; -1 never, -2 there is none.`;
+  return readOne({ ...facts, help }, ({ value, expiresAtMs }, { reply, context }) => {
+    const fromMs = from === "now" ? context.node.requests.logTimeMs : 0;
+    if (expiresAtMs === undefined) reply.integer(value === undefined ? -2 : -1);
+    else reply.integer(Math.round(Math.max(0, expiresAtMs - fromMs) / unitMs));
+  });
+}
+
+const get: ReadCommand = {
+  ...readOne({ name: "GET", help: "The value of a record, or nil." }, (record, { reply }) =>
+    renderOld(record, reply),
+  ),
+  // The most frequent read answers straight from the row.
+  run(call, session, reply) {
+    const found = findRecord(call, 1, session.context);
+    if (found.failure !== undefined) writeError(reply, found.failure);
+    else if (found.address === 0) reply.nullBulk();
+    else {
+      const { records, address } = found;
+      reply.bulk(records.buffer(address), records.valueStart(address), records.valueEnd(address));
+    }
+  },
+};
+
+function renderValues(records: readonly ValueOutcome[], _call: Call, { reply }: Session): void {
+  const bytes = records.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
+  if (bytes > limits.answerMaxBytes) {
+    const text = `the values are ${bytes} bytes; one answer may have ${limits.answerMaxBytes}`;
+    return writeError(reply, errorOutcome("TOOLARGE", text));
+  }
+  reply.array(records.length);
+  for (const record of records) renderOld(record, reply);
+}
+
+function renderRange({ value }: ValueOutcome, { reply }: Session, call: Call): void {
+  const [first, last] = [integerOf(call, 2), integerOf(call, 3)];
+  if (first === undefined || last === undefined)
+    return writeError(reply, errorOutcome("ERR", "value is not an integer or out of range"));
+  if (value === undefined || (first < 0 && first > last)) return reply.bulkText("");
+  const part = value.subarray(first, (last < 0 ? Math.max(0, value.length + last) : last) + 1);
+  reply.bulk(part, 0, part.length);
+}
+
+function renderRecord({ version, value }: ValueOutcome, { reply, context }: Session): void {
+  const status = value === undefined ? "missing" : "found";
+  const copies = value === undefined ? 0 : context.node.cluster.replicas;
+  writeResponse({ status, copies, version, value: value ?? null }, reply);
+}
+
+export const recordReads: readonly ReadCommand[] = [
+  get,
+  read(
+    {
+      ...ofManyKeys,
+      name: "MGET",
+      help: "The values of several records, nil for those that are not there.",
+    },
+    renderValues,
+  ),
+  read(
+    {
+      ...ofManyKeys,
+      name: "EXISTS",
+      help: "How many of the keys have a record; a key named twice counts twice.",
+    },
+    (records, _call, { reply }) =>
+      reply.integer(records.filter(({ version }) => version > 0).length),
+  ),
+  readOne(
+    { name: "TYPE", help: "string if there is a record under the key, else none." },
+    ({ value }, { reply }) => reply.simple(value === undefined ? "none" : "string"),
+  ),
+  readOne(
+    { name: "STRLEN", help: "Length of a record's value in bytes; 0 if there is none." },
+    ({ value }, { reply }) => reply.integer(value?.length ?? 0),
+  ),
+  readOne(
+    {
+      name: "GETRANGE",
+      since,
+      arity: 4,
+      usage: "key start end",
+      help: "Bytes of a value, both ends included; negative offsets count from its end.",
+    },
+    renderRange,
+  ),
+  readExpiry({ name: "TTL", help: "Seconds until a record expires" }, 1_000, "now"),
+  readExpiry({ name: "PTTL", help: "Milliseconds until a record expires" }, 1, "now"),
+  readExpiry({ name: "EXPIRETIME", since, help: "Expiry in seconds since 1970" }, 1_000, "1970"),
+  readExpiry({ name: "PEXPIRETIME", since, help: "Expiry in milliseconds since 1970" }, 1, "1970"),
+  readOne(
+    { name: "RECORD.GET", help: "Status (found, missing), copies, version and value of a record." },
+    renderRecord,
+  ),
+];

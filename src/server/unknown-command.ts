@@ -1,0 +1,60 @@
+/** Commands of Redis that Truba lacks. The refusals and docs/coming-from-redis.md share this table. */
+import { type ErrorOutcome, errorOutcome } from "../machines/outcome.ts";
+import { type Call, isWord, quoted } from "./call.ts";
+
+/** Names with blanks between them, and the advice for their users. */
+export const substitutes: readonly (readonly [names: string, advice: string])[] = [
+  ["LPUSH RPUSH LPUSHX RPUSHX XADD", "use QUEUE.PUSH; QUEUE.CREATE makes the queue"],
+  [
+    "LPOP RPOP BLPOP BRPOP LMPOP BLMPOP LMOVE BLMOVE RPOPLPUSH BRPOPLPUSH XREAD XREADGROUP",
+    "use QUEUE.POP with WAIT, then QUEUE.ACK",
+  ],
+  [
+    "XACK XDEL XCLAIM XAUTOCLAIM XGROUP LREM",
+    "use QUEUE.ACK or QUEUE.NACK; a task comes back by itself when its lease ends",
+  ],
+  ["LLEN XLEN XPENDING XINFO ZCARD ZCOUNT", "use QUEUE.COUNT or QUEUE.STATS"],
+  ["LRANGE LINDEX LPOS XRANGE XREVRANGE", "use QUEUE.PEEK"],
+  ["LTRIM XTRIM", "use QUEUE.PURGE, or give the queue a MAXSIZE"],
+  [
+    "ZADD ZPOPMIN ZPOPMAX BZPOPMIN BZPOPMAX ZRANGE ZREVRANGE ZRANGEBYSCORE ZREM ZSCORE ZINCRBY",
+    "there are no sorted sets; QUEUE.PUSH takes PRIORITY and DELAY",
+  ],
+  [
+    "SUBSCRIBE PSUBSCRIBE SSUBSCRIBE UNSUBSCRIBE PUNSUBSCRIBE PUBLISH SPUBLISH PUBSUB",
+    "use QUEUE.SUBSCRIBE for one receiver of each message, DOC.WATCH for all receivers",
+  ],
+  [
+    "EVAL EVALSHA EVAL_RO EVALSHA_RO SCRIPT FUNCTION",
+    "there are no scripts; use WATCH and MULTI, or DELEX key IFEQ token to release a lock",
+  ],
+  [
+    "INCR INCRBY INCRBYFLOAT DECR DECRBY APPEND SETRANGE SETBIT BITFIELD",
+    "use RECORD.GET, then SET with IFVERSION, and repeat if it answers nil",
+  ],
+  [
+    "HSET HSETNX HMSET HGET HMGET HGETALL HDEL HEXISTS HINCRBY HKEYS HVALS HLEN HSCAN",
+    "there are no hashes; keep JSON in a record, or a record for each field under one {tag}",
+  ],
+  [
+    "SADD SREM SISMEMBER SMEMBERS SCARD SPOP SSCAN",
+    "there are no sets; keep a record for each member, and use EXISTS and SCAN",
+  ],
+  ["JSON.SET JSON.GET JSON.DEL JSON.MERGE", "use DOC.PUT, DOC.GET and DOC.PATCH"],
+  ["MSETNX", "use SET with NX inside MULTI: if one key exists, nothing is set"],
+  ["RENAME RENAMENX COPY", "use WATCH and GET, then SET and DEL inside MULTI"],
+  ["DUMP RESTORE MIGRATE", "copy records with SCAN, GET, PTTL and SET"],
+  [
+    "REPLICAOF SLAVEOF SENTINEL FAILOVER SYNC PSYNC",
+    "start nodes with truba serve --join; they fail over by themselves",
+  ],
+  ["WAITAOF BGREWRITEAOF", "a write is on disk when it is answered, and the log trims itself"],
+  ["SHUTDOWN", "send SIGTERM to the process"],
+];
+
+/** It begins with the words of Redis, which clients look for. */
+export function unknownCommand(call: Call): ErrorOutcome {
+  const row = substitutes.find(([names]) => names.split(" ").some((name) => isWord(call, 0, name)));
+  const advice = row === undefined ? "" : `; ${row[1]}`;
+  return errorOutcome("ERR", `unknown command ${quoted(call, 0)}${advice}`);
+}
