@@ -64,8 +64,7 @@ async function compare(): Promise<void> {
       concurrency: Math.ceil(concurrency / count),
       timeout: "10m",
     });
-    for (let index = 0; index < count; index++) await nodes.start(index);
-    await using db = await connect(nodes.addresses);
+    await using db = await connect(await nodes.grow(count));
     const jobs = db.sessions("job");
     const perSecond = await rate(() => {
       gate = Promise.all(Array.from({ length: sessions }, () => jobs.start(record)));

@@ -15,6 +15,8 @@ import { jsonBytes } from "./webhook.ts";
 /** The handler goes on as an ordinary client, with the epoch that it was given. */
 const acceptedStatus = 202;
 
+const noRepeatsLeft = "it stored a session that had no repeats left, so the session is dead";
+
 export class SessionCourier implements Courier<DeliveredSession> {
   readonly #desk: SessionDesk;
   readonly #handler: RemoteHandler;
@@ -64,8 +66,10 @@ export class SessionCourier implements Courier<DeliveredSession> {
       }
       const next = readNextStep(reply.body);
       if (next.operation === "delete") await desk.delete(held);
-      else if (next.operation === "store") await desk.store(held, next.afterMs);
-      else {
+      else if (next.operation === "store") {
+        const { status } = await desk.store(held, next.afterMs);
+        if (status === "dead") this.#handler.failed(noRepeatsLeft, { id: session, attempt });
+      } else {
         await desk[next.operation](held, next.record);
         if (next.operation === "replace") records.length = 0;
         records.push(jsonBytes(next.record));

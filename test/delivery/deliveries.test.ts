@@ -159,6 +159,14 @@ suite("handlers over HTTP: sessions", () => {
     }
   });
 
+  test("a store after the last repeat leaves the session dead, and the log says so", async () => {
+    await using here = await deliveryWorld({ kind: { repeats: 1 } });
+    const id = await here.jobs.start();
+    (await here.next()).answer({ store: "1s" });
+    await here.seen(id, "dead");
+    assert.match(here.warnings.join(), /no repeats left/);
+  });
+
   test("after 202 the handler owns the session, and the slot is free", async () => {
     await using here = await deliveryWorld({ kind: { concurrency: 1 } });
     await Promise.all([here.jobs.start(), here.jobs.start()]);
