@@ -153,7 +153,8 @@ export class Node {
     const { run, identity, load } = this;
     const shared = { clock, random, load, idRoom, identity, run };
     const isAlone = (): boolean => !this.#replicated;
-    this.requests = new Requests({ ...shared, copies: this.#copies, isAlone });
+    const replicas = (): number => this.cluster.replicas;
+    this.requests = new Requests({ ...shared, copies: this.#copies, isAlone, replicas });
   }
 
   /**

@@ -27,9 +27,10 @@ export function operationOf(
   return queueOperation(asked.verb, asked.request, context.owner);
 }
 
-export function responseOf(verb: Verb, outcome: Outcome): object {
+/** `copies`: the nodes that hold a confirmed write, which answers about records tell. */
+export function responseOf(verb: Verb, outcome: Outcome, copies?: number): object {
   if (outcome.kind === "error") throw errorOf(outcome);
-  if (isVerbOf("record.", verb)) return recordResponse(verb, outcome);
+  if (isVerbOf("record.", verb)) return recordResponse(verb, outcome, copies);
   if (isVerbOf("session.", verb)) return sessionResponse(verb, outcome);
   if (isVerbOf("schedule.", verb)) return scheduleResponse(verb, outcome);
   return queueResponse(verb, outcome);

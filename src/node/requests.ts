@@ -53,6 +53,8 @@ export interface RequestedNode {
   readonly load: PipelineLoad;
   /** No other node takes writes: what is applied here is all that was acknowledged. */
   isAlone(): boolean;
+  /** Nodes that surely hold a confirmed write. */
+  replicas(): number;
 }
 
 export class Requests {
@@ -143,7 +145,7 @@ export class Requests {
       const settle = (_tag: number, outcome: Outcome): void => {
         offAbort(signal, abort);
         try {
-          resolve(responseOf(verb, outcome));
+          resolve(responseOf(verb, outcome, this.#node.replicas()));
         } catch (error) {
           reject(error);
         }
@@ -185,8 +187,10 @@ export class Requests {
       throw new TrubaError("EXECABORT", message, { cause: { index, code, text } });
     }
     if (outcome.kind === "group")
-      return outcome.outcomes.map((each, i) => responseOf(must(requests[i]).verb, each));
-    return [responseOf(must(requests[0]).verb, outcome)];
+      return outcome.outcomes.map((each, i) =>
+        responseOf(must(requests[i]).verb, each, this.#node.replicas()),
+      );
+    return [responseOf(must(requests[0]).verb, outcome, this.#node.replicas())];
   }
 
   /** As {@link atomic}, without a promise: the outcome is `group`, `aborted` or `error`. Throws TrubaError for a bad request. */

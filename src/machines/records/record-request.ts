@@ -16,9 +16,6 @@ import { type RecordKey, RecordKeyParser } from "./record-key.ts";
 
 export type RecordVerb = "record.set" | "record.delete" | "record.get" | "record.check";
 
-/** Full copies that hold a write once it is confirmed: one node holds one. */
-const copies = 1;
-
 /** Throws TrubaError BADKEY, BADVALUE or TOOLARGE. */
 export function recordOperation<V extends RecordVerb>(verb: V, request: RequestOf<V>): Operation;
 export function recordOperation(verb: RecordVerb, request: RequestOf<RecordVerb>): Operation {
@@ -54,7 +51,7 @@ export function recordOperation(verb: RecordVerb, request: RequestOf<RecordVerb>
 }
 
 /** `outcome` is not an error. A condition that did not hold is a status, but for `record.check`, where it is an error. Throws TrubaError VERSIONCONFLICT or NOTFOUND. */
-export function recordResponse(verb: RecordVerb, outcome: Outcome): object {
+export function recordResponse(verb: RecordVerb, outcome: Outcome, copies = 1): object {
   if (outcome.kind === "value") {
     const response: ResponseOf<"record.get"> = {
       version: outcome.version,
