@@ -48,7 +48,7 @@ import type { Proposing } from "./proposing.ts";
 import type { Refusal } from "./refusal.ts";
 import { Silence } from "./silence.ts";
 import { Takers } from "./takers.ts";
-import { Writers } from "./writers.ts";
+import { type Silent, Writers } from "./writers.ts";
 
 /** Operations. */
 const batchBounds = [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1_024, 2_048, 4_096, 8_192];
@@ -191,6 +191,11 @@ export class Partition implements Proposing {
   /** Equal on all copies that have applied the same. */
   get digest(): number {
     return this.#apply.digest;
+  }
+
+  /** The writers that have begun and not ended. */
+  get writers(): readonly Silent[] {
+    return [...this.#writers.living];
   }
 
   /** Whether operations have gathered that no batch holds yet. */

@@ -171,23 +171,24 @@ export async function playRounds({
 async function judge(db: Truba, load: Load, lanes: readonly Promise<void>[]): Promise<void> {
   load.pushes = false;
   await Promise.all(lanes.filter((_, index) => index % 2 === 0));
-  const done: number[] = [];
+  // By task: a node that is taken for dead hands out the same task again.
+  const done = new Map<string, number>();
   for (const tag of tags) {
     const isEmpty = async (): Promise<boolean> => {
       const { waiting, leased, delayed } = await db.queue(`{${tag}}todo`).count();
       return waiting + leased + delayed === 0;
     };
     await eventually(isEmpty, () => `tasks of ${tag} are left`, 60_000);
-    for (let before = -1; done.length > before;) {
-      before = done.length;
+    for (let count = 1; count > 0;) {
       const tasks = await db.queue(`{${tag}}done`).popMany(1_000, { lease: "1h" });
-      done.push(...tasks.map(({ value }) => Number(Buffer.from(value))));
+      for (const { task, value } of tasks) done.set(`${tag} ${task}`, Number(Buffer.from(value)));
+      count = tasks.length;
     }
   }
   load.works = false;
   await Promise.all(lanes);
-  const distinct = new Set(done);
-  assert.equal(done.length - distinct.size, 0, "tasks were done twice");
+  const distinct = new Set(done.values());
+  assert.equal(done.size - distinct.size, 0, "tasks were done twice");
   assert.deepEqual(
     [...load.acknowledged].filter((number) => !distinct.has(number)),
     [],

@@ -1,6 +1,7 @@
 /** The log on a real PostgreSQL: its contracts, and several nodes of this process on one database. */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
+import { readFileSync } from "node:fs";
 import { after, before, suite, test } from "node:test";
 import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { ProcessClock } from "../../simulator/process-clock.ts";
@@ -127,6 +128,23 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
       assert.equal(await waiting(a), 1);
       await b.db.close();
       assert.equal(await server.sql(`SELECT count(*) FROM ${log.schema}.nodes`), "1");
+    });
+
+    test("short-lived instances leave no writers behind in the state", async () => {
+      const log = freshLog(server);
+      for (let i = 0; i < 3; i++) {
+        await using a = await instance(log);
+        for (const task of ["one", "two"]) await tasksOf(a).push(task);
+        assert.equal(a.node.partitions[0]?.writers.length, 1);
+      }
+    });
+
+    test("P10: a schema of format 1 opens whole", async () => {
+      await server.sql(readFileSync(new URL("../postgres/format-1.sql", import.meta.url), "utf8"));
+      await using a = await instance({ url: server.url, schema: "format_1" });
+      await tasksOf(a).push("new");
+      const texts = (await tasksOf(a).popMany(10)).map(({ value }) => textOf(value));
+      assert.deepEqual(texts, ["in a base run", "in a delta", "in an entry", "new"]);
     });
 
     test("a clock that is an hour ahead is named, and neither ends leases nor stops time", async () => {

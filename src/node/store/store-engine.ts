@@ -9,7 +9,7 @@ import type { StoreLog } from "../../log/store-log.ts";
 import { StoreLogs } from "../../log/store-logs.ts";
 import { stampBatch } from "../../partition/batch.ts";
 import type { LogClock } from "../../partition/log-clock.ts";
-import { restarted } from "../../partition/own-operations.ts";
+import { ended, restarted } from "../../partition/own-operations.ts";
 import type { Copies } from "../copies.ts";
 import type { DiskCopies } from "../disk-copies.ts";
 import { LostWrites } from "./lost-writes.ts";
@@ -116,7 +116,7 @@ export class StoreEngine {
         throw new TrubaError("NOQUORUM", must(this.logs[0]).outage);
       await delay(clock, 2);
     }
-    await this.nodes.beat();
+    await this.#endUnlisted();
   }
 
   /** Tells the other nodes where this one listens. */
@@ -152,6 +152,17 @@ export class StoreEngine {
     this.#logs.fail(error);
     for (const checkpoints of this.#checkpoints) void checkpoints.stop();
     this.#opened.store.close();
+  }
+
+  /** Short-lived processes never see a whole silence, so their writers would pile up in the state. */
+  async #endUnlisted(): Promise<void> {
+    const found = this.#host
+      .copies()
+      .partitions.map((partition) => ({ partition, writers: partition.writers }));
+    await this.nodes.beat();
+    for (const { partition, writers } of found)
+      for (const writer of writers)
+        if (this.nodes.isUnlisted(writer.node)) partition.propose(ended(writer));
   }
 
   #facts(): NodeFacts {

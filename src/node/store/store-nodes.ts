@@ -41,6 +41,8 @@ export class StoreNodes implements ClusterView, NodeWatch {
   readonly #parts: StoreNodesParts;
   #others: readonly Member[] = [];
   #readAtMs = -Infinity;
+  /** Since then no read of the rows was overdue. */
+  #steadySinceMs = Infinity;
   #beating: Promise<void> | undefined;
   /** Beats that found a later run in this node's row. */
   #overwritten = 0;
@@ -62,10 +64,16 @@ export class StoreNodes implements ClusterView, NodeWatch {
     return this.#beating;
   }
 
-  /** A node that cannot read the rows accuses nobody. */
+  /** A node that cannot read the rows accuses nobody; after an outage the others get time to return. */
   heard(node: number): boolean {
-    if (this.#sinceReadMs > overdueMs) return true;
+    if (this.#sinceReadMs > overdueMs || this.#readAtMs - this.#steadySinceMs < overdueMs)
+      return true;
     return this.#others.some((other) => other.node === node && other.ageMs <= overdueMs);
+  }
+
+  /** Whether a node has left, or has been dead for so long that its row is gone. */
+  isUnlisted(node: number): boolean {
+    return this.#sinceReadMs <= overdueMs && this.nodes().every((known) => known.node !== node);
   }
 
   get database(): DatabaseState {
@@ -105,6 +113,7 @@ export class StoreNodes implements ClusterView, NodeWatch {
       Object.assign(JSON.parse(facts) as NodeFacts, row),
     );
     this.#others = members.filter(({ node }) => node !== this.#parts.node);
+    if (askedMs - this.#readAtMs > overdueMs) this.#steadySinceMs = askedMs;
     this.#readAtMs = askedMs;
     const own = members.find(({ node }) => node === this.#parts.node);
     // Two processes with one identity would end each other's writers for ever.
