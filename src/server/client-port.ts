@@ -15,7 +15,7 @@ import type {
 import { type ClientProtocol, authLineBytes, protocolOf } from "../protocol/first-bytes.ts";
 import type { CommandIndex } from "./command-index.ts";
 import { LineSession } from "./line-session.ts";
-import { RespSession } from "./resp-session.ts";
+import { RespSession } from "./resp/resp-session.ts";
 import type { ServerContext } from "./server-context.ts";
 
 type ClientSession = RespSession | LineSession;

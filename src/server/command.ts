@@ -8,7 +8,7 @@ import type { NeededRole } from "./access.ts";
 import { type Call, isWord } from "./call.ts";
 import type { Operation } from "../machines/operation.ts";
 import type { ReadScope } from "./request-order.ts";
-import type { Session } from "./session.ts";
+import type { Session } from "./resp/session.ts";
 
 export type CommandGroup =
   | "records"

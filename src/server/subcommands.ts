@@ -3,7 +3,7 @@ import type { RespWriter } from "../protocol/resp-writer.ts";
 import { errorOutcome } from "../machines/outcome.ts";
 import { type Call, isWord, quoted } from "./call.ts";
 import type { CommandGroup, PlainCommand, Subcommand } from "./command.ts";
-import { type Session, writeError } from "./session.ts";
+import { type Session, writeError } from "./resp/session.ts";
 
 interface ContainerFacts {
   readonly name: string;

@@ -16,8 +16,8 @@ import type {
   PreparedRequest,
   WriteCommand,
 } from "./command.ts";
-import { writeResponse } from "./response-writer.ts";
-import { type Session, writeError } from "./session.ts";
+import { writeResponse } from "./resp/response-writer.ts";
+import { type Session, writeError } from "./resp/session.ts";
 import { VerbParser, numberIn } from "./verb-call.ts";
 import { argumentFacts, usageLine } from "./verb-usage.ts";
 import { waitingReadCommand } from "./waiting-read.ts";

@@ -5,7 +5,7 @@ import { done, outcomeOf } from "../machines/outcome.ts";
 import { detached } from "../machines/owner.ts";
 import type { TableVerb } from "../protocol/verbs.ts";
 import type { CommandFacts, LogCommand, PreparedRequest } from "./command.ts";
-import { writeResponse } from "./response-writer.ts";
+import { writeResponse } from "./resp/response-writer.ts";
 import type { VerbParser } from "./verb-call.ts";
 
 export function waitingReadCommand(

@@ -14,7 +14,7 @@ import { RespWriter } from "../../src/protocol/resp-writer.ts";
 import type { VerbField } from "../../src/protocol/verb-facts.ts";
 import { wordVerbNames, wordVerbs } from "../../src/protocol/verbs.ts";
 import { CallView } from "../../src/server/call.ts";
-import { writeResponse } from "../../src/server/response-writer.ts";
+import { writeResponse } from "../../src/server/resp/response-writer.ts";
 import { VerbParser } from "../../src/server/verb-call.ts";
 
 /** The words of the one request in the buffer. */

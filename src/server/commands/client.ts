@@ -7,7 +7,7 @@ import type { PlainCommand, Subcommand } from "../command.ts";
 import { syntaxError } from "../syntax-error.ts";
 import { addressText } from "../heartbeat.ts";
 import type { ListedSession, ServerContext } from "../server-context.ts";
-import { type Session, writeError } from "../session.ts";
+import { type Session, writeError } from "../resp/session.ts";
 import { container } from "../subcommands.ts";
 
 /** One line of CLIENT LIST. What is not measured is not there. */

@@ -12,9 +12,9 @@ import { type Call, integerOf, quoted } from "../call.ts";
 import { clusterIdText } from "../cluster-id.ts";
 import type { PlainCommand, Subcommand } from "../command.ts";
 import { unready } from "../heartbeat.ts";
-import { writeResponse } from "../response-writer.ts";
+import { writeResponse } from "../resp/response-writer.ts";
 import type { ServerContext } from "../server-context.ts";
-import { type Session, writeError } from "../session.ts";
+import { type Session, writeError } from "../resp/session.ts";
 import { container } from "../subcommands.ts";
 
 const lastSlot = slotsCount - 1;

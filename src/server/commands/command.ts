@@ -6,8 +6,8 @@ import type { Command, PlainCommand, Subcommand } from "../command.ts";
 import { type UsageArgument, readUsage } from "../command-usage.ts";
 import { syntaxError } from "../syntax-error.ts";
 import { globMatches } from "../glob.ts";
-import { writeResponse } from "../response-writer.ts";
-import { writeError } from "../session.ts";
+import { writeResponse } from "../resp/response-writer.ts";
+import { writeError } from "../resp/session.ts";
 import { container } from "../subcommands.ts";
 
 /** The command over a table, which may be one that holds it. */

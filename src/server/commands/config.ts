@@ -7,7 +7,7 @@ import { CopiedCall, isWord, textOf } from "../call.ts";
 import type { ControlCommand } from "../command.ts";
 import { globMatches } from "../glob.ts";
 import type { ServerContext } from "../server-context.ts";
-import { writeError } from "../session.ts";
+import { writeError } from "../resp/session.ts";
 import { container } from "../subcommands.ts";
 
 const changeable = "replication-factor";

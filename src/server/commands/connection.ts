@@ -6,7 +6,7 @@ import { checkClientName } from "../client-name.ts";
 import type { Command } from "../command.ts";
 import { syntaxError } from "../syntax-error.ts";
 import { redisVersion } from "../redis-version.ts";
-import { type Session, writeError } from "../session.ts";
+import { type Session, writeError } from "../resp/session.ts";
 
 const facts = {
   kind: "plain",

@@ -7,7 +7,7 @@ import { databaseInfo } from "../database-state.ts";
 import { kindStatuses } from "../kind-status.ts";
 import { redisVersion } from "../redis-version.ts";
 import type { ServerContext } from "../server-context.ts";
-import type { Session } from "../session.ts";
+import type { Session } from "../resp/session.ts";
 
 type Line = readonly [name: string, value: string | number];
 

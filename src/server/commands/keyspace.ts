@@ -14,7 +14,7 @@ import type { Partition } from "../../partition/partition.ts";
 import { isWord } from "../call.ts";
 import type { ControlCommand } from "../command.ts";
 import { globMatches } from "../glob.ts";
-import { writeResponse } from "../response-writer.ts";
+import { writeResponse } from "../resp/response-writer.ts";
 import type { ServerContext } from "../server-context.ts";
 import { syntaxError } from "../syntax-error.ts";
 

@@ -4,8 +4,8 @@ import { placeOfSlot } from "../../node/key-place.ts";
 import { type Call, integerOf } from "../call.ts";
 import type { Command } from "../command.ts";
 import { heartbeatOf, membersOf } from "../heartbeat.ts";
-import { writeResponse } from "../response-writer.ts";
-import { type Session, writeError } from "../session.ts";
+import { writeResponse } from "../resp/response-writer.ts";
+import { type Session, writeError } from "../resp/session.ts";
 
 const facts = {
   kind: "plain",

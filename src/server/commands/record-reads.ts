@@ -5,8 +5,8 @@ import { type ValueOutcome, errorOutcome } from "../../machines/outcome.ts";
 import { type Call, integerOf } from "../call.ts";
 import { type CommandFacts, type ReadCommand, keysCount } from "../command.ts";
 import { findRecord } from "../record-read.ts";
-import { writeResponse } from "../response-writer.ts";
-import { type Session, writeError } from "../session.ts";
+import { writeResponse } from "../resp/response-writer.ts";
+import { type Session, writeError } from "../resp/session.ts";
 import { renderOld } from "./record-writes.ts";
 
 type Facts = Pick<CommandFacts, "name" | "help"> & Partial<CommandFacts>;

@@ -7,7 +7,7 @@ import { syntaxError } from "../syntax-error.ts";
 import { globMatches } from "../glob.ts";
 import { isCursor, scanRecords } from "../record-scan.ts";
 import type { ServerContext } from "../server-context.ts";
-import { writeError } from "../session.ts";
+import { writeError } from "../resp/session.ts";
 
 const defaultCount = 10;
 

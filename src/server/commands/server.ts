@@ -6,7 +6,7 @@ import type { Call } from "../call.ts";
 import type { Command, PlainCommand, Subcommand } from "../command.ts";
 import { findRecord } from "../record-read.ts";
 import type { ServerContext } from "../server-context.ts";
-import { type Session, writeError } from "../session.ts";
+import { type Session, writeError } from "../resp/session.ts";
 import { container } from "../subcommands.ts";
 import { errorText } from "../../base/errors.ts";
 

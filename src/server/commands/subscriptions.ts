@@ -7,8 +7,8 @@ import { verbs } from "../../protocol/verbs.ts";
 import { errorOutcome, outcomeOf } from "../../machines/outcome.ts";
 import type { Call } from "../call.ts";
 import type { Command, CommandFacts, ControlCommand } from "../command.ts";
-import { type Session, writeError } from "../session.ts";
-import type { PushSink } from "../subscriptions.ts";
+import { type Session, writeError } from "../resp/session.ts";
+import type { PushSink } from "../resp/subscriptions.ts";
 import { type ParsedRequest, VerbParser, numberIn, textIn } from "../verb-call.ts";
 import { argumentFacts, usageLine } from "../verb-usage.ts";
 

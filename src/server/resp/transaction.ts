@@ -1,22 +1,22 @@
 /** The commands between MULTI and EXEC: checked as they come, encoded as one group at EXEC. */
-import { must } from "../base/assert.ts";
-import { limits } from "../base/limits.ts";
+import { must } from "../../base/assert.ts";
+import { limits } from "../../base/limits.ts";
 import {
   type Operation,
   type OperationGroup,
   makesRoom,
   operationCodes,
-} from "../machines/operation.ts";
+} from "../../machines/operation.ts";
 import {
   type AbortedOutcome,
   type ErrorOutcome,
   type Outcome,
   errorOutcome,
-} from "../machines/outcome.ts";
-import { partitionOfSlot, slotOf } from "../placement/slots.ts";
-import { tagOfKey, tagOfRecordKey } from "../placement/tags.ts";
-import { type Call, CopiedCall, textOf } from "./call.ts";
-import { type Command, type WriteContext, isRefused, keysCount } from "./command.ts";
+} from "../../machines/outcome.ts";
+import { partitionOfSlot, slotOf } from "../../placement/slots.ts";
+import { tagOfKey, tagOfRecordKey } from "../../placement/tags.ts";
+import { type Call, CopiedCall, textOf } from "../call.ts";
+import { type Command, type WriteContext, isRefused, keysCount } from "../command.ts";
 import { type Session, writeError } from "./session.ts";
 
 export type Queueable = Exclude<Command, { kind: "control" | "log" }>;

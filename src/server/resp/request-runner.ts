@@ -1,11 +1,11 @@
 /**
  * Does the requests of one RESP connection: finds the command, gives writes to their partitions, lets reads run in their turn.
  */
-import { type ErrorOutcome, type Outcome, errorOutcome } from "../machines/outcome.ts";
-import type { OutcomeSink } from "../partition/answer.ts";
-import { type Call, CopiedCall, isWord, withoutRequestId } from "./call.ts";
-import type { CommandIndex } from "./command-index.ts";
-import type { ConnectionFlow } from "./connection-flow.ts";
+import { type ErrorOutcome, type Outcome, errorOutcome } from "../../machines/outcome.ts";
+import type { OutcomeSink } from "../../partition/answer.ts";
+import { type Call, CopiedCall, isWord, withoutRequestId } from "../call.ts";
+import type { CommandIndex } from "../command-index.ts";
+import type { ConnectionFlow } from "../connection-flow.ts";
 import {
   type Command,
   type LogCommand,
@@ -14,14 +14,14 @@ import {
   isRefused,
   keysCount,
   neededRole,
-} from "./command.ts";
+} from "../command.ts";
 import { LogRequests } from "./log-requests.ts";
-import { type Operation, makesRoom } from "../machines/operation.ts";
+import { type Operation, makesRoom } from "../../machines/operation.ts";
 import { ReadRequests } from "./read-requests.ts";
-import type { Render, ReplyQueue } from "./reply-queue.ts";
-import { checkRequestId } from "./request-id.ts";
-import { RequestOrder } from "./request-order.ts";
-import type { ServerContext } from "./server-context.ts";
+import type { Render, ReplyQueue } from "../reply-queue.ts";
+import { checkRequestId } from "../request-id.ts";
+import { RequestOrder } from "../request-order.ts";
+import type { ServerContext } from "../server-context.ts";
 import { type Session, writeError } from "./session.ts";
 import { Transactions } from "./transactions.ts";
 import { unknownCommand } from "./unknown-command.ts";

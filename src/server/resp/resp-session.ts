@@ -1,20 +1,20 @@
 /**
  * One RESP connection: requests in, answers out in their order, one write for all answers of a turn.
  */
-import { unreachable } from "../base/assert.ts";
-import { limits } from "../base/limits.ts";
-import type { Address, Connection } from "../base/network.ts";
-import { type ErrorOutcome, done, errorOutcome, outcomeOf } from "../machines/outcome.ts";
-import type { Owner } from "../machines/owner.ts";
-import { RespDecoder } from "../protocol/resp-decoder.ts";
-import type { RespWriter } from "../protocol/resp-writer.ts";
-import { Admission } from "./admission.ts";
-import type { Call } from "./call.ts";
-import type { CommandIndex } from "./command-index.ts";
-import { ConnectionFlow } from "./connection-flow.ts";
+import { unreachable } from "../../base/assert.ts";
+import { limits } from "../../base/limits.ts";
+import type { Address, Connection } from "../../base/network.ts";
+import { type ErrorOutcome, done, errorOutcome, outcomeOf } from "../../machines/outcome.ts";
+import type { Owner } from "../../machines/owner.ts";
+import { RespDecoder } from "../../protocol/resp-decoder.ts";
+import type { RespWriter } from "../../protocol/resp-writer.ts";
+import { Admission } from "../admission.ts";
+import type { Call } from "../call.ts";
+import type { CommandIndex } from "../command-index.ts";
+import { ConnectionFlow } from "../connection-flow.ts";
 import { CountedWriter } from "./counted-writer.ts";
 import { RequestRunner } from "./request-runner.ts";
-import type { ServerContext } from "./server-context.ts";
+import type { ServerContext } from "../server-context.ts";
 import { type Session, writeError } from "./session.ts";
 import { Subscriptions } from "./subscriptions.ts";
 import type { Transactions } from "./transactions.ts";

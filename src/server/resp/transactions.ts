@@ -2,19 +2,19 @@
  * WATCH, MULTI and EXEC of one connection. WATCH notes the versions of records, and the group begins
  * with a check of each. So the log decides a conflict, whichever node the other writer used.
  */
-import { TrubaError } from "../base/errors.ts";
-import { limits } from "../base/limits.ts";
-import { operationCodes } from "../machines/operation.ts";
-import { type ErrorOutcome, errorOutcome, outcomeOf } from "../machines/outcome.ts";
-import { encodeRecordCheck } from "../machines/records/record-encoding.ts";
-import type { RecordKeyParser } from "../machines/records/record-key.ts";
-import { recordKey } from "../machines/records/record-request.ts";
-import { tagOfRecordKey } from "../placement/tags.ts";
-import { type Call, CopiedCall } from "./call.ts";
-import type { Command, ManyCommand } from "./command.ts";
-import type { ConnectionFlow } from "./connection-flow.ts";
-import { checkRequestId } from "./request-id.ts";
-import type { RequestOrder } from "./request-order.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import { operationCodes } from "../../machines/operation.ts";
+import { type ErrorOutcome, errorOutcome, outcomeOf } from "../../machines/outcome.ts";
+import { encodeRecordCheck } from "../../machines/records/record-encoding.ts";
+import type { RecordKeyParser } from "../../machines/records/record-key.ts";
+import { recordKey } from "../../machines/records/record-request.ts";
+import { tagOfRecordKey } from "../../placement/tags.ts";
+import { type Call, CopiedCall } from "../call.ts";
+import type { Command, ManyCommand } from "../command.ts";
+import type { ConnectionFlow } from "../connection-flow.ts";
+import { checkRequestId } from "../request-id.ts";
+import type { RequestOrder } from "../request-order.ts";
 import type { Session, TransactionControl } from "./session.ts";
 import { type Queueable, Transaction, type Watch } from "./transaction.ts";
 

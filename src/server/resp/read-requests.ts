@@ -2,13 +2,13 @@
  * The commands of one connection that write nothing. Each runs in its turn. In a cluster a read of
  * the state also waits for a barrier, unless the connection reads locally and finds its keys.
  */
-import type { ErrorOutcome } from "../machines/outcome.ts";
-import { slotOf } from "../placement/slots.ts";
-import { type Call, CopiedCall } from "./call.ts";
-import { type PlainCommand, type ReadCommand, keysCount } from "./command.ts";
-import type { ConnectionFlow } from "./connection-flow.ts";
-import { findRecord } from "./record-read.ts";
-import type { ReadScope, RequestOrder } from "./request-order.ts";
+import type { ErrorOutcome } from "../../machines/outcome.ts";
+import { slotOf } from "../../placement/slots.ts";
+import { type Call, CopiedCall } from "../call.ts";
+import { type PlainCommand, type ReadCommand, keysCount } from "../command.ts";
+import type { ConnectionFlow } from "../connection-flow.ts";
+import { findRecord } from "../record-read.ts";
+import type { ReadScope, RequestOrder } from "../request-order.ts";
 import { type Session, writeError } from "./session.ts";
 
 type Read = PlainCommand | ReadCommand;

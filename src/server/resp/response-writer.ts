@@ -1,7 +1,7 @@
 /** Writes responses of verbs (protocol/requests.ts) as RESP: maps in the order of their fields, bytes as bulks, null as nil. */
-import { assert } from "../base/assert.ts";
-import { asBuffer } from "../base/bytes.ts";
-import type { RespWriter } from "../protocol/resp-writer.ts";
+import { assert } from "../../base/assert.ts";
+import { asBuffer } from "../../base/bytes.ts";
+import type { RespWriter } from "../../protocol/resp-writer.ts";
 
 export function writeResponse(value: unknown, reply: RespWriter): void {
   if (typeof value === "number") {

@@ -11,12 +11,12 @@
  *
  * A client that does not take what is pushed loses its connection by the limits of answers, and what it was brought goes back.
  */
-import { errorText, TrubaError } from "../base/errors.ts";
-import { limits } from "../base/limits.ts";
-import type { DocumentListener, DocumentWatch } from "../documents/vocabulary.ts";
-import type { TakeSubscription } from "../node/takes.ts";
-import type { RespWriter } from "../protocol/resp-writer.ts";
-import type { ConnectionFlow } from "./connection-flow.ts";
+import { errorText, TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import type { DocumentListener, DocumentWatch } from "../../documents/vocabulary.ts";
+import type { TakeSubscription } from "../../node/takes.ts";
+import type { RespWriter } from "../../protocol/resp-writer.ts";
+import type { ConnectionFlow } from "../connection-flow.ts";
 import { writeDocumentAnswer } from "./document-writer.ts";
 import { writeResponse } from "./response-writer.ts";
 

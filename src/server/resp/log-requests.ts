@@ -4,14 +4,14 @@
  * A take that waits begins when everything before it is answered, so there is one at a time; what is sent behind it is done meanwhile if it writes, and has its turn if it
  * reads. Takes that do not wait are bounded by what their answers may come to.
  */
-import { limits } from "../base/limits.ts";
-import { type Outcome, errorOutcome, outcomeOf } from "../machines/outcome.ts";
-import { itemsCount } from "../node/waiting.ts";
-import type { OutcomeSink } from "../partition/answer.ts";
-import type { PreparedRequest } from "./command.ts";
-import type { ConnectionFlow } from "./connection-flow.ts";
-import type { Render } from "./reply-queue.ts";
-import type { RequestOrder } from "./request-order.ts";
+import { limits } from "../../base/limits.ts";
+import { type Outcome, errorOutcome, outcomeOf } from "../../machines/outcome.ts";
+import { itemsCount } from "../../node/waiting.ts";
+import type { OutcomeSink } from "../../partition/answer.ts";
+import type { PreparedRequest } from "../command.ts";
+import type { ConnectionFlow } from "../connection-flow.ts";
+import type { Render } from "../reply-queue.ts";
+import type { RequestOrder } from "../request-order.ts";
 
 export class LogRequests {
   readonly #flow: ConnectionFlow;

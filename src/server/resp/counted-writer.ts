@@ -1,6 +1,6 @@
 /** A writer of answers that counts the errors among them, whoever writes them. */
-import { RespWriter } from "../protocol/resp-writer.ts";
-import type { ServerCounters } from "./server-context.ts";
+import { RespWriter } from "../../protocol/resp-writer.ts";
+import type { ServerCounters } from "../server-context.ts";
 
 export class CountedWriter extends RespWriter {
   readonly #counters: ServerCounters;

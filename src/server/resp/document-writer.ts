@@ -1,6 +1,6 @@
 /** Writes answers about documents, and what watchers are told, as RESP: see protocol/document-fields.ts. */
-import { documentJsonFields, documentListFields } from "../protocol/document-fields.ts";
-import type { RespWriter } from "../protocol/resp-writer.ts";
+import { documentJsonFields, documentListFields } from "../../protocol/document-fields.ts";
+import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { writeResponse } from "./response-writer.ts";
 
 export function writeDocumentAnswer(answer: object, reply: RespWriter): void {

@@ -1,6 +1,6 @@
 /** Commands of Redis that Truba lacks. The refusals and docs/coming-from-redis.md share this table. */
-import { type ErrorOutcome, errorOutcome } from "../machines/outcome.ts";
-import { type Call, isWord, quoted } from "./call.ts";
+import { type ErrorOutcome, errorOutcome } from "../../machines/outcome.ts";
+import { type Call, isWord, quoted } from "../call.ts";
 
 /** Names with blanks between them, and the advice for their users. */
 export const substitutes: readonly (readonly [names: string, advice: string])[] = [

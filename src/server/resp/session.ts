@@ -1,9 +1,9 @@
 /** A RESP connection as commands see it. */
-import type { RespWriter } from "../protocol/resp-writer.ts";
-import type { Owner } from "../machines/owner.ts";
-import type { ErrorOutcome } from "../machines/outcome.ts";
-import type { Call } from "./call.ts";
-import type { ListedSession, ServerContext } from "./server-context.ts";
+import type { RespWriter } from "../../protocol/resp-writer.ts";
+import type { Owner } from "../../machines/owner.ts";
+import type { ErrorOutcome } from "../../machines/outcome.ts";
+import type { Call } from "../call.ts";
+import type { ListedSession, ServerContext } from "../server-context.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 
 /** The commands of transactions. All but `unwatch` answer, at their place. */
