@@ -45,6 +45,13 @@ const steps = {
       limitMinutes: 10,
     },
   ],
+  postgres: (words) => [
+    {
+      title: "Library and acceptance suites on PostgreSQL",
+      args: [...tests, "test/postgres/suites.ts", ...words],
+      limitMinutes: 5,
+    },
+  ],
   build: () => [{ title: "Build", args: ["scripts/build.mjs"], limitMinutes: 2 }],
   processes: (words) =>
     processSuites(words).map((file) => ({
