@@ -33,6 +33,20 @@ const handovers = (by) => ({
   summary: /^skipped: |^\d+ rounds by |^without an owner/,
 });
 
+/** @param {string} faults */
+const clusterRounds = (faults) => ({
+  title: `Three nodes under load: ${faults}, ${rounds(20)} rounds`,
+  args: [
+    ...source,
+    "scripts/cluster-rounds.ts",
+    `--faults=${faults}`,
+    `--rounds=${rounds(20)}`,
+    `--seed=${seed}`,
+  ],
+  limitMinutes: 30,
+  summary: /^skipped: |^All held|^Unavailable/,
+});
+
 /** @type {Record<string, () => LongRun>} */
 const steps = {
   crash: () => ({
@@ -47,6 +61,9 @@ const steps = {
     limitMinutes: 60,
     summary: /^All held/,
   }),
+  "cluster-kills": () => clusterRounds("kill"),
+  "cluster-stalls": () => clusterRounds("pause,full"),
+  "cluster-cuts": () => clusterRounds("cut-from,cut-to"),
   containers: () => handovers("containers"),
   pm2: () => handovers("pm2"),
   "pm2-serve": () => handovers("pm2-serve"),

@@ -4,7 +4,8 @@ import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { ScriptedCluster, ScriptedNode } from "../cli/repl/scripted-node.ts";
+import { textOf } from "./fixtures/client.ts";
+import { type ClusterNode, ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { notBuilt } from "./fixtures/program.ts";
 import { noTerminal, PseudoTerminal } from "./fixtures/pseudo-terminal.ts";
@@ -47,14 +48,12 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
     await terminal.answers(`Created (1 replicas)\n${note}`);
   });
 
-  test("Warehouse's transcript with three nodes, of which two die at the prompt", async () => {
+  test("Warehouse's transcript to the byte on three nodes, of which two die; then one returns", async () => {
     await using place = new Place();
-    const cluster = new ScriptedCluster();
-    cluster.replicationFactor = 2;
-    await using first = await ScriptedNode.start(cluster);
-    await using second = await ScriptedNode.start(cluster);
-    await using third = await ScriptedNode.start(cluster);
-    const terminal = place.terminal(first.address.port);
+    const flags = ["--cluster-name", "Warehouse 13", "--replication-factor", "2"];
+    await using cluster = await ProcessCluster.start({ flags });
+    const [first, second, third] = [cluster.node(0), cluster.node(1), cluster.node(2)];
+    const terminal = await place.terminalAtPrompt(first.port);
     const dialogue = [
       `SET 12345 ${value}`,
       `SET ${key} ${value}`,
@@ -66,31 +65,29 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
     const told = transcript(dialogue).replaceAll(/^>$/gm, "> ").split("\n# if");
     const at = (text: string): string =>
       text
-        .replaceAll("127.0.0.1:8765", first.text)
-        .replaceAll("127.0.0.1:9876", second.text)
-        .replaceAll("127.0.0.1:8697", third.text);
+        .replaceAll("127.0.0.1:8765", first.address)
+        .replaceAll("127.0.0.1:9876", second.address)
+        .replaceAll("127.0.0.1:8697", third.address);
     const [opening = "", afterOne = "", afterTwo = ""] = told.map(at);
     await terminal.shows(`${opening.split("\n").slice(0, 5).join("\n")}\n> `);
-    for (const line of dialogue) {
-      const asked = cluster.requests.length;
-      terminal.type(`${line}\r`);
-      await eventually(
-        () => cluster.requests.length > asked,
-        () => `${line} was not sent`,
-      );
-      await eventually(
-        () => terminal.screen.text.endsWith("\n> "),
-        () => terminal.screen.text,
-      );
-    }
+    for (const line of dialogue) await terminal.ask(line, /./);
     await terminal.shows(opening);
-    await first.die();
+    await first.kill();
     const reconnected = behindComment(afterOne);
     await terminal.shows(`${withoutPrompt(opening)}${reconnected}`);
-    await third.die();
+    using client = await second.process.connect();
+    assert.equal(await client.call("SET", key, "kept"), "OK");
+    await third.kill();
     await terminal.shows(
       `${withoutPrompt(opening)}${withoutPrompt(reconnected)}${behindComment(afterTwo)}`,
     );
+    await terminal.prompted();
+    await Promise.all([terminal.ask(`SET ${key} lost`, /^Error: .*majority/), isAlone(second)]);
+    await first.start();
+    await cluster.whole();
+    await terminal.ask(`GET ${key}`, "kept");
+    await terminal.ask(`SET ${key} again`, "Updated (2 replicas)");
+    await terminal.ask(`where ${key}`, /^Slot \d+ of partition \d is on:\n.*, leader\)\n.*\)$/);
   });
 
   test("the warning stands below the nodes when the replication factor exceeds them", async () => {
@@ -193,6 +190,24 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
     }
   });
 });
+
+/** One node of three: it says within 5 s that a majority is missing, and reads locally. */
+async function isAlone(node: ClusterNode): Promise<void> {
+  using client = await node.process.connect();
+  assert.match(textOf(await client.call("HEARTBEAT")), /cluster size \(1\) is smaller/);
+  const startMs = performance.now();
+  for (const reply of await Promise.all(
+    client.pipeline([
+      ["SET", "other", "v"],
+      ["GET", key],
+    ]),
+  ))
+    assert.match(textOf(reply), /^-NOQUORUM .*majority/);
+  assert.ok(performance.now() - startMs < 5_000, "it took 5 s or more");
+  await client.call("READONLY");
+  assert.equal(textOf(await client.call("GET", key)), "kept");
+  assert.equal((await fetch(`${node.url}/health/ready`)).status, 503);
+}
 
 /** The transcript of docs/repl.md, whose dialogue must be this. */
 function transcript(dialogue: readonly string[]): string {

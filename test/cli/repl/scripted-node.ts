@@ -11,6 +11,7 @@ import { RespReplyDecoder } from "../../../src/protocol/resp-reply-decoder.ts";
 /** What all nodes of a cluster share. */
 export class ScriptedCluster {
   readonly name = "Warehouse 13";
+  id = "13";
   replicationFactor = 1;
   /** What heartbeats list. */
   nodes: string[] = [];
@@ -31,6 +32,8 @@ export class ScriptedNode implements AsyncDisposable {
   readonly #connections = new Set<Connection>();
   /** Takes what comes and answers nothing. */
   frozen = false;
+  /** Is not ready, and refuses records with NOQUORUM. */
+  isCutOff = false;
   /** Dies when it is asked this, before or after it has done it. */
   diesOf:
     | {
@@ -137,6 +140,7 @@ export class ScriptedNode implements AsyncDisposable {
     if (command === "HELLO") return `%1\r\n+time_ms\r\n:${Date.now()}\r\n`;
     if (command === "AUTH") return "+OK\r\n";
     if (command === "HEARTBEAT") return this.#heartbeat();
+    if (this.isCutOff) return "-NOQUORUM no majority\r\n";
     if (command === "RECORD.GET") {
       const found = cluster.records.get(key);
       return found === undefined ? status("missing", 0, "_\r\n") : status("found", 1, bulk(found));
@@ -161,7 +165,8 @@ export class ScriptedNode implements AsyncDisposable {
     const { name, nodes, replicationFactor } = this.cluster;
     const list = nodes.map((node) => `%1\r\n${bulk("address")}${bulk(node)}`).join("");
     return (
-      `%5\r\n+clusterId\r\n+13\r\n${bulk("cluster")}${bulk(name)}${bulk("nodes")}*${nodes.length}\r\n${list}` +
+      `%6\r\n+clusterId\r\n+${this.cluster.id}\r\n+ready\r\n#${this.isCutOff ? "f" : "t"}\r\n` +
+      `${bulk("cluster")}${bulk(name)}${bulk("nodes")}*${nodes.length}\r\n${list}` +
       `${bulk("replicationFactor")}:${replicationFactor}\r\n${bulk("timeMs")}:${Date.now()}\r\n`
     );
   }

@@ -1,0 +1,125 @@
+/** Which nodes a client goes to, and which never see it (docs/cluster.md#clients). */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { connect as connectHttp } from "../../src/client/connect-http.ts";
+import { connect } from "../../src/client/connect.ts";
+import { HttpFailover } from "../../src/client/http-failover.ts";
+import { KnownNodes } from "../../src/client/known-nodes.ts";
+import { open } from "../../src/embedded/open.ts";
+import { ScriptedCluster, ScriptedNode } from "../cli/repl/scripted-node.ts";
+import { TestNode } from "./test-node.ts";
+
+const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
+
+function knowing(given: string, listed: readonly string[], discovers = true): KnownNodes {
+  const known = new KnownNodes([given], discovers);
+  known.learn({ clusterId: "13", listed, reached: [given] });
+  return known;
+}
+
+suite("the nodes that a client knows", () => {
+  test("given ones come first, then the last to join; failed ones come last", () => {
+    const known = knowing("a:1", ["a:1", "b:1", "c:1"]);
+    assert.deepEqual(known.candidates(), ["a:1", "c:1", "b:1"]);
+    known.failed(["c:1", "a:1"]);
+    assert.deepEqual(known.candidates(), ["b:1", "c:1", "a:1"]);
+  });
+
+  test("a node that is down is remembered, but not into another cluster", () => {
+    const known = knowing("a:1", ["a:1", "b:1"]);
+    known.learn({ clusterId: "13", listed: ["a:1"], reached: ["a:1"] });
+    assert.deepEqual(known.candidates(), ["a:1", "b:1"]);
+    known.learn({ clusterId: "14", listed: ["a:1"], reached: ["a:1"] });
+    assert.deepEqual(known.candidates(), ["a:1"]);
+  });
+
+  test("nothing is learned through a proxy, or against the option", () => {
+    assert.deepEqual(knowing("proxy:1", ["a:1", "b:1"]).candidates(), ["proxy:1"]);
+    assert.deepEqual(knowing("a:1", ["a:1", "b:1"], false).candidates(), ["a:1"]);
+  });
+
+  test("wildcards and the loopback of another machine are left out", () => {
+    const listed = ["a:1", "0.0.0.0:1", "[::]:1", "127.0.0.1:1", "localhost:1", "[::1]:1"];
+    assert.deepEqual(knowing("a:1", listed).candidates(), ["a:1"]);
+  });
+});
+
+suite("failover over RESP", () => {
+  test("a learned address that has passed to another cluster gets no request", async () => {
+    await using own = await ScriptedNode.start(new ScriptedCluster());
+    await using other = await ScriptedNode.start(new ScriptedCluster());
+    other.cluster.id = "14";
+    own.cluster.nodes.push(other.text);
+    await using next = await ScriptedNode.start(own.cluster);
+    own.cluster.nodes = [own.text, next.text, other.text];
+    await using db = await connect(own.text);
+    await own.die();
+    await db.records().set(key, "v");
+    assert.deepEqual(
+      other.cluster.requests.map(([, command]) => command),
+      ["HELLO", "HEARTBEAT"],
+    );
+    assert.equal(own.cluster.records.get(key), "v");
+  });
+
+  test("a node that is cut off is left for one that is ready", async () => {
+    const cluster = new ScriptedCluster();
+    await using first = await ScriptedNode.start(cluster);
+    await using second = await ScriptedNode.start(cluster);
+    await using third = await ScriptedNode.start(cluster);
+    await using db = await connect(first.text);
+    first.isCutOff = true;
+    third.isCutOff = true;
+    await db.records().set(key, "v");
+    const asked = cluster.requests.filter(([, command]) => command === "RECORD.SET");
+    assert.deepEqual([...new Set(asked.map(([node]) => node))], [first.text, second.text]);
+  });
+});
+
+suite("failover over HTTP", () => {
+  test("keeps TLS, and passes over other clusters and nodes that are not ready", async () => {
+    const nodes = ["a", "b", "loading", "foreign"].map((host) => ({ http: `${host}:443` }));
+    const status = (url: string) => ({
+      timeMs: 0,
+      nodes,
+      ready: !url.endsWith("loading"),
+      clusterId: url.endsWith("foreign") ? "14" : "13",
+    });
+    const failover = new HttpFailover({
+      urls: ["https://a"],
+      discover: true,
+      status: async (url) => status(url),
+      moved() {},
+    });
+    failover.learn("https://a", status("https://a"));
+    failover.failed("https://a");
+    await failover.moving;
+    assert.equal(failover.url, "https://b");
+  });
+
+  test("P3 a patch that a lost node may hold is not sent to another", async (t) => {
+    const nodes = [await TestNode.start(), await TestNode.start()];
+    t.after(() => Promise.all(nodes.map((node) => node.stop())));
+    const urls = await Promise.all(nodes.map((node) => node.httpUrl()));
+    let patches = 0;
+    await using db = await connectHttp(urls.join(), {
+      timeout: "2s",
+      async fetch(address, init) {
+        const response = await fetch(address, init);
+        if (init.method === "PATCH" && ++patches === 1) throw new TypeError("Failed to fetch");
+        return response;
+      },
+    });
+    const patch = [{ op: "add", path: "/a", value: 1 }] as const;
+    await assert.rejects(db.document("default").patch(patch), { code: "UNKNOWNOUTCOME" });
+    assert.equal(patches, 1);
+    assert.equal((await db.document("default").patch(patch)).source, nodes[1]?.node.identity.name);
+  });
+});
+
+test("an embedded database is the one node of every key", async () => {
+  await using db = await open({ memory: true });
+  const { slot, nodes } = await db.where("foo");
+  assert.deepEqual([slot, nodes.map(({ role }) => role)], [12_182, ["leader"]]);
+  await assert.rejects(db.where(""), { code: "BADKEY" });
+});

@@ -1,0 +1,66 @@
+/** `truba dev`: a cluster on this machine, from its first line to Ctrl-C. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { NodeNetwork } from "../../src/base/node-network.ts";
+import { connect } from "../../src/client/connect.ts";
+import { eventually } from "./fixtures/eventually.ts";
+import { freePort, notBuilt, run, TemporaryDirectory } from "./fixtures/program.ts";
+import { noTerminal, PseudoTerminal } from "./fixtures/pseudo-terminal.ts";
+
+/** The first of six free ports in a row. */
+async function freePorts(): Promise<number> {
+  for (;;) {
+    const first = await freePort();
+    const tried = await Promise.allSettled(
+      Array.from({ length: 6 }, async (_, at) => {
+        const listener = await new NodeNetwork().listen(
+          { host: "127.0.0.1", port: first + at },
+          () => {},
+        );
+        await listener.close();
+      }),
+    );
+    if (tried.every(({ status }) => status === "fulfilled")) return first;
+  }
+}
+
+suite("truba dev", { skip: notBuilt || noTerminal }, () => {
+  test("runs three nodes, goes on when one is killed, and stops all with Ctrl-C", async () => {
+    using directory = new TemporaryDirectory();
+    const port = await freePorts();
+    const line = `dev --wal-segment-bytes 16MiB --nodes 3 --data ${directory.path} --port ${port} --http-port ${port + 3}`;
+    await using terminal = new PseudoTerminal(line.split(" "));
+    const shows = (text: string): Promise<void> =>
+      eventually(
+        () => terminal.output.includes(text),
+        () => terminal.output,
+      );
+    await shows("Stop it with Ctrl-C.");
+    const pids = [...terminal.screen.text.matchAll(/^node-\d +127.* (\d+)$/gm)].map(([, pid]) =>
+      Number(pid),
+    );
+    assert.equal(pids.length, 3);
+    {
+      await using db = await connect(`127.0.0.1:${port}`);
+      await db.records().set("key", "v");
+      process.kill(Number(pids[0]), "SIGKILL");
+      await shows("npx truba serve --name node-1");
+      assert.equal(String((await db.records().get("key"))?.value), "v");
+    }
+    terminal.type("\u0003");
+    assert.equal(await terminal.ended(), 0, terminal.output);
+    for (const pid of pids) assert.throws(() => process.kill(pid, 0), { code: "ESRCH" });
+  });
+
+  test("refuses wrong flags by name, with exit code 2", async () => {
+    for (const [flag, text] of [
+      ["--nodes=0", /--nodes is "0"; it must be a whole number from 1 to 7/],
+      ["--name=a", /"--name=a" differs from node to node/],
+      ["--partitions=0", /^node-1 \|.*--partitions/m],
+    ] as const) {
+      const { code, stderr } = await run(["dev", flag]);
+      assert.match(stderr, text);
+      assert.equal(code, 2);
+    }
+  });
+});
