@@ -172,8 +172,8 @@ export class TaskDesk {
 
   #release(held: HeldTask, fate: "acknowledged" | "given back"): void {
     held.fate = fate;
-    this.#held.delete(held);
-    held.holder?.gone();
+    // A group may be answered after its task was taken for lost, which has told the holder.
+    if (this.#held.delete(held)) held.holder?.gone();
   }
 
   #batchOf(manner: Manner): Batch {

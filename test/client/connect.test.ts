@@ -140,6 +140,37 @@ suite("over HTTP", () => {
     await node.stop();
   });
 
+  test("a group that is answered after its task was taken for lost frees one credit, not two", async (t) => {
+    const node = await TestNode.start();
+    t.after(() => node.stop());
+    let breaking = new AbortController();
+    await using db = await connectHttp(await node.httpUrl(), {
+      async fetch(address, init) {
+        if (address.endsWith("/v1/streams")) {
+          breaking = new AbortController();
+          return fetch(address, {
+            ...init,
+            signal: AbortSignal.any([breaking.signal, init.signal as AbortSignal]),
+          });
+        }
+        const response = await fetch(address, init);
+        if (address.endsWith("/v1/batch")) {
+          breaking.abort();
+          await until(() => first.value?.signal.aborted === true, "the task is lost");
+        }
+        return response;
+      },
+    });
+    const jobs = db.queue("default");
+    await jobs.push("x");
+    const consumer = jobs.consume({ prefetch: 1 });
+    const first = await consumer.next();
+    assert.ok(first.done !== true);
+    await db.atomic((group) => group.ack(first.value));
+    const { task } = await jobs.push("y");
+    assert.equal((await consumer.next()).value?.task, task);
+  });
+
   test("what a proxy refuses for now is sent again when it says", async () => {
     const node = await TestNode.start();
     const url = await node.httpUrl();

@@ -121,8 +121,8 @@ suite("three nodes, asked at a follower", { skip: notBuilt }, () => {
           for (let n = 1; n <= 40; n++) {
             if (n === 20) void cluster.node(0).kill();
             // Done twice, it would answer with its own value.
- const old = await client.send("", ["SET", `count ${at}`, String(n), "GET"]);
- assert.equal(old, n === 1 ? null : String(n - 1));
+            const old = await client.send("", ["SET", `count ${at}`, String(n), "GET"]);
+            assert.equal(old, n === 1 ? null : String(n - 1));
             assert.equal(await client.get(`count ${at}`), String(n));
           }
         }),
@@ -130,8 +130,7 @@ suite("three nodes, asked at a follower", { skip: notBuilt }, () => {
     } finally {
       for (const client of stock) await client.close();
     }
-    if (cli)
-      assert.equal((await cli).stdout, "OK\n".repeat(50));
+    if (cli) assert.equal((await cli).stdout, "OK\n".repeat(50));
   });
 
   test("status and metrics show the dead node, and WAIT does not wait for it", async () => {
@@ -194,7 +193,10 @@ suite("a cluster", { skip: notBuilt }, () => {
     };
     const first = await cluster.add({ data });
     // The sample's leases are long over, which the node finds a moment after its start.
-    await eventually(async () => !(await readAll(first)).join().includes("leased 1"), () => "old leases stay");
+    await eventually(
+      async () => !(await readAll(first)).join().includes("leased 1"),
+      () => "old leases stay",
+    );
     const held = await readAll(first);
     assert.match(held.join(), /status found.*first-jobs/s);
     await Promise.all([cluster.add(), cluster.add()]);

@@ -28,6 +28,15 @@ suite("reads at a follower", () => {
       }
     }));
 
+  test("P2: a subscription finds a queue that was just made at another node", () =>
+    withFollower(async ({ follower, leader }) => {
+      await follower.ask("HELLO 3");
+      follower.host.cutOff = true;
+      await leader.ask("QUEUE.CREATE fresh");
+      follower.host.cutOff = false;
+      assert.equal(await follower.ask("QUEUE.SUBSCRIBE fresh CREDIT 1", 2_000), ":1");
+    }));
+
   test("a pipeline of reads takes one round and one write", () =>
     withFollower(async ({ follower, cluster }) => {
       follower.wire.send(request("GET", "a").repeat(100));
@@ -52,6 +61,7 @@ suite("reads at a follower", () => {
         assert.equal(await statusOf(`${path}?consistency=local`), 200, path);
         assert.equal(await statusOf(path), 503, path);
       }
+      assert.equal(await statusOf("queues/other/tasks?credit=1"), 503);
       assert.equal(await statusOf("records/b?consistency=local"), 503);
       assert.equal(await statusOf("records/a?consistency=near"), 400);
       await app.close();

@@ -66,7 +66,8 @@ export class ReadRequests {
 
   /** `undefined` if the command does not read the state. */
   #scopeOf(command: Read, call: Call): ReadScope | undefined {
-    if (!command.flags.includes("readonly")) return undefined;
+    // A subscription looks for its queue or kinds, which another node may just have made.
+    if (!command.flags.includes("readonly") && command.group !== "subscriptions") return undefined;
     const [first] = command.keys;
     if (keysCount(command, call) !== 1) return "all";
     if (command.group !== "records") return slotOf(call.buffer, call.start(first), call.end(first));

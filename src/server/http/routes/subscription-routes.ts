@@ -45,8 +45,10 @@ export function subscriptionRoutes(
   requests: Requests,
   subscriptions: Subscriptions,
 ): readonly Route[] {
-  const open = (call: HttpCall, subscribed: Subscribed): Answer => {
+  const open = async (call: HttpCall, subscribed: Subscribed): Promise<Answer> => {
     mustAcceptEvents(call);
+    // Another node may just have made the queue or the kind.
+    await requests.barrier("all");
     return {
       status: 200,
       body: { kind: "events", open: (output) => subscriptions.open(subscribed, output) },
