@@ -92,9 +92,9 @@ export type {
   Verdict,
   VerdictOf,
 } from "./protocol/documents.ts";
+export type { Int64 } from "./protocol/field.ts";
 export type { KeyPlace, ListedNode } from "./protocol/heartbeat.ts";
 export type {
-  Int64,
   KindInfo,
   QueueStats,
   SessionInfo,

@@ -32,7 +32,7 @@ interface VerbRow {
   readonly errors?: readonly ErrorCode[];
 }
 
-interface Derived {
+export interface Derived {
   readonly group: "records" | "queues" | "sessions" | "schedules" | "documents";
   readonly since: string;
   /** Those of the request, in order. */
