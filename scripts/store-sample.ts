@@ -84,6 +84,19 @@ class Writer {
     assert.ok(answer.ok, `${path}: ${answer.status} ${await answer.text()}`);
   }
 
+  /** Groups with a turn, a rate window, a result, a dead letter with notes, and a moment. */
+  async #tasks(queue: string): Promise<void> {
+    const policies = ["RATE", "9", "PER", "30d", "KEEP", "30d", "DEADLETTER", `{${queue}}.dead`];
+    await this.call("QUEUE.CREATE", queue, ...policies);
+    await this.once(() => [["QUEUE.PUSHMANY", queue, "2", "one", "two", "GROUP", "ann"]]);
+    await this.call("QUEUE.PUSH", queue, "far", "AT", "2099-01-01");
+    const first = taskOf(await this.#client.call("QUEUE.POP", queue));
+    await this.call("QUEUE.ACK", queue, first.task, first.lease, "RESULT", "fine");
+    const { task, lease } = taskOf(await this.#client.call("QUEUE.POP", queue));
+    await this.call("QUEUE.PROGRESS", queue, task, lease, "50");
+    await this.call("QUEUE.NACK", queue, task, lease, "REASON", "broken", "DEAD");
+  }
+
   /** Something of every sort; `part` keeps the two halves apart. */
   async everything(part: string): Promise<void> {
     const jobs = `${part}-jobs`;
@@ -117,6 +130,7 @@ class Writer {
     const stored = await this.call("SESSION.NEW", "payment", "DATA", `${part} stored`);
     await this.call("SESSION.STORE", textAt(stored, "session"), textAt(stored, "epoch"));
     await this.call("SESSION.NEW", "payment", "DATA", `${part} of a connection`);
+    await this.#tasks(`${part}-tasks`);
     // One has fired, one is paused.
     const fired = ["AT", "2020-01-01", "PAYLOAD", "due at ?", "PLACEHOLDER", "?"];
     await this.once(() => [["SCHEDULE.CREATE", "fired", "QUEUE", jobs, ...fired]]);

@@ -21,7 +21,9 @@ import type { RecordShape } from "./record-shape.ts";
 import { ScheduleWorkload } from "./schedule-workload.ts";
 import type { SessionShape } from "./session-shape.ts";
 import { textOfCall as textOfState } from "./state-call.ts";
+import { StateBook } from "./state-book.ts";
 import { StateWorkload } from "./state-workload.ts";
+import { TaskWorkload } from "./task-workload.ts";
 import type { KindSettings } from "../../src/machines/sessions/kinds.ts";
 import { AbsentLog } from "../../src/partition/absent-log.ts";
 import type { Partition } from "../../src/partition/partition.ts";
@@ -74,6 +76,7 @@ export class Workload {
   readonly records: RecordWorkload;
   readonly states: StateWorkload;
   readonly #schedules: ScheduleWorkload | undefined;
+  readonly #tasks: TaskWorkload | undefined;
   readonly #options: WorkloadOptions;
   readonly #machines: readonly MachineWorkload[];
   readonly #clients: {
@@ -132,7 +135,13 @@ export class Workload {
     this.#reader = new Client({ ...surroundings, shape: patient }, new SeededRandom(random.u32()));
     if (options.slowestWallMs !== undefined && chance(random, 1 / 3))
       this.#schedules = new ScheduleWorkload(random, cluster.partitions, options.slowestWallMs);
-    this.#machines = [this.records, this.states, this.#schedules ?? []].flat();
+    if (oracle !== undefined && chance(random, 1 / 3)) {
+      const book = new StateBook(clock, cluster.partitions, (request) =>
+        trace(textOfState(request), request.partition),
+      );
+      this.#tasks = new TaskWorkload(random, book);
+    }
+    this.#machines = [this.records, this.states, this.#schedules ?? [], this.#tasks ?? []].flat();
     if (this.#schedules !== undefined) trace("the run has schedules");
     trace(`clients: ${JSON.stringify(this.shape)}, records: ${JSON.stringify(this.records.shape)}`);
   }
@@ -210,6 +219,7 @@ export class Workload {
     const { number, client, random } = must(this.#clients[index]);
     let machine: MachineWorkload = chance(random, this.shape.states) ? this.states : this.records;
     if (this.#schedules !== undefined && chance(random, 0.05)) machine = this.#schedules;
+    if (this.#tasks !== undefined && chance(random, 0.3)) machine = this.#tasks;
     const requests = machine.next(number, random);
     if (requests === "leave") {
       client.leave();

@@ -239,7 +239,8 @@ suite("commands of verbs", () => {
       const { kind } = verbs[verb];
       assert.equal(command.role, kind === "read" ? "read" : "write", verb);
       const wanted = { read: "plain", write: "write", take: "log", admin: "log" } as const;
-      assert.equal(command.kind, wanted[kind], verb);
+      const mayWait = "waitMs" in verbs[verb].request;
+      assert.equal(command.kind, mayWait ? "log" : wanted[kind], verb);
       const first = verbs[verb].fields.find(({ word }) => word === undefined);
       const hasKey = first?.type === "queue" || first?.type === "session";
       assert.deepEqual(command.keys, hasKey ? [1, 1, 1] : [0, 0, 0], verb);

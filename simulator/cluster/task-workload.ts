@@ -1,0 +1,99 @@
+/** Load on queues with groups, a concurrency or a rate. They keep their events for the checks. */
+import { must } from "../../src/base/assert.ts";
+import { limits } from "../../src/base/limits.ts";
+import { type Random, chance, randomBelow } from "../../src/base/random.ts";
+import type { AnyRequest, Lease } from "../../src/protocol/requests.ts";
+import type { CheckReport, EndState, MachineWorkload } from "./machine-workload.ts";
+import { pick } from "./queue-shape.ts";
+import type { Request } from "./request.ts";
+import type { StateBook } from "./state-book.ts";
+import { type TaskPlan, checkTasks } from "./task-checks.ts";
+
+interface Played {
+  readonly plan: TaskPlan;
+  /** Deliveries that no client has settled yet; any client may. */
+  readonly hands: Lease[];
+  lastPushed: number;
+  isMade: boolean;
+}
+
+export class TaskWorkload implements MachineWorkload {
+  readonly #book: StateBook;
+  /** One for each partition. */
+  readonly #queues: readonly Played[];
+
+  constructor(random: Random, book: StateBook) {
+    this.#book = book;
+    this.#queues = book.tags.map((tag) => {
+      const settings = {
+        queue: `{${tag}}tasks`,
+        leaseMs: pick(random, [300, 2_000]),
+        maxDeliveries: 3,
+        deadLetter: chance(random, 0.5) ? `{${tag}}tasks.dead` : null,
+        concurrency: chance(random, 0.5) ? pick(random, [1, 3]) : null,
+        rate: chance(random, 0.5) ? pick(random, [2, 6]) : null,
+        ratePeriodMs: pick(random, [300, 5_000]),
+        keepMs: limits.keepMaxMs,
+      };
+      const plan = { settings, waits: chance(random, 0.4), revives: chance(random, 0.3) };
+      return { plan, hands: [], lastPushed: 1, isMade: false };
+    });
+  }
+
+  next(client: number, random: Random): readonly Request[] {
+    const partition = randomBelow(random, this.#queues.length);
+    const played = must(this.#queues[partition]);
+    const step = stepOf(played, random);
+    const requestId = step.verb === "queue.pop" ? undefined : this.#book.requestId(random);
+    // The second acknowledgement fails, so the first is undone with its event and its turn.
+    const group = step.verb === "queue.ack" && chance(random, 0.1);
+    const steps = group ? [step, step] : [step];
+    const plan = { client, partition, requestId, steps, group, detached: chance(random, 0.5) };
+    const request = this.#book.request(plan, ({ answers }) => {
+      const outcome = answers[0]?.outcome;
+      if (outcome?.kind === "queue") played.isMade = true;
+      if (outcome?.kind === "pushed") played.lastPushed = outcome.task;
+      if (outcome?.kind === "tasks")
+        for (const { task, lease } of outcome.tasks) played.hands.push({ task, lease });
+    });
+    return [request];
+  }
+
+  last(): readonly Request[] {
+    return [];
+  }
+
+  check(end: EndState): CheckReport {
+    const { calls } = this.#book;
+    for (const [partition, { plan, isMade }] of this.#queues.entries()) {
+      if (!isMade) continue;
+      const own = calls.filter((call) => call.partition === partition);
+      for (const { stack } of end.replicas(partition)) checkTasks(plan, own, stack.queues);
+    }
+    const answered = calls.filter(({ fate }) => fate === "answered").length;
+    const refused = calls.filter(({ fate }) => fate === "refused").length;
+    const unknown = calls.length - answered - refused;
+    return { calls: calls.length, answered, refused, unknown, histories: 0, undecided: 0 };
+  }
+}
+
+function stepOf({ plan, hands, lastPushed, isMade }: Played, random: Random): AnyRequest {
+  const { queue } = plan.settings;
+  if (!isMade) return { verb: "queue.create", request: { ...plan.settings, ifAbsent: true } };
+  if (hands.length > 0 && chance(random, 0.6)) {
+    const leases = hands.splice(randomBelow(random, hands.length), 1);
+    const result = Buffer.from(String(leases[0]?.lease));
+    if (chance(random, 0.7)) return { verb: "queue.ack", request: { queue, leases, result } };
+    const how = { delayMs: pick(random, [0, 200]), dead: chance(random, 0.3), reason: "failed" };
+    return { verb: "queue.nack", request: { queue, leases, ...how } };
+  }
+  if (chance(random, 0.05)) return { verb: "queue.cancel", request: { queue, task: lastPushed } };
+  if (plan.revives && chance(random, 0.1)) return { verb: "queue.revive", request: { queue } };
+  if (chance(random, 0.6)) {
+    const waitMs = plan.waits ? randomBelow(random, 250) : 0;
+    return { verb: "queue.pop", request: { queue, count: pick(random, [1, 1, 4]), waitMs } };
+  }
+  const payloads = Array.from({ length: pick(random, [1, 3]) }, () => Buffer.of(1));
+  const group = chance(random, 0.7) ? { group: pick(random, ["a", "a", "b", "c"]) } : {};
+  return { verb: "queue.pushmany", request: { queue, payloads, ...group } };
+}
