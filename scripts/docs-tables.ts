@@ -7,6 +7,7 @@ import type { Comment } from "oxc-parser";
 import type { ErrorKind } from "../src/base/error-table.ts";
 import { errorCodes, errorTable } from "../src/base/errors.ts";
 import { limits } from "../src/base/limits.ts";
+import { substitutes } from "../src/server/resp/unknown-command.ts";
 import { commandsTable } from "./docs-commands.ts";
 
 /** The documents that hold a generated table, and the source it comes from. */
@@ -14,6 +15,11 @@ export const documents = [
   { path: "docs/errors.md", source: "src/base/error-table.ts", table: errorsTable },
   { path: "docs/limits.md", source: "src/base/limits.ts", table: limitsTable },
   { path: "docs/commands.md", source: "src/server/command-table.ts", table: commandsTable },
+  {
+    path: "docs/coming-from-redis.md",
+    source: "src/server/resp/unknown-command.ts",
+    table: substitutesTable,
+  },
 ] as const;
 
 const begin = "<!-- The table is made by `npm run docs`. -->";
@@ -25,6 +31,13 @@ export function withTable(document: string, table: string): string {
   const to = document.indexOf(end);
   if (from < 0 || to < from) throw new Error(`the document has no "${begin}" before "${end}"`);
   return `${document.slice(0, from)}${begin}\n\n${table}\n${document.slice(to)}`;
+}
+
+function substitutesTable(): string {
+  const rows = substitutes.map(
+    ([names, advice]) => `| ${names.replaceAll(" ", ", ")} | ${advice} |`,
+  );
+  return ["| Redis | Truba |", "| --- | --- |", ...rows, ""].join("\n");
 }
 
 /** A row per error code, under the headings of the source. */

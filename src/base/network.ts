@@ -45,6 +45,8 @@ export interface Encryption {
 
 export interface Connection {
   readonly remote: Address;
+  /** The address of this end, where the network has several for one machine. */
+  readonly localHost?: string | undefined;
   /** Bytes written by the owner and not yet taken by the operating system. */
   readonly bufferedBytes: number;
   /** Must be called once, in the turn in which the connection came. */

@@ -68,6 +68,7 @@ class NodeListener implements Listener {
 /** A connection over one socket. */
 export class NodeConnection implements Connection {
   readonly remote: Address;
+  readonly localHost: string | undefined;
   readonly #socket: Socket;
   #events: ConnectionEvents | undefined;
   readonly #closed = (): void => this.#events?.closed();
@@ -79,6 +80,7 @@ export class NodeConnection implements Connection {
   constructor(socket: Socket) {
     this.#socket = socket;
     this.remote = { host: socket.remoteAddress ?? "", port: socket.remotePort ?? 0 };
+    this.localHost = socket.localAddress;
     // Every error ends in "close", which is all that the owner is told.
     socket.on("error", () => {});
   }

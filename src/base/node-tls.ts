@@ -74,6 +74,7 @@ function endsOf(socket: Socket | TLSSocket): string {
 /** A connection from the start of its handshake on. What its owner does before the end of the handshake is done then, in the same order. */
 class TlsConnection implements Connection {
   readonly remote: Address;
+  readonly localHost: string | undefined;
   readonly #plain: Socket;
   readonly #handshakeOver: () => void;
   /** Once the handshake is done. */
@@ -83,6 +84,7 @@ class TlsConnection implements Connection {
 
   constructor(plain: Socket, remote: Address, handshakeOver: () => void) {
     this.remote = remote;
+    this.localHost = plain.localAddress;
     this.#plain = plain;
     this.#handshakeOver = handshakeOver;
     plain.once("close", () => {

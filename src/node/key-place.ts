@@ -1,6 +1,7 @@
 /** The nodes of a key, for `where` on every surface. */
 import { addressText } from "../client/addresses.ts";
 import type { ClusterView, KnownNode } from "../cluster/cluster-view.ts";
+import { isWildcard } from "../cluster/join.ts";
 import type { Address } from "../base/network.ts";
 import { partitionOfSlot } from "../placement/slots.ts";
 import type { KeyPlace, ListedNode } from "../protocol/heartbeat.ts";
@@ -10,14 +11,16 @@ export interface PlacingNode {
   readonly partitions: readonly unknown[];
 }
 
-/** `own`: this node's client port, of which the cluster knows nothing in an embedded database. */
+/** `own`: this node's client port as the asking client reaches it. */
 export function listedNode(known: KnownNode, own?: Address): ListedNode {
   const { name, role, http, isSelf, address = isSelf ? own : undefined } = known;
+  const text = (at: Address): string =>
+    addressText(isSelf && own !== undefined && isWildcard(at) ? { ...at, host: own.host } : at);
   return {
-    address: address === undefined || address.port === 0 ? "" : addressText(address),
+    address: address === undefined || address.port === 0 ? "" : text(address),
     role,
     name,
-    ...(http === undefined ? {} : { http: addressText(http) }),
+    ...(http === undefined ? {} : { http: text(http) }),
   };
 }
 

@@ -10,7 +10,7 @@ import type { ServerContext } from "./server-context.ts";
 
 export { addressText } from "../client/addresses.ts";
 
-export function heartbeatOf({ node, advertised }: ServerContext): Heartbeat {
+export function heartbeatOf({ node, advertised }: ServerContext, own = advertised): Heartbeat {
   const { replicationFactor } = node.cluster;
   const members = node.cluster.nodes();
   const up = members.filter(({ isUp }) => isUp);
@@ -20,7 +20,7 @@ export function heartbeatOf({ node, advertised }: ServerContext): Heartbeat {
     votersWarning(members, replicationFactor);
   return {
     cluster: node.identity.clusterName,
-    nodes: up.map((known) => listedNode(known, advertised)),
+    nodes: up.map((known) => listedNode(known, own)),
     replicationFactor,
     timeMs: node.requests.logTimeMs,
     ...(warning === undefined ? {} : { warning }),
@@ -30,10 +30,13 @@ export function heartbeatOf({ node, advertised }: ServerContext): Heartbeat {
 }
 
 /** All members in the order of joining, dead ones included. */
-export function membersOf({ node, advertised }: ServerContext): readonly MemberStatus[] {
+export function membersOf(
+  { node, advertised }: ServerContext,
+  own = advertised,
+): readonly MemberStatus[] {
   return node.cluster.nodes().map((known) => {
     const { isSelf: self, isUp: up, votes, term, lag } = known;
-    return Object.assign(listedNode(known, advertised), { self, up, votes, term, lag });
+    return Object.assign(listedNode(known, own), { self, up, votes, term, lag });
   });
 }
 

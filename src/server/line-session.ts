@@ -43,6 +43,7 @@ export class LineSession implements ListedSession {
   readonly respVersion = 0;
   readonly id: number;
   readonly remote: Address;
+  readonly local: Address;
   readonly connectedMs: number;
   readonly admission: Admission;
   name = "";
@@ -71,6 +72,7 @@ export class LineSession implements ListedSession {
     this.#context = parts.context;
     this.#connection = parts.connection;
     this.remote = parts.connection.remote;
+    this.local = parts.context.addressAt(parts.connection.localHost);
     this.connectedMs = parts.context.clock.wallMs();
     const { access, logger } = parts.context;
     this.admission = new Admission({ access, logger, remote: this.remote });
@@ -169,7 +171,9 @@ export class LineSession implements ListedSession {
         this.#get(line.buffer, request);
         return;
       case "HEARTBEAT":
-        this.#flow.queue.inTurn(() => this.#reply.line(JSON.stringify(heartbeatOf(this.#context))));
+        this.#flow.queue.inTurn(() =>
+          this.#reply.line(JSON.stringify(heartbeatOf(this.#context, this.local))),
+        );
         return;
       case "PING":
         this.#flow.queue.inTurn(() => this.#reply.line("PONG"));

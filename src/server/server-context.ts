@@ -4,6 +4,7 @@ import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Address } from "../base/network.ts";
 import type { Deliveries } from "../delivery/deliveries.ts";
+import { isWildcard } from "../cluster/join.ts";
 import type { Node } from "../node/node.ts";
 import { Access } from "./access.ts";
 import type { Admission } from "./admission.ts";
@@ -21,6 +22,9 @@ export interface ServerCounters {
   lineCommandsProcessed: number;
   errorsAnswered: number;
   bytesReceived: number;
+  /** Keys that reads over RESP found, and did not find. */
+  keyHits: number;
+  keyMisses: number;
 }
 
 /** What is known of the process; asked whenever a client asks. */
@@ -75,6 +79,8 @@ export class ServerContext {
     lineCommandsProcessed: 0,
     errorsAnswered: 0,
     bytesReceived: 0,
+    keyHits: 0,
+    keyMisses: 0,
   };
   /** Room for the request being parsed: a parsed operation is encoded before the next is parsed. */
   readonly operation = new RecordOperation();
@@ -100,6 +106,12 @@ export class ServerContext {
     this.processFacts = parts.processFacts;
     this.connectionsMaxCount = parts.connectionsMaxCount ?? limits.connectionsMaxCount;
   }
+
+  /** The client port for a client that came in at `localHost`, which replaces a wildcard. */
+  addressAt(localHost: string | undefined): Address {
+    if (localHost === undefined || !isWildcard(this.advertised)) return this.advertised;
+    return { host: localHost.replace(/^::ffff:(?=\d+\.)/, ""), port: this.advertised.port };
+  }
 }
 
 /** What CLIENT LIST shows of a session. */
@@ -109,6 +121,8 @@ export interface ListedSession {
   /** Version of RESP that it speaks; 0 = none. */
   readonly respVersion: 0 | 2 | 3;
   readonly remote: Address;
+  /** The client port as this client reaches it. */
+  readonly local: Address;
   readonly connectedMs: number;
   /** What it has shown of itself, and what it may do. */
   readonly admission: Admission;

@@ -19,7 +19,7 @@ function sessionLine(session: ListedSession, context: ServerContext): string {
   const fields = [
     `id=${session.id}`,
     `addr=${addressText(session.remote)}`,
-    `laddr=${addressText(context.advertised)}`,
+    `laddr=${addressText(session.local)}`,
     `name=${session.name}`,
     `age=${ageSeconds}`,
     "flags=N",

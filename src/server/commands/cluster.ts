@@ -25,25 +25,25 @@ interface ShardNode extends Address {
 }
 
 /** The members that have a client port, the master first. */
-function shardOf({ node, advertised }: ServerContext): readonly ShardNode[] {
+function shardOf({ node }: ServerContext, local: Address): readonly ShardNode[] {
   const leader = node.cluster.holders(0)[0]?.node;
   const rank = ({ known }: ShardNode): number => (known.node === leader ? 0 : known.isUp ? 1 : 2);
   const shard = node.cluster.nodes().flatMap((known) => {
-    const address = known.isSelf ? advertised : known.address;
+    const address = known.isSelf ? local : known.address;
     const id = clusterIdText(node.identity, known.node);
     return address === undefined ? [] : [{ host: address.host, port: address.port, id, known }];
   });
   return shard.toSorted((a, b) => rank(a) - rank(b));
 }
 
-function slots(_call: Call, { context }: Session, reply: RespWriter): void {
-  const up = shardOf(context).filter(({ known }) => known.isUp);
-  writeResponse([[0, lastSlot, ...up.map(({ host, port, id }) => [host, port, id, []])]], reply);
+function slots(_call: Call, { context, local }: Session, reply: RespWriter): void {
+  const up = shardOf(context, local).filter(({ known }) => known.isUp);
+  writeResponse([[0, lastSlot, ...up.map(({ host, port, id }) => [host, port, id, {}])]], reply);
 }
 
-function shards(_call: Call, { context }: Session, reply: RespWriter): void {
+function shards(_call: Call, { context, local }: Session, reply: RespWriter): void {
   const applied = context.node.partitions.reduce((sum, { position }) => sum + position, 0);
-  const members = shardOf(context).map(({ id, host, port, known }, at) => ({
+  const members = shardOf(context, local).map(({ id, host, port, known }, at) => ({
     id,
     port,
     ip: host,
@@ -56,8 +56,8 @@ function shards(_call: Call, { context }: Session, reply: RespWriter): void {
 }
 
 /** Peers come through the client port, so there is no other port to name behind the @. */
-function nodes(_call: Call, { context }: Session, reply: RespWriter): void {
-  const shard = shardOf(context);
+function nodes(_call: Call, { context, local }: Session, reply: RespWriter): void {
+  const shard = shardOf(context, local);
   const master = must(shard[0]);
   const lines = shard.map(({ id, host, port, known: { isSelf, isUp } }, at) => {
     const flags = `${isSelf ? "myself," : ""}${at === 0 ? "master" : "slave"}${isUp ? "" : ",fail"}`;
@@ -68,12 +68,11 @@ function nodes(_call: Call, { context }: Session, reply: RespWriter): void {
   reply.verbatim("txt", lines.join(""));
 }
 
-function info(_call: Call, { context }: Session, reply: RespWriter): void {
-  const shard = shardOf(context);
+function info(_call: Call, { context, local }: Session, reply: RespWriter): void {
+  const shard = shardOf(context, local);
   const { term } = must(shard[0]).known;
   const isDown = unready(context.node)?.code === "NOQUORUM";
   const lines = [
-    "cluster_enabled:1",
     `cluster_state:${isDown ? "fail" : "ok"}`,
     `cluster_slots_assigned:${slotsCount}`,
     `cluster_slots_ok:${isDown ? 0 : slotsCount}`,
@@ -83,6 +82,7 @@ function info(_call: Call, { context }: Session, reply: RespWriter): void {
     "cluster_size:1",
     `cluster_current_epoch:${term}`,
     `cluster_my_epoch:${term}`,
+    "cluster_enabled:1",
   ];
   reply.verbatim("txt", `${lines.join("\r\n")}\r\n`);
 }

@@ -25,6 +25,8 @@ function settingsOf(context: ServerContext): readonly (readonly [name: string, v
     ["proto-max-bulk-len", String(limits.valueMaxBytes)],
     [changeable, String(context.node.cluster.replicationFactor)],
     ["save", ""],
+    ["slowlog-log-slower-than", "-1"],
+    ["slowlog-max-len", "0"],
     ["timeout", "0"],
   ];
 }
@@ -106,6 +108,8 @@ const immediate = container(
         counters.lineCommandsProcessed = 0;
         counters.errorsAnswered = 0;
         counters.bytesReceived = 0;
+        counters.keyHits = 0;
+        counters.keyMisses = 0;
         reply.ok();
       },
     },

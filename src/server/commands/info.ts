@@ -54,6 +54,8 @@ function memory({ processFacts }: ServerContext): readonly Line[] {
   const { residentBytes, residentMaxBytes, heapUsed, heapTotal, external } = processFacts.memory();
   return [
     ["used_memory", heapUsed + external],
+    ["used_memory_human", `${((heapUsed + external) / 2 ** 20).toFixed(2)}M`],
+    ["mem_fragmentation_ratio", (residentBytes / (heapUsed + external)).toFixed(2)],
     ["used_memory_rss", residentBytes],
     ["used_memory_rss_peak", residentMaxBytes],
     ["used_memory_heap", heapUsed],
@@ -71,6 +73,7 @@ function persistence({ node }: ServerContext): readonly Line[] {
     ["rdb_last_save_time", Math.floor(node.checkpoints.completedMs / 1_000)],
     ["rdb_last_bgsave_status", node.checkpoints.durable ? "ok" : "err"],
     ["aof_enabled", 1],
+    ["aof_rewrite_in_progress", 0],
     ["aof_last_write_status", node.condition === "stopped" ? "err" : "ok"],
     ["aof_current_size", node.wal.statistics.diskBytes],
   ];
@@ -82,6 +85,9 @@ function stats({ counters }: ServerContext): readonly Line[] {
     ["total_commands_processed", counters.commandsProcessed],
     ["total_net_input_bytes", counters.bytesReceived],
     ["rejected_connections", counters.connectionsRefused],
+    ["keyspace_hits", counters.keyHits],
+    ["keyspace_misses", counters.keyMisses],
+    ["evicted_keys", 0],
     ["total_error_replies", counters.errorsAnswered],
   ];
 }

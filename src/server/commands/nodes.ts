@@ -57,13 +57,14 @@ export const nodeCommands: readonly Command[] = [
     name: "HEARTBEAT",
     since: "0.1.0",
     help: "The nodes that are up with their roles, the replication factor, log time, a warning if there is one, and whether this node is ready.",
-    run: (_call, session, reply) => writeResponse(heartbeatOf(session.context), reply),
+    run: (_call, session, reply) =>
+      writeResponse(heartbeatOf(session.context, session.local), reply),
   },
   {
     ...facts,
     name: "TRUBA.NODES",
     help: "All members in the order of joining, dead ones included: addresses, role, vote, term and lag.",
-    run: (_call, session, reply) => writeResponse(membersOf(session.context), reply),
+    run: (_call, session, reply) => writeResponse(membersOf(session.context, session.local), reply),
   },
   {
     ...facts,
@@ -72,9 +73,9 @@ export const nodeCommands: readonly Command[] = [
     usage: "key",
     help: "Slot, partition and nodes of a key or a queue's name, the leader first.",
     run(call, session, reply) {
-      const { key, node, advertised } = session.context;
+      const { key, node } = session.context;
       const failed = key.parse(call.buffer, call.start(1), call.end(1));
-      if (failed === undefined) writeResponse(placeOfSlot(node, key.slot, advertised), reply);
+      if (failed === undefined) writeResponse(placeOfSlot(node, key.slot, session.local), reply);
       else writeError(reply, failed);
     },
   },

@@ -25,7 +25,10 @@ function read(facts: Facts, render: ReadCommand["render"]): ReadCommand {
     usage: "key",
     keys: [1, 1, 1],
     ...facts,
-    render,
+    render(records, call, session) {
+      for (const { version } of records) countRead(session, version > 0);
+      render(records, call, session);
+    },
     run(call, session, reply) {
       const records: ValueOutcome[] = [];
       for (let i = 1; i <= keysCount(command, call); i++) {
@@ -33,10 +36,15 @@ function read(facts: Facts, render: ReadCommand["render"]): ReadCommand {
         if (found.failure !== undefined) return writeError(reply, found.failure);
         records.push(found.records.view(found.address));
       }
-      render(records, call, session);
+      command.render(records, call, session);
     },
   };
   return command;
+}
+
+function countRead({ context: { counters } }: Session, isHit: boolean): void {
+  if (isHit) counters.keyHits++;
+  else counters.keyMisses++;
 }
 
 function readOne(
@@ -62,8 +70,9 @@ const get: ReadCommand = {
   // The most frequent read answers straight from the row.
   run(call, session, reply) {
     const found = findRecord(call, 1, session.context);
-    if (found.failure !== undefined) writeError(reply, found.failure);
-    else if (found.address === 0) reply.nullBulk();
+    if (found.failure !== undefined) return writeError(reply, found.failure);
+    countRead(session, found.address !== 0);
+    if (found.address === 0) reply.nullBulk();
     else {
       const { records, address } = found;
       reply.bulk(records.buffer(address), records.valueStart(address), records.valueEnd(address));

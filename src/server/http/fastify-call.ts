@@ -75,6 +75,10 @@ export class FastifyCall implements HttpCall, RunningCall {
     if (this.#closed) lost();
   }
 
+  get localHost(): string | undefined {
+    return this.#parts.request.socket.localAddress;
+  }
+
   /** Reads and checks all that the route says of a request. Throws TrubaError. */
   async read(): Promise<void> {
     const { route, request } = this.#parts;

@@ -87,6 +87,8 @@ export interface Route {
 /** One request, checked as its route says. */
 export interface HttpCall {
   readonly parameters: Readonly<Record<string, string>>;
+  /** The address at which the request came in. */
+  readonly localHost?: string | undefined;
   readonly query: Readonly<Record<string, unknown>>;
   readonly headers: IncomingHttpHeaders;
   /** JSON, if the request has such a body. */

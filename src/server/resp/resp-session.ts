@@ -25,6 +25,7 @@ export class RespSession implements Session {
   readonly context: ServerContext;
   readonly reply: RespWriter;
   readonly remote: Address;
+  readonly local: Address;
   readonly connectedMs: number;
   readonly admission: Admission;
   readonly subscriptions: Subscriptions;
@@ -55,6 +56,7 @@ export class RespSession implements Session {
     this.context = parts.context;
     this.reply = new CountedWriter(parts.context.counters);
     this.remote = parts.connection.remote;
+    this.local = parts.context.addressAt(parts.connection.localHost);
     this.connectedMs = parts.context.clock.wallMs();
     const { access, logger } = parts.context;
     this.admission = new Admission({ access, logger, remote: this.remote });
@@ -82,7 +84,7 @@ export class RespSession implements Session {
   }
 
   get owner(): Owner {
-    this.#owner ??= this.context.node.requests.openOwner();
+    this.#owner ??= this.context.node.requests.openOwner(() => this.kill());
     return this.#owner;
   }
 

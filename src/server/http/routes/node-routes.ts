@@ -96,7 +96,7 @@ function clusterRoutes(context: ServerContext): readonly Route[] {
       summary: "The nodes that are up, the replication factor and the time",
       answers: { 200: { description: "as this node knows them", json: heartbeatSchema } },
       errors: [],
-      handle: () => jsonAnswer(heartbeatOf(context)),
+      handle: (call) => jsonAnswer(heartbeatOf(context, context.addressAt(call.localHost))),
     },
     {
       ...facts,
@@ -108,9 +108,9 @@ function clusterRoutes(context: ServerContext): readonly Route[] {
       }),
       answers: { 200: { description: "whether the key exists or not", json: placeSchema } },
       errors: ["BADKEY"],
-      handle: ({ query }) => {
+      handle: ({ query, localHost }) => {
         const { slot } = recordKey(query["key"] as string);
-        return jsonAnswer(placeOfSlot(context.node, slot, context.advertised));
+        return jsonAnswer(placeOfSlot(context.node, slot, context.addressAt(localHost)));
       },
     },
   ];

@@ -1,0 +1,25 @@
+/**
+ * Runs the package's suite on another version of Node: `node --import tsx scripts/other-node.ts 24`.
+ * The binary comes from the npm package `node`. The package must have been built.
+ */
+import { execFileSync, spawnSync } from "node:child_process";
+import { delimiter, join } from "node:path";
+import { TemporaryDirectory } from "../test/processes/fixtures/program.ts";
+
+const [version = ""] = process.argv.slice(2);
+if (!/^\d+(?:\.\d+){0,2}$/.test(version)) {
+  console.error(`The version is "${version}"; it must be like 24 or 20.19.`);
+  process.exit(2);
+}
+using folder = new TemporaryDirectory();
+const install = ["install", "--no-audit", "--no-fund", "--prefix", ".", `node@${version}`];
+execFileSync("npm", install, { cwd: folder.path, stdio: "inherit" });
+const bin = join(folder.path, "node_modules", "node", "bin");
+const node = join(bin, "node");
+console.log(`Node ${execFileSync(node, ["--version"], { encoding: "utf8" }).trim()}`);
+const { status } = spawnSync(node, ["--import", "tsx", "test/processes/package.test.ts"], {
+  cwd: join(import.meta.dirname, ".."),
+  env: { ...process.env, PATH: `${bin}${delimiter}${process.env["PATH"]}` },
+  stdio: "inherit",
+});
+process.exitCode = status ?? 1;

@@ -1,0 +1,136 @@
+/** The same commands go to redis-server and to Truba; errors are compared by their codes. */
+import assert from "node:assert/strict";
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { after, before, suite, test } from "node:test";
+import { redisArguments } from "../../bench/redis.ts";
+import { RespError, type RespReply } from "../../src/protocol/resp-reply.ts";
+import { Client, textOf } from "./fixtures/client.ts";
+import { ProcessCluster } from "./fixtures/cluster.ts";
+import { eventually } from "./fixtures/eventually.ts";
+import { ServerProcess, TemporaryDirectory, freePort, notBuilt } from "./fixtures/program.ts";
+import { allowedDifferences, sameScripts } from "./fixtures/redis-scripts.ts";
+import { missing } from "./fixtures/secured-node.ts";
+
+function shown(reply: RespReply): string {
+  if (reply instanceof RespError) return `-${reply.code}`;
+  if (reply instanceof Map) return `{${[...reply].map(shown).join(" ")}}`;
+  if (Array.isArray(reply)) return `[${reply.map(shown).join(" ")}]`;
+  if (typeof reply === "string") return `+${reply}`;
+  return JSON.stringify(Buffer.isBuffer(reply) ? reply.toString("latin1") : reply);
+}
+
+/** The answers of each script. Commands that follow each other on one connection are pipelined. */
+async function play(
+  scripts: readonly string[],
+  at: { port: number; otherPort?: number; version: string },
+): Promise<string[][]> {
+  using own = await Client.connect(at.port);
+  using other = await Client.connect(at.otherPort ?? at.port);
+  await own.call("HELLO", at.version);
+  const all: string[][] = [];
+  for (const script of scripts) {
+    const answers = [own.call("FLUSHALL")];
+    for (const command of script.replaceAll("@", "{t}").split("; ")) {
+      const words = command.split(" ");
+      if (words[0] === "other") await answers.at(-1)?.then(() => other.call(...words.slice(1)));
+      else answers.push(...own.pipeline([words]));
+    }
+    all.push((await Promise.all(answers)).map(shown));
+  }
+  return all;
+}
+
+/** Adds 1 to a counter 20 times, as the `transaction` methods of clients do. */
+async function count(port: number): Promise<void> {
+  using client = await Client.connect(port);
+  for (let done = 0; done < 20;) {
+    const [, read] = await Promise.all([client.call("WATCH", "n"), client.call("GET", "n")]);
+    const next = String(Number(textOf(read)) + 1);
+    const answer = await client.pipeline([["MULTI"], ["SET", "n", next], ["EXEC"]])[2];
+    if (answer !== null) done++;
+  }
+}
+
+suite("beside redis-server", { skip: notBuilt || missing("redis-server") }, () => {
+  let cluster: ProcessCluster;
+  let redis: ChildProcess;
+  let port: number;
+  const flags = ["--partitions", "4"];
+
+  before(async () => {
+    cluster = await ProcessCluster.start({ nodes: 1, flags });
+    port = await freePort();
+    const settings = ["--appendonly", "no", "--slowlog-log-slower-than", "-1"];
+    redis = spawn("redis-server", [...redisArguments(port, cluster.directory.path), ...settings]);
+    let said = "";
+    redis.stdout?.on("data", (chunk) => (said += String(chunk)));
+    await eventually(
+      () => said.includes("Ready to accept"),
+      () => said,
+    );
+  });
+
+  after(async () => {
+    if (redis.kill("SIGKILL")) await once(redis, "exit");
+    await cluster[Symbol.asyncDispose]();
+  });
+
+  async function compare(
+    scripts: readonly string[],
+    at: Parameters<typeof play>[1],
+  ): Promise<void> {
+    const wanted = await play(scripts, { port, version: at.version });
+    const got = await play(scripts, at);
+    const rows = scripts.map((script, i) => ({
+      script,
+      redis: wanted[i]?.join(" "),
+      truba: got[i]?.join(" "),
+    }));
+    assert.deepEqual(
+      rows.filter((row) => row.redis !== row.truba),
+      [],
+    );
+  }
+
+  test("a node alone answers the same, in RESP2", () =>
+    compare(sameScripts, { port: cluster.node(0).port, version: "2" }));
+
+  test("the allowed differences are as the table says", async () => {
+    const scripts = allowedDifferences.map(([script]) => script);
+    const theirs = await play(scripts, { port, version: "2" });
+    const ours = await play(scripts, { port: cluster.node(0).port, version: "2" });
+    for (const [i, [script, ...wanted]] of allowedDifferences.entries())
+      assert.deepEqual([theirs[i]?.at(-1), ours[i]?.at(-1)], wanted, script.slice(0, 80));
+  });
+
+  test("P2: a follower answers the same, in RESP3, and WATCH loses no update of three nodes", async () => {
+    const followers = [
+      await cluster.add({ flags: ["--name", "n2"] }),
+      await cluster.add({ flags: ["--name", "n3"] }),
+    ] as const;
+    await cluster.whole();
+    const some = sameScripts.filter((script, i) => i % 4 === 0 || script.includes("other"));
+    await compare(some, { port: followers[0].port, otherPort: followers[1].port, version: "3" });
+    using client = await Client.connect(followers[0].port);
+    await client.call("SET", "n", "0");
+    await Promise.all(cluster.nodes.map((node) => count(node.port)));
+    assert.equal(textOf(await client.call("GET", "n")), "60");
+  });
+});
+
+test("a wildcard is never told as an address", { skip: notBuilt }, async () => {
+  using directory = new TemporaryDirectory();
+  const [port, http] = await Promise.all([freePort(), freePort()]);
+  await using node = await ServerProcess.start({
+    data: directory.path,
+    listen: `127.0.0.1:${port}`,
+    http: `127.0.0.1:${http}`,
+    flags: ["--advertise", `0.0.0.0:${port}`],
+  });
+  using client = await Client.connect(node.port);
+  const told = [await (await fetch(`http://127.0.0.1:${http}/v1/heartbeat`)).text()];
+  for (const command of ["CLUSTER SLOTS", "CLUSTER SHARDS", "CLUSTER NODES", "HEARTBEAT"])
+    told.push(textOf(await client.call(...command.split(" "))));
+  for (const text of told) assert.ok(text.includes("127.0.0.1") && !text.includes("0.0.0.0"), text);
+});

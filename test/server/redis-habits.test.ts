@@ -1,0 +1,86 @@
+/** Habits of Redis' users that cannot be compared with redis-server itself. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { hashOf } from "../../src/server/access.ts";
+import { commandTable } from "../../src/server/command-table.ts";
+import { substitutes } from "../../src/server/resp/unknown-command.ts";
+import { withFollower } from "./follower.ts";
+import { TestServer, keyOf } from "./test-server.ts";
+
+suite("habits of Redis' users", () => {
+  test("only its holder extends and releases a lock", () =>
+    withFollower(async ({ follower }) => {
+      for (const key of ["lock", "k".repeat(500)]) {
+        const script =
+          "SET @ me NX EX 5; SET @ you IFEQ you; SET @ me IFEQ me EX 90; TTL @; GET @; DELEX @ IFEQ me; SET @ me IFEQ me";
+        assert.equal(await follower.ask(script.replaceAll("@", key)), "+OK $-1 +OK :90 me :1 $-1");
+      }
+    }));
+
+  test("EXEC names the first cause and the command that failed, and heeds a refused WATCH", () =>
+    withFollower(async ({ follower }) => {
+      assert.match(
+        await follower.ask("MULTI; LPUSH a 1; GET; EXEC"),
+        /first: ERR unk.*QUEUE\.PUSH/,
+      );
+      const late = "WATCH a; MULTI; MGET a a; PING; SET a 1 XX; EXEC";
+      assert.match(await follower.ask(late), /EXECABORT NOTFOUND 2 /);
+      const unwatched = `WATCH a ${"k".repeat(513)}; MULTI; SET a 1; EXEC; GET a`;
+      assert.match(await follower.ask(unwatched), /first: BADKEY .* \$-1$/);
+    }));
+
+  test("P3: MSET takes a request id; a watched record that expires has changed", () =>
+    withFollower(async ({ follower }) => {
+      const once = "MSET {t}a 1 {t}b 2 REQUEST id";
+      assert.equal(await follower.ask(`${once}; DEL {t}a; ${once}; DBSIZE`), "+OK :1 +OK :1");
+      await follower.ask("SET a 1 PX 500; WATCH a", 1_000);
+      assert.equal(await follower.ask("MULTI; EXEC"), "+OK *-1");
+    }));
+
+  test("P5: FLUSHALL deletes many records on every copy and leaves tasks", () =>
+    withFollower(async ({ follower, leader }) => {
+      const sets = Array.from({ length: 3_000 }, (_, i) => `SET \xff${i} v`);
+      await leader.ask(`QUEUE.CREATE q; QUEUE.PUSH q job; ${sets.join("; ")}`);
+      assert.match(await follower.ask("KEYS *; FLUSHALL; SET a 1", 500), /^\*3000 .* \+OK \+OK$/);
+      assert.match(await leader.ask("KEYS *; QUEUE.COUNT q"), /^\*1 a \*\d+ waiting :1/);
+      assert.match(await leader.ask("GET a; MGET b c; INFO"), /keyspace_hits:1 keyspace_misses:2/);
+    }));
+
+  test("requests behind a held one are done when the client has ended its side", () =>
+    withFollower(async ({ follower, cluster }) => {
+      await follower.ask("GET a; SET a 1; GET a", 0);
+      follower.wire.shut();
+      await cluster.run(100);
+      assert.equal(follower.wire.take(), "$-1\r\n+OK\r\n$1\r\n1\r\n");
+      assert.equal(follower.wire.state, "ended");
+    }));
+
+  test("after an inline AUTH the next request tells the protocol", async (t) => {
+    const sha256 = hashOf(Buffer.from("secret")).toString("hex");
+    const server = await TestServer.start({ tokens: [{ name: "check", role: "read", sha256 }] });
+    t.after(() => server.stop());
+    for (const [next, answer] of [
+      ["PING\r\n", /^\+OK\r\n\+PONG\r\n$/],
+      [`GET ${keyOf(1)}\r\n`, /^\+OK\r\nNot found\n$/],
+      [`SET ${keyOf(1)} v\r\n`, /^\+OK\r\nError: .*role read/],
+    ] as const) {
+      const text = `AUTH secret\r\n${next}`;
+      assert.match(await server.exchange(server.connect(), text), answer);
+      const slow = server.connect();
+      for (const byte of text) slow.send(byte);
+      assert.match(slow.take(), answer);
+    }
+    const wrong = server.connect();
+    wrong.send(`AUTH guess\r\nGET ${keyOf(1)}\r\n`);
+    await server.clock.advanceSettled(2_000);
+    assert.match(wrong.take(), /^-WRONGPASS .*\r\n-NOAUTH/);
+  });
+
+  test("advice is for commands that are missing, and names commands that exist", () => {
+    const known = new Set(commandTable().map(({ name }) => name));
+    for (const [names, advice] of substitutes) {
+      for (const name of names.split(" ")) assert.ok(!known.has(name), name);
+      for (const name of advice.match(/[A-Z]+\.[A-Z]+/g) ?? []) assert.ok(known.has(name), name);
+    }
+  });
+});
