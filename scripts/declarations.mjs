@@ -34,6 +34,8 @@ export function finishDeclarations(root) {
     const up = path.relative(path.dirname(file), folder) || ".";
     const changed = text
       .replaceAll(specifier, "$1$2.js")
+      // Inferred types have this default spelled out, which compilers before 5.7 refuse.
+      .replaceAll("Uint8Array<ArrayBufferLike>", "Uint8Array")
       .replaceAll(`"${carried.from}"`, `"${up}/${carried.as}.js"`);
     fs.writeFileSync(
       file,
