@@ -47,6 +47,14 @@ const clusterRounds = (faults) => ({
   summary: /^skipped: |^All held|^Unavailable/,
 });
 
+/** @param {string} major */
+const packageOn = (major) => ({
+  title: `The package on Node ${major}`,
+  args: [...source, "scripts/other-node.ts", major],
+  limitMinutes: 15,
+  summary: /^Node v|^(#|ℹ) (pass|fail|skipped) /,
+});
+
 /** @type {Record<string, () => LongRun>} */
 const steps = {
   crash: () => ({
@@ -64,6 +72,9 @@ const steps = {
   "cluster-kills": () => clusterRounds("kill"),
   "cluster-stalls": () => clusterRounds("pause,full"),
   "cluster-cuts": () => clusterRounds("cut-from,cut-to"),
+  node20: () => packageOn("20"),
+  node22: () => packageOn("22"),
+  node24: () => packageOn("24"),
   containers: () => handovers("containers"),
   pm2: () => handovers("pm2"),
   "pm2-serve": () => handovers("pm2-serve"),

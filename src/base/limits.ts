@@ -193,6 +193,8 @@ export const limits = {
   documentRedialMaxMs: 30_000,
   /** Transactions in one page of a document's history. */
   documentHistoryMaxCount: 1_000,
+  /** Idempotency keys of changes of documents that a node remembers; over it OVERLOADED. */
+  documentKeysMaxCount: 500_000,
   /** Transactions of one source that are held back for one that is missing; over it they are dropped and asked for again. */
   documentGapMaxCount: 10_000,
 

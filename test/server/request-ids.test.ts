@@ -170,20 +170,12 @@ suite("request ids on every surface (P3)", () => {
       }, 20_000),
     ));
 
-  test("a change of a document is refused with an Idempotency-Key, reads and takes pass it over", () =>
+  test("/replace refuses an Idempotency-Key, reads and takes pass it over", () =>
     withNode(async ({ http }) => {
       const url = `${http}/v1/documents/list`;
-      const send = (method: string, type: string, body: string): Promise<Response> =>
-        fetch(url, { method, headers: { "content-type": type, "idempotency-key": "a" }, body });
-      for (const answer of [
-        await send("PUT", "application/json", "[]"),
-        await send("PATCH", "application/json-patch+json", '[{"op":"add","path":"","value":1}]'),
-      ]) {
-        assert.equal(answer.status, 400);
-        const problem = (await answer.json()) as { code: string; detail: string };
-        assert.equal(problem.code, "BADVALUE");
-        assert.match(problem.detail, /takes no Idempotency-Key.*If-Match.*Nothing was done/);
-      }
+      const answer = await post(`${http}/replace`, "a", []);
+      assert.equal(answer.status, 400);
+      assert.match(await answer.text(), /takes no Idempotency-Key.*PATCH.*Nothing was done/);
       const read = await fetch(url, { headers: { "idempotency-key": "a" } });
       assert.equal(read.status, 404);
       const taken = await post(`${http}/v1/queue.pop`, "a", { queue: "default" });

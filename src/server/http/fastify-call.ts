@@ -138,7 +138,7 @@ function changesDocument({ group, role }: Route): boolean {
 function notOnce({ method, path }: Route): TrubaError {
   return new TrubaError(
     "BADVALUE",
-    `${method} ${path} takes no Idempotency-Key: sent again, the change would be made again; If-Match keeps it from that. Nothing was done`,
+    `${method} ${path} takes no Idempotency-Key: sent again, the change would be made again; PUT and PATCH of /v1/documents/{name} take one. Nothing was done`,
   );
 }
 

@@ -170,7 +170,7 @@ export class HttpPort {
       ...scheduleRoutes(requests),
       batchRoute(requests),
       ...subscriptionRoutes(requests, this.#subscriptions),
-      ...documentRoutes(documents),
+      ...documentRoutes(documents, context.clock),
       ...documentHistoryRoutes(documents),
       ...documentEventRoutes(this.#documentStreams),
       ...exerciseRoutes(documents),

@@ -1,6 +1,8 @@
 /** `/v1/documents`: documents, read and changed. */
 import { must } from "../../../base/assert.ts";
+import type { Clock } from "../../../base/clock.ts";
 import { limits } from "../../../base/limits.ts";
+import { checkedJson, checkedPatch } from "../../../documents/document-change.ts";
 import type { DocumentExchange } from "../../../documents/exchange.ts";
 import type { Accepted, ChangeOptions, DocumentService } from "../../../documents/vocabulary.ts";
 import { momentOf } from "../../../protocol/moment.ts";
@@ -14,6 +16,7 @@ import {
   isConflict,
   viewAnswer,
 } from "../document-forms.ts";
+import { DocumentKeys } from "../document-keys.ts";
 import {
   acceptedSchema,
   documentName,
@@ -32,8 +35,14 @@ const parameters = { name: documentName };
 
 const etag = { ETag: "hash of the canonical JSON, in quotes" };
 
-export function documentRoutes(documents: Documents): readonly Route[] {
-  return [listRoute(documents), getRoute(documents), putRoute(documents), patchRoute(documents)];
+export function documentRoutes(documents: Documents, clock: Clock): readonly Route[] {
+  const keys = new DocumentKeys(documents, clock);
+  return [
+    listRoute(documents),
+    getRoute(documents),
+    putRoute(documents, keys),
+    patchRoute(documents, keys),
+  ];
 }
 
 function listRoute(documents: Documents): Route {
@@ -102,7 +111,7 @@ function getRoute(documents: Documents): Route {
   };
 }
 
-function putRoute(documents: Documents): Route {
+function putRoute(documents: Documents, keys: DocumentKeys): Route {
   return {
     method: "PUT",
     path,
@@ -114,6 +123,7 @@ function putRoute(documents: Documents): Route {
     parameters,
     query: writeQuery,
     headers: [ifMatch, ifNoneMatch],
+    once: true,
     body: {
       raw: "the value",
       mediaType: "application/json",
@@ -137,13 +147,21 @@ function putRoute(documents: Documents): Route {
       const name = must(call.parameters["name"]);
       const value = textOf(must(call.bytes));
       const options = changeOptionsOf(call);
-      const put = (more: ChangeOptions): Promise<Accepted> =>
-        documents.put(name, value, { ...options, ...more });
       const conditions = new Conditions(call.headers);
-      const { accepted, made } =
+      const put: typeof putOrMake = (change) =>
         conditions.simple === "any"
-          ? await putOrMake(put)
-          : await changeIf(documents, name, conditions, put);
+          ? putOrMake(change)
+          : changeIf(documents, name, conditions, change);
+      const putOnce = (requestId: string): Promise<Changed> => {
+        const operations = [{ op: "add", path: "", value: checkedJson(value, "the document") }];
+        return keys.once({ ...options, name, requestId, operations }, (patch) =>
+          put((more) => documents.patch(name, patch, { ...options, ...more })),
+        );
+      };
+      const { accepted, made } =
+        call.requestId === undefined
+          ? await put((more) => documents.put(name, value, { ...options, ...more }))
+          : await putOnce(call.requestId);
       return acceptedAnswer(accepted, made && options.dryRun !== true ? 201 : 200);
     },
   };
@@ -159,7 +177,7 @@ async function putOrMake(put: (more: ChangeOptions) => Promise<Accepted>): Promi
   }
 }
 
-function patchRoute(documents: Documents): Route {
+function patchRoute(documents: Documents, keys: DocumentKeys): Route {
   return {
     method: "PATCH",
     path,
@@ -172,6 +190,7 @@ function patchRoute(documents: Documents): Route {
     parameters,
     query: writeQuery,
     headers: [ifMatch, ifNoneMatch],
+    once: true,
     body: {
       raw: "a JSON Patch",
       mediaType: patchMediaType,
@@ -194,9 +213,18 @@ function patchRoute(documents: Documents): Route {
       const patch = textOf(must(call.bytes));
       const options = changeOptionsOf(call);
       const conditions = new Conditions(call.headers);
-      const { accepted } = await changeIf(documents, name, conditions, (more) =>
-        documents.patch(name, patch, { ...options, ...more }),
-      );
+      const apply = (text: string): Promise<Changed> =>
+        changeIf(documents, name, conditions, (more) =>
+          documents.patch(name, text, { ...options, ...more }),
+        );
+      const { requestId } = call;
+      const { accepted } =
+        requestId === undefined
+          ? await apply(patch)
+          : await keys.once(
+              { ...options, name, requestId, operations: checkedPatch(patch) },
+              apply,
+            );
       return acceptedAnswer(accepted);
     },
   };

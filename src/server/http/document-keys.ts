@@ -1,0 +1,167 @@
+/**
+ * `Idempotency-Key` for changes of documents. The key travels as a member of the change's first
+ * operation, which RFC 6902 §4 has everybody ignore. So it is as durable as the change, and every
+ * node that has the change knows the key. This file only indexes the recent history.
+ */
+import type { Clock } from "../../base/clock.ts";
+import { TrubaError } from "../../base/errors.ts";
+import type { Json } from "../../base/json.ts";
+import { limits } from "../../base/limits.ts";
+import { sha256Hex } from "../../base/sha256.ts";
+import { pause } from "../../client/backoff.ts";
+import type {
+  Accepted,
+  ChangeOptions,
+  DocumentService,
+  HistoryQuery,
+  PlacedTransaction,
+} from "../../documents/vocabulary.ts";
+import { plainRequestId } from "../../machines/once/request-id.ts";
+import type { Changed } from "./document-forms.ts";
+
+/** Its value is a checksum of the operations, then the key. */
+const member = "idempotencyKey";
+const checksumLength = 16;
+const landmarksMaxCount = 64;
+const finalLookMs = 100;
+
+type Place = Pick<PlacedTransaction, "source" | "id" | "position">;
+
+interface KeyedChange extends ChangeOptions {
+  readonly name: string;
+  readonly requestId: string;
+  readonly operations: readonly Json[];
+}
+
+export class DocumentKeys {
+  readonly #documents: DocumentService;
+  readonly #clock: Clock;
+  /** By document and key, the oldest first. */
+  readonly #known = new Map<string, Place & { checksum: string; seenMs: number }>();
+  readonly #underWay = new Map<string, Promise<Changed>>();
+  /**
+   * Where earlier readings of a document's history ended. While such a transaction keeps its
+   * position, no late one has come before it.
+   */
+  readonly #landmarks = new Map<string, readonly Place[]>();
+
+  constructor(documents: DocumentService, clock: Clock) {
+    this.#documents = documents;
+    this.#clock = clock;
+  }
+
+  /** Calls `apply` with the patch unless the key is known. Rejects with REQUESTREUSED, too. */
+  async once(change: KeyedChange, apply: (patch: string) => Promise<Changed>): Promise<Changed> {
+    const key = plainRequestId(change.requestId);
+    const entry = `${change.name}\n${key}`;
+    const run = async (): Promise<Changed> => {
+      await this.#catchUp(change.name);
+      const checksum = sha256Hex(JSON.stringify(change.operations)).slice(0, checksumLength);
+      const known = this.#known.get(entry);
+      if (known?.checksum === checksum)
+        return { accepted: await this.#recall(change, known), made: false };
+      if (known !== undefined)
+        throw new TrubaError("REQUESTREUSED", `request id ${key} was used with another change`);
+      this.#mustHaveRoom();
+      const marked = change.operations.map((each, i) =>
+        i === 0 && isObject(each) ? { ...each, [member]: checksum + key } : each,
+      );
+      return apply(JSON.stringify(marked));
+    };
+    const running = this.#underWay.get(entry)?.then(run, run) ?? run();
+    this.#underWay.set(entry, running);
+    try {
+      return await running;
+    } finally {
+      if (this.#underWay.get(entry) === running) this.#underWay.delete(entry);
+    }
+  }
+
+  /** It has no hash: the document may have changed since, and the caller has not seen that. */
+  async #recall({ name, untilFinal, signal }: KeyedChange, place: Place): Promise<Accepted> {
+    const { source, id, position: from } = place;
+    for (;;) {
+      const found = (await this.#page(name, { from, source })).find((each) => each.id === id);
+      if (found === undefined)
+        throw new TrubaError(
+          "REQUESTDONE",
+          `the request was done, as transaction ${id} of ${source}`,
+        );
+      const { verdict, final } = found;
+      if (final || untilFinal !== true) {
+        const { vclock } = (await this.#documents.status(name)).view;
+        return { source, id, verdict, final, vclock };
+      }
+      await pause(this.#clock, finalLookMs, signal);
+    }
+  }
+
+  async #catchUp(name: string): Promise<void> {
+    let landmarks = this.#landmarks.get(name) ?? [];
+    for (;;) {
+      const last = landmarks.at(-1);
+      const page = await this.#page(name, {
+        from: last?.position ?? (await this.#recentFrom(name)),
+      });
+      if (last !== undefined && (page[0]?.id !== last.id || page[0].source !== last.source)) {
+        landmarks = landmarks.slice(0, -1);
+        continue;
+      }
+      for (const transaction of page) this.#note(name, transaction);
+      const end = page.at(-1);
+      if (end === undefined || end.position === last?.position) return;
+      const { source, id, position, final } = end;
+      landmarks = [...(final ? [] : landmarks.slice(-landmarksMaxCount)), { source, id, position }];
+      this.#landmarks.set(name, landmarks);
+      if (page.length < limits.documentHistoryMaxCount) return;
+    }
+  }
+
+  /** A position before which no key needs to be known. */
+  async #recentFrom(name: string): Promise<number> {
+    const [oldest] = await this.#page(name, { count: 1 });
+    const [newest] = await this.#page(name, { from: -1 });
+    if (oldest === undefined || newest === undefined) return 1;
+    const sinceMs = this.#clock.wallMs() - limits.onceWindowMs;
+    for (let back = 1; newest.position - back > oldest.position; back *= 2) {
+      const from = newest.position - back;
+      const [probed] = await this.#page(name, { from, count: 1 });
+      if ((probed?.stamp?.ms ?? Infinity) < sinceMs) return from;
+    }
+    return oldest.position;
+  }
+
+  #note(name: string, { source, id, position, operations: [first] }: PlacedTransaction): void {
+    const mark = isObject(first) ? first[member] : undefined;
+    if (typeof mark !== "string" || mark.length > checksumLength + limits.requestIdMaxBytes) return;
+    const entry = `${name}\n${mark.slice(checksumLength)}`;
+    const checksum = mark.slice(0, checksumLength);
+    this.#known.delete(entry);
+    this.#known.set(entry, { source, id, position, checksum, seenMs: this.#clock.monotonicMs() });
+  }
+
+  #mustHaveRoom(): void {
+    const sinceMs = this.#clock.monotonicMs() - limits.onceWindowMs;
+    for (const [entry, { seenMs }] of this.#known) {
+      if (seenMs >= sinceMs) break;
+      this.#known.delete(entry);
+    }
+    if (this.#known.size < limits.documentKeysMaxCount) return;
+    const text = `${limits.documentKeysMaxCount} keys of changes are remembered; nothing was done`;
+    throw new TrubaError("OVERLOADED", text, { retryAfterMs: limits.requestIdRetryAfterMs });
+  }
+
+  async #page(name: string, query: HistoryQuery): Promise<readonly PlacedTransaction[]> {
+    try {
+      const count = limits.documentHistoryMaxCount;
+      return (await this.#documents.history(name, { count, ...query })).transactions;
+    } catch (error) {
+      if (error instanceof TrubaError && error.code === "NODOCUMENT") return [];
+      throw error;
+    }
+  }
+}
+
+function isObject(value: Json | undefined): value is Readonly<Record<string, Json>> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
