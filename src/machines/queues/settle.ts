@@ -45,9 +45,11 @@ export function settleTasks(
   for (let i = 0; i < count; i++) {
     const number = operation.f64();
     const lease = operation.f64();
-    const delivery = queue === undefined ? 0 : heldDelivery(tables, queue.number, number, lease);
+    const task = tables.tasks.find(number);
+    const isOwn = task !== 0 && tables.tasks.queueOf(task) === queue?.number;
+    const delivery = isOwn ? heldDelivery(tables, number, lease) : 0;
     if (delivery === 0) lost.push(number);
-    else if (code === operationCodes.queueAck) endTask(tables, moment, number, done);
+    else if (code === operationCodes.queueAck) endTask(tables, moment, number, done, task);
     else if (options !== undefined) giveBack(tables, moment, number, options);
     else if (code === operationCodes.queueExtend)
       tables.deliveries.putExtended(delivery, leaseEndsAtMs);
@@ -74,11 +76,10 @@ function readNack(operation: OperationReader): GiveBackOptions {
   };
 }
 
-/** The delivery row of a task of the queue that is leased by this lease, or 0. */
-function heldDelivery(tables: QueueTables, queue: number, number: number, lease: number): number {
-  const { deliveries, tasks } = tables;
+/** The delivery row of a task that is leased by this lease, or 0. */
+function heldDelivery({ deliveries }: QueueTables, number: number, lease: number): number {
   const delivery = deliveries.find(number);
   if (delivery === 0 || deliveries.stateAt(delivery) !== leased) return 0;
   if (deliveries.leaseAt(delivery) !== lease) return 0;
-  return tasks.queueOf(tasks.find(number)) === queue ? delivery : 0;
+  return delivery;
 }

@@ -17,9 +17,14 @@ export const cancelled: Happening = { type: "cancelled" };
 export const expired: Happening = { type: "expired" };
 const empty: Happening = { type: "empty" };
 
-/** Removes a task for good. */
-export function endTask(tables: QueueTables, moment: Moment, number: number, end: Happening): void {
-  const task = tables.tasks.find(number);
+/** Removes a task for good. `task` is its address. */
+export function endTask(
+  tables: QueueTables,
+  moment: Moment,
+  number: number,
+  end: Happening,
+  task = tables.tasks.find(number),
+): void {
   announceEnd(tables, moment, number, task, end);
   tables.removeTask(number, task);
   tables.notes.remove(number);

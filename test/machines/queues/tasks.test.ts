@@ -4,6 +4,7 @@ import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
+import { OperationReader } from "../../../src/machines/operation.ts";
 import type { Lease, PeekedTask, TaskState } from "../../../src/protocol/requests.ts";
 import {
   type AnyQueueRequest,
@@ -200,4 +201,19 @@ test("P5: random requests, undone groups and restarts keep the rules, and leave 
     restarted.due();
     assert.equal(restarted.replica.state.rows, 1, "only the counter of queues is left");
   }
+});
+
+test("P10: operations of version 0.4 that make a dead letter give the rows that they gave then", () => {
+  // Written and applied by that version: create with a dead-letter queue, alter, push, pop, nack, revive.
+  const bytes = Buffer.from(
+    "OAAAACAAAXEAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAEzdQBQAAAAAAAAAgE8SQQR7cX1kNAAAACEA" +
+      "AXEIAQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAEzdQAEAAAAAAAAAgE8SQQAGAAAAKAABcQB4JgAAACkA" +
+      "AXEBAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAHwAAACsAAXEAAAAAAAAAAAABAAAAAAAAAAhAAAAA" +
+      "AAAAEEAUAAAAJQABcQAAAAAAAAAAAAAAAAAAAAA=",
+    "base64",
+  );
+  const { stack, moment, state } = new QueueWorld().replica;
+  const reader = new OperationReader();
+  for (let at = 0; at < bytes.length; stack.apply(reader, moment)) at = reader.open(bytes, at);
+  assert.deepEqual([stack.queues.readyCount("{q}d"), state.digest], [1, 6376104860]);
 });
