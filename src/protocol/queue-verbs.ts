@@ -63,7 +63,7 @@ const pushErrors = [
   "PRIORITYOUTOFRANGE",
   "TOOLARGE",
 ] as const;
-const since = "0.5.0";
+const since = "0.4.0";
 
 const group = { group: "queues", since: "0.2.0" } as const;
 
