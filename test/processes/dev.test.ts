@@ -10,7 +10,8 @@ import { noTerminal, PseudoTerminal } from "./fixtures/pseudo-terminal.ts";
 /** The first of six free ports in a row. */
 async function freePorts(): Promise<number> {
   for (;;) {
-    const first = await freePort();
+    // Below the ports that outgoing connections take.
+    const first = 10_000 + ((await freePort()) % 20_000);
     const tried = await Promise.allSettled(
       Array.from({ length: 6 }, async (_, at) => {
         const listener = await new NodeNetwork().listen(
