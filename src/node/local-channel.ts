@@ -51,8 +51,10 @@ export class LocalChannel implements Channel {
   readonly #owner: Owner;
   readonly #subscriptions = new Set<TakeSubscription>();
   readonly #watches = new Set<Watching>();
+  /** Shared by the waiting calls that bring no signal: making one for each is slow. */
+  readonly #closing = new AbortController();
   /** Pops, takes and reads that wait. */
-  readonly #waiting = new Set<AbortController>();
+  readonly #waiting = new Set([this.#closing]);
   readonly #onClose: () => Promise<void>;
   /** Has the process live until a call is answered. */
   readonly #hold: ProcessHold | undefined;
@@ -94,26 +96,28 @@ export class LocalChannel implements Channel {
     }
   }
 
-  async #do<V extends Verb>(
+  #do<V extends Verb>(
     verb: V,
     request: RequestOf<V>,
     options: CallOptions,
   ): Promise<ResponseOf<V>> {
     const { requestId, signal } = options;
-    const context = { owner: this.#owner, requestId };
+    const owner = this.#owner;
     if (verb !== "queue.pop" && verb !== "session.take" && verb !== "queue.events")
-      return this.#requests.call(verb, request, { ...context, signal });
+      return this.#requests.call(verb, request, { owner, requestId, signal });
+    if (signal === undefined)
+      return this.#requests.call(verb, request, { owner, requestId, signal: this.#closing.signal });
     const waiting = new AbortController();
-    const abort = (): void => waiting.abort(signal?.reason);
-    if (signal?.aborted === true) abort();
+    const abort = (): void => waiting.abort(signal.reason);
+    if (signal.aborted) abort();
     onAbort(signal, abort);
     this.#waiting.add(waiting);
-    try {
-      return await this.#requests.call(verb, request, { ...context, signal: waiting.signal });
-    } finally {
-      this.#waiting.delete(waiting);
-      offAbort(signal, abort);
-    }
+    return this.#requests
+      .call(verb, request, { owner, requestId, signal: waiting.signal })
+      .finally(() => {
+        this.#waiting.delete(waiting);
+        offAbort(signal, abort);
+      });
   }
 
   async atomic(

@@ -68,9 +68,16 @@ export class Outbox {
     return this.#writer > 0 && this.#term > 0 && this.#sent === this.#batches.length;
   }
 
-  /** What the next batch says of its writer. */
-  next(): Pick<BatchHeader, "writer" | "sequence" | "sending"> {
-    return { writer: this.#writer, sequence: this.#sequence + 1, sending: this.#sending };
+  /** The header of the next batch. */
+  next(stamps: Stamps, seed: number): Omit<BatchHeader, "count" | "format"> {
+    const sequence = this.#sequence + 1;
+    return {
+      writer: this.#writer,
+      sequence,
+      timestamp: stamps.now(),
+      seed,
+      sending: this.#sending,
+    };
   }
 
   /** `sealed` has the header of {@link next}. */
@@ -194,7 +201,7 @@ export class Outbox {
       const batch = Buffer.from(this.#batches.at(this.#sent).batch);
       const { seed, count } = readBatchHeader(batch);
       const sequence = first + this.#sent;
-      const { writer, sending } = this.next();
+      const [writer, sending] = [this.#writer, this.#sending];
       writeBatchHeader(batch, { writer, sequence, timestamp, seed, sending }, count);
       if (this.#parts.log.append(batch) !== undefined) break;
     }

@@ -336,8 +336,8 @@ export class Partition implements Proposing {
   seal(): void {
     if (this.#gather.count === 0 || !this.#outbox.isOpen) return;
     this.batches.observe(this.#gather.count);
-    const header = { timestamp: this.#stamps.now(), seed: this.#parts.random.u32() };
-    this.#outbox.send(this.#gather.seal({ ...this.#outbox.next(), ...header }));
+    const header = this.#outbox.next(this.#stamps, this.#parts.random.u32());
+    this.#outbox.send(this.#gather.seal(header));
   }
 
   /** Applies what the log has confirmed, as long as another entry like the last would end before `deadlineMs` (monotonic). Returns whether everything is applied. */

@@ -251,6 +251,10 @@ suite("commands of verbs", () => {
     assert.deepEqual(namesOf("none").toSorted(), ["AUTH", "HELLO", "QUIT", "RESET"]);
     for (const { name, role, flags } of table.values())
       if (flags.includes("write") && name !== "FCALL")
-        assert.equal(role, name === "DOC.EVICT" ? "admin" : "write", name);
+        assert.equal(
+          role,
+          ["DOC.EVICT", "FLUSHALL", "FLUSHDB"].includes(name) ? "admin" : "write",
+          name,
+        );
   });
 });
