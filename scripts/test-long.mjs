@@ -98,6 +98,26 @@ const steps = {
     limitMinutes: 60,
     summary: /^(violation|again): |^\d+ seeds in /,
   }),
+  postgres: () => ({
+    title: `Three nodes on PostgreSQL, ${rounds(20)} kills each of a node and of the database`,
+    args: [...source, "scripts/postgres-rounds.ts", "--rounds", rounds(20)],
+    limitMinutes: 60,
+    summary: /^skipped: |^\d+ tasks /,
+  }),
+  store: () => ({
+    title: `Simulation on a database, ${rounds(1_000)} seeds from ${seed}`,
+    args: [
+      ...source,
+      "simulator/main.ts",
+      "--store",
+      "--seed",
+      String(seed),
+      "--seeds",
+      rounds(1_000),
+    ],
+    limitMinutes: 240,
+    summary: /^(violation|again): |^\d+ seeds in /,
+  }),
   power: () => ({
     title: `Power loss, ${rounds(3_000)} seeds from ${seed}`,
     args: [

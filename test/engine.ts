@@ -27,6 +27,7 @@ export async function open(
   where: string | MemoryOptions,
   options?: OpenOptions,
 ): Promise<EmbeddedTruba> {
+  if (typeof where === "string" && options?.log !== undefined) return openOwn(where, options);
   if (typeof where === "string")
     return openOwn(where, { ...(await logOptions(where)), ...options });
   return openOwn(where.clock === undefined ? { ...(await logOptions()), ...where } : where);

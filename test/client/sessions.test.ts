@@ -26,13 +26,14 @@ function hasCode(code: string): (error: unknown) => boolean {
 
 suite("the client: sessions", { concurrency: true }, () => {
   for (const way of ways) {
-    suite(`sessions, ${way}`, { concurrency: true }, () => {
-      let here: World;
-      before(async () => {
-        here = await world(way, { sessions: kinds });
-      });
-      after(() => here[Symbol.asyncDispose]());
+    // All ways are ready before any test begins: opening a port can take longer than a silence.
+    let here: World;
+    before(async () => {
+      here = await world(way, { sessions: kinds });
+    });
+    after(() => here[Symbol.asyncDispose]());
 
+    suite(`sessions, ${way}`, { concurrency: true }, () => {
       test("records gather, are replaced, and go with the session", async () => {
         const sessions = here.db.sessions(plain);
         const own = await sessions.new({ step: "a" }, { tag: "t1" });
