@@ -4,6 +4,7 @@
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { must } from "../base/assert.ts";
@@ -27,6 +28,8 @@ interface DevOptions {
 interface DevNode {
   readonly name: string;
   readonly address: string;
+  /** It has no folder yet. */
+  readonly isNew: boolean;
   /** The arguments of `truba`. */
   readonly words: readonly string[];
 }
@@ -48,18 +51,21 @@ export async function runDev(options: DevOptions, flags: readonly string[]): Pro
     for (const { child } of nodes) child.kill("SIGTERM");
   };
   for (const event of ["SIGINT", "SIGTERM", "SIGHUP", "exit"]) process.on(event, stop);
-  const pages: string[] = [];
-  // One after the other, so that they join in the order of their names.
   for (const node of planned) {
-    const started = start(node);
-    nodes.push(started);
-    const page = await started.ready;
+    // New nodes join in the order of their names. Members start together: they need a majority.
+    const before = node.isNew ? await Promise.all(nodes.map(({ ready }) => ready)) : [];
+    if (isStopping || before.includes(undefined)) break;
+    nodes.push(start(node));
+  }
+  const pages: string[] = [];
+  for (const node of nodes) {
+    const page = await node.ready;
     if (isStopping) break;
     if (page === undefined) {
       stop();
       await Promise.all(nodes.map(({ ended }) => ended));
       const text = `${node.name} did not start; --port, --http-port and --data move the whole cluster`;
-      throw new CommandFailure(text, started.child.exitCode ?? 1);
+      throw new CommandFailure(text, node.child.exitCode ?? 1);
     }
     pages.push(page);
   }
@@ -101,7 +107,13 @@ function plan(options: DevOptions, flags: readonly string[]): readonly DevNode[]
       `${host}:${httpPort + at}`,
     ];
     const joining = at === 0 ? [] : ["--join", `${host}:${port}`];
-    return { name, address, words: ["serve", "--name", name, ...place, ...joining, ...flags] };
+    const isNew = !existsSync(join(data, name));
+    return {
+      name,
+      address,
+      isNew,
+      words: ["serve", "--name", name, ...place, ...joining, ...flags],
+    };
   });
 }
 

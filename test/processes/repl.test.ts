@@ -82,6 +82,10 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
       `${withoutPrompt(opening)}${withoutPrompt(reconnected)}${behindComment(afterTwo)}`,
     );
     await terminal.prompted();
+    await eventually(
+      async () => textOf(await client.call("HEARTBEAT")).includes("cluster size (1) is smaller"),
+      () => "HEARTBEAT has no warning",
+    );
     await Promise.all([terminal.ask(`SET ${key} lost`, /^Error: .*majority/), isAlone(second)]);
     await first.start();
     await cluster.whole();
@@ -194,7 +198,6 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
 /** One node of three: it says within 5 s that a majority is missing, and reads locally. */
 async function isAlone(node: ClusterNode): Promise<void> {
   using client = await node.process.connect();
-  assert.match(textOf(await client.call("HEARTBEAT")), /cluster size \(1\) is smaller/);
   const startMs = performance.now();
   for (const reply of await Promise.all(
     client.pipeline([
