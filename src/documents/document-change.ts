@@ -7,8 +7,8 @@ import { shown } from "../base/shown-value.ts";
 import type { Json } from "../patch/json.ts";
 import { inexactNumber, parseJson, repeatedName } from "../patch/json-text.ts";
 import type { Document } from "./document.ts";
-import type { Version } from "./document-progress.ts";
 import { defaultDocument } from "./document-name.ts";
+import type { Version } from "./document-progress.ts";
 import type { StoredTransaction } from "./order/ledger.ts";
 import type { Accepted, ChangeOptions, Rejection } from "./vocabulary.ts";
 

@@ -1,5 +1,5 @@
 /** Plain cells that all documents of a node count in since its start; metrics read them. */
-import type { FoldChange } from "./order/fold-change.ts";
+import type { FoldChange } from "./order/change-recorder.ts";
 
 /** What a batch from a peer had that was not taken, and what it changed of what counted as final. */
 export interface Refused {

@@ -5,9 +5,9 @@
  *     sealed     one for each batch in which the document has something, in order; when the batch is durable, watchers are told and those who asked are answered
  */
 import { must } from "../base/assert.ts";
-import type { Json } from "../patch/json.ts";
 import { limits } from "../base/limits.ts";
-import type { FoldChange } from "./order/fold-change.ts";
+import type { Json } from "../patch/json.ts";
+import type { FoldChange } from "./order/change-recorder.ts";
 import type { Replica } from "./order/replica.ts";
 import type { DocumentEvent, DocumentView, Stamp, VectorClock, VerdictOf } from "./vocabulary.ts";
 

@@ -14,11 +14,11 @@ import { TimeSlice } from "../state/time-slice.ts";
 import type { Wal } from "../wal/wal.ts";
 import { nameOfDirectory } from "./document-name.ts";
 import type { DocumentSlot } from "./document-slot.ts";
+import { firstStamp, laterStamp } from "./order/stamp.ts";
 import { DocumentStore, type StoreParts, noFiles } from "./storage/document-store.ts";
 import { Journal, documentsGroup } from "./storage/journal.ts";
 import type { JournalRecord } from "./storage/journal-batch.ts";
 import { isGivenUp, missingCheckpoint } from "./storage/missing-files.ts";
-import { firstStamp, laterStamp } from "./order/stamp.ts";
 import { openStore } from "./storage/store-opening.ts";
 import type { Source, Stamp } from "./vocabulary.ts";
 

@@ -6,18 +6,17 @@
  */
 import { nextTurn } from "../base/clock.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
-import { makeCheckpoint } from "./storage/checkpoint-maker.ts";
-import { Document } from "./document.ts";
-import type { DocumentHost } from "./document.ts";
-import type { DocumentStore } from "./storage/document-store.ts";
-import type { WireTransaction } from "./exchange.ts";
-import type { KeptTransaction } from "./storage/journal-batch.ts";
+import { Document, type DocumentHost } from "./document.ts";
 import { defaultDocument } from "./document-name.ts";
-import { withRetention } from "./storage/retention.ts";
-import { JournalTail } from "./storage/journal-tail.ts";
+import type { WireTransaction } from "./exchange.ts";
 import { Replica } from "./order/replica.ts";
 import type { ReplicaBase } from "./order/replica-base.ts";
 import { firstStamp, laterStamp } from "./order/stamp.ts";
+import { makeCheckpoint } from "./storage/checkpoint-maker.ts";
+import type { DocumentStore } from "./storage/document-store.ts";
+import type { KeptTransaction } from "./storage/journal-batch.ts";
+import { JournalTail } from "./storage/journal-tail.ts";
+import { withRetention } from "./storage/retention.ts";
 import { Unplaced } from "./storage/unplaced.ts";
 import type { Source, Stamp, VectorClock } from "./vocabulary.ts";
 

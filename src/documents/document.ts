@@ -21,18 +21,18 @@ import {
   versionOf,
   viewOf,
 } from "./document-progress.ts";
-import { WaitQueue } from "./wait-queue.ts";
 import { DocumentWatchers } from "./document-watchers.ts";
 import type { ReceivedSummary, Sender, WireTransaction } from "./exchange.ts";
-import type { FoldChange } from "./order/fold-change.ts";
+import type { FoldChange } from "./order/change-recorder.ts";
 import type { HybridClock } from "./order/hybrid-clock.ts";
-import type { Journal } from "./storage/journal.ts";
-import type { JournalTail } from "./storage/journal-tail.ts";
 import type { StoredTransaction } from "./order/ledger.ts";
 import type { Replica } from "./order/replica.ts";
 import type { IssueOptions } from "./order/replica-answers.ts";
 import { compareStamps, earlierStamp } from "./order/stamp.ts";
+import type { Journal } from "./storage/journal.ts";
+import type { JournalTail } from "./storage/journal-tail.ts";
 import type { Rejection, Source, Stamp } from "./vocabulary.ts";
+import { WaitQueue } from "./wait-queue.ts";
 
 /** What a document needs of the node's documents. */
 export interface DocumentHost {

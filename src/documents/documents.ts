@@ -5,26 +5,26 @@ import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { canonicalText } from "../patch/canonical.ts";
-import { changeDocument, checkedJson, checkedPatch } from "./document-change.ts";
 import type { Document } from "./document.ts";
-import { viewOf } from "./document-progress.ts";
+import { changeDocument, checkedJson, checkedPatch } from "./document-change.ts";
 import type { DocumentCounters } from "./document-counters.ts";
 import { checkDocumentName, defaultDocument } from "./document-name.ts";
-import { HistoryReader } from "./history-reader.ts";
-import { decodeBase } from "./storage/retention.ts";
+import { viewOf } from "./document-progress.ts";
 import { DocumentShelf, type ShelfParts } from "./document-shelf.ts";
 import type { DocumentSlot } from "./document-slot.ts";
-import { MemberReports } from "./member-reports.ts";
 import type {
   ClockOf,
   DocumentExchange,
   Head,
   PeerClocks,
   ReceivedSummary,
+  SaidOf,
   Sender,
   WireTransaction,
-  SaidOf,
 } from "./exchange.ts";
+import { HistoryReader } from "./history-reader.ts";
+import { MemberReports } from "./member-reports.ts";
+import { decodeBase } from "./order/replica-base.ts";
 import type {
   Accepted,
   ChangeOptions,
@@ -35,9 +35,9 @@ import type {
   DocumentView,
   DocumentWatch,
   HistoryPage,
+  HistoryPoint,
   HistoryQuery,
   LinkStatus,
-  HistoryPoint,
   Source,
 } from "./vocabulary.ts";
 

@@ -4,25 +4,24 @@
  * Long work goes in slices, so that others are served in between; memory holds one document and one piece of a file.
  */
 import { assert } from "../base/assert.ts";
-import type { Clock } from "../base/clock.ts";
-import { nextTurn } from "../base/clock.ts";
+import { type Clock, nextTurn } from "../base/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { sha256Hex } from "../base/sha256.ts";
 import { canonicalText } from "../patch/canonical.ts";
 import { decodePatch } from "../patch/patch.ts";
 import { Tree } from "../patch/tree.ts";
-import { findConflicts } from "./order/conflicts.ts";
 import type { Document } from "./document.ts";
 import type { DocumentSlot } from "./document-slot.ts";
-import { decodeHistory, type OrderRecord } from "./storage/history-record.ts";
+import { findConflicts } from "./order/conflicts.ts";
 import { visibleOperations } from "./order/payload.ts";
+import { type OrderRecord, decodeHistory } from "./storage/history-record.ts";
 import type {
   Conflict,
   DocumentView,
   HistoryPage,
-  HistoryQuery,
   HistoryPoint,
+  HistoryQuery,
   PlacedTransaction,
 } from "./vocabulary.ts";
 

@@ -4,10 +4,10 @@
  */
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
-import type { DocumentCounters } from "./document-counters.ts";
 import type { Document } from "./document.ts";
-import type { Version } from "./document-progress.ts";
+import type { DocumentCounters } from "./document-counters.ts";
 import { defaultDocument } from "./document-name.ts";
+import type { Version } from "./document-progress.ts";
 import type { DocumentSlot } from "./document-slot.ts";
 import type { ClockOf, Head, PeerClocks, SaidOf } from "./exchange.ts";
 import type { Replica } from "./order/replica.ts";

@@ -5,8 +5,8 @@
 import type { Clock } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
 import { HybridClock } from "./order/hybrid-clock.ts";
-import type { Journal } from "./storage/journal.ts";
 import { compareStamps, earlierStamp, firstStamp, laterStamp } from "./order/stamp.ts";
+import type { Journal } from "./storage/journal.ts";
 import type { Stamp } from "./vocabulary.ts";
 
 export class OwnClock {

@@ -1,20 +1,18 @@
 /** Makes this node's own transactions: patches of its users, which must not fail when they are made, and records for other nodes. */
 import { TrubaError } from "../../base/errors.ts";
 import type { Json } from "../../patch/json.ts";
-import { decodePatch, operationJson } from "../../patch/patch.ts";
-import type { Patch } from "../../patch/patch.ts";
+import { type Patch, decodePatch, operationJson } from "../../patch/patch.ts";
 import { upsertPatch } from "../../patch/upsert.ts";
+import type { Rejection } from "../vocabulary.ts";
 import type { ChangeRecorder } from "./change-recorder.ts";
-import type { OrderEntry } from "./order-entry.ts";
 import type { Fold } from "./fold.ts";
 import type { HybridClock } from "./hybrid-clock.ts";
-import { Batch } from "./ledger.ts";
-import type { Ledger } from "./ledger.ts";
+import { Batch, type Ledger } from "./ledger.ts";
+import type { OrderEntry } from "./order-entry.ts";
 import type { OrderMetadata } from "./order-metadata.ts";
 import { decodePayload, payloadText, recordText, refuseMetadata } from "./payload.ts";
 import { rejectionOf } from "./rejection.ts";
 import type { IssueOptions } from "./replica-answers.ts";
-import type { Rejection } from "../vocabulary.ts";
 
 /** From so many characters on a payload is read back, to be sure that other nodes can: shorter ones are within all limits. */
 const surelyReadable = 400;

@@ -1,14 +1,32 @@
 /** Writes down what one call does to a document, as a patch for watchers, until that is too long to be of use. */
 import { limits } from "../../base/limits.ts";
-import { operationJson } from "../../patch/patch.ts";
-import type { Operation, Patch } from "../../patch/patch.ts";
+import type { Json } from "../../patch/json.ts";
+import { type Operation, type Patch, operationJson } from "../../patch/patch.ts";
 import type { Tree } from "../../patch/tree.ts";
 import type { Undo } from "../../patch/undo.ts";
 import { upsertPatch } from "../../patch/upsert.ts";
-import type { OrderEntry } from "./order-entry.ts";
-import type { FoldChange } from "./fold-change.ts";
-import { sameVerdict } from "./rejection.ts";
 import type { Verdict, VerdictOf } from "../vocabulary.ts";
+import type { OrderEntry } from "./order-entry.ts";
+import { sameVerdict } from "./rejection.ts";
+
+export interface FoldChange {
+  /** Transactions that were undone, and done again, because something came to stand before them. */
+  readonly undone: number;
+  /** All new transactions came to stand at the end. */
+  readonly appendedOnly: boolean;
+  /** A JSON Patch from the document before to the one now, which never fails; `undefined`: longer than `limits.documentChangeMaxOperations`. */
+  readonly operations: readonly Json[] | undefined;
+  /** Of new transactions, and of old ones whose verdict is another or has become final. */
+  readonly verdicts: readonly VerdictOf[];
+}
+
+/** Nothing happened. */
+export const noChange: FoldChange = {
+  undone: 0,
+  appendedOnly: true,
+  operations: [],
+  verdicts: [],
+};
 
 export class ChangeRecorder {
   /** How many were undone, to be done again. */

@@ -11,11 +11,11 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { copyOf } from "../../patch/container.ts";
 import type { Json } from "../../patch/json.ts";
-import { decodePatch, type Operation, type Patch } from "../../patch/patch.ts";
+import { type Operation, type Patch, decodePatch } from "../../patch/patch.ts";
 import { parsePointer, pointerText } from "../../patch/pointer.ts";
 import { isLighter, weightOf } from "../../patch/weight.ts";
-import { sameOrNothing, valueAt, WriteMap, type LostWrite, type Write } from "./write-map.ts";
 import type { Conflict, PlacedTransaction, Rejection } from "../vocabulary.ts";
+import { type LostWrite, type Write, WriteMap, sameOrNothing, valueAt } from "./write-map.ts";
 
 /** Values of conflicts that are heavier are left out. */
 const shownMaxWeight = 1_024;

@@ -9,8 +9,8 @@
  *
  * Invariant: a known cut never gets less, so what was refused under it stays refused or is fetched again, and what was taken up to it stays.
  */
-import type { EvictionBase } from "./replica-base.ts";
 import type { Source } from "../vocabulary.ts";
+import type { EvictionBase } from "./replica-base.ts";
 
 interface Eviction {
   readonly asked: (readonly Source[])[];

@@ -11,11 +11,17 @@ import type { Json } from "../../patch/json.ts";
 import type { Patch } from "../../patch/patch.ts";
 import { Tree } from "../../patch/tree.ts";
 import { Undo } from "../../patch/undo.ts";
-import type { ChangeRecorder } from "./change-recorder.ts";
-import { compareKeys, isFinal, okVerdict, sortByKey } from "./order-entry.ts";
-import type { OrderEntry, OrderKey, Restamp } from "./order-entry.ts";
-import { rejectionOf } from "./rejection.ts";
 import type { Stamp } from "../vocabulary.ts";
+import type { ChangeRecorder } from "./change-recorder.ts";
+import {
+  type OrderEntry,
+  type OrderKey,
+  type Restamp,
+  compareKeys,
+  isFinal,
+  sortByKey,
+} from "./order-entry.ts";
+import { okVerdict, rejectionOf } from "./rejection.ts";
 
 /** What is to be folded at once. */
 export interface Merge {

@@ -6,8 +6,8 @@
  */
 import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
-import { stampMaxCounter, stampMaxMs } from "./stamp.ts";
 import type { Stamp } from "../vocabulary.ts";
+import { stampMaxCounter, stampMaxMs } from "./stamp.ts";
 
 export class HybridClock {
   readonly #clock: Clock;

@@ -4,20 +4,24 @@
  */
 import { assert } from "../../base/assert.ts";
 import type { Patch } from "../../patch/patch.ts";
-import { compareKeys, OrderEntry, malformedVerdict } from "./order-entry.ts";
-import type { OrderKey, Restamp } from "./order-entry.ts";
-import { Evictions } from "./eviction.ts";
 import type { Gap, WireTransaction } from "../exchange.ts";
+import { isSource } from "../source-name.ts";
+import type { Source, Stamp, Transaction } from "../vocabulary.ts";
+import { Evictions } from "./eviction.ts";
 import type { HybridClock } from "./hybrid-clock.ts";
 import { Membership } from "./membership.ts";
-import { isRecord } from "./order-metadata.ts";
-import type { AdoptedRange, OrderMetadata, SourceCount } from "./order-metadata.ts";
+import { OrderEntry, type OrderKey, type Restamp, compareKeys } from "./order-entry.ts";
+import {
+  type AdoptedRange,
+  type OrderMetadata,
+  type SourceCount,
+  isRecord,
+} from "./order-metadata.ts";
 import { decodePayload } from "./payload.ts";
+import { malformedVerdict } from "./rejection.ts";
 import type { ReplicaBase } from "./replica-base.ts";
-import { isWireId, SourceLog } from "./source-log.ts";
-import { isSource } from "../source-name.ts";
+import { SourceLog, isWireId } from "./source-log.ts";
 import { compareStamps } from "./stamp.ts";
-import type { Source, Stamp, Transaction } from "../vocabulary.ts";
 
 /** A transaction as it is stored. */
 export interface StoredTransaction extends Transaction {

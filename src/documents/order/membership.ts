@@ -6,8 +6,8 @@
  *
  * Invariant (I6): the frontier only grows, also over a restart: it goes no further than it is written down.
  */
-import { compareStamps, earlierStamp, firstStamp, laterStamp, stampBefore } from "./stamp.ts";
 import type { Source, Stamp, VectorClock } from "../vocabulary.ts";
+import { compareStamps, earlierStamp, firstStamp, laterStamp, stampBefore } from "./stamp.ts";
 
 /** What is known of a member. */
 interface Member {

@@ -5,8 +5,9 @@
  */
 import type { Patch } from "../../patch/patch.ts";
 import type { Undo } from "../../patch/undo.ts";
+import type { Source, Stamp, Verdict } from "../vocabulary.ts";
 import type { SourceCount } from "./order-metadata.ts";
-import type { Rejection, Source, Stamp, Verdict } from "../vocabulary.ts";
+import { okVerdict } from "./rejection.ts";
 
 /** A place in the order. `ms` is infinite without a stamp. */
 export interface OrderKey {
@@ -15,8 +16,6 @@ export interface OrderKey {
   readonly source: Source;
   readonly id: number;
 }
-
-export const okVerdict: Verdict = { kind: "ok" };
 
 export class OrderEntry implements OrderKey {
   readonly source: Source;
@@ -97,16 +96,4 @@ export function sortByKey(entries: OrderEntry[]): void {
 /** Says whether nothing can come at or before it any more, with the frontier there. */
 export function isFinal(key: OrderKey, frontier: Stamp): boolean {
   return key.ms < frontier.ms || (key.ms === frontier.ms && key.counter <= frontier.counter);
-}
-
-/** What becomes of a payload that is no patch, wherever it stands. */
-export function malformedVerdict(reason: string): Rejection {
-  return {
-    kind: "rejected",
-    operation: 0,
-    op: "",
-    path: "",
-    reason: "malformed",
-    text: `the payload is not a patch: ${reason}`,
-  };
 }

@@ -12,8 +12,8 @@
  */
 import type { Json, JsonObject } from "../../patch/json.ts";
 import { isSource } from "../source-name.ts";
-import { decodeStamp } from "./stamp.ts";
 import type { Source, Stamp } from "../vocabulary.ts";
+import { decodeStamp } from "./stamp.ts";
 
 /** The member's name. */
 export const metadataName = "~";

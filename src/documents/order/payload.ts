@@ -3,12 +3,16 @@
  */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { parseJson } from "../../patch/json-text.ts";
 import type { Json, JsonObject } from "../../patch/json.ts";
-import { decodePatch } from "../../patch/patch.ts";
-import type { Patch } from "../../patch/patch.ts";
-import { decodeMetadata, isRecord, metadataJson, metadataName } from "./order-metadata.ts";
-import type { OrderMetadata } from "./order-metadata.ts";
+import { parseJson } from "../../patch/json-text.ts";
+import { type Patch, decodePatch } from "../../patch/patch.ts";
+import {
+  type OrderMetadata,
+  decodeMetadata,
+  isRecord,
+  metadataJson,
+  metadataName,
+} from "./order-metadata.ts";
 
 export interface DecodedPayload {
   /** Empty of a record, and of what is malformed. */

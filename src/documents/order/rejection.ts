@@ -3,6 +3,20 @@ import { jsonEqual } from "../../patch/canonical.ts";
 import type { PatchFailure } from "../../patch/failure.ts";
 import type { Rejection, Verdict } from "../vocabulary.ts";
 
+export const okVerdict: Verdict = { kind: "ok" };
+
+/** What becomes of a payload that is no patch, wherever it stands. */
+export function malformedVerdict(reason: string): Rejection {
+  return {
+    kind: "rejected",
+    operation: 0,
+    op: "",
+    path: "",
+    reason: "malformed",
+    text: `the payload is not a patch: ${reason}`,
+  };
+}
+
 export function rejectionOf(failure: PatchFailure): Rejection {
   const { operation, op, path, reason, text, expected, actual } = failure;
   return {

@@ -1,12 +1,11 @@
 /** What the methods of a replica take and answer. */
 import type { Json } from "../../patch/json.ts";
 import type { Gap } from "../exchange.ts";
-import { noChange } from "./fold-change.ts";
-import type { FoldChange } from "./fold-change.ts";
+import type { HistoryPoint, Rejection, Source, Stamp } from "../vocabulary.ts";
+import { type FoldChange, noChange } from "./change-recorder.ts";
 import type { HybridClock } from "./hybrid-clock.ts";
 import type { StoredTransaction } from "./ledger.ts";
 import type { ReplicaBase } from "./replica-base.ts";
-import type { HistoryPoint, Rejection, Source, Stamp } from "../vocabulary.ts";
 
 export interface ReplicaOptions {
   readonly name: string;

@@ -2,6 +2,8 @@
  * A document as of a settled place in its order, as plain JSON for a checkpoint: from it and from what came behind it the same replica comes to be again. Sources stand in lists, not as member names, so
  * that no name is special.
  */
+import { TrubaError, errorText } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
 import type { Json } from "../../patch/json.ts";
 import type { Source } from "../vocabulary.ts";
 
@@ -49,4 +51,37 @@ export interface EvictionBase {
   readonly frozen: readonly (readonly [Source, number])[];
   /** Once known it never gets less. */
   readonly cut?: number;
+}
+
+/** Longest base that a peer may send. */
+const baseMaxBytes = limits.documentMaxBytes * 4;
+
+/** A base that a peer has sent. Throws TrubaError BADJSON, TOOLARGE or BADVALUE unless it has the form of one. */
+export function decodeBase(text: string): ReplicaBase {
+  if (text.length > baseMaxBytes)
+    throw new TrubaError(
+      "TOOLARGE",
+      `a base is ${text.length} characters; the limit is ${baseMaxBytes}`,
+    );
+  let base: unknown;
+  try {
+    base = JSON.parse(text);
+  } catch (error) {
+    throw new TrubaError("BADJSON", `a base is not JSON: ${errorText(error)}`);
+  }
+  if (isBase(base)) return base;
+  throw new TrubaError("BADVALUE", "a base of a document has not the form of one");
+}
+
+function isBase(value: unknown): value is ReplicaBase {
+  if (typeof value !== "object" || value === null) return false;
+  const fields = new Map<string, unknown>(Object.entries(value));
+  const isCount = (name: string): boolean => Number.isSafeInteger(fields.get(name));
+  const isList = (name: string): boolean => Array.isArray(fields.get(name));
+  return (
+    fields.get("version") === 1 &&
+    fields.has("value") &&
+    ["transactions", "rejected", "final"].every(isCount) &&
+    ["frontier", "sources", "adoptions", "joined", "evictions"].every(isList)
+  );
 }

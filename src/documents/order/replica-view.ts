@@ -1,12 +1,11 @@
 /** Looking at a replica: its vector clock, its members, transactions at their places, and the document as it was. Nothing here changes anything. */
 import { must } from "../../base/assert.ts";
 import { canonicalText } from "../../patch/canonical.ts";
-import { isFinal } from "./order-entry.ts";
-import type { OrderEntry, OrderKey } from "./order-entry.ts";
+import type { HistoryPoint, PlacedTransaction, Source, Stamp, VectorClock } from "../vocabulary.ts";
 import type { Fold } from "./fold.ts";
 import type { Ledger } from "./ledger.ts";
+import { type OrderEntry, type OrderKey, isFinal } from "./order-entry.ts";
 import { visibleOperations } from "./payload.ts";
-import type { HistoryPoint, PlacedTransaction, Source, Stamp, VectorClock } from "../vocabulary.ts";
 
 /** The document as it was. */
 export interface PastView {

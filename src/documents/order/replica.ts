@@ -7,40 +7,63 @@ import { limits } from "../../base/limits.ts";
 import { sha256Hex } from "../../base/sha256.ts";
 import { canonicalText } from "../../patch/canonical.ts";
 import type { Json } from "../../patch/json.ts";
+import type { Gap, WireTransaction } from "../exchange.ts";
+import { countIn } from "../vector-clock.ts";
+import type {
+  HistoryPoint,
+  PlacedTransaction,
+  Rejection,
+  Source,
+  Stamp,
+  Transaction,
+  VectorClock,
+  Verdict,
+} from "../vocabulary.ts";
 import { Author, isRejection } from "./author.ts";
-import { ChangeRecorder, verdictOf } from "./change-recorder.ts";
-import { isFinal } from "./order-entry.ts";
-import type { OrderEntry, OrderKey } from "./order-entry.ts";
-import type { WireTransaction } from "../exchange.ts";
-import { noChange } from "./fold-change.ts";
-import type { FoldChange } from "./fold-change.ts";
+import { ChangeRecorder, type FoldChange, noChange, verdictOf } from "./change-recorder.ts";
 import { Fold } from "./fold.ts";
 import type { HybridClock } from "./hybrid-clock.ts";
-import { Batch, Ledger } from "./ledger.ts";
-import type { StoredTransaction } from "./ledger.ts";
+import { Batch, Ledger, type StoredTransaction } from "./ledger.ts";
+import { type OrderEntry, type OrderKey, isFinal } from "./order-entry.ts";
 import type { OrderMetadata } from "./order-metadata.ts";
 import { visibleOperations } from "./payload.ts";
 import { rejectionOf } from "./rejection.ts";
-import { issuedNothing, voidReceived } from "./replica-answers.ts";
-import type {
-  Issued,
-  IssueOptions,
-  Preview,
-  Received,
-  Reissued,
-  ReplicaOptions,
+import {
+  type IssueOptions,
+  type Issued,
+  type Preview,
+  type Received,
+  type Reissued,
+  type ReplicaOptions,
+  issuedNothing,
+  voidReceived,
 } from "./replica-answers.ts";
 import type { ReplicaBase } from "./replica-base.ts";
-import { ReplicaReader } from "./replica-reader.ts";
-import { isAnyBetween, lookBack, placesUntil } from "./replica-view.ts";
-import type { Rejection, Source, Stamp, VectorClock } from "../vocabulary.ts";
+import {
+  type MemberState,
+  type PastView,
+  isAnyBetween,
+  isFinalNow,
+  lookBack,
+  memberStates,
+  placedTransactions,
+  placesUntil,
+  vclockOf,
+} from "./replica-view.ts";
 
-export class Replica extends ReplicaReader {
+export class Replica {
+  readonly name: string;
   /** Since the start. */
   readonly counts = { redone: 0, redoneLongest: 0, forged: 0, evicted: 0, malformed: 0 };
   readonly #options: ReplicaOptions;
   readonly #clock: HybridClock;
+  readonly #ledger: Ledger;
+  readonly #fold: Fold;
   readonly #author: Author;
+  /** `undefined`: stale. */
+  #vclock: VectorClock | undefined;
+  #text: { readonly version: number; readonly text: string } | undefined;
+  #hash: { readonly version: number; readonly hash: string } | undefined;
   #restoring: Batch | undefined = new Batch();
   #void = false;
   /** So many transactions may leave memory, or have. */
@@ -71,7 +94,9 @@ export class Replica extends ReplicaReader {
         ledger.log(entry.source).settle(entry.id);
       },
     });
-    super(options.name, ledger, fold);
+    this.name = options.name;
+    this.#ledger = ledger;
+    this.#fold = fold;
     this.#options = options;
     this.#clock = clock;
     this.#author = new Author(clock, ledger, fold);
@@ -81,11 +106,162 @@ export class Replica extends ReplicaReader {
   static successor(previous: Replica): Replica {
     const { base: _, ...options } = previous.#options;
     const successor = new Replica({ ...options, source: previous.source });
-    successor.ledger.inherit(previous.ledger);
+    successor.#ledger.inherit(previous.#ledger);
     Object.assign(successor.counts, previous.counts);
     successor.#wanted = previous.#refused;
     return successor;
   }
+
+  // Reading
+
+  /** A peer's `replace` of a missing member is folded as `add`. */
+  get lenient(): boolean {
+    return this.#fold.lenient;
+  }
+
+  /** The name under which this node writes. */
+  get source(): Source {
+    return this.#ledger.self.source;
+  }
+
+  /** How many transactions of each source are held. Another object whenever it is another. */
+  get vclock(): VectorClock {
+    this.#vclock ??= vclockOf(this.#ledger);
+    return this.#vclock;
+  }
+
+  /** Not to be kept: it changes in place. */
+  get value(): Json {
+    return this.#fold.tree.value;
+  }
+
+  /** Canonical JSON of the document; cached. */
+  text(): string {
+    const { tree, version } = this.#fold;
+    if (this.#text?.version !== version) this.#text = { version, text: canonicalText(tree.value) };
+    return this.#text.text;
+  }
+
+  /** SHA-256 of `text()`, hexadecimal; cached. */
+  hash(): string {
+    const { version } = this.#fold;
+    if (this.#hash?.version !== version) this.#hash = { version, hash: sha256Hex(this.text()) };
+    return this.#hash.hash;
+  }
+
+  /** How many are in the order. */
+  get transactions(): number {
+    return this.#fold.transactions;
+  }
+
+  get rejected(): number {
+    return this.#fold.rejected;
+  }
+
+  get final(): number {
+    return this.#fold.final;
+  }
+
+  /** How many cannot be undone any more; `base()` has these. */
+  get settled(): number {
+    return this.#fold.settled;
+  }
+
+  /** About the bytes of the canonical text. */
+  get weight(): number {
+    return this.#fold.tree.weight;
+  }
+
+  /** Above so many its transactions are refused; `undefined`: not evicted, or not agreed yet. */
+  cutOf(source: Source): number | undefined {
+    return this.#ledger.evictions.cutOf(source);
+  }
+
+  /** Those whose cut is known. */
+  evicted(): readonly Source[] {
+    const { evictions } = this.#ledger;
+    if (evictions.size === 0) return [];
+    return [...evictions.sources()].filter((source) => evictions.cutOf(source) !== undefined);
+  }
+
+  /** Nothing comes at or before this; `null`: nothing is final yet. */
+  get frontier(): Stamp | null {
+    const { frontier } = this.#ledger.members;
+    return frontier.ms === 0 ? null : frontier;
+  }
+
+  /** How many configured peers have not said who they are. */
+  get expected(): number {
+    return this.#ledger.members.expected;
+  }
+
+  members(): readonly MemberState[] {
+    return memberStates(this.#ledger);
+  }
+
+  /** What every member holds, by their own words. */
+  receivedEverywhere(): VectorClock {
+    const { members } = this.#ledger;
+    const others = [...members.sources()].filter((source) => source !== this.source);
+    return Object.fromEntries(
+      Object.entries(this.vclock).map(([source, count]) => [
+        source,
+        Math.min(count, ...others.map((member) => countIn(members.vclockOf(member), source))),
+      ]),
+    );
+  }
+
+  /** What is known to be missing, as wire Ids. */
+  missing(): readonly Gap[] {
+    return this.#ledger.missing();
+  }
+
+  /** This node was evicted under its name: it needs a new one, then `reissue`. */
+  get isEvicted(): boolean {
+    return this.#ledger.evictions.cutOf(this.source) !== undefined;
+  }
+
+  /** It counts from 0: its wire Ids are one less. */
+  isZeroBased(source: Source): boolean {
+    return this.#ledger.find(source)?.zeroBased === true;
+  }
+
+  /** `undefined`: not known, or no more in memory. */
+  verdictOf(
+    source: Source,
+    id: number,
+  ): { readonly verdict: Verdict; readonly final: boolean } | undefined {
+    const entry = this.#ledger.find(source)?.entry(id);
+    if (entry === undefined || !entry.placed) return undefined;
+    return { verdict: entry.verdict, final: isFinalNow(entry, this.#ledger) };
+  }
+
+  /** A transaction that is still in memory. */
+  transaction(source: Source, id: number): Transaction | undefined {
+    const entry = this.#ledger.find(source)?.entry(id);
+    return entry === undefined ? undefined : { source, id, payload: entry.payload };
+  }
+
+  /** First place that is still in memory, from 1: those from there on can be asked of `placed`. */
+  get firstPlaced(): number {
+    return this.#fold.before + 1;
+  }
+
+  /** Transactions at places `from` (at least `firstPlaced`) on, at most `count`. */
+  placed(from: number, count: number): readonly PlacedTransaction[] {
+    return placedTransactions(this.#fold, this.#ledger, { from, count });
+  }
+
+  /** The document as it was at a moment; `undefined`: that cannot be undone any more. */
+  at(moment: HistoryPoint): PastView | undefined {
+    const fold = this.#fold;
+    // Where in what has left memory it would be, only files can tell.
+    if ("timeMs" in moment && (fold.lastBefore?.ms ?? -Infinity) > moment.timeMs) return undefined;
+    const place = Math.min(placesUntil(moment, fold.before, fold.order), this.transactions);
+    return lookBack(fold, this.#ledger, place);
+  }
+
+  // Changing
 
   /**
    * Makes a local transaction of operations in the form of RFC 6902, which are not to be changed afterwards. None: no transaction. A {@link Rejection}: it fails now, nothing was made. Throws BADPATCH (also
@@ -98,7 +274,7 @@ export class Replica extends ReplicaReader {
     const made = this.#author.issue(operations, options, change);
     if (made === undefined) return issuedNothing;
     if (isRejection(made)) return made;
-    this.shownClock = undefined;
+    this.#vclock = undefined;
     return { kind: "issued", transactions: [this.#stored(made)], change: this.#told(change) };
   }
 
@@ -106,7 +282,7 @@ export class Replica extends ReplicaReader {
   dryRun(operations: readonly Json[], options: IssueOptions = {}): Preview | Rejection {
     this.#assertInUse();
     const { patch } = this.#author.decode(operations, options);
-    const preview = this.fold.preview(patch, () => canonicalText(this.fold.tree.value));
+    const preview = this.#fold.preview(patch, () => canonicalText(this.#fold.tree.value));
     if ("failure" in preview) return rejectionOf(preview.failure);
     return { kind: "would", text: preview.seen, hash: sha256Hex(preview.seen) };
   }
@@ -121,10 +297,10 @@ export class Replica extends ReplicaReader {
     const shown = this.vclock;
     const batch = new Batch();
     const plain = from === "plain";
-    for (const transaction of transactions) this.ledger.take(batch, transaction, plain, arrivedMs);
-    this.ledger.conclude(batch);
+    for (const transaction of transactions) this.#ledger.take(batch, transaction, plain, arrivedMs);
+    this.#ledger.conclude(batch);
     if (!batch.rebuild) this.#author.answer(batch, arrivedMs);
-    const { frontier } = this.ledger.members;
+    const { frontier } = this.#ledger.members;
     const late = batch.fresh.reduce((sum, entry) => sum + (isFinal(entry, frontier) ? 1 : 0), 0);
     const own = new Set(batch.issued);
     const accepted = batch.fresh
@@ -135,14 +311,14 @@ export class Replica extends ReplicaReader {
     if (batch.rebuild || !this.#merge(batch, recorder)) {
       this.#void = true;
       this.#refused = batch.lowest();
-      this.shownClock = shown;
+      this.#vclock = shown;
       return voidReceived;
     }
     this.counts.forged += batch.forged.length;
     this.counts.evicted += batch.evicted;
     this.counts.malformed += batch.malformed;
     const { duplicates, forged, evicted, malformed } = batch;
-    const missing = this.ledger.missing();
+    const missing = this.#ledger.missing();
     const change = this.#told(recorder);
     return {
       accepted,
@@ -162,7 +338,7 @@ export class Replica extends ReplicaReader {
   restore(transactions: Iterable<StoredTransaction>): void {
     const batch = this.#restoring;
     assert(batch !== undefined, "a replica is restored before it is used");
-    for (const transaction of transactions) this.ledger.takeStored(batch, transaction);
+    for (const transaction of transactions) this.#ledger.takeStored(batch, transaction);
   }
 
   /** Folds what was restored; to be called also if that was nothing. `belowBase`: as of `receive`: go on with a successor. */
@@ -170,20 +346,20 @@ export class Replica extends ReplicaReader {
     const batch = this.#restoring;
     assert(batch !== undefined, "a replica is restored once");
     this.#restoring = undefined;
-    this.ledger.conclude(batch);
-    if (batch.rebuild || this.fold.plan(batch.fresh, []) === undefined) {
+    this.#ledger.conclude(batch);
+    if (batch.rebuild || this.#fold.plan(batch.fresh, []) === undefined) {
       this.#void = true;
       return { belowBase: true };
     }
     const { until } = this.#options;
     const places =
-      until === undefined ? Infinity : placesUntil(until, this.fold.before, batch.fresh);
-    this.fold.restore(batch.fresh, places, this.#wanted);
-    const { frontier } = this.ledger.members;
+      until === undefined ? Infinity : placesUntil(until, this.#fold.before, batch.fresh);
+    this.#fold.restore(batch.fresh, places, this.#wanted);
+    const { frontier } = this.#ledger.members;
     if (this.#wanted === undefined || !isFinal(this.#wanted, frontier))
-      this.fold.finalize(frontier);
+      this.#fold.finalize(frontier);
     if (until !== undefined)
-      this.shownClock = lookBack(this.fold, this.ledger, this.fold.transactions)?.vclock;
+      this.#vclock = lookBack(this.#fold, this.#ledger, this.#fold.transactions)?.vclock;
     return { belowBase: false };
   }
 
@@ -191,43 +367,43 @@ export class Replica extends ReplicaReader {
   heard(member: Source, clock: Stamp, count: number): void {
     this.#clock.observe(clock);
     if (member === this.source) return;
-    this.ledger.members.heard(member, { clock, count }, this.ledger.countOf(member));
+    this.#ledger.members.heard(member, { clock, count }, this.#ledger.countOf(member));
   }
 
   /** We issue nothing at or before `clock`, also after a crash: it may be told to peers. */
   promised(clock: Stamp): void {
     this.#clock.observe(clock);
-    const { count } = this.ledger.self;
-    this.ledger.members.heard(this.source, { clock, count }, count);
+    const { count } = this.#ledger.self;
+    this.#ledger.members.heard(this.source, { clock, count }, count);
   }
 
   /** What a member holds, by its own words. */
   memberHas(member: Source, vclock: VectorClock): void {
-    this.ledger.members.holds(member, vclock);
+    this.#ledger.members.holds(member, vclock);
   }
 
   /** How many configured peers have not said who they are; while there are any, nothing becomes final. */
   expect(peers: number): void {
-    this.ledger.members.expected = peers;
+    this.#ledger.members.expected = peers;
   }
 
   /** A Truba node was met: it is a member from now on, unless it was evicted. Not durable before the next base. */
   join(source: Source): void {
     this.#assertInUse();
-    const { members, evictions } = this.ledger;
-    if (!members.has(source) && !evictions.isAsked(source)) this.ledger.join(source);
+    const { members, evictions } = this.#ledger;
+    if (!members.has(source) && !evictions.isAsked(source)) this.#ledger.join(source);
   }
 
   /** Asks that a member be evicted. No transactions: that was asked already. */
   evict(source: Source): Issued {
     this.#assertInUse();
-    const { members, evictions } = this.ledger;
+    const { members, evictions } = this.#ledger;
     assert(source !== this.source, "a node does not evict itself");
     const answering = [...members.sources()].filter(
       (member) => member !== source && !evictions.isAsked(member),
     );
     if (this.isEvicted || evictions.isAskedOf(source, answering)) return issuedNothing;
-    const frozen = { source, count: this.ledger.countOf(source) };
+    const frozen = { source, count: this.#ledger.countOf(source) };
     return this.#record(
       evictions.hasAnswered(this.source, source)
         ? { eviction: { source, members: answering } }
@@ -238,30 +414,30 @@ export class Replica extends ReplicaReader {
   /** Moves the frontier: what became final is told, and need not be undone any more. To be called once after a batch of calls. */
   settle(): FoldChange {
     this.#assertInUse();
-    const became = this.fold.finalize(this.ledger.advance());
+    const became = this.#fold.finalize(this.#ledger.advance());
     if (became.length === 0) return noChange;
     return { ...noChange, verdicts: became.map((entry) => verdictOf(entry, true)) };
   }
 
   /** How far the frontier will go when this node has promised `clock`, to be written down; `undefined`: that makes nothing final beyond what is written. */
   prepareFrontier(clock: Stamp): Stamp | undefined {
-    const { members } = this.ledger;
+    const { members } = this.#ledger;
     if (members.written === null) return undefined;
-    const reach = this.ledger.reach(clock);
-    if (!isAnyBetween(this.fold, members.written, reach)) return undefined;
+    const reach = this.#ledger.reach(clock);
+    if (!isAnyBetween(this.#fold, members.written, reach)) return undefined;
     members.write(reach);
     return reach;
   }
 
   /** What `prepareFrontier` answered is durable. */
   commitFrontier(frontier: Stamp): void {
-    this.ledger.members.commitFrontier(frontier);
+    this.#ledger.members.commitFrontier(frontier);
   }
 
   /** From now on this node writes under a name that nobody has used. To be stored in the same batch as what `reissue` makes. */
   rename(source: Source): void {
     this.#assertInUse();
-    this.ledger.rename(source);
+    this.#ledger.rename(source);
   }
 
   /** After `rename`: makes own transactions above the cut again, in order; what fails now is lost, and answered. */
@@ -270,7 +446,7 @@ export class Replica extends ReplicaReader {
     const change = new ChangeRecorder();
     const made: OrderEntry[] = [];
     const lost: { operations: readonly Json[]; rejection: Rejection }[] = [];
-    for (const { payload } of this.ledger.voided.splice(0)) {
+    for (const { payload } of this.#ledger.voided.splice(0)) {
       const operations = visibleOperations(payload);
       const entry = this.#author.issue(operations, options, change);
       if (entry === undefined) continue;
@@ -288,10 +464,10 @@ export class Replica extends ReplicaReader {
   /** The settled part, for a checkpoint. All that was taken must be durable before the base is. */
   base(): ReplicaBase {
     this.#assertInUse();
-    const fold = this.fold;
+    const fold = this.#fold;
     const key = fold.lastSettled;
-    const { joined, written } = this.ledger.members;
-    const frontier = written ?? this.ledger.members.frontier;
+    const { joined, written } = this.#ledger.members;
+    const frontier = written ?? this.#ledger.members.frontier;
     return {
       version: 1,
       value: fold.lookAt(fold.settled, () => JSON.parse(JSON.stringify(fold.tree.value)) as Json),
@@ -300,32 +476,32 @@ export class Replica extends ReplicaReader {
       rejected: fold.settledRejected,
       final: fold.final,
       frontier: [frontier.ms, frontier.counter],
-      sources: [...this.ledger.logs()].filter(({ count }) => count > 0).map((log) => log.base()),
-      adoptions: [...this.ledger.logs()].flatMap((log) => log.openAdoptions()),
+      sources: [...this.#ledger.logs()].filter(({ count }) => count > 0).map((log) => log.base()),
+      adoptions: [...this.#ledger.logs()].flatMap((log) => log.openAdoptions()),
       joined: [...joined],
-      evictions: this.ledger.evictions.bases(),
+      evictions: this.#ledger.evictions.bases(),
     };
   }
 
   /** How many transactions have left memory. */
   get trimmed(): number {
-    return this.fold.before;
+    return this.#fold.before;
   }
 
   /** The first `places` transactions, settled ones, are in history files and in a checkpoint: they may leave memory. Costs as much as there are more than the last time. */
   release(places: number): void {
-    const { before, settled, order } = this.fold;
+    const { before, settled, order } = this.#fold;
     const until = Math.min(places, settled);
     for (let place = Math.max(before, this.#released); place < until; place++)
       must(order[place - before]).placed = false;
     this.#released = until;
-    for (const log of this.ledger.logs()) log.release();
+    for (const log of this.#ledger.logs()) log.release();
   }
 
   /** What was released leaves memory. */
   trim(): void {
-    this.fold.trim(this.#released);
-    for (const log of this.ledger.logs()) log.trim();
+    this.#fold.trim(this.#released);
+    for (const log of this.#ledger.logs()) log.trim();
   }
 
   #record(parts: Omit<OrderMetadata, "stamp">): Issued {
@@ -342,10 +518,10 @@ export class Replica extends ReplicaReader {
 
   /** Folds a batch. Says no if it goes where nothing can be undone any more; then nothing is changed. */
   #merge(batch: Batch, change: ChangeRecorder): boolean {
-    const plan = this.fold.plan(batch.fresh, batch.moved);
+    const plan = this.#fold.plan(batch.fresh, batch.moved);
     if (plan === undefined) return false;
-    this.fold.merge(plan, change);
-    if (batch.fresh.length > 0) this.shownClock = undefined;
+    this.#fold.merge(plan, change);
+    if (batch.fresh.length > 0) this.#vclock = undefined;
     return true;
   }
 

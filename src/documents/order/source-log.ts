@@ -5,10 +5,10 @@
  */
 import { assert, must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
+import type { Source, Stamp } from "../vocabulary.ts";
 import type { OrderEntry } from "./order-entry.ts";
 import type { AdoptedRange, SourceCount } from "./order-metadata.ts";
 import type { ReplicaBase, SourceBase } from "./replica-base.ts";
-import type { Source, Stamp } from "../vocabulary.ts";
 
 /** Entries between two marks. */
 const markEvery = 1_024;

@@ -18,10 +18,10 @@
 import { checksum } from "../../base/checksum.ts";
 import { TrubaError, systemErrorCode } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
-import type { RecordSegment } from "./record-files.ts";
-import { damagedAt } from "./record-format.ts";
 import type { ReplicaBase } from "../order/replica-base.ts";
 import type { Source } from "../vocabulary.ts";
+import type { RecordSegment } from "./record-files.ts";
+import { damagedAt } from "./record-format.ts";
 
 const magic = Buffer.from("TrubaDoc", "latin1");
 const version = 1;

@@ -7,11 +7,11 @@ import { must } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import { TimeSlice } from "../../state/time-slice.ts";
 import type { Document } from "../document.ts";
+import type { PlacedTransaction, Source } from "../vocabulary.ts";
 import type { CheckpointHead } from "./checkpoint-format.ts";
 import type { CheckpointContent } from "./document-store.ts";
 import { encodeHistory, encodeOrder } from "./history-record.ts";
 import type { Unplaced } from "./unplaced.ts";
-import type { PlacedTransaction, Source } from "../vocabulary.ts";
 
 /** Places that are asked of the replica at once: each is read from its text. */
 const placesAtOnce = 64;

@@ -12,21 +12,19 @@ import type { Clock } from "../../base/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { ReplicaBase } from "../order/replica-base.ts";
+import type { Source } from "../vocabulary.ts";
 import {
   type CheckpointHead,
   checkpointName,
   readCheckpointBase,
   writeCheckpoint,
 } from "./checkpoint-format.ts";
-import { decodeHistory, decodeOrder, encodeHistory } from "./history-record.ts";
-import type { OrderRecord } from "./history-record.ts";
+import { type OrderRecord, decodeHistory, decodeOrder, encodeHistory } from "./history-record.ts";
 import type { KeptTransaction } from "./journal-batch.ts";
 import { RecordFiles, type RecordSegment } from "./record-files.ts";
+import { type RecordKind, recordFileNumber } from "./record-format.ts";
 import { RecordReader } from "./record-reader.ts";
-import { recordFileNumber } from "./record-format.ts";
-import type { RecordKind } from "./record-format.ts";
-import type { ReplicaBase } from "../order/replica-base.ts";
-import type { Source } from "../vocabulary.ts";
 
 /** Of every so-many-th transaction of a source it is remembered where it stands. */
 const sourceMarkEvery = 64;

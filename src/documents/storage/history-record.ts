@@ -17,8 +17,8 @@
  *              25      …      the rejection, then what its author had seen (JSON of a vector clock, or nothing)
  */
 import { readU64, writeU64 } from "../../base/bytes.ts";
-import type { KeptTransaction } from "./journal-batch.ts";
 import type { Rejection, Stamp, VectorClock } from "../vocabulary.ts";
+import type { KeptTransaction } from "./journal-batch.ts";
 
 const historyHeadBytes = 19;
 const orderHeadBytes = 25;

@@ -3,8 +3,8 @@
  * Peers are sent durable ones only.
  */
 import { assert, must } from "../../base/assert.ts";
-import type { KeptTransaction } from "./journal-batch.ts";
 import type { Source } from "../vocabulary.ts";
+import type { KeptTransaction } from "./journal-batch.ts";
 
 export interface KeptEntry {
   readonly transaction: KeptTransaction;

@@ -12,14 +12,15 @@ import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import { limits } from "../../base/limits.ts";
 import type { Wal } from "../../wal/wal.ts";
+import type { Source, Stamp } from "../vocabulary.ts";
 import {
+  JournalBatch,
+  type JournalRecord,
+  type KeptTransaction,
   batchHeaderBytes,
   decodeBatch,
-  JournalBatch,
   smallRecordMaxBytes,
 } from "./journal-batch.ts";
-import type { JournalRecord, KeptTransaction } from "./journal-batch.ts";
-import type { Source, Stamp } from "../vocabulary.ts";
 
 /** The group of the write-ahead log that all documents share. */
 export const documentsGroup = 0xffff_ff00;

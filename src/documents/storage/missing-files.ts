@@ -6,9 +6,8 @@
  */
 import { TrubaError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
-import type { CheckpointHead } from "./checkpoint-format.ts";
-import { checkpointName, checkpointNumber } from "./checkpoint-format.ts";
 import { directoryOf } from "../document-name.ts";
+import { type CheckpointHead, checkpointName, checkpointNumber } from "./checkpoint-format.ts";
 import { recordFileName } from "./record-format.ts";
 
 const givenUpName = "given-up";

@@ -9,6 +9,7 @@ import type { Clock } from "../../base/clock.ts";
 import { systemErrorCode } from "../../base/errors.ts";
 import type { FileHandle, FileSystem } from "../../base/file-system.ts";
 import {
+  type RecordKind,
   bodyBytesAt,
   checkFileHeader,
   damagedAt,
@@ -20,7 +21,6 @@ import {
   recordFileName,
   recordHeaderBytes,
 } from "./record-format.ts";
-import type { RecordKind } from "./record-format.ts";
 
 /** As a checkpoint names it. */
 export interface RecordSegment {

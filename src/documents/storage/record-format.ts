@@ -17,8 +17,8 @@
  * How many records of a file count is not said in it but in the newest checkpoint (document-checkpoint.ts): what stands behind them was being written when the node
  * stopped, and the journal has it.
  */
-import { checksum } from "../../base/checksum.ts";
 import { readU64, writeU64 } from "../../base/bytes.ts";
+import { checksum } from "../../base/checksum.ts";
 import { TrubaError } from "../../base/errors.ts";
 
 export const fileHeaderBytes = 32;

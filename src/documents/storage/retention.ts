@@ -4,12 +4,10 @@
  * Nothing goes that anybody may still need: it is in the base, final, and by their own words all members have it; and no plain peer was ever seen in the document, because those want all history each
  * time. After that the document cannot be folded anew, and a peer that begins gets the base.
  */
-import { TrubaError, errorText } from "../../base/errors.ts";
-import { limits } from "../../base/limits.ts";
+import { TrubaError } from "../../base/errors.ts";
 import type { Document } from "../document.ts";
 import type { CheckpointContent, DocumentStore, GivenUp } from "./document-store.ts";
 import type { RecordSegment } from "./record-files.ts";
-import type { ReplicaBase } from "../order/replica-base.ts";
 
 const dayMs = 86_400_000;
 /** A file takes records for this part of the time that history is kept, so that not much more is kept than is asked for. */
@@ -52,37 +50,4 @@ function mayGo(
     const held = Object.hasOwn(everywhere, source) ? (everywhere[source] ?? 0) : 0;
     return held >= Math.min(id, replica.cutOf(source) ?? Infinity);
   });
-}
-
-/** Longest base that a peer may send. */
-const baseMaxBytes = limits.documentMaxBytes * 4;
-
-/** A base that a peer has sent. Throws TrubaError BADJSON, TOOLARGE or BADVALUE unless it has the form of one. */
-export function decodeBase(text: string): ReplicaBase {
-  if (text.length > baseMaxBytes)
-    throw new TrubaError(
-      "TOOLARGE",
-      `a base is ${text.length} characters; the limit is ${baseMaxBytes}`,
-    );
-  let base: unknown;
-  try {
-    base = JSON.parse(text);
-  } catch (error) {
-    throw new TrubaError("BADJSON", `a base is not JSON: ${errorText(error)}`);
-  }
-  if (isBase(base)) return base;
-  throw new TrubaError("BADVALUE", "a base of a document has not the form of one");
-}
-
-function isBase(value: unknown): value is ReplicaBase {
-  if (typeof value !== "object" || value === null) return false;
-  const fields = new Map<string, unknown>(Object.entries(value));
-  const isCount = (name: string): boolean => Number.isSafeInteger(fields.get(name));
-  const isList = (name: string): boolean => Array.isArray(fields.get(name));
-  return (
-    fields.get("version") === 1 &&
-    fields.has("value") &&
-    ["transactions", "rejected", "final"].every(isCount) &&
-    ["frontier", "sources", "adoptions", "joined", "evictions"].every(isList)
-  );
 }

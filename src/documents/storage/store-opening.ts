@@ -23,6 +23,7 @@ import { decodeHistory } from "./history-record.ts";
 import { missingHistory } from "./missing-files.ts";
 import type { RecordSegment } from "./record-files.ts";
 import {
+  type RecordKind,
   bodyBytesAt,
   checkFileHeader,
   damagedAt,
@@ -32,7 +33,6 @@ import {
   recordFileNumber,
   recordHeaderBytes,
 } from "./record-format.ts";
-import type { RecordKind } from "./record-format.ts";
 
 export interface OpenedStore {
   readonly store: DocumentStore;

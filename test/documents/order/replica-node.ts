@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import type { Clock } from "../../../src/base/clock.ts";
 import type { WireTransaction } from "../../../src/documents/exchange.ts";
-import type { FoldChange } from "../../../src/documents/order/fold-change.ts";
+import type { FoldChange } from "../../../src/documents/order/change-recorder.ts";
 import { HybridClock } from "../../../src/documents/order/hybrid-clock.ts";
 import type { StoredTransaction } from "../../../src/documents/order/ledger.ts";
-import type { ReplicaBase } from "../../../src/documents/order/replica-base.ts";
 import { Replica } from "../../../src/documents/order/replica.ts";
+import type { ReplicaBase } from "../../../src/documents/order/replica-base.ts";
 import type { Source } from "../../../src/documents/vocabulary.ts";
 import { canonicalText } from "../../../src/patch/canonical.ts";
 import type { Json } from "../../../src/patch/json.ts";
