@@ -5,11 +5,11 @@
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { SystemClock } from "../../src/base/system-clock.ts";
-import { HybridClock } from "../../src/documents/order/hybrid-clock.ts";
-import { decodeMessage, transactionText } from "../../src/documents/links/wire.ts";
-import { Replica } from "../../src/documents/order/replica.ts";
 import type { WireTransaction } from "../../src/documents/exchange.ts";
-import type { StoredTransaction } from "../../src/documents/order/ledger.ts";
+import { HybridClock } from "../../src/documents/order/hybrid-clock.ts";
+import { Replica } from "../../src/documents/order/replica.ts";
+import type { StoredTransaction } from "../../src/documents/transaction.ts";
+import { decodeMessage, transactionText } from "../../src/documents/links/wire.ts";
 import type { Json, JsonObject } from "../../src/patch/json.ts";
 import type { Client, Library, Update } from "./library.ts";
 
@@ -151,7 +151,7 @@ export const truba: Library = {
   name: "truba",
   healEdits: 20_000,
   create: (listener) => new TrubaClient([empty], `client-${++clients}`, listener),
-  load: (state) => new TrubaClient(decoded(state), `client-${++clients}`),
+  load: (state) => new TrubaClient(decoded(state).map(stored), `client-${++clients}`),
   records: (count, fields) => {
     const record = Object.fromEntries(fields.map((field) => [field, 0]));
     const records = Object.fromEntries(Array.from({ length: count }, (_, at) => [at, record]));
@@ -159,3 +159,7 @@ export const truba: Library = {
     return `[${textOf(first)}]`;
   },
 };
+
+function stored({ source, id, payload }: WireTransaction): StoredTransaction {
+  return { source, id, payload, zeroBased: false, arrivedMs: NaN };
+}

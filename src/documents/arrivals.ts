@@ -2,6 +2,7 @@
 import { limits } from "../base/limits.ts";
 import type { ReceivedSummary, Sender, WireTransaction } from "./exchange.ts";
 import type { Received } from "./order/replica-answers.ts";
+import { wireOf } from "./transaction.ts";
 import type { Source } from "./vocabulary.ts";
 
 /** What Truba adds to a patch takes less. */
@@ -46,9 +47,8 @@ export class ArrivalBatch {
   }
 
   /** Each caller is told its part when all is durable. */
-  received(received: Received, isZeroBased: (source: Source) => boolean): void {
+  received(received: Received): void {
     const { missing } = received;
-    const wireId = (source: Source, id: number): number => (isZeroBased(source) ? id - 1 : id);
     if (this.callers.length === 1) {
       const [caller] = this.callers;
       if (caller === undefined) return;
@@ -65,7 +65,7 @@ export class ArrivalBatch {
       return;
     }
     const accepted = new Set(
-      received.accepted.map(({ source, id }) => keyOf(source, wireId(source, id))),
+      received.accepted.map(wireOf).map(({ source, id }) => keyOf(source, id)),
     );
     for (const caller of this.callers) this.#part(caller, accepted, received);
   }

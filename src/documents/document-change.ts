@@ -9,7 +9,7 @@ import { inexactNumber, parseJson, repeatedName } from "../patch/json-text.ts";
 import type { Document } from "./document.ts";
 import { defaultDocument } from "./document-name.ts";
 import type { Version } from "./document-progress.ts";
-import type { StoredTransaction } from "./order/ledger.ts";
+import type { StoredTransaction } from "./transaction.ts";
 import type { Accepted, ChangeOptions, Rejection } from "./vocabulary.ts";
 
 /** See `DocumentService.patch`. */

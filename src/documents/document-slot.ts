@@ -14,10 +14,10 @@ import type { ReplicaBase } from "./order/replica-base.ts";
 import { firstStamp, laterStamp } from "./order/stamp.ts";
 import { makeCheckpoint } from "./storage/checkpoint-maker.ts";
 import type { DocumentStore } from "./storage/document-store.ts";
-import type { KeptTransaction } from "./storage/journal-batch.ts";
 import { JournalTail } from "./storage/journal-tail.ts";
 import { withRetention } from "./storage/retention.ts";
 import { Unplaced } from "./storage/unplaced.ts";
+import { type StoredTransaction, wireOf } from "./transaction.ts";
 import type { Source, Stamp, VectorClock } from "./vocabulary.ts";
 
 export class DocumentSlot {
@@ -32,7 +32,7 @@ export class DocumentSlot {
   #index: number;
   readonly #unplaced = new Unplaced();
   /** What the journal has of a damaged document and cannot be joined to its files. */
-  readonly #orphans: KeptTransaction[] = [];
+  readonly #orphans: StoredTransaction[] = [];
   #rescued = false;
   /** What the journal says is final, while the document is not in memory. */
   #frontier: Stamp = firstStamp;
@@ -65,7 +65,7 @@ export class DocumentSlot {
   }
 
   /** A transaction that the journal holds, found at the start. */
-  recovered(transaction: KeptTransaction, index: number): void {
+  recovered(transaction: StoredTransaction, index: number): void {
     const { source, id } = transaction;
     const last = this.tail.lastOf(source);
     if (this.damage !== undefined) {
@@ -165,7 +165,7 @@ export class DocumentSlot {
     if (this.isCheckpointed) return Infinity;
     // Of a damaged one the journal keeps all.
     if (this.damage !== undefined) return 0;
-    return this.tail.entries[0]?.index ?? this.index;
+    return this.tail.firstIndex ?? this.index;
   }
 
   /** This node writes it under another name from this entry on. */
@@ -256,7 +256,7 @@ export class DocumentSlot {
 
   /** What the journal has of a damaged document goes into a file of its own: the log must not grow for ever, and nothing may be lost. */
   async #rescue(): Promise<void> {
-    const kept = this.tail.entries.map(({ transaction }) => transaction);
+    const kept = this.tail.transactions;
     const all = [...kept, ...this.#orphans];
     if (all.length > 0) await this.store.rescue(all);
     this.#rescued = true;
@@ -304,7 +304,7 @@ export class DocumentSlot {
     let replica = Replica.successor(previous);
     for (;;) {
       await this.#restore(replica, 1, undefined);
-      const kept = this.tail.entries.map(({ transaction }) => transaction);
+      const kept = this.tail.transactions;
       replica.restore(kept);
       if (!replica.restored().belowBase) return replica;
       replica = Replica.successor(replica);
@@ -320,7 +320,7 @@ export class DocumentSlot {
     let replica = new Replica(base === undefined ? options : { ...options, base });
     this.#unplaced.clear();
     await this.#guard(this.#restore(replica, restoreFrom, base));
-    replica.restore(this.tail.entries.map(({ transaction }) => transaction));
+    replica.restore(this.tail.transactions);
     const belowBase = replica.restored().belowBase;
     if (belowBase) replica = await this.rebuild(replica);
     this.#host.loaded(replica);
@@ -334,10 +334,11 @@ export class DocumentSlot {
   /** Gives a replica what history has from a record on, and notes where those stand that the base does not cover. */
   async #restore(replica: Replica, from: number, base: ReplicaBase | undefined): Promise<void> {
     const covered = new Map(base?.sources.map((each) => [each.source, each]));
+    let number = from - 1;
     for await (const piece of this.store.scan(from)) {
-      replica.restore(piece.map(({ transaction }) => transaction));
-      for (const { number, transaction } of piece) {
-        const { source, id } = transaction;
+      replica.restore(piece);
+      for (const { source, id } of piece) {
+        number++;
         const settled = covered.get(source);
         if (settled !== undefined && (id <= settled.count || settled.ahead?.includes(id) === true))
           continue;
@@ -346,8 +347,4 @@ export class DocumentSlot {
       await nextTurn(this.#host.clock);
     }
   }
-}
-
-function wireOf({ source, id, payload, zeroBased }: KeptTransaction): WireTransaction {
-  return { source, id: zeroBased ? id - 1 : id, payload };
 }

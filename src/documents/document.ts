@@ -25,12 +25,12 @@ import { DocumentWatchers } from "./document-watchers.ts";
 import type { ReceivedSummary, Sender, WireTransaction } from "./exchange.ts";
 import type { FoldChange } from "./order/change-recorder.ts";
 import type { HybridClock } from "./order/hybrid-clock.ts";
-import type { StoredTransaction } from "./order/ledger.ts";
 import type { Replica } from "./order/replica.ts";
 import type { IssueOptions } from "./order/replica-answers.ts";
 import { compareStamps, earlierStamp } from "./order/stamp.ts";
 import type { Journal } from "./storage/journal.ts";
 import type { JournalTail } from "./storage/journal-tail.ts";
+import type { StoredTransaction } from "./transaction.ts";
 import type { Rejection, Source, Stamp } from "./vocabulary.ts";
 import { WaitQueue } from "./wait-queue.ts";
 
@@ -232,7 +232,7 @@ export class Document {
       this.#write(received.issued);
       this.#noted(received.change);
       this.#host.counters.received(received);
-      batch.received(received, (source) => this.#replica.isZeroBased(source));
+      batch.received(received);
     }
     if (this.#replica.isEvicted) this.#comeBack();
     if (!this.#unsettled) return;
@@ -316,7 +316,7 @@ export class Document {
 
   #write(transactions: readonly StoredTransaction[]): void {
     const arrivedMs = this.#host.clock.wallMs();
-    for (const { source, id, payload, zeroBased = false } of transactions) {
+    for (const { source, id, payload, zeroBased } of transactions) {
       const transaction = { source, id, payload, zeroBased, arrivedMs };
       this.index = this.#host.journal.transaction(this.name, transaction);
       this.tail.add(transaction, this.index);

@@ -35,14 +35,6 @@ export type {
   VerdictOf,
 } from "../protocol/documents.ts";
 
-/** The three fields that nodes send to each other; `payload` is the text of a JSON Patch (RFC 6902), kept byte for byte. */
-export interface Transaction {
-  readonly source: Source;
-  /** From 1 without gaps for each source. Of a plain peer that counts from 0, one more than it says. */
-  readonly id: number;
-  readonly payload: string;
-}
-
 export interface ChangeOptions {
   /** Resolve only when the verdict is final. Default: when it is durable. */
   readonly untilFinal?: boolean;

@@ -61,8 +61,7 @@ export class Author {
       if (malformed !== undefined)
         throw new TrubaError("TOOLARGE", `the patch cannot be sent: ${malformed}`);
     }
-    const arrivedMs = options.arrivedMs ?? NaN;
-    const entry = this.#ledger.make({ payload, patch, metadata, arrivedMs });
+    const entry = this.#ledger.make({ payload, patch, metadata, arrivedMs: NaN });
     const failure = this.#fold.insertStrictly(entry, change);
     if (failure !== undefined) return rejectionOf(failure);
     const batch = new Batch();

@@ -6,7 +6,8 @@ import { assert } from "../../base/assert.ts";
 import type { Patch } from "../../patch/patch.ts";
 import type { Gap, WireTransaction } from "../exchange.ts";
 import { isSource } from "../source-name.ts";
-import type { Source, Stamp, Transaction } from "../vocabulary.ts";
+import { type StoredTransaction, isWireId, wireId } from "../transaction.ts";
+import type { Source, Stamp } from "../vocabulary.ts";
 import { Evictions } from "./eviction.ts";
 import type { HybridClock } from "./hybrid-clock.ts";
 import { Membership } from "./membership.ts";
@@ -20,16 +21,8 @@ import {
 import { decodePayload } from "./payload.ts";
 import { malformedVerdict } from "./rejection.ts";
 import type { ReplicaBase } from "./replica-base.ts";
-import { SourceLog, isWireId } from "./source-log.ts";
+import { SourceLog } from "./source-log.ts";
 import { compareStamps } from "./stamp.ts";
-
-/** A transaction as it is stored. */
-export interface StoredTransaction extends Transaction {
-  /** Its source counts from 0: on the wire its Id is one less. */
-  readonly zeroBased?: boolean;
-  /** When this node took it, wall clock, ms. */
-  readonly arrivedMs?: number;
-}
 
 /** What came with one call. */
 export class Batch {
@@ -110,30 +103,30 @@ export class Ledger {
 
   /** From a peer. */
   take(batch: Batch, transaction: WireTransaction, plain: boolean, arrivedMs: number): void {
-    const { source, id: wireId, payload } = transaction;
-    if (!isSource(source) || !isWireId(wireId) || typeof payload !== "string") {
+    const { source, id: sentId, payload } = transaction;
+    if (!isSource(source) || !isWireId(sentId) || typeof payload !== "string") {
       batch.malformed++;
       return;
     }
     const log = this.log(source);
-    if (wireId === 0 && !log.zeroBased) {
+    if (sentId === 0 && !log.zeroBased) {
       if (log.count > 0) {
         batch.malformed++;
         return;
       }
-      log.zeroBased = true;
+      log.countFromZero();
     }
-    const id = log.zeroBased ? wireId + 1 : wireId;
+    const id = log.zeroBased ? sentId + 1 : sentId;
     if (this.evictions.size > 0 && id > this.evictions.bound(source, this.#self.source)) {
       batch.evicted++;
       return;
     }
     const { count } = log;
-    const known = id <= count ? log.entry(id)?.payload : log.held.get(wireId)?.payload;
+    const known = id <= count ? log.entry(id)?.payload : log.held.get(id)?.payload;
     if (known !== undefined && known !== payload) batch.forged.push({ source, id });
     else if (id <= count || known !== undefined) batch.duplicates++;
     else if (log === this.#self && this.issuedSinceOpen) batch.forged.push({ source, id });
-    else if (id > count + 1) log.hold(wireId, { payload, plain });
+    else if (id > count + 1) log.hold(id, { payload, plain });
     else this.#takeNext(batch, log, payload, plain, arrivedMs);
   }
 
@@ -147,8 +140,8 @@ export class Ledger {
       if (log === this.#self) this.voided.push(stored);
       return;
     }
-    if (log.count === 0) log.zeroBased = stored.zeroBased === true;
-    this.#append(batch, log, payload, stored.arrivedMs ?? NaN);
+    if (log.count === 0) log.zeroBased = stored.zeroBased;
+    this.#append(batch, log, payload, stored.arrivedMs);
   }
 
   /** A transaction of this node, which is not in its log yet. */
@@ -210,7 +203,7 @@ export class Ledger {
     for (const source of evictions.sources()) {
       const log = this.log(source);
       const bound = evictions.bound(source, this.#self.source);
-      for (const wireId of log.held.keys()) if (wireId > log.wireId(bound)) log.held.delete(wireId);
+      for (const id of log.held.keys()) if (id > bound) log.held.delete(id);
       const cut = evictions.cutOf(source);
       if (cut === undefined) continue;
       if (log.count > cut) batch.rebuild = true;
@@ -242,11 +235,10 @@ export class Ledger {
   missing(): Gap[] {
     const missing: Gap[] = [];
     for (const log of this.#logs.values()) {
-      const { source } = log;
+      const { source, count, zeroBased } = log;
       const cut = this.evictions.cutOf(source) ?? 0;
-      if (log.count < cut)
-        missing.push({ source, from: log.wireId(log.count + 1), to: log.wireId(cut) });
-      else for (const { from, to } of log.gaps()) missing.push({ source, from, to });
+      for (const { from, to } of count < cut ? [{ from: count + 1, to: cut }] : log.gaps())
+        missing.push({ source, from: wireId(from, zeroBased), to: wireId(to, zeroBased) });
     }
     return missing;
   }

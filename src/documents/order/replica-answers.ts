@@ -1,10 +1,10 @@
 /** What the methods of a replica take and answer. */
 import type { Json } from "../../patch/json.ts";
 import type { Gap } from "../exchange.ts";
+import type { StoredTransaction } from "../transaction.ts";
 import type { HistoryPoint, Rejection, Source, Stamp } from "../vocabulary.ts";
 import { type FoldChange, noChange } from "./change-recorder.ts";
 import type { HybridClock } from "./hybrid-clock.ts";
-import type { StoredTransaction } from "./ledger.ts";
 import type { ReplicaBase } from "./replica-base.ts";
 
 export interface ReplicaOptions {
@@ -65,8 +65,6 @@ export interface Preview {
 export interface IssueOptions {
   /** A `replace` of a missing member becomes an `add` before the transaction is made. */
   readonly lenient?: boolean;
-  /** Noted in what is made, wall clock, ms. */
-  readonly arrivedMs?: number;
 }
 
 /** What was made again under a new name; and own transactions that could not be: they fail now. */

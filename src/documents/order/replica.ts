@@ -8,6 +8,7 @@ import { sha256Hex } from "../../base/sha256.ts";
 import { canonicalText } from "../../patch/canonical.ts";
 import type { Json } from "../../patch/json.ts";
 import type { Gap, WireTransaction } from "../exchange.ts";
+import type { StoredTransaction } from "../transaction.ts";
 import { countIn } from "../vector-clock.ts";
 import type {
   HistoryPoint,
@@ -15,7 +16,6 @@ import type {
   Rejection,
   Source,
   Stamp,
-  Transaction,
   VectorClock,
   Verdict,
 } from "../vocabulary.ts";
@@ -23,7 +23,7 @@ import { Author, isRejection } from "./author.ts";
 import { ChangeRecorder, type FoldChange, noChange, verdictOf } from "./change-recorder.ts";
 import { Fold } from "./fold.ts";
 import type { HybridClock } from "./hybrid-clock.ts";
-import { Batch, Ledger, type StoredTransaction } from "./ledger.ts";
+import { Batch, Ledger } from "./ledger.ts";
 import { type OrderEntry, type OrderKey, isFinal } from "./order-entry.ts";
 import type { OrderMetadata } from "./order-metadata.ts";
 import { visibleOperations } from "./payload.ts";
@@ -221,11 +221,6 @@ export class Replica {
     return this.#ledger.evictions.cutOf(this.source) !== undefined;
   }
 
-  /** It counts from 0: its wire Ids are one less. */
-  isZeroBased(source: Source): boolean {
-    return this.#ledger.find(source)?.zeroBased === true;
-  }
-
   /** `undefined`: not known, or no more in memory. */
   verdictOf(
     source: Source,
@@ -237,9 +232,9 @@ export class Replica {
   }
 
   /** A transaction that is still in memory. */
-  transaction(source: Source, id: number): Transaction | undefined {
+  transaction(source: Source, id: number): StoredTransaction | undefined {
     const entry = this.#ledger.find(source)?.entry(id);
-    return entry === undefined ? undefined : { source, id, payload: entry.payload };
+    return entry === undefined ? undefined : this.#stored(entry);
   }
 
   /** First place that is still in memory, from 1: those from there on can be asked of `placed`. */
@@ -454,7 +449,7 @@ export class Replica {
       else made.push(entry);
     }
     const batch = new Batch();
-    this.#author.answer(batch, options.arrivedMs ?? NaN);
+    this.#author.answer(batch, NaN);
     const merged = this.#merge(batch, change);
     assert(merged, "own records stand behind what is settled");
     const transactions = [...made, ...batch.issued].map((entry) => this.#stored(entry));
@@ -532,13 +527,7 @@ export class Replica {
   }
 
   #stored({ source, id, payload, arrivedMs }: OrderEntry): StoredTransaction {
-    return {
-      source,
-      id,
-      payload,
-      ...(this.isZeroBased(source) ? { zeroBased: true } : {}),
-      ...(Number.isNaN(arrivedMs) ? {} : { arrivedMs }),
-    };
+    return { source, id, payload, zeroBased: this.#ledger.log(source).zeroBased, arrivedMs };
   }
 
   #assertInUse(): void {

@@ -34,7 +34,7 @@ export class SourceLog {
   /** What it had seen of others, as of its last transaction. */
   readonly seen = new Map<Source, number>();
   adoptions: PendingAdoption[] = [];
-  /** By wire Id. */
+  /** By Id. */
   readonly held = new Map<number, Held>();
   /** Settled without a gap from the first on, and settled above that. */
   settled = 0;
@@ -92,33 +92,34 @@ export class SourceLog {
     see(this.seen, entry.seen);
   }
 
-  /** Keeps what came early. Says no if there is no room for more. */
-  hold(wireId: number, held: Held): boolean {
-    if (this.held.size >= limits.documentGapMaxCount) return false;
-    this.held.set(wireId, held);
-    return true;
+  /** Buffers a transaction that came early, if there is room. */
+  hold(id: number, held: Held): void {
+    if (this.held.size < limits.documentGapMaxCount) this.held.set(id, held);
   }
 
   /** The next one, if it was held back. */
   takeHeld(): Held | undefined {
     if (this.held.size === 0) return undefined;
-    const wireId = this.wireId(this.count + 1);
-    const held = this.held.get(wireId);
-    if (held !== undefined) this.held.delete(wireId);
+    const held = this.held.get(this.count + 1);
+    this.held.delete(this.count + 1);
     return held;
   }
 
-  wireId(id: number): number {
-    return this.zeroBased ? id - 1 : id;
+  /** The source turns out to count from 0, so each buffered transaction has an Id one higher. */
+  countFromZero(): void {
+    this.zeroBased = true;
+    const early = [...this.held];
+    this.held.clear();
+    for (const [id, held] of early) this.held.set(id + 1, held);
   }
 
-  /** Ranges of wire Ids that are missing before what is held back. */
+  /** Ranges of Ids that are missing before what is held back. */
   gaps(): { from: number; to: number }[] {
     const gaps: { from: number; to: number }[] = [];
-    let next = this.wireId(this.count + 1);
-    for (const wireId of [...this.held.keys()].sort((a, b) => a - b)) {
-      if (wireId > next) gaps.push({ from: next, to: wireId - 1 });
-      next = wireId + 1;
+    let next = this.count + 1;
+    for (const id of [...this.held.keys()].sort((a, b) => a - b)) {
+      if (id > next) gaps.push({ from: next, to: id - 1 });
+      next = id + 1;
     }
     return gaps;
   }
@@ -232,11 +233,4 @@ function see(seen: Map<Source, number>, delta: readonly SourceCount[] | undefine
   for (const { source, count } of delta) {
     if (count > (seen.get(source) ?? 0)) seen.set(source, count);
   }
-}
-
-/** Whether a peer may name a transaction so. */
-export function isWireId(value: unknown): value is number {
-  return (
-    Number.isSafeInteger(value) && Number(value) >= 0 && Number(value) < Number.MAX_SAFE_INTEGER
-  );
 }

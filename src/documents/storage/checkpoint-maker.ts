@@ -47,7 +47,7 @@ export async function makeCheckpoint(facts: CheckpointFacts): Promise<MadeCheckp
   const { replica, tail, index, name } = document;
   const orderAnew = document.orderIsStale;
   // More may come behind these while this works.
-  const { entries, length } = tail;
+  const { transactions, length } = tail;
   const before = tail.before;
   const counts = tail.lasts();
   const base = replica.base();
@@ -60,7 +60,7 @@ export async function makeCheckpoint(facts: CheckpointFacts): Promise<MadeCheckp
   const history: Buffer[] = [];
   let bytes = 0;
   for (let n = 0; n < length; n++) {
-    const { transaction } = must(entries[n]);
+    const transaction = must(transactions[n]);
     const record = encodeHistory(transaction);
     history.push(record);
     unplaced.add(transaction.source, transaction.id, before + n + 1);

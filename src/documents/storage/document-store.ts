@@ -13,6 +13,7 @@ import { TrubaError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { ReplicaBase } from "../order/replica-base.ts";
+import type { StoredTransaction } from "../transaction.ts";
 import type { Source } from "../vocabulary.ts";
 import {
   type CheckpointHead,
@@ -21,19 +22,12 @@ import {
   writeCheckpoint,
 } from "./checkpoint-format.ts";
 import { type OrderRecord, decodeHistory, decodeOrder, encodeHistory } from "./history-record.ts";
-import type { KeptTransaction } from "./journal-batch.ts";
 import { RecordFiles, type RecordSegment } from "./record-files.ts";
 import { type RecordKind, recordFileNumber } from "./record-format.ts";
 import { RecordReader } from "./record-reader.ts";
 
 /** Of every so-many-th transaction of a source it is remembered where it stands. */
 const sourceMarkEvery = 64;
-
-/** A transaction of history and its number there. */
-export interface NumberedTransaction {
-  readonly number: number;
-  readonly transaction: KeptTransaction;
-}
 
 /** What a checkpoint adds to the files. */
 export interface CheckpointContent {
@@ -160,18 +154,18 @@ export class DocumentStore {
   }
 
   /** History from a record on, in pieces. Throws TrubaError DOCUMENTDAMAGED. */
-  async *scan(from: number): AsyncGenerator<readonly NumberedTransaction[], void, void> {
+  async *scan(from: number): AsyncGenerator<readonly StoredTransaction[], void, void> {
     for await (const piece of this.history.scan(from))
-      yield piece.map(({ number, body }) => ({ number, transaction: decodeHistory(body) }));
+      yield piece.map(({ body }) => decodeHistory(body));
   }
 
   /** From a record of history on: as many as `maxBytes` of payloads allow, and at least one. */
-  async from(number: number, maxBytes: number): Promise<KeptTransaction[]> {
+  async from(number: number, maxBytes: number): Promise<StoredTransaction[]> {
     this.#mustHave(number);
-    const found: KeptTransaction[] = [];
+    const found: StoredTransaction[] = [];
     let bytes = 0;
     for await (const piece of this.scan(number)) {
-      for (const { transaction } of piece) {
+      for (const transaction of piece) {
         bytes += transaction.payload.length;
         if (found.length > 0 && bytes > maxBytes) return found;
         found.push(transaction);
@@ -182,13 +176,13 @@ export class DocumentStore {
   }
 
   /** Of one source from an Id on, which is in history: as many as `maxBytes` of payloads allow, and at least one. */
-  async ofSource(source: Source, id: number, maxBytes: number): Promise<KeptTransaction[]> {
+  async ofSource(source: Source, id: number, maxBytes: number): Promise<StoredTransaction[]> {
     const from = Math.max(await this.#numberOf(source, id), this.history.first);
     const last = must(this.#head?.counts.find(([name]) => name === source))[1];
-    const found: KeptTransaction[] = [];
+    const found: StoredTransaction[] = [];
     let bytes = 0;
     for await (const piece of this.scan(from)) {
-      for (const { transaction } of piece) {
+      for (const transaction of piece) {
         if (transaction.source !== source || transaction.id < id) continue;
         if (found.length === 0 && transaction.id > id) throw this.trimmed();
         bytes += transaction.payload.length;
@@ -256,7 +250,7 @@ export class DocumentStore {
   }
 
   /** Keeps transactions of a document whose files are damaged in a file of their own, as history has them, so that the log need not. */
-  async rescue(transactions: readonly KeptTransaction[]): Promise<void> {
+  async rescue(transactions: readonly StoredTransaction[]): Promise<void> {
     this.#make();
     const bodies = transactions.map((transaction) => encodeHistory(transaction));
     this.#rescued.commit(await this.#rescued.append(bodies, []));
@@ -269,10 +263,10 @@ export class DocumentStore {
     const first = segments[young < 0 ? segments.length - 1 : young]?.first;
     if (first === undefined || first === this.history.first) return undefined;
     const ids = new Map<Source, number>();
-    for await (const piece of this.scan(this.history.first)) {
-      for (const { number, transaction } of piece)
-        if (number < first) ids.set(transaction.source, transaction.id);
-      if (must(piece.at(-1)).number >= first) break;
+    let next = this.history.first;
+    for await (const piece of this.scan(next)) {
+      for (const { source, id } of piece) if (next++ < first) ids.set(source, id);
+      if (next > first) break;
     }
     let lastPlace = 0;
     for await (const piece of this.settled(this.order.first))

@@ -17,8 +17,8 @@
  *              25      …      the rejection, then what its author had seen (JSON of a vector clock, or nothing)
  */
 import { readU64, writeU64 } from "../../base/bytes.ts";
+import type { StoredTransaction } from "../transaction.ts";
 import type { Rejection, Stamp, VectorClock } from "../vocabulary.ts";
-import type { KeptTransaction } from "./journal-batch.ts";
 
 const historyHeadBytes = 19;
 const orderHeadBytes = 25;
@@ -26,7 +26,7 @@ const countsFromZero = 1;
 const isRecord = 1;
 const isRejected = 2;
 
-export function encodeHistory(transaction: KeptTransaction): Buffer {
+export function encodeHistory(transaction: StoredTransaction): Buffer {
   const { source, id, payload, zeroBased, arrivedMs } = transaction;
   const sourceBytes = Buffer.byteLength(source, "utf8");
   const payloadBytes = Buffer.byteLength(payload, "utf8");
@@ -40,7 +40,7 @@ export function encodeHistory(transaction: KeptTransaction): Buffer {
   return body;
 }
 
-export function decodeHistory(body: Buffer): KeptTransaction {
+export function decodeHistory(body: Buffer): StoredTransaction {
   const payloadAt = historyHeadBytes + body.readUInt16LE(17);
   return {
     source: body.toString("utf8", historyHeadBytes, payloadAt),

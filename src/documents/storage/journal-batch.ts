@@ -23,6 +23,7 @@
 import { assert } from "../../base/assert.ts";
 import { readU64, writeU64 } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
+import type { StoredTransaction } from "../transaction.ts";
 import type { Source, Stamp } from "../vocabulary.ts";
 
 const version = 2;
@@ -40,23 +41,11 @@ const countsFromZero = 1;
 /** What a record with the name of a document and a stamp or number takes, at most. */
 export const smallRecordMaxBytes = 160;
 
-/** A transaction as this node keeps it. */
-export interface KeptTransaction {
-  readonly source: Source;
-  /** From 1. */
-  readonly id: number;
-  readonly payload: string;
-  /** Its author counts from 0: on the wire it has one less. */
-  readonly zeroBased: boolean;
-  /** When it came to this node, wall clock, ms. */
-  readonly arrivedMs: number;
-}
-
 export type JournalRecord =
   | {
       readonly kind: "transaction";
       readonly document: string;
-      readonly transaction: KeptTransaction;
+      readonly transaction: StoredTransaction;
     }
   | { readonly kind: "ceiling"; readonly clock: Stamp }
   | { readonly kind: "node"; readonly source: Source }
@@ -91,7 +80,7 @@ export class JournalBatch {
 
   transaction(
     document: string,
-    { source, id, payload, zeroBased }: Omit<KeptTransaction, "arrivedMs">,
+    { source, id, payload, zeroBased }: Omit<StoredTransaction, "arrivedMs">,
   ): void {
     this.#begin(kinds.transaction, JournalBatch.bytesOf(payload, source));
     this.#document(document);

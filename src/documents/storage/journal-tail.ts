@@ -3,23 +3,19 @@
  * Peers are sent durable ones only.
  */
 import { assert, must } from "../../base/assert.ts";
+import { prefixLength } from "../bisect.ts";
+import type { StoredTransaction } from "../transaction.ts";
 import type { Source } from "../vocabulary.ts";
-import type { KeptTransaction } from "./journal-batch.ts";
-
-export interface KeptEntry {
-  readonly transaction: KeptTransaction;
-  /** Of the journal entry that has it; 0: it was read from a history file. */
-  readonly index: number;
-  /** Its place over all that this node ever took, from 1. */
-  readonly place: number;
-}
 
 export class JournalTail {
   /** How many transactions came before: those in the history files. */
   #before: number;
-  #entries: KeptEntry[] = [];
-  readonly #bySource = new Map<Source, KeptEntry[]>();
-  /** How many of `#entries` are durable. */
+  #transactions: StoredTransaction[] = [];
+  /** The journal entry of each transaction. */
+  #indexes: number[] = [];
+  /** The history numbers that the transactions of each source will have, ascending. */
+  readonly #bySource = new Map<Source, number[]>();
+  /** How many of `#transactions` are durable. */
   #durable = 0;
   readonly #counts: Map<Source, number>;
 
@@ -41,7 +37,7 @@ export class JournalTail {
 
   /** Transactions here. */
   get length(): number {
-    return this.#entries.length;
+    return this.#transactions.length;
   }
 
   /** Durable transactions, those in history files among them. */
@@ -51,36 +47,33 @@ export class JournalTail {
 
   /** All that are here are durable. */
   get isDurable(): boolean {
-    return this.#durable === this.#entries.length;
+    return this.#durable === this.#transactions.length;
   }
 
-  add(transaction: KeptTransaction, index: number): void {
-    const entry = { transaction, index, place: this.#before + this.#entries.length + 1 };
-    const before = this.lastOf(transaction.source);
-    this.#entries.push(entry);
-    let own = this.#bySource.get(transaction.source);
-    if (own === undefined) {
-      own = [];
-      this.#bySource.set(transaction.source, own);
-    }
-    assert(transaction.id === before + 1, "the Ids of a source have no gaps");
-    own.push(entry);
+  add(transaction: StoredTransaction, index: number): void {
+    const { source, id } = transaction;
+    assert(id === this.lastOf(source) + 1, "the Ids of a source have no gaps");
+    this.#transactions.push(transaction);
+    this.#indexes.push(index);
+    const numbers = this.#bySource.get(source);
+    if (numbers === undefined) this.#bySource.set(source, [this.#before + this.length]);
+    else numbers.push(this.#before + this.length);
   }
 
   /** What stands in the journal up to `index` is durable. Says whether anything has become so. */
   confirm(index: number): boolean {
     const before = this.#durable;
-    for (; this.#durable < this.#entries.length; this.#durable++) {
-      const entry = must(this.#entries[this.#durable]);
-      if (entry.index > index) break;
-      this.#counts.set(entry.transaction.source, entry.transaction.id);
+    for (; this.#durable < this.#transactions.length; this.#durable++) {
+      if (must(this.#indexes[this.#durable]) > index) break;
+      const { source, id } = must(this.#transactions[this.#durable]);
+      this.#counts.set(source, id);
     }
     return this.#durable > before;
   }
 
   /** The highest Id of a source, durable or not. */
   lastOf(source: Source): number {
-    return this.#bySource.get(source)?.at(-1)?.transaction.id ?? this.#counts.get(source) ?? 0;
+    return this.#at(this.#bySource.get(source)?.at(-1))?.id ?? this.#counts.get(source) ?? 0;
   }
 
   /** The highest Id of each source, durable or not. */
@@ -92,25 +85,17 @@ export class JournalTail {
 
   /** The lowest Id of a source here; `undefined`: there is none. */
   firstOf(source: Source): number | undefined {
-    return this.#bySource.get(source)?.[0]?.transaction.id;
-  }
-
-  /** The transaction of a source, if it is here. */
-  find(source: Source, id: number): KeptTransaction | undefined {
-    const own = this.#bySource.get(source);
-    const first = own?.[0];
-    if (own === undefined || first === undefined) return undefined;
-    return own[id - first.transaction.id]?.transaction;
+    return this.#at(this.#bySource.get(source)?.[0])?.id;
   }
 
   /** Durable ones of a source from `id` on, which is here: as many as `maxBytes` of payloads allow, and at least one. */
-  after(source: Source, id: number, maxBytes: number): KeptTransaction[] {
+  after(source: Source, id: number, maxBytes: number): StoredTransaction[] {
     const own = this.#bySource.get(source) ?? [];
-    const found: KeptTransaction[] = [];
+    const found: StoredTransaction[] = [];
     const last = this.#counts.get(source) ?? 0;
     let bytes = 0;
-    for (let at = id - must(own[0]).transaction.id; at < own.length; at++) {
-      const { transaction } = must(own[at]);
+    for (let at = id - must(this.firstOf(source)); at < own.length; at++) {
+      const transaction = must(this.#at(own[at]));
       bytes += transaction.payload.length;
       if (transaction.id > last || (found.length > 0 && bytes > maxBytes)) break;
       found.push(transaction);
@@ -119,11 +104,11 @@ export class JournalTail {
   }
 
   /** Durable ones from the place `number` on (from 1, over all that this node ever took), which is here. */
-  from(number: number, maxBytes: number): KeptTransaction[] {
-    const found: KeptTransaction[] = [];
+  from(number: number, maxBytes: number): StoredTransaction[] {
+    const found: StoredTransaction[] = [];
     let bytes = 0;
     for (let at = number - this.#before - 1; at < this.#durable; at++) {
-      const { transaction } = must(this.#entries[at]);
+      const transaction = must(this.#transactions[at]);
       bytes += transaction.payload.length;
       if (found.length > 0 && bytes > maxBytes) break;
       found.push(transaction);
@@ -132,32 +117,30 @@ export class JournalTail {
   }
 
   /** All that are here, in order. More come behind them; until {@link moved} none goes. */
-  get entries(): readonly KeptEntry[] {
-    return this.#entries;
+  get transactions(): readonly StoredTransaction[] {
+    return this.#transactions;
+  }
+
+  /** The journal entry of the oldest transaction. */
+  get firstIndex(): number | undefined {
+    return this.#indexes[0];
   }
 
   /** The first `count`, durable ones, are in history files now. */
   moved(count: number): void {
     assert(count <= this.#durable, "only what is durable goes into history");
-    this.#entries = this.#entries.slice(count);
+    this.#transactions = this.#transactions.slice(count);
+    this.#indexes = this.#indexes.slice(count);
     this.#before += count;
     this.#durable -= count;
     for (const [source, own] of this.#bySource) {
-      const gone = countUpTo(own, this.#before);
+      const gone = prefixLength(own, (number) => number <= this.#before);
       if (gone === own.length) this.#bySource.delete(source);
       else if (gone > 0) this.#bySource.set(source, own.slice(gone));
     }
   }
-}
 
-/** How many of these, which are in order, stand at `place` or before. */
-function countUpTo(entries: readonly KeptEntry[], place: number): number {
-  let from = 0;
-  let to = entries.length;
-  while (from < to) {
-    const middle = (from + to) >>> 1;
-    if (must(entries[middle]).place <= place) from = middle + 1;
-    else to = middle;
+  #at(number: number | undefined): StoredTransaction | undefined {
+    return number === undefined ? undefined : this.#transactions[number - this.#before - 1];
   }
-  return from;
 }

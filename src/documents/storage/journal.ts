@@ -12,11 +12,11 @@ import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import { limits } from "../../base/limits.ts";
 import type { Wal } from "../../wal/wal.ts";
+import type { StoredTransaction } from "../transaction.ts";
 import type { Source, Stamp } from "../vocabulary.ts";
 import {
   JournalBatch,
   type JournalRecord,
-  type KeptTransaction,
   batchHeaderBytes,
   decodeBatch,
   smallRecordMaxBytes,
@@ -122,7 +122,7 @@ export class Journal {
   }
 
   /** Each of these answers the index of its entry. */
-  transaction(document: string, transaction: Omit<KeptTransaction, "arrivedMs">): number {
+  transaction(document: string, transaction: Omit<StoredTransaction, "arrivedMs">): number {
     this.#room(JournalBatch.bytesOf(transaction.payload, transaction.source));
     this.#current.transaction(document, transaction);
     return this.next;

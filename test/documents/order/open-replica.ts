@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { VirtualClock } from "../../../src/base/virtual-clock.ts";
 import type { WireTransaction } from "../../../src/documents/exchange.ts";
 import { HybridClock } from "../../../src/documents/order/hybrid-clock.ts";
-import type { ReplicaBase } from "../../../src/documents/order/replica-base.ts";
 import { Replica } from "../../../src/documents/order/replica.ts";
+import type { ReplicaBase } from "../../../src/documents/order/replica-base.ts";
+import type { StoredTransaction } from "../../../src/documents/transaction.ts";
 import type { Json } from "../../../src/patch/json.ts";
 
 interface Settings {
@@ -34,7 +35,7 @@ export function unrestored(
   });
 }
 
-export function issue(replica: Replica, ...operations: Json[]): WireTransaction {
+export function issue(replica: Replica, ...operations: Json[]): StoredTransaction {
   const issued = replica.issue(operations);
   assert.equal(issued.kind, "issued");
   const [transaction] = issued.transactions;

@@ -1,8 +1,8 @@
 /** Members that are gone for good, and what becomes of one that returns, as a specification (docs/documents.md#members-who-are-gone). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { WireTransaction } from "../../../src/documents/exchange.ts";
 import { Replica } from "../../../src/documents/order/replica.ts";
+import type { StoredTransaction } from "../../../src/documents/transaction.ts";
 import { add, issue, open, plain, replace, unrestored } from "./open-replica.ts";
 import { sameEverywhere } from "./replica-invariants.ts";
 
@@ -115,7 +115,7 @@ suite("eviction (D11)", () => {
 });
 
 /** Three nodes that know each other and have written; `all`: what. */
-function three(): { a: Replica; b: Replica; c: Replica; all: WireTransaction[] } {
+function three(): { a: Replica; b: Replica; c: Replica; all: StoredTransaction[] } {
   const [a, b, c] = [open("a"), open("b"), open("c")];
   for (const one of [a, b, c])
     for (const { source } of [a, b, c]) if (source !== one.source) one.join(source);

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { VirtualClock } from "../../../src/base/virtual-clock.ts";
 import { HybridClock } from "../../../src/documents/order/hybrid-clock.ts";
-import type { StoredTransaction } from "../../../src/documents/order/ledger.ts";
 import { recordText } from "../../../src/documents/order/payload.ts";
-import type { ReplicaBase } from "../../../src/documents/order/replica-base.ts";
 import { Replica } from "../../../src/documents/order/replica.ts";
+import type { ReplicaBase } from "../../../src/documents/order/replica-base.ts";
+import { type StoredTransaction, wireOf } from "../../../src/documents/transaction.ts";
 import { add, issue, open, plain, replace, unrestored } from "./open-replica.ts";
 import { orderText, sameEverywhere } from "./replica-invariants.ts";
 
@@ -206,9 +206,18 @@ suite("plain peers (I10)", () => {
       [[1, true]],
     );
     assert.deepEqual(a.missing(), [{ source: "p", from: 1, to: 1 }]);
-    assert.equal(a.isZeroBased("p"), true);
+    assert.equal(a.transaction("p", 1)?.zeroBased, true);
     a.receive([plain("p", 1, add("/y", 1))], "plain");
     assert.deepEqual([a.vclock, a.text()], [{ p: 3, a: 2 }, '{"x":1,"y":1,"z":1}']);
+  });
+
+  test("transactions that came before Id 0 keep their Ids when it arrives", () => {
+    const a = open("a");
+    const sent = [0, 1, 2, 4].map((id) => plain("p", id, add("/x", id)));
+    a.receive(sent.slice(2), "plain");
+    const { accepted, missing } = a.receive(sent.slice(0, 2), "plain");
+    assert.deepEqual(accepted.map(wireOf), sent.slice(0, 3));
+    assert.deepEqual(missing, [{ source: "p", from: 3, to: 3 }]);
   });
 
   test("an Id 0 of one that counts from 1 is no transaction", () => {
@@ -259,7 +268,7 @@ suite("restarts", () => {
       plain("p", 1, add("/x", 1)),
       plain("p", 2, add("/x", 2)),
       { source: "b", id: 1, payload: adoptionText(1_000, 2) },
-    ];
+    ].map((transaction) => ({ ...transaction, zeroBased: false, arrivedMs: 0 }));
     const a = open("a", { maxTail: 2 });
     a.receive(stored, "truba");
     for (const value of [1, 2, 3]) stored.push(issue(a, add("/y", value)));

@@ -4,9 +4,9 @@ import type { Clock } from "../../../src/base/clock.ts";
 import type { WireTransaction } from "../../../src/documents/exchange.ts";
 import type { FoldChange } from "../../../src/documents/order/change-recorder.ts";
 import { HybridClock } from "../../../src/documents/order/hybrid-clock.ts";
-import type { StoredTransaction } from "../../../src/documents/order/ledger.ts";
 import { Replica } from "../../../src/documents/order/replica.ts";
 import type { ReplicaBase } from "../../../src/documents/order/replica-base.ts";
+import type { StoredTransaction } from "../../../src/documents/transaction.ts";
 import type { Source } from "../../../src/documents/vocabulary.ts";
 import { canonicalText } from "../../../src/patch/canonical.ts";
 import type { Json } from "../../../src/patch/json.ts";
@@ -156,7 +156,7 @@ export class TestNode {
 
   wire(transaction: StoredTransaction): WireTransaction {
     const { source, id, payload, zeroBased } = transaction;
-    return { source, id: zeroBased === true ? id - 1 : id, payload };
+    return { source, id: zeroBased ? id - 1 : id, payload };
   }
 
   #returnUnderNewName(): void {

@@ -17,6 +17,8 @@ suite("a replica's own transactions", () => {
       id: 1,
       payload:
         '[{"op":"add","path":"/x","value":1,"~":{"t":[1000,0]}},{"op":"add","path":"/y","value":2}]',
+      zeroBased: false,
+      arrivedMs: NaN,
     });
     assert.equal(issue(a, add("/z", 3)).id, 2);
     assert.equal(a.text(), '{"x":1,"y":2,"z":3}');

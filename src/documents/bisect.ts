@@ -1,0 +1,14 @@
+/** Binary search. */
+import { must } from "../base/assert.ts";
+
+/** The length of the prefix whose items pass `test`. No later item may pass it. */
+export function prefixLength<T>(items: readonly T[], test: (item: T) => boolean): number {
+  let from = 0;
+  let to = items.length;
+  while (from < to) {
+    const middle = (from + to) >>> 1;
+    if (test(must(items[middle]))) from = middle + 1;
+    else to = middle;
+  }
+  return from;
+}
