@@ -138,8 +138,8 @@ function giveUp(parts: RecoveryParts, name: string, old: Source): void {
   const { journal, logger, random } = parts;
   const source = freshSource(random, old);
   const slot = openNew(parts, name);
-  journal.files(name, 0);
-  slot.renamed(source, journal.author(name, source));
+  journal.append({ kind: "files", document: name, checkpoint: 0 });
+  slot.renamed(source, journal.append({ kind: "author", document: name, source }));
   logger.error(
     { document: name, old, source },
     "the files of a document were given up: it comes back from peers, if they have it; this node writes it under a new name",
@@ -166,8 +166,9 @@ function beginAnew(parts: RecoveryParts, damage: string): Recovered {
   for (const slot of slots.values()) last = Math.max(last, slot.index);
   Journal.beginAnew(wal, last);
   journal.continueAt(last);
-  journal.node(source);
-  for (const slot of slots.values()) slot.renamed(source, journal.author(slot.name, source));
+  journal.append({ kind: "node", source });
+  for (const slot of slots.values())
+    slot.renamed(source, journal.append({ kind: "author", document: slot.name, source }));
   logger.error(
     { damage, old: parts.source, source },
     "the documents' journal is damaged: what was not in their files comes back from peers, if they have it; this node writes under a new name",

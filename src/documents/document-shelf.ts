@@ -350,8 +350,9 @@ export class DocumentShelf implements DocumentHost {
     this.#own.beforeSeal(true);
     this.#known.restate();
     for (const { name, store } of this.#slots.values())
-      if (store.checkpoint > 0) this.journal.files(name, store.checkpoint);
-    this.#restated = this.journal.node(this.#source);
+      if (store.checkpoint > 0)
+        this.journal.append({ kind: "files", document: name, checkpoint: store.checkpoint });
+    this.#restated = this.journal.append({ kind: "node", source: this.#source });
     return this.#restated;
   }
 

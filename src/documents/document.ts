@@ -305,7 +305,8 @@ export class Document {
     const frontier = this.#replica.prepareFrontier(
       earlierStamp(promise, this.#host.ceilingToCome()),
     );
-    if (frontier !== undefined) this.index = this.#host.journal.frontier(this.name, frontier);
+    if (frontier !== undefined)
+      this.index = this.#host.journal.append({ kind: "frontier", document: this.name, frontier });
     return frontier;
   }
 
@@ -318,7 +319,11 @@ export class Document {
     const arrivedMs = this.#host.clock.wallMs();
     for (const { source, id, payload, zeroBased } of transactions) {
       const transaction = { source, id, payload, zeroBased, arrivedMs };
-      this.index = this.#host.journal.transaction(this.name, transaction);
+      this.index = this.#host.journal.append({
+        kind: "transaction",
+        document: this.name,
+        transaction,
+      });
       this.tail.add(transaction, this.index);
     }
   }
@@ -363,7 +368,7 @@ export class Document {
     const { logger, journal } = this.#host;
     const old = this.#replica.source;
     const source = this.#host.newSource(this);
-    this.index = journal.author(this.name, source);
+    this.index = journal.append({ kind: "author", document: this.name, source });
     this.#replica.rename(source);
     const { transactions, change, lost } = this.#replica.reissue();
     this.#write(transactions);

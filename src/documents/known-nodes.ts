@@ -59,6 +59,6 @@ export class KnownNodes {
 
   /** Says all of them in the next batch. */
   restate(): void {
-    this.#journal.known([...this.#sources]);
+    this.#journal.append({ kind: "known", sources: [...this.#sources] });
   }
 }

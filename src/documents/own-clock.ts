@@ -54,7 +54,8 @@ export class OwnClock {
     const { ms } = this.hybrid.now();
     const raised = anew ? firstStamp : { ms: ms + limits.documentClockReserveMs, counter: 0 };
     const ceiling = laterStamp(this.toCome, raised);
-    if (ceiling.ms > 0) this.#asked = { ceiling, index: this.#journal.ceiling(ceiling) };
+    if (ceiling.ms > 0)
+      this.#asked = { ceiling, index: this.#journal.append({ kind: "ceiling", clock: ceiling }) };
   }
 
   /** Says whether the ceiling is higher now. */

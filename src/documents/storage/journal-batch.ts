@@ -27,7 +27,7 @@ import type { StoredTransaction } from "../transaction.ts";
 import type { Source, Stamp } from "../vocabulary.ts";
 
 const version = 2;
-export const batchHeaderBytes = 16;
+const batchHeaderBytes = 16;
 const kinds = {
   transaction: 1,
   ceiling: 2,
@@ -38,8 +38,6 @@ const kinds = {
   files: 7,
 } as const;
 const countsFromZero = 1;
-/** What a record with the name of a document and a stamp or number takes, at most. */
-export const smallRecordMaxBytes = 160;
 
 export type JournalRecord =
   | {
@@ -53,6 +51,16 @@ export type JournalRecord =
   | { readonly kind: "known"; readonly sources: readonly Source[] }
   | { readonly kind: "frontier"; readonly document: string; readonly frontier: Stamp }
   | { readonly kind: "files"; readonly document: string; readonly checkpoint: number };
+
+/** An upper bound on the bytes of a record. A UTF-16 unit takes at most 3 bytes of UTF-8. */
+export function maxBytesOf(record: JournalRecord): number {
+  if (record.kind === "transaction")
+    return 160 + 3 * (record.transaction.source.length + record.transaction.payload.length);
+  if (record.kind === "known")
+    return record.sources.reduce((bytes, source) => bytes + 2 + 3 * source.length, 8);
+  if ("source" in record) return Math.max(1_024, 160 + 3 * record.source.length);
+  return record.kind === "ceiling" ? 64 : 160;
+}
 
 /** One batch being gathered. */
 export class JournalBatch {
@@ -68,63 +76,26 @@ export class JournalBatch {
     return this.#length;
   }
 
-  /** What a transaction takes, at most. */
-  static bytesOf(payload: string, source: Source): number {
-    return 160 + source.length * 3 + payload.length * 3;
-  }
-
-  /** What these take, at most. */
-  static bytesOfKnown(sources: readonly Source[]): number {
-    return 8 + sources.reduce((bytes, source) => bytes + 2 + source.length * 3, 0);
-  }
-
-  transaction(
-    document: string,
-    { source, id, payload, zeroBased }: Omit<StoredTransaction, "arrivedMs">,
-  ): void {
-    this.#begin(kinds.transaction, JournalBatch.bytesOf(payload, source));
-    this.#document(document);
-    this.#length = this.#bytes.writeUInt8(zeroBased ? countsFromZero : 0, this.#length);
-    this.#source(source);
-    writeU64(this.#bytes, id, this.#length);
-    const bytes = this.#bytes.write(payload, this.#length + 12, "utf8");
-    this.#bytes.writeUInt32LE(bytes, this.#length + 8);
-    this.#length += 12 + bytes;
-  }
-
-  ceiling(clock: Stamp): void {
-    this.#begin(kinds.ceiling, 16);
-    this.#stamp(clock);
-  }
-
-  frontier(document: string, frontier: Stamp): void {
-    this.#begin(kinds.frontier, smallRecordMaxBytes);
-    this.#document(document);
-    this.#stamp(frontier);
-  }
-
-  files(document: string, checkpoint: number): void {
-    this.#begin(kinds.files, smallRecordMaxBytes);
-    this.#document(document);
-    writeU64(this.#bytes, checkpoint, this.#length);
-    this.#length += 8;
-  }
-
-  node(source: Source): void {
-    this.#begin(kinds.node, 8 + source.length * 3);
-    this.#source(source);
-  }
-
-  author(document: string, source: Source): void {
-    this.#begin(kinds.author, 160 + source.length * 3);
-    this.#document(document);
-    this.#source(source);
-  }
-
-  known(sources: readonly Source[]): void {
-    this.#begin(kinds.known, JournalBatch.bytesOfKnown(sources));
-    this.#length = this.#bytes.writeUInt16LE(sources.length, this.#length);
-    for (const source of sources) this.#source(source);
+  /** A transaction's `arrivedMs` is not written: it is read back as the time of its batch. */
+  add(record: JournalRecord): void {
+    this.#begin(kinds[record.kind], maxBytesOf(record));
+    if ("document" in record) this.#document(record.document);
+    switch (record.kind) {
+      case "transaction":
+        return this.#transaction(record.transaction);
+      case "ceiling":
+        return this.#stamp(record.clock);
+      case "frontier":
+        return this.#stamp(record.frontier);
+      case "files":
+        return this.#u64(record.checkpoint);
+      case "node":
+      case "author":
+        return this.#source(record.source);
+      case "known":
+        this.#length = this.#bytes.writeUInt16LE(record.sources.length, this.#length);
+        for (const source of record.sources) this.#source(source);
+    }
   }
 
   /** The batch; valid until {@link clear}. */
@@ -152,9 +123,22 @@ export class JournalBatch {
     this.#records++;
   }
 
+  #transaction({ source, id, payload, zeroBased }: StoredTransaction): void {
+    this.#length = this.#bytes.writeUInt8(zeroBased ? countsFromZero : 0, this.#length);
+    this.#source(source);
+    this.#u64(id);
+    const bytes = this.#bytes.write(payload, this.#length + 4, "utf8");
+    this.#length = this.#bytes.writeUInt32LE(bytes, this.#length) + bytes;
+  }
+
   #stamp({ ms, counter }: Stamp): void {
-    writeU64(this.#bytes, ms, this.#length);
-    this.#length = this.#bytes.writeUInt32LE(counter, this.#length + 8);
+    this.#u64(ms);
+    this.#length = this.#bytes.writeUInt32LE(counter, this.#length);
+  }
+
+  #u64(value: number): void {
+    writeU64(this.#bytes, value, this.#length);
+    this.#length += 8;
   }
 
   #document(name: string): void {
@@ -171,8 +155,7 @@ export class JournalBatch {
 
 /** The records of a batch. `where` names the batch in errors. Throws TrubaError DATAVERSION, or DATADAMAGED when it is not a batch although its checksum is right. */
 export function decodeBatch(body: Buffer, where: string): JournalRecord[] {
-  const reader = new BatchReader(body, where);
-  return reader.records();
+  return new BatchReader(body, where).records();
 }
 
 class BatchReader {

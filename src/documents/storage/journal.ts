@@ -8,19 +8,12 @@
  * What a document has put into its own files (checkpoints) is trimmed here. What belongs to the node as a whole (its name as an author, the ceiling of its clock, the nodes that it knows)
  * is said again in a new batch before the one that said it is trimmed.
  */
-import { assert } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import { limits } from "../../base/limits.ts";
 import type { Wal } from "../../wal/wal.ts";
-import type { StoredTransaction } from "../transaction.ts";
-import type { Source, Stamp } from "../vocabulary.ts";
-import {
-  JournalBatch,
-  type JournalRecord,
-  batchHeaderBytes,
-  decodeBatch,
-  smallRecordMaxBytes,
-} from "./journal-batch.ts";
+import { prefixLength } from "../bisect.ts";
+import { JournalBatch, type JournalRecord, decodeBatch, maxBytesOf } from "./journal-batch.ts";
 
 /** The group of the write-ahead log that all documents share. */
 export const documentsGroup = 0xffff_ff00;
@@ -45,8 +38,7 @@ export class Journal {
   readonly #free: JournalBatch[] = [];
   #staged: number;
   /** By index, none less than the one before it. */
-  #waiters: Waiter[] = [];
-  #waitersFrom = 0;
+  readonly #waiters: Waiter[] = [];
   #failed: Error | undefined;
   /** Bytes gathered or staged that are not durable. */
   #openBytes = 0;
@@ -116,51 +108,14 @@ export class Journal {
     return this.#openBytes + this.#batches.reduce((sum, batch) => sum + batch.length, 0);
   }
 
-  /** Whether a transaction of this payload fits into one entry. */
-  fits(payload: string, source: Source): boolean {
-    return batchHeaderBytes + JournalBatch.bytesOf(payload, source) <= this.#entryMaxBytes;
-  }
-
-  /** Each of these answers the index of its entry. */
-  transaction(document: string, transaction: Omit<StoredTransaction, "arrivedMs">): number {
-    this.#room(JournalBatch.bytesOf(transaction.payload, transaction.source));
-    this.#current.transaction(document, transaction);
-    return this.next;
-  }
-
-  ceiling(clock: Stamp): number {
-    this.#room(64);
-    this.#current.ceiling(clock);
-    return this.next;
-  }
-
-  node(source: Source): number {
-    this.#room(1_024);
-    this.#current.node(source);
-    return this.next;
-  }
-
-  author(document: string, source: Source): number {
-    this.#room(1_024);
-    this.#current.author(document, source);
-    return this.next;
-  }
-
-  frontier(document: string, frontier: Stamp): number {
-    this.#room(smallRecordMaxBytes);
-    this.#current.frontier(document, frontier);
-    return this.next;
-  }
-
-  files(document: string, checkpoint: number): number {
-    this.#room(smallRecordMaxBytes);
-    this.#current.files(document, checkpoint);
-    return this.next;
-  }
-
-  known(sources: readonly Source[]): number {
-    this.#room(JournalBatch.bytesOfKnown(sources));
-    this.#current.known(sources);
+  /** Adds a record to the open batch, or to a new one if that is full. Returns the entry's index. */
+  append(record: JournalRecord): number {
+    const { records, length } = this.#current;
+    const most = Math.min(this.#entryMaxBytes, limits.batchMaxBytes);
+    if (records > 0 && length + maxBytesOf(record) > most)
+      this.#batches.push(this.#free.pop() ?? new JournalBatch());
+    this.#wake();
+    this.#current.add(record);
     return this.next;
   }
 
@@ -187,17 +142,7 @@ export class Journal {
     const { durable } = this;
     while ((this.#stagedBytes[0]?.index ?? Infinity) <= durable)
       this.#openBytes -= this.#stagedBytes.shift()?.bytes ?? 0;
-    const waiters = this.#waiters;
-    while (this.#waitersFrom < waiters.length) {
-      const waiter = waiters[this.#waitersFrom];
-      if (waiter === undefined || waiter.index > durable) break;
-      this.#waitersFrom++;
-      waiter.resolve();
-    }
-    if (this.#waitersFrom === waiters.length) {
-      this.#waiters = [];
-      this.#waitersFrom = 0;
-    }
+    while ((this.#waiters[0]?.index ?? Infinity) <= durable) this.#waiters.shift()?.resolve();
   }
 
   /** Resolves when the entry of this index is durable. Rejects with what {@link fail} was told. */
@@ -206,7 +151,8 @@ export class Journal {
     if (this.#failed !== undefined) return Promise.reject(this.#failed);
     assert(index <= this.next, "nothing waits for what nobody has gathered");
     return new Promise((resolve, reject) => {
-      this.#insert({ index, resolve, reject });
+      const at = prefixLength(this.#waiters, (waiter) => waiter.index <= index);
+      this.#waiters.splice(at, 0, { index, resolve, reject });
     });
   }
 
@@ -219,10 +165,7 @@ export class Journal {
     if (this.#failed !== undefined) return;
     this.confirm();
     this.#failed = error;
-    const waiters = this.#waiters.slice(this.#waitersFrom);
-    this.#waiters = [];
-    this.#waitersFrom = 0;
-    for (const { reject } of waiters) reject(error);
+    for (const { reject } of this.#waiters.splice(0)) reject(error);
   }
 
   /** Entries up to `index`, durable ones, are no longer needed. The next turn writes that down. */
@@ -234,24 +177,6 @@ export class Journal {
   }
 
   get #current(): JournalBatch {
-    const batch = this.#batches.at(-1);
-    assert(batch !== undefined, "there is always a batch being built");
-    return batch;
-  }
-
-  /** Begins another batch if the current one has no room for so many bytes. */
-  #room(bytes: number): void {
-    const current = this.#current;
-    const most = Math.min(this.#entryMaxBytes, limits.batchMaxBytes);
-    if (current.records > 0 && current.length + bytes > most)
-      this.#batches.push(this.#free.pop() ?? new JournalBatch());
-    this.#wake();
-  }
-
-  /** Waits are for the newest entries, mostly, so the place is near the end. */
-  #insert(waiter: Waiter): void {
-    let at = this.#waiters.length;
-    while (at > this.#waitersFrom && (this.#waiters[at - 1]?.index ?? 0) > waiter.index) at--;
-    this.#waiters.splice(at, 0, waiter);
+    return must(this.#batches.at(-1));
   }
 }

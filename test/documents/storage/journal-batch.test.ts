@@ -5,14 +5,18 @@ import { JournalBatch, decodeBatch } from "../../../src/documents/storage/journa
 suite("batches of the documents' journal", () => {
   test("every kind of record comes back as it was written", () => {
     const batch = new JournalBatch();
-    const transaction = { source: "ä", id: 7, payload: "[]", zeroBased: true };
-    batch.transaction("notes", transaction);
-    batch.ceiling({ ms: 5, counter: 1 });
-    batch.node("a");
-    batch.author("notes", "a~1");
-    batch.known(["b", "c"]);
-    batch.frontier("notes", { ms: 2 ** 47, counter: 2 ** 32 - 1 });
-    batch.files("notes", 12);
+    const transaction = { source: "ä", id: 7, payload: "[]", zeroBased: true, arrivedMs: 1 };
+    batch.add({ kind: "transaction", document: "notes", transaction });
+    batch.add({ kind: "ceiling", clock: { ms: 5, counter: 1 } });
+    batch.add({ kind: "node", source: "a" });
+    batch.add({ kind: "author", document: "notes", source: "a~1" });
+    batch.add({ kind: "known", sources: ["b", "c"] });
+    batch.add({
+      kind: "frontier",
+      document: "notes",
+      frontier: { ms: 2 ** 47, counter: 2 ** 32 - 1 },
+    });
+    batch.add({ kind: "files", document: "notes", checkpoint: 12 });
     assert.deepEqual(decodeBatch(Buffer.from(batch.seal(3)), "it"), [
       { kind: "transaction", document: "notes", transaction: { ...transaction, arrivedMs: 3 } },
       { kind: "ceiling", clock: { ms: 5, counter: 1 } },
