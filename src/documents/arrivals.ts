@@ -3,7 +3,6 @@ import { limits } from "../base/limits.ts";
 import type { ReceivedSummary, Sender, WireTransaction } from "./exchange.ts";
 import type { Received } from "./order/replica-answers.ts";
 import { wireOf } from "./transaction.ts";
-import type { Source } from "./vocabulary.ts";
 
 /** What Truba adds to a patch takes less. */
 const metadataMaxBytes = 65_536;
@@ -29,71 +28,16 @@ interface Answered {
   index: number;
 }
 
-/** Callers that are merged at once: all of one kind. */
-export class ArrivalBatch {
+/** The transactions of consecutive callers of one kind: one merge. */
+interface Run {
   readonly kind: Sender["kind"];
-  readonly callers: readonly Caller[];
+  readonly callers: number;
   readonly transactions: readonly WireTransaction[];
-  readonly #answer: (answered: Answered) => void;
-
-  constructor(callers: readonly Caller[], answer: (answered: Answered) => void) {
-    this.callers = callers;
-    this.kind = callers[0]?.from.kind ?? "truba";
-    this.transactions =
-      callers.length === 1
-        ? (callers[0]?.transactions ?? [])
-        : callers.flatMap(({ transactions }) => transactions);
-    this.#answer = answer;
-  }
-
-  /** Each caller is told its part when all is durable. */
-  received(received: Received): void {
-    const { missing } = received;
-    if (this.callers.length === 1) {
-      const [caller] = this.callers;
-      if (caller === undefined) return;
-      const { duplicates, forged, evicted } = received;
-      const summary = {
-        accepted: received.accepted.length,
-        duplicates,
-        missing,
-        forged,
-        evicted,
-        malformed: caller.malformed + received.malformed,
-      };
-      this.#answer({ caller, summary, index: Infinity });
-      return;
-    }
-    const accepted = new Set(
-      received.accepted.map(wireOf).map(({ source, id }) => keyOf(source, id)),
-    );
-    for (const caller of this.callers) this.#part(caller, accepted, received);
-  }
-
-  /** Who was the first to bring a transaction is told that it was new. */
-  #part(caller: Caller, accepted: Set<string>, received: Received): void {
-    const known = new Set(caller.transactions.map(({ source, id }) => keyOf(source, id)));
-    let count = 0;
-    for (const key of known) if (accepted.delete(key)) count++;
-    const forged = received.forged.filter(({ source, id }) => known.has(keyOf(source, id)));
-    const summary = {
-      accepted: count,
-      duplicates: Math.max(0, caller.transactions.length - count - forged.length),
-      missing: received.missing,
-      forged,
-      evicted: 0,
-      malformed: caller.malformed,
-    };
-    this.#answer({ caller, summary, index: Infinity });
-  }
 }
 
 export class ArrivalQueue {
   #waiting: Caller[] = [];
   #answered: Answered[] = [];
-  readonly #answer = (answered: Answered): void => {
-    this.#answered.push(answered);
-  };
 
   /** Callers that have no answer. */
   get length(): number {
@@ -114,26 +58,25 @@ export class ArrivalQueue {
     });
   }
 
-  /** What waits, in batches of one kind, in order. */
-  take(): readonly ArrivalBatch[] {
-    if (this.#waiting.length === 0) return [];
-    const batches: ArrivalBatch[] = [];
-    let callers: Caller[] = [];
-    for (const caller of this.#waiting) {
-      if (callers.length > 0 && callers[0]?.from.kind !== caller.from.kind) {
-        batches.push(new ArrivalBatch(callers, this.#answer));
-        callers = [];
-      }
-      callers.push(caller);
-    }
-    batches.push(new ArrivalBatch(callers, this.#answer));
-    this.#waiting = [];
-    return batches;
+  /** The oldest run. It stays queued until {@link merged}. */
+  peek(): Run | undefined {
+    const kind = this.#waiting[0]?.from.kind;
+    if (kind === undefined) return undefined;
+    const end = this.#waiting.findIndex(({ from }) => from.kind !== kind);
+    const callers = end < 0 ? this.#waiting : this.#waiting.slice(0, end);
+    const transactions = callers.flatMap((caller) => caller.transactions);
+    return { kind, callers: callers.length, transactions };
   }
 
-  /** They wait again, before all others. */
-  putBack(batches: readonly ArrivalBatch[]): void {
-    this.#waiting.unshift(...batches.flatMap(({ callers }) => callers));
+  /** Each caller gets its share of the result when that is committed. */
+  merged(run: Run, received: Received): void {
+    const unclaimed =
+      run.callers === 1 ? undefined : new Set(received.accepted.map(wireOf).map(keyOf));
+    for (const caller of this.#waiting.splice(0, run.callers)) {
+      const summary =
+        unclaimed === undefined ? wholeOf(caller, received) : shareOf(caller, received, unclaimed);
+      this.#answered.push({ caller, summary, index: Infinity });
+    }
   }
 
   /** What was merged since the last time stands in the journal up to this entry. */
@@ -158,6 +101,23 @@ export class ArrivalQueue {
   }
 }
 
-function keyOf(source: Source, id: number): string {
+function wholeOf(caller: Caller, received: Received): ReceivedSummary {
+  const { duplicates, missing, forged, evicted } = received;
+  const malformed = caller.malformed + received.malformed;
+  return { accepted: received.accepted.length, duplicates, missing, forged, evicted, malformed };
+}
+
+/** A new transaction is credited to the first caller that brought it. */
+function shareOf(caller: Caller, received: Received, unclaimed: Set<string>): ReceivedSummary {
+  const { transactions, malformed } = caller;
+  const brought = new Set(transactions.map(keyOf));
+  let accepted = 0;
+  for (const key of brought) if (unclaimed.delete(key)) accepted++;
+  const forged = received.forged.filter((transaction) => brought.has(keyOf(transaction)));
+  const duplicates = Math.max(0, transactions.length - accepted - forged.length);
+  return { accepted, duplicates, missing: received.missing, forged, evicted: 0, malformed };
+}
+
+function keyOf({ source, id }: Pick<WireTransaction, "source" | "id">): string {
   return `${id} ${source}`;
 }

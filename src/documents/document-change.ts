@@ -9,6 +9,7 @@ import { inexactNumber, parseJson, repeatedName } from "../patch/json-text.ts";
 import type { Document } from "./document.ts";
 import { defaultDocument } from "./document-name.ts";
 import type { Version } from "./document-progress.ts";
+import { isRejection } from "./order/rejection.ts";
 import type { StoredTransaction } from "./transaction.ts";
 import type { Accepted, ChangeOptions, Rejection } from "./vocabulary.ts";
 
@@ -140,10 +141,6 @@ function tryChange(document: Document, operations: readonly Json[], lenient: boo
   if (would.kind === "rejected") throw failed(would);
   const { text, hash } = would;
   return { verdict: { kind: "ok" }, final: false, vclock: document.replica.vclock, hash, text };
-}
-
-function isRejection(made: StoredTransaction | Rejection): made is Rejection {
-  return "kind" in made;
 }
 
 function failed(rejection: Rejection): TrubaError {

@@ -1,13 +1,6 @@
 /** Plain cells that all documents of a node count in since its start; metrics read them. */
 import type { FoldChange } from "./order/change-recorder.ts";
-
-/** What a batch from a peer had that was not taken, and what it changed of what counted as final. */
-export interface Refused {
-  readonly forged: readonly unknown[];
-  readonly evicted: number;
-  readonly malformed: number;
-  readonly late: number;
-}
+import type { Received } from "./order/replica-answers.ts";
 
 export class DocumentCounters {
   /** Transactions whose verdict became final. */
@@ -37,7 +30,7 @@ export class DocumentCounters {
     }
   }
 
-  received({ forged, evicted, malformed, late }: Refused): void {
+  received({ forged, evicted, malformed, late }: Received): void {
     this.forged += forged.length;
     this.evicted += evicted;
     this.malformed += malformed;

@@ -74,7 +74,8 @@ export class Document {
   #replica: Replica;
   #promised: Stamp | undefined;
   #unsettled = true;
-  readonly #waits = new WaitQueue();
+  readonly #finalWaiters = new WaitQueue();
+  readonly #cutWaiters = new WaitQueue();
   /** While a new replica is made. */
   #rebuilding: Promise<void> | undefined;
   #failed: Error | undefined;
@@ -125,7 +126,8 @@ export class Document {
 
   /** Nobody follows it or waits for it, and nothing of it may change by itself. */
   get unused(): boolean {
-    return this.idle && !this.tentative && this.watchers.count === 0 && this.#waits.none;
+    const users = this.watchers.count + this.#finalWaiters.size + this.#cutWaiters.size;
+    return this.idle && !this.tentative && users === 0;
   }
 
   /** Waits for a new replica, if one is being made. */
@@ -165,8 +167,9 @@ export class Document {
   }
 
   /** Resolves when the verdict on a transaction is final, or rejects with the signal's reason. */
-  whenFinal(source: Source, id: number, signal?: AbortSignal): Promise<void> {
-    const final = this.#waits.forFinal(source, id, signal);
+  whenFinal(source: Source, id: number, signal?: AbortSignal): Promise<true> {
+    const poll = () => (this.#replica.verdictOf(source, id)?.final === true ? true : undefined);
+    const final = this.#finalWaiters.wait(poll, signal);
     this.unsettle();
     return final;
   }
@@ -177,7 +180,7 @@ export class Document {
     const issued = this.#replica.evict(source);
     this.#write(issued.transactions);
     this.#noted(issued.change);
-    return this.#waits.forCut(source, signal);
+    return this.#cutWaiters.wait(() => this.#replica.cutOf(source), signal);
   }
 
   /** A Truba node takes part from now on. The replica that takes the place of one that is folded anew is told of all of them. */
@@ -216,15 +219,9 @@ export class Document {
   /** The first half of {@link seal}: what has come is merged and written to the batch. */
   merge(): void {
     if (this.#rebuilding !== undefined || this.#failed !== undefined) return;
-    const batches = this.#arrivals.take();
-    for (const [n, batch] of batches.entries()) {
-      const received = this.#replica.receive(
-        batch.transactions,
-        batch.kind,
-        this.#host.clock.wallMs(),
-      );
+    for (let run = this.#arrivals.peek(); run !== undefined; run = this.#arrivals.peek()) {
+      const received = this.#replica.receive(run.transactions, run.kind, this.#host.clock.wallMs());
       if (received.belowBase) {
-        this.#arrivals.putBack(batches.slice(n));
         this.#rebuild();
         return;
       }
@@ -232,7 +229,7 @@ export class Document {
       this.#write(received.issued);
       this.#noted(received.change);
       this.#host.counters.received(received);
-      batch.received(received);
+      this.#arrivals.merged(run, received);
     }
     if (this.#replica.isEvicted) this.#comeBack();
     if (!this.#unsettled) return;
@@ -244,7 +241,7 @@ export class Document {
   seal(): void {
     const need = this.#needAtSeal();
     const promise =
-      this.tentative || this.#waits.forVerdicts ? this.#host.hybridClock.now() : undefined;
+      this.tentative || this.#finalWaiters.size > 0 ? this.#host.hybridClock.now() : undefined;
     const frontier = promise === undefined ? undefined : this.#prepareFrontier(promise);
     const version = versionOf(this.#replica, need);
     this.#progress.seal({ index: this.index, version, promise, frontier });
@@ -261,7 +258,7 @@ export class Document {
       sealed = this.#progress.takeDurable(durable);
     }
     this.#arrivals.confirm(durable);
-    if (!this.#waits.none && this.tail.isDurable) this.#waits.tellCuts(this.#replica);
+    if (this.tail.isDurable) this.#cutWaiters.check();
     if (news) this.#host.durable(this.name);
     return this.#progress.waiting > 0;
   }
@@ -273,7 +270,8 @@ export class Document {
     this.#progress.fail(error);
     this.#arrivals.fail(error);
     this.watchers.end(error);
-    this.#waits.fail(error);
+    this.#finalWaiters.fail(error);
+    this.#cutWaiters.fail(error);
   }
 
   #mustRun(): void {
@@ -334,7 +332,7 @@ export class Document {
     if (this.watchers.count > 0) this.#progress.change.add(change);
     else this.#progress.change.any ||= change.verdicts.length > 0;
     this.#host.changed(this);
-    if (this.#waits.forVerdicts) this.#waits.tellFinal(this.#replica);
+    this.#finalWaiters.check();
   }
 
   #committed({ change, version, waiters, promise, frontier }: Sealed): void {
@@ -346,7 +344,7 @@ export class Document {
       const settled = this.#replica.settle();
       this.#host.counters.changed(settled);
       if (this.watchers.count > 0) change.add(settled);
-      if (this.#waits.forVerdicts) this.#waits.tellFinal(this.#replica);
+      this.#finalWaiters.check();
     }
     if (change.any && this.watchers.count > 0)
       this.watchers.tell(eventOf(this.name, change, version, this.#replica.final));

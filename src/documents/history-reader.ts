@@ -16,6 +16,7 @@ import type { DocumentSlot } from "./document-slot.ts";
 import { findConflicts } from "./order/conflicts.ts";
 import { visibleOperations } from "./order/payload.ts";
 import { type OrderRecord, decodeHistory } from "./storage/history-record.ts";
+import { RecordReader } from "./storage/record-reader.ts";
 import type {
   Conflict,
   DocumentView,
@@ -164,7 +165,7 @@ export class HistoryReader {
     { replica }: Document,
     from: number,
   ): AsyncGenerator<readonly PlacedTransaction[], void, void> {
-    const history = slot.store.reader();
+    const history = new RecordReader(slot.store.history);
     for await (const piece of slot.store.settled(from)) {
       const placed: PlacedTransaction[] = [];
       for (const { place, record } of piece) {

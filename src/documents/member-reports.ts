@@ -12,6 +12,7 @@ import type { DocumentSlot } from "./document-slot.ts";
 import type { ClockOf, Head, PeerClocks, SaidOf } from "./exchange.ts";
 import type { Replica } from "./order/replica.ts";
 import { compareStamps } from "./order/stamp.ts";
+import { countIn } from "./vector-clock.ts";
 import type { Agreement, DocumentStatus, MemberStatus, Source, VectorClock } from "./vocabulary.ts";
 
 /** A hash is not made again before so many times what it took have passed: of a large document that changes all the time it would take all the time. */
@@ -252,7 +253,5 @@ function isSame(a: VectorClock, b: VectorClock): boolean {
 }
 
 function isWithin(a: VectorClock, b: VectorClock): boolean {
-  return Object.entries(a).every(
-    ([source, count]) => count <= (Object.hasOwn(b, source) ? (b[source] ?? 0) : 0),
-  );
+  return Object.entries(a).every(([source, count]) => count <= countIn(b, source));
 }

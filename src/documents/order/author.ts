@@ -101,8 +101,3 @@ export class Author {
     return seen.length === 0 ? { stamp, ...parts } : { stamp, seen, ...parts };
   }
 }
-
-/** Of what {@link Author.issue} answers. */
-export function isRejection(made: OrderEntry | Rejection): made is Rejection {
-  return "kind" in made;
-}

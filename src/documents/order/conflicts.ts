@@ -14,6 +14,7 @@ import type { Json } from "../../patch/json.ts";
 import { type Operation, type Patch, decodePatch } from "../../patch/patch.ts";
 import { parsePointer, pointerText } from "../../patch/pointer.ts";
 import { isLighter, weightOf } from "../../patch/weight.ts";
+import { countIn } from "../vector-clock.ts";
 import type { Conflict, PlacedTransaction, Rejection } from "../vocabulary.ts";
 import { type LostWrite, type Write, WriteMap, sameOrNothing, valueAt } from "./write-map.ts";
 
@@ -190,7 +191,7 @@ function areConcurrent(a: PlacedTransaction, b: PlacedTransaction): boolean {
 }
 
 function hasSeen({ seen }: PlacedTransaction, { source, id }: PlacedTransaction): boolean {
-  return seen !== undefined && Object.hasOwn(seen, source) && (seen[source] ?? 0) >= id;
+  return countIn(seen ?? null, source) >= id;
 }
 
 /** The last transactions, as far as going through them costs a bounded time. */

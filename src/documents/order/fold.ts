@@ -11,6 +11,7 @@ import type { Json } from "../../patch/json.ts";
 import type { Patch } from "../../patch/patch.ts";
 import { Tree } from "../../patch/tree.ts";
 import { Undo } from "../../patch/undo.ts";
+import { prefixLength } from "../bisect.ts";
 import type { Stamp } from "../vocabulary.ts";
 import type { ChangeRecorder } from "./change-recorder.ts";
 import {
@@ -305,14 +306,7 @@ export class Fold {
     // Most come behind all others.
     const last = order[high - 1];
     if (last === undefined || compareKeys(last, key) < 0) return high;
-    let from = 0;
-    let to = high - 1;
-    while (from < to) {
-      const middle = (from + to) >>> 1;
-      if (compareKeys(must(order[middle]), key) < 0) from = middle + 1;
-      else to = middle;
-    }
-    return from;
+    return prefixLength(order, (entry) => compareKeys(entry, key) < 0);
   }
 
   #undoTo(low: number, change: ChangeRecorder): void {

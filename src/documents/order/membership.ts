@@ -31,20 +31,12 @@ export class Membership {
   readonly #members = new Map<Source, Member>();
   /** Named by others; kept apart, as what a base must remember. */
   readonly joined = new Set<Source>();
-  #expected = 0;
+  /** Configured peers that are still unidentified. */
+  expected = 0;
   #frontier: Stamp = firstStamp;
   /** How far the frontier is written down, and how far that is durable. Where nobody writes it, nothing holds it back. */
   #written: Stamp = endless;
   #durable: Stamp = endless;
-
-  /** So many configured peers are not known yet. */
-  set expected(peers: number) {
-    this.#expected = peers;
-  }
-
-  get expected(): number {
-    return this.#expected;
-  }
 
   get frontier(): Stamp {
     return this.#frontier;
@@ -140,7 +132,7 @@ export class Membership {
 
   /** How far the frontier could go, and not to `bound`. */
   reach(bound: Stamp | undefined, own?: OwnPromise): Stamp {
-    const least = this.#expected > 0 ? null : this.#least(own);
+    const least = this.expected > 0 ? null : this.#least(own);
     if (least === null) return this.#frontier;
     const isFree = bound === undefined || compareStamps(least, bound) < 0;
     return laterStamp(this.#frontier, isFree ? least : stampBefore(bound));
@@ -158,7 +150,7 @@ export class Membership {
     this.raise(previous.#frontier);
     this.#written = previous.#written;
     this.#durable = previous.#durable;
-    this.#expected = previous.#expected;
+    this.expected = previous.expected;
     for (const source of previous.joined) this.joined.add(source);
     for (const [source, { heard, vclock }] of previous.#members) {
       // Not the clock itself, which counts with transactions that are not here yet, or never will be.

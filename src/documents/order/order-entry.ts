@@ -41,18 +41,7 @@ export class OrderEntry implements OrderKey {
   /** NaN: not known. */
   readonly arrivedMs: number;
 
-  constructor(parts: {
-    readonly source: Source;
-    readonly id: number;
-    readonly payload: string;
-    readonly patch: Patch | undefined;
-    readonly ms: number;
-    readonly counter: number;
-    readonly stamped: boolean;
-    readonly record: boolean;
-    readonly seen: readonly SourceCount[] | undefined;
-    readonly arrivedMs: number;
-  }) {
+  constructor(parts: Omit<OrderEntry, "undo" | "verdict" | "settled" | "placed">) {
     this.source = parts.source;
     this.id = parts.id;
     this.ms = parts.ms;

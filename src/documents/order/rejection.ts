@@ -39,3 +39,8 @@ export function sameVerdict(a: Verdict, b: Verdict): boolean {
   if (a.actual === undefined || b.actual === undefined) return a.actual === b.actual;
   return jsonEqual(a.actual, b.actual);
 }
+
+/** Tells a rejection from a transaction. */
+export function isRejection(made: { readonly id: number } | Rejection): made is Rejection {
+  return "kind" in made;
+}

@@ -1,6 +1,6 @@
 /** Looking at a replica: its vector clock, its members, transactions at their places, and the document as it was. Nothing here changes anything. */
-import { must } from "../../base/assert.ts";
 import { canonicalText } from "../../patch/canonical.ts";
+import { prefixLength } from "../bisect.ts";
 import type { HistoryPoint, PlacedTransaction, Source, Stamp, VectorClock } from "../vocabulary.ts";
 import type { Fold } from "./fold.ts";
 import type { Ledger } from "./ledger.ts";
@@ -67,14 +67,7 @@ export function placesUntil(
   order: readonly OrderKey[],
 ): number {
   if ("position" in moment) return moment.position;
-  let from = 0;
-  let to = order.length;
-  while (from < to) {
-    const middle = (from + to) >>> 1;
-    if ((order[middle]?.ms ?? Infinity) <= moment.timeMs) from = middle + 1;
-    else to = middle;
-  }
-  return before + from;
+  return before + prefixLength(order, ({ ms }) => ms <= moment.timeMs);
 }
 
 /** The document behind its first `place` transactions; `undefined`: these cannot be undone any more. */
@@ -108,20 +101,13 @@ export function placedTransactions(
 ): PlacedTransaction[] {
   const entries = fold.order.slice(from - 1 - fold.before, from - 1 - fold.before + count);
   const seen = seenBy(ledger, entries);
-  return entries.map((entry, at) => placedOf(entry, from + at, fold, ledger, seen.get(entry)));
+  return entries.map((entry, at) => placedOf(entry, from + at, fold, seen.get(entry)));
 }
 
 /** Whether a transaction stands behind `from` and not behind `to`. */
 export function isAnyBetween({ order, lastBefore }: Fold, from: Stamp, to: Stamp): boolean {
   if (lastBefore !== undefined && !isFinal(lastBefore, from)) return isFinal(lastBefore, to);
-  let low = 0;
-  let high = order.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (isFinal(must(order[middle]), from)) low = middle + 1;
-    else high = middle;
-  }
-  const next = order[low];
+  const next = order[prefixLength(order, (entry) => isFinal(entry, from))];
   return next !== undefined && isFinal(next, to);
 }
 
@@ -133,7 +119,6 @@ function placedOf(
   entry: OrderEntry,
   position: number,
   fold: Fold,
-  ledger: Ledger,
   seen: VectorClock | undefined,
 ): PlacedTransaction {
   const { source, id, ms, counter, verdict, record, arrivedMs } = entry;

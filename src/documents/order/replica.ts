@@ -19,7 +19,7 @@ import type {
   VectorClock,
   Verdict,
 } from "../vocabulary.ts";
-import { Author, isRejection } from "./author.ts";
+import { Author } from "./author.ts";
 import { ChangeRecorder, type FoldChange, noChange, verdictOf } from "./change-recorder.ts";
 import { Fold } from "./fold.ts";
 import type { HybridClock } from "./hybrid-clock.ts";
@@ -27,7 +27,7 @@ import { Batch, Ledger } from "./ledger.ts";
 import { type OrderEntry, type OrderKey, isFinal } from "./order-entry.ts";
 import type { OrderMetadata } from "./order-metadata.ts";
 import { visibleOperations } from "./payload.ts";
-import { rejectionOf } from "./rejection.ts";
+import { isRejection, rejectionOf } from "./rejection.ts";
 import {
   type IssueOptions,
   type Issued,
@@ -476,11 +476,6 @@ export class Replica {
       joined: [...joined],
       evictions: this.#ledger.evictions.bases(),
     };
-  }
-
-  /** How many transactions have left memory. */
-  get trimmed(): number {
-    return this.#fold.before;
   }
 
   /** The first `places` transactions, settled ones, are in history files and in a checkpoint: they may leave memory. Costs as much as there are more than the last time. */

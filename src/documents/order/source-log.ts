@@ -9,6 +9,7 @@ import type { Source, Stamp } from "../vocabulary.ts";
 import type { OrderEntry } from "./order-entry.ts";
 import type { AdoptedRange, SourceCount } from "./order-metadata.ts";
 import type { ReplicaBase, SourceBase } from "./replica-base.ts";
+import { earlierStamp } from "./stamp.ts";
 
 /** Entries between two marks. */
 const markEvery = 1_024;
@@ -74,11 +75,6 @@ export class SourceLog {
     return this.#before;
   }
 
-  /** In memory, in order of Id; not to be kept. */
-  get entries(): readonly OrderEntry[] {
-    return this.#entries;
-  }
-
   /** `undefined`: not here, or no more in memory. */
   entry(id: number): OrderEntry | undefined {
     return this.#entries[id - this.#before - 1];
@@ -129,8 +125,7 @@ export class SourceLog {
     let least: Stamp | undefined;
     for (const { first, last, stamp } of this.adoptions) {
       if (id < first || id > last) continue;
-      if (least === undefined || stamp.ms < least.ms) least = stamp;
-      else if (stamp.ms === least.ms && stamp.counter < least.counter) least = stamp;
+      least = earlierStamp(least ?? stamp, stamp);
     }
     // Nothing of these is still to come.
     if (least !== undefined) this.adoptions = this.adoptions.filter(({ last }) => last > id);

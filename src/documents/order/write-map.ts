@@ -5,6 +5,7 @@
 import { jsonEqual } from "../../patch/canonical.ts";
 import type { Json } from "../../patch/json.ts";
 import { arrayIndex } from "../../patch/pointer.ts";
+import { prefixLength } from "../bisect.ts";
 import type { PlacedTransaction } from "../vocabulary.ts";
 
 export interface Write {
@@ -254,12 +255,5 @@ function elementsOf(array: Place): Element[] {
 
 /** Of the first element at the index or behind it. */
 function placeOf(elements: readonly Element[], index: number): number {
-  let from = 0;
-  let to = elements.length;
-  while (from < to) {
-    const middle = (from + to) >>> 1;
-    if ((elements[middle]?.index ?? Infinity) < index) from = middle + 1;
-    else to = middle;
-  }
-  return from;
+  return prefixLength(elements, (element) => element.index < index);
 }

@@ -108,7 +108,7 @@ export async function makeCheckpoint(facts: CheckpointFacts): Promise<MadeCheckp
       }
       unplaced.written();
       document.orderIsStale &&= !orderAnew;
-      for (let place = replica.trimmed; place < base.transactions;) {
+      for (let place = replica.firstPlaced - 1; place < base.transactions;) {
         place = Math.min(place + releasedAtOnce, base.transactions);
         replica.release(place);
         if (slice.isOver()) await slice.rest();

@@ -24,7 +24,6 @@ import {
 import { type OrderRecord, decodeHistory, decodeOrder, encodeHistory } from "./history-record.ts";
 import { RecordFiles, type RecordSegment } from "./record-files.ts";
 import { type RecordKind, recordFileNumber } from "./record-format.ts";
-import { RecordReader } from "./record-reader.ts";
 
 /** Of every so-many-th transaction of a source it is remembered where it stands. */
 const sourceMarkEvery = 64;
@@ -64,11 +63,6 @@ export interface FoundBase {
   readonly healed: boolean;
 }
 
-interface SourceMarks {
-  /** History numbers of the first of its transactions 1 to `sourceMarkEvery`, of the next so many, …, as far as history was looked through. */
-  readonly numbers: number[];
-}
-
 export class DocumentStore {
   readonly directory: string;
   readonly history: RecordFiles;
@@ -81,7 +75,8 @@ export class DocumentStore {
   #number: number;
   /** The checkpoint whose base is good with the head; the newest, unless that is damaged. */
   #baseNumber: number;
-  #sources: Map<Source, SourceMarks> | undefined;
+  /** A sparse index: by source, the first history number of each run of `sourceMarkEvery` Ids. */
+  readonly #sources = new Map<Source, number[]>();
   /** How far history was looked through for `#sources`. */
   #markedTo: number;
   #marking: Promise<void> | undefined;
@@ -161,7 +156,7 @@ export class DocumentStore {
 
   /** From a record of history on: as many as `maxBytes` of payloads allow, and at least one. */
   async from(number: number, maxBytes: number): Promise<StoredTransaction[]> {
-    this.#mustHave(number);
+    if (number < this.history.first) throw this.trimmed();
     const found: StoredTransaction[] = [];
     let bytes = 0;
     for await (const piece of this.scan(number)) {
@@ -192,11 +187,6 @@ export class DocumentStore {
       }
     }
     return found;
-  }
-
-  /** For records of history in another order than theirs. */
-  reader(): RecordReader {
-    return new RecordReader(this.history);
   }
 
   /** The settled order from a place on, in pieces. */
@@ -282,10 +272,6 @@ export class DocumentStore {
     await writeCheckpoint(this.#files, this.directory, this.#number + 1, { head: whole, base });
   }
 
-  #mustHave(number: number): void {
-    if (number < this.history.first) throw this.trimmed();
-  }
-
   /** What is asked for was given up. */
   trimmed(): TrubaError {
     return new TrubaError(
@@ -302,7 +288,7 @@ export class DocumentStore {
       });
       await this.#marking;
     }
-    const numbers = this.#sources?.get(source)?.numbers ?? [];
+    const numbers = this.#sources.get(source) ?? [];
     const number = numbers[Math.floor((id - 1) / sourceMarkEvery)];
     if (number === undefined) throw this.trimmed();
     return number;
@@ -310,18 +296,13 @@ export class DocumentStore {
 
   /** Looks through what of history was not looked through yet. */
   async #mark(): Promise<void> {
-    this.#sources ??= new Map();
     const from = Math.max(this.#markedTo + 1, this.history.first);
     for await (const piece of this.history.scan(from)) {
       for (const { number, body } of piece) {
         const { source, id } = decodeHistory(body);
-        let marks = this.#sources.get(source);
-        if (marks === undefined) {
-          marks = { numbers: [] };
-          this.#sources.set(source, marks);
-        }
-        // The first that is there of every so many.
-        marks.numbers[Math.floor((id - 1) / sourceMarkEvery)] ??= number;
+        const numbers = this.#sources.get(source) ?? [];
+        this.#sources.set(source, numbers);
+        numbers[Math.floor((id - 1) / sourceMarkEvery)] ??= number;
       }
       this.#markedTo = must(piece.at(-1)).number;
     }

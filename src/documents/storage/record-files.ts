@@ -164,21 +164,6 @@ export class RecordFiles {
     for (const file of this.#marks.keys()) if (!named.has(file)) this.#marks.delete(file);
   }
 
-  /** The first `count` records, as a checkpoint would name them: what comes behind them is given up. */
-  async upTo(count: number): Promise<readonly RecordSegment[]> {
-    const kept: RecordSegment[] = [];
-    for (const segment of this.#segments) {
-      const records = Math.min(segment.records, count - segment.first + 1);
-      if (records <= 0) break;
-      const bytes =
-        records === segment.records
-          ? segment.bytes
-          : await this.#offsetOf(segment, segment.first + records);
-      kept.push({ ...segment, records, bytes });
-    }
-    return kept;
-  }
-
   /** Records from `number` on, in pieces that were read at once. Throws TrubaError DOCUMENTDAMAGED, naming file and offset. */
   async *scan(number: number): AsyncGenerator<readonly FoundRecord[], void, void> {
     assert(number >= this.first, "records that were given up cannot be read");
@@ -292,20 +277,6 @@ export class RecordFiles {
     } finally {
       handle.closeSync();
     }
-  }
-
-  /** Where the record of this number begins, which is in the file. */
-  async #offsetOf(segment: RecordSegment, number: number): Promise<number> {
-    const bodies = { bytes: 0 };
-    let offset = fileHeaderBytes;
-    for await (const piece of this.#scanFile(segment, segment.first)) {
-      for (const found of piece) {
-        if (found.number === number) return offset;
-        offset += recordBytes(found.body);
-        bodies.bytes += found.body.length;
-      }
-    }
-    return offset;
   }
 
   #open(segment: RecordSegment): FileHandle {

@@ -6,6 +6,7 @@
  */
 import { TrubaError } from "../../base/errors.ts";
 import type { Document } from "../document.ts";
+import { countIn } from "../vector-clock.ts";
 import type { CheckpointContent, DocumentStore, GivenUp } from "./document-store.ts";
 import type { RecordSegment } from "./record-files.ts";
 
@@ -46,8 +47,8 @@ function mayGo(
   if (head.restoreFrom < history || lastPlace > replica.final) return false;
   if (replica.members().some(({ kind }) => kind === "plain")) return false;
   const everywhere = replica.receivedEverywhere();
-  return [...ids].every(([source, id]) => {
-    const held = Object.hasOwn(everywhere, source) ? (everywhere[source] ?? 0) : 0;
-    return held >= Math.min(id, replica.cutOf(source) ?? Infinity);
-  });
+  return [...ids].every(
+    ([source, id]) =>
+      countIn(everywhere, source) >= Math.min(id, replica.cutOf(source) ?? Infinity),
+  );
 }
