@@ -118,7 +118,7 @@ export class DocumentsVerification {
     }
   }
 
-  /** As `DocumentSlot.recovered` takes it. */
+  /** As `Document.recoverTransaction` takes it. */
   #transaction(
     name: string,
     index: number,

@@ -151,7 +151,7 @@ function failed(rejection: Rejection): TrubaError {
 function hashConflict(document: Document, given: string): TrubaError | undefined {
   const wanted = bareText(given).toLowerCase();
   const { replica, name } = document;
-  const exists = document.exists || name === defaultDocument;
+  const exists = replica.transactions > 0 || name === defaultDocument;
   const found = exists ? replica.hash() : "none";
   if (wanted === "*" ? exists : wanted === found) return undefined;
   const has = exists ? `has the hash ${found}` : "does not exist";

@@ -9,13 +9,14 @@ import type { Clock } from "../base/clock.ts";
 import type { TrubaError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
-import { type Random, randomHex } from "../base/random.ts";
+import type { Random } from "../base/random.ts";
 import { TimeSlice } from "../state/time-slice.ts";
 import type { Wal } from "../wal/wal.ts";
+import type { Document } from "./document.ts";
 import { nameOfDirectory } from "./document-name.ts";
-import type { DocumentSlot } from "./document-slot.ts";
 import { firstStamp, laterStamp } from "./order/stamp.ts";
-import { DocumentStore, type StoreParts, noFiles } from "./storage/document-store.ts";
+import { freshSource } from "./source-name.ts";
+import type { DocumentStore, StoreParts } from "./storage/document-store.ts";
 import { Journal, documentsGroup } from "./storage/journal.ts";
 import type { JournalRecord } from "./storage/journal-batch.ts";
 import { isGivenUp, missingCheckpoint } from "./storage/missing-files.ts";
@@ -31,9 +32,10 @@ export interface RecoveryParts {
   readonly directory: string;
   readonly source: Source;
   readonly journal: Journal;
-  readonly slots: ReadonlyMap<string, DocumentSlot>;
+  readonly registry: ReadonlyMap<string, Document>;
   readonly storeParts: (name: string) => StoreParts;
-  readonly put: (name: string, store: DocumentStore) => DocumentSlot;
+  /** Without a store the document has no files. */
+  readonly register: (name: string, store?: DocumentStore) => Document;
 }
 
 export interface Recovered {
@@ -51,7 +53,7 @@ export async function recoverDocuments(parts: RecoveryParts): Promise<Recovered>
   const damage = Journal.damageOf(parts.wal);
   if (damage !== undefined) {
     if (missing !== undefined) throw missing;
-    for (const { store } of parts.slots.values()) await store.makeDurable(0);
+    for (const { store } of parts.registry.values()) await store.makeDurable(0);
     return beginAnew(parts, damage);
   }
   const slice = new TimeSlice(parts.clock);
@@ -71,7 +73,7 @@ export async function recoverDocuments(parts: RecoveryParts): Promise<Recovered>
       else if (record.kind === "files") {
         checkpoints.set(record.document, record.checkpoint);
         // It was given up here: what was before does not count.
-        if (record.checkpoint === 0) openNew(parts, record.document);
+        if (record.checkpoint === 0) parts.register(record.document);
       } else {
         if (record.kind === "author") renamed.add(record.document);
         recovered(parts, record, index);
@@ -79,7 +81,7 @@ export async function recoverDocuments(parts: RecoveryParts): Promise<Recovered>
     }
   }
   for (const [document, checkpoint] of checkpoints) {
-    if ((parts.slots.get(document)?.store.checkpoint ?? 0) >= checkpoint) continue;
+    if ((parts.registry.get(document)?.store.checkpoint ?? 0) >= checkpoint) continue;
     const lost = missingCheckpoint(parts.files, parts.directory, { document, checkpoint });
     if (!isGivenUp(parts.files, parts.storeParts(document).directory)) throw must(lost);
     // Else a power loss could bring the old files back, behind a journal that has given them up.
@@ -89,30 +91,19 @@ export async function recoverDocuments(parts: RecoveryParts): Promise<Recovered>
   }
   // Behind the checkpoints: an older one may name history that was given up since.
   if (missing !== undefined) throw missing;
-  for (const slot of parts.slots.values()) {
-    await slot.store.makeDurable(checkpoints.get(slot.name) ?? 0);
-    slot.tail.confirm(parts.journal.durable);
+  for (const document of parts.registry.values()) {
+    await document.store.makeDurable(checkpoints.get(document.name) ?? 0);
+    document.tail.confirm(parts.journal.durable);
     // The node had its name when it began this document.
-    if (slot.store.head === undefined && !renamed.has(slot.name)) slot.source = source;
+    if (document.store.head === undefined && !renamed.has(document.name)) document.source = source;
   }
-  parts.logger.info({ documents: parts.slots.size, records: count }, "the documents are open");
+  parts.logger.info({ documents: parts.registry.size, records: count }, "the documents are open");
   return { source, ceiling, known };
 }
 
-/** A name that nobody had, from one that must not be used any more. */
-export function freshSource(random: Random, old: Source): Source {
-  const stem = old.replace(/~[0-9a-f]{8}$/, "");
-  return `${stem}~${randomHex(random, 4)}`;
-}
-
 /** Resolves to what is said of the first file of history that is missing. */
-async function readHeads({
-  files,
-  directory,
-  clock,
-  storeParts,
-  put,
-}: RecoveryParts): Promise<TrubaError | undefined> {
+async function readHeads(parts: RecoveryParts): Promise<TrubaError | undefined> {
+  const { files, directory, clock, storeParts, register } = parts;
   if (!files.existsSync(directory)) return undefined;
   let first: TrubaError | undefined;
   const slice = new TimeSlice(clock);
@@ -121,25 +112,21 @@ async function readHeads({
     if (name === undefined) continue;
     const { store, damage, missing } = openStore(storeParts(name));
     first ??= missing;
-    const slot = put(name, store);
-    if (damage !== undefined) slot.failed(damage);
+    const document = register(name, store);
+    if (damage !== undefined) document.readFailed(damage);
     // A node has many documents, and others in its process want their turn.
     if (slice.isOver()) await slice.rest();
   }
   return first;
 }
 
-function openNew({ put, storeParts }: RecoveryParts, name: string): DocumentSlot {
-  return put(name, new DocumentStore(storeParts(name), noFiles));
-}
-
 /** The document begins anew, under a name of this node's that no peer has seen in it: Ids of the old one may be known to them. */
 function giveUp(parts: RecoveryParts, name: string, old: Source): void {
   const { journal, logger, random } = parts;
   const source = freshSource(random, old);
-  const slot = openNew(parts, name);
+  const document = parts.register(name);
   journal.append({ kind: "files", document: name, checkpoint: 0 });
-  slot.renamed(source, journal.append({ kind: "author", document: name, source }));
+  document.writeAs(source);
   logger.error(
     { document: name, old, source },
     "the files of a document were given up: it comes back from peers, if they have it; this node writes it under a new name",
@@ -152,23 +139,22 @@ function recovered(
   index: number,
 ): void {
   const { document: name } = record;
-  const slot = parts.slots.get(name) ?? openNew(parts, name);
-  if (index <= (slot.store.head?.index ?? 0)) return;
-  if (record.kind === "author") slot.renamed(record.source, index);
-  else if (record.kind === "frontier") slot.final(record.frontier, index);
-  else slot.recovered(record.transaction, index);
+  const document = parts.registry.get(name) ?? parts.register(name);
+  if (index <= (document.store.head?.index ?? 0)) return;
+  if (record.kind === "author") document.recoverSource(record.source, index);
+  else if (record.kind === "frontier") document.recoverFrontier(record.frontier, index);
+  else document.recoverTransaction(record.transaction, index);
 }
 
 function beginAnew(parts: RecoveryParts, damage: string): Recovered {
-  const { wal, logger, journal, slots } = parts;
+  const { wal, logger, journal, registry } = parts;
   const source = freshSource(parts.random, parts.source);
   let last = wal.group(documentsGroup).lastIndex;
-  for (const slot of slots.values()) last = Math.max(last, slot.index);
+  for (const document of registry.values()) last = Math.max(last, document.index);
   Journal.beginAnew(wal, last);
   journal.continueAt(last);
   journal.append({ kind: "node", source });
-  for (const slot of slots.values())
-    slot.renamed(source, journal.append({ kind: "author", document: slot.name, source }));
+  for (const document of registry.values()) document.writeAs(source);
   logger.error(
     { damage, old: parts.source, source },
     "the documents' journal is damaged: what was not in their files comes back from peers, if they have it; this node writes under a new name",

@@ -5,13 +5,16 @@
  *     confirm          the batch is durable: tell watchers, answer who waits, let links send
  * Failures of the disk end the whole node; damage of the document's own files ends the document (see documents.ts).
  */
-import type { Clock } from "../base/clock.ts";
-import { TrubaError } from "../base/errors.ts";
+import { must } from "../base/assert.ts";
+import { type Clock, nextTurn } from "../base/clock.ts";
+import { TrubaError, errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
+import type { Random } from "../base/random.ts";
 import type { Json } from "../patch/json.ts";
 import { ArrivalQueue } from "./arrivals.ts";
 import type { DocumentCounters } from "./document-counters.ts";
+import { defaultDocument } from "./document-name.ts";
 import {
   DocumentProgress,
   type Need,
@@ -24,71 +27,83 @@ import {
 import { DocumentWatchers } from "./document-watchers.ts";
 import type { ReceivedSummary, Sender, WireTransaction } from "./exchange.ts";
 import type { FoldChange } from "./order/change-recorder.ts";
-import type { HybridClock } from "./order/hybrid-clock.ts";
-import type { Replica } from "./order/replica.ts";
+import { Replica } from "./order/replica.ts";
 import type { IssueOptions } from "./order/replica-answers.ts";
-import { compareStamps, earlierStamp } from "./order/stamp.ts";
+import type { ReplicaBase } from "./order/replica-base.ts";
+import { compareStamps, earlierStamp, firstStamp, laterStamp } from "./order/stamp.ts";
+import type { OwnClock } from "./own-clock.ts";
+import { freshSource } from "./source-name.ts";
+import { makeCheckpoint } from "./storage/checkpoint-maker.ts";
+import type { DocumentStore } from "./storage/document-store.ts";
 import type { Journal } from "./storage/journal.ts";
-import type { JournalTail } from "./storage/journal-tail.ts";
-import type { StoredTransaction } from "./transaction.ts";
-import type { Rejection, Source, Stamp } from "./vocabulary.ts";
+import { JournalTail } from "./storage/journal-tail.ts";
+import { Unplaced } from "./storage/unplaced.ts";
+import { type StoredTransaction, wireOf } from "./transaction.ts";
+import type { Rejection, Source, Stamp, VectorClock } from "./vocabulary.ts";
 import { WaitQueue } from "./wait-queue.ts";
 
 /** What a document needs of the node's documents. */
 export interface DocumentHost {
   readonly journal: Journal;
-  readonly hybridClock: HybridClock;
+  readonly ownClock: OwnClock;
+  readonly random: Random;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly counters: DocumentCounters;
   /** How long history is kept; `undefined`: for ever. */
-  readonly historyDays: number | undefined;
+  readonly historyDays?: number | undefined;
   /** A replica begins its life: it is told what is known of peers. */
   loaded(replica: Replica): void;
   /** The document has something for the next turn. */
   changed(document: Document): void;
-  /** What this node may promise now at most: the durable ceiling of its clock, and that it is raised in time. */
-  ceiling(): Stamp;
-  /** What that is when all that is gathered is durable. */
-  ceilingToCome(): Stamp;
   /** New durable transactions are there to be sent. */
   durable(name: string): void;
   watcherClosed(): void;
-  /** Makes a new replica of everything that was ever stored, because `previous` cannot undo so far. */
-  rebuild(document: Document, previous: Replica): Promise<Replica>;
-  /** A name that was never used, for a node that was evicted under the old one. */
-  newSource(document: Document): Source;
 }
 
 export class Document {
   readonly name: string;
+  readonly store: DocumentStore;
   readonly tail: JournalTail;
+  readonly unplaced = new Unplaced();
   readonly watchers: DocumentWatchers;
-  /** The last journal entry that has something of it. */
+  /** This node's name as an author of the document. */
+  source: Source;
+  /** The last journal entry with a record of the document. */
   index: number;
-  /** When it was last of use, monotonic ms. */
-  usedMs: number;
+  damage: TrubaError | undefined;
+  /** The order files no longer hold: the next checkpoint writes them anew. */
+  orderIsStale = false;
   readonly #host: DocumentHost;
+  /** The journal's transactions that cannot be joined to damaged files. */
+  readonly #orphans: StoredTransaction[] = [];
+  #rescued = false;
+  /** The frontier that recovery found in the journal. */
+  #frontier: Stamp = firstStamp;
+  #loading: Promise<Document> | undefined;
+  #checkpointing: Promise<boolean> | undefined;
+
+  // The rest is in use only while the document is loaded.
+  #replica: Replica | undefined;
   readonly #progress = new DocumentProgress();
   readonly #arrivals = new ArrivalQueue();
-  #replica: Replica;
-  #promised: Stamp | undefined;
-  #unsettled = true;
   readonly #finalWaiters = new WaitQueue();
   readonly #cutWaiters = new WaitQueue();
-  /** While a new replica is made. */
+  #promised: Stamp | undefined;
+  #unsettled = true;
   #rebuilding: Promise<void> | undefined;
   #failed: Error | undefined;
-  /** The history in files is of an order that no longer holds. */
-  orderIsStale = false;
+  /** The last use, monotonic ms. */
+  #usedMs = 0;
+  #pins = 0;
 
-  constructor(host: DocumentHost, replica: Replica, tail: JournalTail, index: number) {
+  constructor(host: DocumentHost, name: string, store: DocumentStore, source: Source) {
     this.#host = host;
-    this.#replica = replica;
-    this.tail = tail;
-    this.name = replica.name;
-    this.index = index;
-    this.usedMs = host.clock.monotonicMs();
+    this.name = name;
+    this.store = store;
+    this.source = store.head?.source ?? source;
+    this.index = store.head?.index ?? 0;
+    this.tail = new JournalTail(store.history.last, new Map(store.head?.counts));
     this.watchers = new DocumentWatchers(
       (take) =>
         this.#ask(
@@ -100,13 +115,18 @@ export class Document {
     );
   }
 
+  /** Only a loaded document has one: see {@link use} and {@link pin}. */
   get replica(): Replica {
-    return this.#replica;
+    return must(this.#replica, "the document is loaded");
   }
 
-  /** Something of it was ever written, by anyone. */
+  get isLoaded(): boolean {
+    return this.#replica !== undefined;
+  }
+
+  /** Somebody has written it, durably or not. */
   get exists(): boolean {
-    return this.#replica.transactions > 0;
+    return this.tail.counts.size > 0 || this.tail.length > 0;
   }
 
   /** Nothing is on its way, and nobody waits for it. */
@@ -121,7 +141,8 @@ export class Document {
 
   /** Something is not final, so members' clocks are of use. */
   get tentative(): boolean {
-    return this.#replica.final < this.#replica.transactions;
+    if (!this.isLoaded) return this.tail.length > 0;
+    return this.replica.final < this.replica.transactions;
   }
 
   /** Nobody follows it or waits for it, and nothing of it may change by itself. */
@@ -130,21 +151,286 @@ export class Document {
     return this.idle && !this.tentative && users === 0;
   }
 
-  /** Waits for a new replica, if one is being made. */
-  get ready(): Promise<void> | undefined {
-    return this.#rebuilding;
+  get isRebuilding(): boolean {
+    return this.#rebuilding !== undefined;
   }
 
   get promised(): Stamp | undefined {
     return this.#promised;
   }
 
-  /** It has been loaded, and all of it is durable: what was final before is final again. Of a document of version 0.3.0, which did not write that down, the next turn says it. */
-  begin(): void {
-    this.#promiseUpTo(this.#host.hybridClock.now());
-    this.#replica.settle();
-    if (this.tentative) this.unsettle();
+  // Recovery, before the first load
+
+  /** A transaction that the journal holds, found at the start. */
+  recoverTransaction(transaction: StoredTransaction, index: number): void {
+    const { source, id } = transaction;
+    const last = this.tail.lastOf(source);
+    if (this.damage !== undefined) {
+      this.#orphans.push(transaction);
+      return;
+    }
+    // A checkpoint may be newer than the place from which the journal is still kept.
+    if (id <= last) return;
+    if (id !== last + 1) {
+      this.damage ??= new TrubaError(
+        "DOCUMENTDAMAGED",
+        `document ${this.name} has lost transactions ${last + 1} to ${id - 1} of ${source}: neither its files nor the journal have them`,
+      );
+      this.#orphans.push(transaction);
+      return;
+    }
+    this.tail.add(transaction, index);
+    this.index = index;
   }
+
+  /** What the journal says of what is final, found at the start. */
+  recoverFrontier(frontier: Stamp, index: number): void {
+    this.#frontier = laterStamp(this.#frontier, frontier);
+    this.index = index;
+  }
+
+  /** This node writes it under another name from this entry on. */
+  recoverSource(source: Source, index: number): void {
+    this.source = source;
+    this.index = index;
+  }
+
+  /** Takes a new name as an author, and journals it. */
+  writeAs(source: Source): void {
+    this.source = source;
+    this.index = this.#host.journal.append({ kind: "author", document: this.name, source });
+  }
+
+  // Committed transactions and files, loaded or not
+
+  /** Durable transactions by source, but for those above the cuts of evictions. */
+  get vclock(): VectorClock {
+    return Object.fromEntries(
+      [...this.tail.counts.keys()].map((source) => [source, this.countOf(source)]),
+    );
+  }
+
+  /** Durable transactions of a source, but for those above the cut of its eviction. */
+  countOf(source: Source): number {
+    return Math.min(this.tail.counts.get(source) ?? 0, this.cutOf(source) ?? Infinity);
+  }
+
+  /** Of a source that was evicted; `undefined`: it was not, or that is not agreed. */
+  cutOf(source: Source): number | undefined {
+    if (this.isLoaded) return this.replica.cutOf(source);
+    return this.store.head?.cuts.find(([evicted]) => evicted === source)?.[1];
+  }
+
+  /** Durable transactions of a source behind its first `count`, as `DocumentExchange.after` says. */
+  async after(source: Source, count: number, maxBytes: number): Promise<WireTransaction[]> {
+    if (this.damage !== undefined) throw this.damage;
+    const last = this.countOf(source);
+    if (count >= last) return [];
+    const first = this.tail.firstOf(source);
+    const found =
+      first !== undefined && count + 1 >= first
+        ? this.tail.after(source, count + 1, maxBytes)
+        : await this.#guard(this.store.ofSource(source, count + 1, maxBytes));
+    return found.filter(({ id }) => id <= last).map(wireOf);
+  }
+
+  /** As `DocumentExchange.sequence` says. */
+  async sequence(
+    cursor: number,
+    maxBytes: number,
+  ): Promise<{ transactions: WireTransaction[]; cursor: number }> {
+    if (this.damage !== undefined) throw this.damage;
+    if (cursor >= this.tail.durable) return { transactions: [], cursor };
+    const from = cursor + 1;
+    const found =
+      from > this.tail.before
+        ? this.tail.from(from, maxBytes)
+        : await this.#guard(this.store.from(from, maxBytes));
+    const counted = found.filter(({ source, id }) => id <= this.countOf(source));
+    return { transactions: counted.map(wireOf), cursor: cursor + found.length };
+  }
+
+  /** What a peer begins with that needs more than history still has; `undefined`: history has all. */
+  async givenUpBase(): Promise<string | undefined> {
+    if (this.damage !== undefined || this.store.history.first === 1) return undefined;
+    const { base } = await this.#guard(this.store.readBase());
+    return base === undefined ? undefined : JSON.stringify(base);
+  }
+
+  /** Begins with the base of a peer, on disk; the slot is to be opened anew. */
+  install(base: ReplicaBase): Promise<void> {
+    // The base does not cover records that still join the open entry.
+    const index = Math.min(this.index, this.#host.journal.next - 1);
+    return this.store.install({ name: this.name, source: this.source, index }, base);
+  }
+
+  /** Its files hold all that the journal holds of it. */
+  get isCheckpointed(): boolean {
+    if (this.damage !== undefined) return this.#rescued;
+    return this.index <= (this.store.head?.index ?? 0);
+  }
+
+  /** The first journal entry that has something of it that is not in its files; Infinity: none. */
+  get firstIndex(): number {
+    if (this.isCheckpointed) return Infinity;
+    // Of a damaged one the journal keeps all.
+    if (this.damage !== undefined) return 0;
+    return this.tail.firstIndex ?? this.index;
+  }
+
+  /** Puts what is durable into files. Resolves with whether it is all there; false when the disk refuses, and then everything is as it was. */
+  async checkpoint(): Promise<boolean> {
+    this.#checkpointing ??= this.#checkpoint().finally(() => {
+      this.#checkpointing = undefined;
+    });
+    return this.#checkpointing;
+  }
+
+  async #checkpoint(): Promise<boolean> {
+    const { logger } = this.#host;
+    try {
+      if (this.damage === undefined) await makeCheckpoint(await this.use(), this.#host);
+      else await this.#rescue();
+      return true;
+    } catch (error) {
+      logger.error(
+        { document: this.name, error: errorText(error) },
+        "a document's checkpoint failed",
+      );
+      return false;
+    }
+  }
+
+  /** What the journal has of a damaged document goes into a file of its own: the log must not grow for ever, and nothing may be lost. */
+  async #rescue(): Promise<void> {
+    const all = [...this.tail.transactions, ...this.#orphans];
+    if (all.length > 0) await this.store.rescue(all);
+    this.#rescued = true;
+  }
+
+  /** Runs what reads this document's files; damage is for good. */
+  async #guard<T>(work: Promise<T>): Promise<T> {
+    try {
+      return await work;
+    } catch (error) {
+      throw this.readFailed(error);
+    }
+  }
+
+  /** The files of the document cannot be used: it is out of service, and all others go on. */
+  readFailed(error: unknown): TrubaError {
+    if (!(error instanceof TrubaError) || error.code !== "DOCUMENTDAMAGED")
+      return error instanceof TrubaError
+        ? error
+        : new TrubaError("DOCUMENTDAMAGED", `document ${this.name}: ${errorText(error)}`, {
+            cause: error,
+          });
+    if (this.damage === undefined) {
+      this.damage = error;
+      this.#host.logger.error(
+        { document: this.name, error: error.message },
+        "a document is damaged",
+      );
+      if (this.isLoaded) this.fail(error);
+    }
+    return error;
+  }
+
+  // Loading and unloading
+
+  /** The document, loaded if it was not. Throws or rejects with TrubaError DOCUMENTDAMAGED. */
+  use(): Document | Promise<Document> {
+    if (this.damage !== undefined) throw this.damage;
+    if (!this.isLoaded) {
+      this.#loading ??= this.#load().finally(() => {
+        this.#loading = undefined;
+      });
+      return this.#loading;
+    }
+    this.#usedMs = this.#host.clock.monotonicMs();
+    return this.#rebuilding?.then(() => this.use()) ?? this;
+  }
+
+  /** Keeps the document loaded until `work` ends: for work that needs the replica after a wait. */
+  pin<T>(work: Promise<T>): Promise<T> {
+    const unpin = (): number => this.#pins--;
+    this.#pins++;
+    work.then(unpin, unpin);
+    return work;
+  }
+
+  /** Loaded, but without a user since then (monotonic ms). */
+  isUnusedSince(sinceMs: number): boolean {
+    return this.isLoaded && this.#usedMs <= sinceMs && this.#pins === 0 && this.unused;
+  }
+
+  /** Drops the replica, if it is unused and the files hold everything. */
+  maybeUnload(sinceMs: number): boolean {
+    if (!this.isUnusedSince(sinceMs) || !this.isCheckpointed) return false;
+    this.#replica = undefined;
+    this.#promised = undefined;
+    this.#failed = undefined;
+    this.#unsettled = true;
+    this.unplaced.clear();
+    return true;
+  }
+
+  async #load(): Promise<Document> {
+    const { base, restoreFrom, healed } = await this.#guard(this.store.readBase());
+    const { name, source } = this;
+    const clock = this.#host.ownClock.hybrid;
+    const lenient = name === defaultDocument;
+    const options = { name, source, lenient, clock, frontier: this.#frontier };
+    let replica = new Replica(base === undefined ? options : { ...options, base });
+    this.unplaced.clear();
+    await this.#guard(this.#restore(replica, restoreFrom, base));
+    replica.restore(this.tail.transactions);
+    const belowBase = replica.restored().belowBase;
+    if (belowBase) replica = await this.#guard(this.#successorOf(replica));
+    this.#host.loaded(replica);
+    this.#replica = replica;
+    this.#usedMs = this.#host.clock.monotonicMs();
+    this.orderIsStale = healed || belowBase;
+    this.#promiseUpTo(clock.now());
+    replica.settle();
+    // Version 0.3.0 did not store the frontier: there the next turn restores finality.
+    if (this.tentative) this.unsettle();
+    return this;
+  }
+
+  async #successorOf(previous: Replica): Promise<Replica> {
+    if (this.store.history.first > 1) throw this.store.trimmed();
+    this.#host.logger.warn(
+      { document: this.name, transactions: previous.transactions },
+      "a document is folded anew from history",
+    );
+    let replica = Replica.successor(previous);
+    for (;;) {
+      await this.#restore(replica, 1, undefined);
+      replica.restore(this.tail.transactions);
+      if (!replica.restored().belowBase) return replica;
+      replica = Replica.successor(replica);
+    }
+  }
+
+  /** Gives a replica what history has from a record on, and notes where those stand that the base does not cover. */
+  async #restore(replica: Replica, from: number, base: ReplicaBase | undefined): Promise<void> {
+    const covered = new Map(base?.sources.map((each) => [each.source, each]));
+    let number = from - 1;
+    for await (const piece of this.store.scan(from)) {
+      replica.restore(piece);
+      for (const { source, id } of piece) {
+        number++;
+        const settled = covered.get(source);
+        if (settled !== undefined && (id <= settled.count || settled.ahead?.includes(id) === true))
+          continue;
+        this.unplaced.add(source, id, number);
+      }
+      await nextTurn(this.#host.clock);
+    }
+  }
+
+  // Requests and turns of a loaded document
 
   /** Applies a patch here and writes it down. Throws as `Replica.issue`. Says what was made, if anything, or why nothing was. */
   submit(
@@ -152,7 +438,7 @@ export class Document {
     options: IssueOptions,
   ): StoredTransaction | Rejection | undefined {
     this.#mustRun();
-    const issued = this.#replica.issue(operations, options);
+    const issued = this.replica.issue(operations, options);
     if (issued.kind === "rejected") return issued;
     this.#write(issued.transactions);
     this.#noted(issued.change);
@@ -168,7 +454,7 @@ export class Document {
 
   /** Resolves when the verdict on a transaction is final, or rejects with the signal's reason. */
   whenFinal(source: Source, id: number, signal?: AbortSignal): Promise<true> {
-    const poll = () => (this.#replica.verdictOf(source, id)?.final === true ? true : undefined);
+    const poll = () => (this.replica.verdictOf(source, id)?.final === true ? true : undefined);
     const final = this.#finalWaiters.wait(poll, signal);
     this.unsettle();
     return final;
@@ -177,16 +463,16 @@ export class Document {
   /** Asks the members to agree on the end of one of them. Resolves with its cut. */
   evict(source: Source, signal?: AbortSignal): Promise<number> {
     this.#mustRun();
-    const issued = this.#replica.evict(source);
+    const issued = this.replica.evict(source);
     this.#write(issued.transactions);
     this.#noted(issued.change);
-    return this.#cutWaiters.wait(() => this.#replica.cutOf(source), signal);
+    return this.#cutWaiters.wait(() => this.replica.cutOf(source), signal);
   }
 
   /** A Truba node takes part from now on. The replica that takes the place of one that is folded anew is told of all of them. */
   join(source: Source): void {
     if (this.#failed !== undefined || this.#rebuilding !== undefined) return;
-    this.#replica.join(source);
+    this.replica.join(source);
     this.unsettle();
   }
 
@@ -212,7 +498,8 @@ export class Document {
 
   /** What this node may promise of itself now, if nothing of its own is on its way. */
   promise(): Stamp | undefined {
-    if (this.idle) this.#promiseUpTo(this.#host.hybridClock.now());
+    if (!this.isLoaded) return this.#host.ownClock.promise();
+    if (this.idle) this.#promiseUpTo(this.#host.ownClock.hybrid.now());
     return this.#promised;
   }
 
@@ -220,7 +507,7 @@ export class Document {
   merge(): void {
     if (this.#rebuilding !== undefined || this.#failed !== undefined) return;
     for (let run = this.#arrivals.peek(); run !== undefined; run = this.#arrivals.peek()) {
-      const received = this.#replica.receive(run.transactions, run.kind, this.#host.clock.wallMs());
+      const received = this.replica.receive(run.transactions, run.kind, this.#host.clock.wallMs());
       if (received.belowBase) {
         this.#rebuild();
         return;
@@ -231,19 +518,19 @@ export class Document {
       this.#host.counters.received(received);
       this.#arrivals.merged(run, received);
     }
-    if (this.#replica.isEvicted) this.#comeBack();
+    if (this.replica.isEvicted) this.#comeBack();
     if (!this.#unsettled) return;
     this.#unsettled = false;
-    this.#noted(this.#replica.settle());
+    this.#noted(this.replica.settle());
   }
 
   /** The batch of this turn is closed: what was gathered belongs to it. */
   seal(): void {
     const need = this.#needAtSeal();
     const promise =
-      this.tentative || this.#finalWaiters.size > 0 ? this.#host.hybridClock.now() : undefined;
+      this.tentative || this.#finalWaiters.size > 0 ? this.#host.ownClock.hybrid.now() : undefined;
     const frontier = promise === undefined ? undefined : this.#prepareFrontier(promise);
-    const version = versionOf(this.#replica, need);
+    const version = versionOf(this.replica, need);
     this.#progress.seal({ index: this.index, version, promise, frontier });
     this.#arrivals.sealed(this.index);
   }
@@ -277,7 +564,7 @@ export class Document {
   #mustRun(): void {
     if (this.#failed !== undefined) throw this.#failed;
     // One that was folded anew just now may know already that this node was evicted.
-    if (this.#replica.isEvicted && this.#rebuilding === undefined) this.#comeBack();
+    if (this.replica.isEvicted && this.#rebuilding === undefined) this.#comeBack();
     if (this.#rebuilding === undefined) return;
     throw new TrubaError("OVERLOADED", `document ${this.name} is being folded anew`, {
       retryAfterMs: limits.overloadedRetryAfterMs,
@@ -290,7 +577,7 @@ export class Document {
       return;
     }
     if (this.idle) {
-      done(versionOf(this.#replica, need));
+      done(versionOf(this.replica, need));
       return;
     }
     this.#progress.ask({ need, done, failed });
@@ -300,8 +587,8 @@ export class Document {
   /** What becomes final with this batch is written in it: nobody is told before that is durable. */
   #prepareFrontier(promise: Stamp): Stamp | undefined {
     if (this.#rebuilding !== undefined) return undefined;
-    const frontier = this.#replica.prepareFrontier(
-      earlierStamp(promise, this.#host.ceilingToCome()),
+    const frontier = this.replica.prepareFrontier(
+      earlierStamp(promise, this.#host.ownClock.toCome),
     );
     if (frontier !== undefined)
       this.index = this.#host.journal.append({ kind: "frontier", document: this.name, frontier });
@@ -336,39 +623,39 @@ export class Document {
   }
 
   #committed({ change, version, waiters, promise, frontier }: Sealed): void {
-    if (frontier !== undefined) this.#replica.commitFrontier(frontier);
+    if (frontier !== undefined) this.replica.commitFrontier(frontier);
     if (promise !== undefined) this.#promiseUpTo(promise);
     // What comes with later batches must not be told before them.
     if (this.tentative && this.#progress.idle && this.#rebuilding === undefined) {
       this.#unsettled = false;
-      const settled = this.#replica.settle();
+      const settled = this.replica.settle();
       this.#host.counters.changed(settled);
       if (this.watchers.count > 0) change.add(settled);
       this.#finalWaiters.check();
     }
     if (change.any && this.watchers.count > 0)
-      this.watchers.tell(eventOf(this.name, change, version, this.#replica.final));
+      this.watchers.tell(eventOf(this.name, change, version, this.replica.final));
     for (const { done } of waiters) done(version);
   }
 
   /** As far as the journal lets it be said. */
   #promiseUpTo(stamp: Stamp): void {
-    const most = earlierStamp(stamp, this.#host.ceiling());
-    if (most.ms === 0) return;
+    const most = this.#host.ownClock.promise(stamp);
+    if (most === undefined) return;
     if (this.#promised !== undefined && compareStamps(this.#promised, most) >= 0) return;
     this.#promised = most;
-    this.#replica.promised(most);
+    this.replica.promised(most);
     this.#unsettled = true;
   }
 
   /** This node was evicted under its name while it could not be reached: it goes on under another, and says again what the others refuse. */
   #comeBack(): void {
-    const { logger, journal } = this.#host;
-    const old = this.#replica.source;
-    const source = this.#host.newSource(this);
-    this.index = journal.append({ kind: "author", document: this.name, source });
-    this.#replica.rename(source);
-    const { transactions, change, lost } = this.#replica.reissue();
+    const { logger, random } = this.#host;
+    const old = this.replica.source;
+    const source = freshSource(random, old);
+    this.writeAs(source);
+    this.replica.rename(source);
+    const { transactions, change, lost } = this.replica.reissue();
     this.#write(transactions);
     this.#noted(change);
     this.#promised = undefined;
@@ -381,9 +668,7 @@ export class Document {
   }
 
   #rebuild(): void {
-    const previous = this.#replica;
-    this.#rebuilding = this.#host
-      .rebuild(this, previous)
+    this.#rebuilding = this.#guard(this.#successorOf(this.replica))
       .then((replica) => {
         this.#replica = replica;
         this.#host.loaded(replica);

@@ -1,17 +1,20 @@
 /**
  * The documents of a node: what surfaces ask of them (`DocumentService`), what links to other nodes do with them (`DocumentExchange`), and the guest that the node's turns serve.
  */
-import { must } from "../base/assert.ts";
-import { TrubaError } from "../base/errors.ts";
+import { type Clock, type Timer, nextTurn } from "../base/clock.ts";
+import { TrubaError, errorText } from "../base/errors.ts";
+import type { FileSystem } from "../base/file-system.ts";
 import { limits } from "../base/limits.ts";
+import type { Logger } from "../base/logger.ts";
+import type { Random } from "../base/random.ts";
 import { canonicalText } from "../patch/canonical.ts";
-import type { Document } from "./document.ts";
+import type { Wal } from "../wal/wal.ts";
+import { Document, type DocumentHost } from "./document.ts";
 import { changeDocument, checkedJson, checkedPatch } from "./document-change.ts";
-import type { DocumentCounters } from "./document-counters.ts";
-import { checkDocumentName, defaultDocument } from "./document-name.ts";
+import { DocumentCounters } from "./document-counters.ts";
+import { checkDocumentName, defaultDocument, directoryOf } from "./document-name.ts";
 import { viewOf } from "./document-progress.ts";
-import { DocumentShelf, type ShelfParts } from "./document-shelf.ts";
-import type { DocumentSlot } from "./document-slot.ts";
+import { recoverDocuments } from "./document-recovery.ts";
 import type {
   ClockOf,
   DocumentExchange,
@@ -23,8 +26,14 @@ import type {
   WireTransaction,
 } from "./exchange.ts";
 import { HistoryReader } from "./history-reader.ts";
+import { KnownNodes } from "./known-nodes.ts";
 import { MemberReports } from "./member-reports.ts";
+import type { Replica } from "./order/replica.ts";
 import { decodeBase } from "./order/replica-base.ts";
+import { OwnClock } from "./own-clock.ts";
+import { DocumentStore, type StoreParts, noFiles } from "./storage/document-store.ts";
+import { Journal } from "./storage/journal.ts";
+import { openStore } from "./storage/store-opening.ts";
 import type {
   Accepted,
   ChangeOptions,
@@ -41,80 +50,169 @@ import type {
   Source,
 } from "./vocabulary.ts";
 
-export interface DocumentsParts extends ShelfParts {
+export interface DocumentsParts {
   readonly nodeId: number;
+  readonly files: FileSystem;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly wal: Wal;
+  /** `documents` of the data directory; made when the first document is written there. */
+  readonly directory: string;
+  /** The node's name, under which it writes unless it had to take another. */
+  readonly source: Source;
+  readonly entryMaxBytes: number;
+  /** How long history is kept; absent: for ever. */
+  readonly historyDays?: number | undefined;
+  /** Asks for a turn of the node. */
+  readonly wake: () => void;
 }
 
 export class Documents implements DocumentService, DocumentExchange {
   readonly nodeId: number;
-  readonly #shelf: DocumentShelf;
-  readonly #reader: HistoryReader;
+  readonly counters = new DocumentCounters();
+  /** While set, every write fails with this error. */
+  refusal: TrubaError | undefined;
+  readonly #parts: DocumentsParts;
+  readonly #host: DocumentHost;
+  readonly #journal: Journal;
+  readonly #own: OwnClock;
+  readonly #known: KnownNodes;
   readonly #reports: MemberReports;
+  readonly #registry = new Map<string, Document>();
+  #source: Source;
+  /** With something for the next batch. */
+  #changed = new Set<Document>();
+  /** With something that is sealed and not durable. */
+  readonly #sealed = new Set<Document>();
+  readonly #durableListeners = new Set<(name: string) => void>();
+  #watchers = 0;
+  #peers = 0;
+  #committed: number;
+  #failed: Error | undefined;
+  #idleTimer: Timer | undefined;
+  #checkpointing: Promise<boolean> | undefined;
+  /** Entry of the journal in which the last checkpoint said again what concerns the whole node; 0: it holds nothing. */
+  #restated = 0;
   #links: () => readonly LinkStatus[] = () => [];
+  readonly #isLinked = (source: Source): boolean =>
+    this.#links().some((link) => link.source === source && link.state === "up");
 
-  private constructor(parts: DocumentsParts, shelf: DocumentShelf) {
+  private constructor(parts: DocumentsParts) {
+    const { clock, logger, wake } = parts;
+    const { counters } = this;
     this.nodeId = parts.nodeId;
-    this.#shelf = shelf;
-    this.#reader = new HistoryReader(parts.clock);
-    const { clock, logger } = parts;
-    const isLinked = (source: Source): boolean => shelf.isLinked(source);
-    this.#reports = new MemberReports({ clock, logger, counters: shelf.counters, isLinked });
-    shelf.onLoaded = (replica) => this.#reports.remind(replica);
+    this.#parts = parts;
+    this.#source = parts.source;
+    this.#journal = new Journal(parts);
+    this.#committed = this.#journal.durable;
+    this.#own = new OwnClock(clock, this.#journal, wake);
+    this.#known = new KnownNodes(this.#journal);
+    this.#reports = new MemberReports({ clock, logger, counters, isLinked: this.#isLinked });
+    this.#host = {
+      ...parts,
+      counters,
+      journal: this.#journal,
+      ownClock: this.#own,
+      loaded: (replica) => this.#loaded(replica),
+      changed: (document) => this.#markChanged(document),
+      durable: (name) => this.#announce(name),
+      watcherClosed: () => this.#watchers--,
+    };
   }
 
   /** Recovers all documents. Throws TrubaError DATADAMAGED or DATAVERSION when the journal cannot be read; a document whose own files are damaged answers so when it is used. */
   static async open(parts: DocumentsParts): Promise<Documents> {
-    return new Documents(parts, await DocumentShelf.open(parts));
+    const documents = new Documents(parts);
+    const { source, ceiling, known } = await recoverDocuments({
+      ...parts,
+      journal: documents.#journal,
+      registry: documents.#registry,
+      storeParts: (name) => documents.#storeParts(name),
+      register: (name, store) => documents.#register(name, store),
+    });
+    documents.#source = source;
+    documents.#own.recover(ceiling);
+    documents.#known.recover(known);
+    documents.#reports.start();
+    documents.#scheduleUnloading();
+    void documents.#loadTails();
+    return documents;
   }
 
   get source(): Source {
-    return this.#shelf.source;
+    return this.#source;
   }
 
   sourceOf(name: string): Source {
-    return this.#shelf.slots.get(name)?.source ?? this.#shelf.source;
+    return this.#registry.get(name)?.source ?? this.#source;
   }
 
   // The node's turns
 
   /** There is something that {@link seal} would stage or merge. */
   get gathered(): boolean {
-    return this.#shelf.gathered;
+    return this.#changed.size > 0 || this.#journal.gathered || this.#own.due;
   }
 
   /** Stages what has gathered, while the log is not busy. */
   seal(): void {
-    this.#shelf.seal();
+    const documents = this.#changed;
+    this.#changed = new Set();
+    for (const document of documents) document.merge();
+    // What is written now is final only when more may be promised.
+    if (documents.size > 0) this.#own.requestCeiling();
+    this.#own.beforeSeal();
+    for (const document of documents) {
+      document.seal();
+      this.#sealed.add(document);
+      // What merging has said of it is in this batch.
+      this.#changed.delete(document);
+    }
+    this.#journal.seal();
   }
 
   /** Shows and answers what has become durable. */
   confirm(): void {
-    this.#shelf.confirm();
+    const { durable } = this.#journal;
+    if (durable === this.#committed && this.#sealed.size === 0) return;
+    this.#committed = durable;
+    const raised = this.#own.confirm(durable);
+    this.#journal.confirm();
+    for (const document of this.#sealed) {
+      if (!document.confirm(durable)) this.#sealed.delete(document);
+      const evicted = document.replica.evicted();
+      if (evicted.length > 0) this.#known.evictedFrom(document.name, evicted, this.#isLinked);
+    }
+    if (raised)
+      for (const document of this.#loadedDocuments()) if (document.tentative) document.unsettle();
   }
 
   /** Nothing is in hand. */
   get idle(): boolean {
-    return this.#shelf.idle;
-  }
-
-  /** Why nothing is written; `undefined`: it is. */
-  set refusal(refusal: TrubaError | undefined) {
-    this.#shelf.refusal = refusal;
+    return this.#changed.size === 0 && this.#sealed.size === 0 && this.#journal.idle;
   }
 
   /** Nothing can be made durable any more: what is in hand has an unknown outcome. */
   fail(error: Error): void {
-    this.#shelf.fail(error);
+    if (this.#failed !== undefined) return;
+    this.#failed = error;
+    this.#idleTimer?.cancel();
+    this.#journal.fail(stopped());
+    for (const document of this.#loadedDocuments()) document.fail(stopped());
   }
 
   /** What waits for the journal to put it into files waits no more: no turn comes any more. */
   stopCheckpoints(): void {
-    this.#shelf.journal.fail(new TrubaError("STOPPED", "the node has stopped"));
+    this.#journal.fail(stopped());
   }
 
   /** Puts what the journal holds into the documents' own files, so that the log can be trimmed. Resolves with whether all of it is. */
   checkpoint(): Promise<boolean> {
-    return this.#shelf.checkpoint();
+    this.#checkpointing ??= this.#checkpoint().finally(() => {
+      this.#checkpointing = undefined;
+    });
+    return this.#checkpointing;
   }
 
   // Surfaces
@@ -127,41 +225,39 @@ export class Documents implements DocumentService, DocumentExchange {
 
   async read(name: string, moment?: HistoryPoint): Promise<DocumentView> {
     const document = await this.#existing(name);
-    if (moment !== undefined) {
-      const view = await this.#reader.at(this.#slot(name), document, moment);
-      mustReach(view, moment);
-      return view;
-    }
-    return viewOf(name, await document.version("text"));
+    if (moment === undefined) return viewOf(name, await document.version("text"));
+    const view = await document.pin(new HistoryReader(document, this.#parts.clock).at(moment));
+    mustReach(view, moment);
+    return view;
   }
 
   async patch(name: string, patch: string, options: ChangeOptions = {}): Promise<Accepted> {
     const document = await this.#writable(name);
-    return changeDocument(document, checkedPatch(patch), options);
+    return document.pin(changeDocument(document, checkedPatch(patch), options));
   }
 
   async put(name: string, text: string, options: ChangeOptions = {}): Promise<Accepted> {
     const document = await this.#writable(name);
     const value = checkedJson(text, "the document");
-    const same = document.exists && canonicalText(value) === document.replica.text();
-    return changeDocument(document, same ? [] : [{ op: "add", path: "", value }], options);
+    const same =
+      document.replica.transactions > 0 && canonicalText(value) === document.replica.text();
+    const operations = same ? [] : [{ op: "add", path: "", value }];
+    return document.pin(changeDocument(document, operations, options));
   }
 
   async history(name: string, query: HistoryQuery = {}): Promise<HistoryPage> {
     const document = await this.#existing(name);
-    await document.version("facts");
-    return this.#reader.page(this.#slot(name), document, query);
+    return document.pin(new HistoryReader(document, this.#parts.clock).page(query));
   }
 
   async conflicts(name: string, count = 1_000): Promise<readonly Conflict[]> {
     const document = await this.#existing(name);
-    await document.version("facts");
-    return this.#reader.conflicts(this.#slot(name), document, count);
+    return document.pin(new HistoryReader(document, this.#parts.clock).conflicts(count));
   }
 
   async status(name: string): Promise<DocumentStatus> {
     const document = await this.#existing(name);
-    return this.#reports.status(this.#slot(name), document, await document.version("hash"));
+    return document.pin(this.#reports.status(document));
   }
 
   links(): readonly LinkStatus[] {
@@ -169,19 +265,26 @@ export class Documents implements DocumentService, DocumentExchange {
   }
 
   watch(name: string, listener: DocumentListener): DocumentWatch {
-    this.#shelf.mustRun();
-    const slot = this.#shelf.slot(name);
-    this.#shelf.watcherOpened();
+    this.#mustRun();
+    const document = this.#obtain(name);
+    if (this.#watchers >= limits.documentWatchersMaxCount) {
+      throw new TrubaError(
+        "OVERLOADED",
+        `${this.#watchers} watchers follow documents of this node, as many as may`,
+        { retryAfterMs: limits.overloadedRetryAfterMs },
+      );
+    }
+    this.#watchers++;
     let watch: DocumentWatch | undefined;
     let closed = false;
     const opened = async (): Promise<void> => {
       try {
-        const document = await slot.use();
+        await document.use();
         if (!closed) watch = document.watchers.add(listener);
       } catch (error) {
         if (closed) return;
         closed = true;
-        this.#shelf.watcherClosed();
+        this.#watchers--;
         listener.ended(error instanceof Error ? error : new Error(String(error)));
       }
     };
@@ -191,7 +294,7 @@ export class Documents implements DocumentService, DocumentExchange {
       close: () => {
         if (closed) return;
         closed = true;
-        if (watch === undefined) this.#shelf.watcherClosed();
+        if (watch === undefined) this.#watchers--;
         else watch.close();
       },
     };
@@ -209,14 +312,14 @@ export class Documents implements DocumentService, DocumentExchange {
   // Links
 
   *names(): Iterable<string> {
-    for (const { name, exists } of this.#shelf.slots.values())
+    for (const { name, exists } of this.#registry.values())
       if (exists || name === defaultDocument) yield name;
-    if (!this.#shelf.slots.has(defaultDocument)) yield defaultDocument;
+    if (!this.#registry.has(defaultDocument)) yield defaultDocument;
   }
 
   head(name: string): Head | undefined {
-    const slot = this.#shelf.slots.get(name);
-    return slot === undefined ? undefined : this.#reports.head(slot);
+    const document = this.#registry.get(name);
+    return document === undefined ? undefined : this.#reports.head(document);
   }
 
   async after(
@@ -225,8 +328,8 @@ export class Documents implements DocumentService, DocumentExchange {
     count: number,
     maxBytes: number,
   ): Promise<readonly WireTransaction[]> {
-    this.#shelf.mustRun();
-    return (await this.#shelf.slots.get(name)?.after(source, count, maxBytes)) ?? [];
+    this.#mustRun();
+    return (await this.#registry.get(name)?.after(source, count, maxBytes)) ?? [];
   }
 
   async sequence(
@@ -234,9 +337,11 @@ export class Documents implements DocumentService, DocumentExchange {
     cursor: number,
     maxBytes: number,
   ): Promise<{ readonly transactions: readonly WireTransaction[]; readonly cursor: number }> {
-    this.#shelf.mustRun();
-    const slot = this.#shelf.slots.get(name);
-    return slot === undefined ? { transactions: [], cursor } : slot.sequence(cursor, maxBytes);
+    this.#mustRun();
+    const document = this.#registry.get(name);
+    return document === undefined
+      ? { transactions: [], cursor }
+      : document.sequence(cursor, maxBytes);
   }
 
   async receive(
@@ -251,7 +356,7 @@ export class Documents implements DocumentService, DocumentExchange {
   heard(name: string, clocks: PeerClocks): void {
     this.#reports.heard(name, clocks);
     // One that is not in memory has nothing that could become final; when it comes it is told.
-    if (this.#shelf.slots.get(name)?.document === undefined) return;
+    if (this.#registry.get(name)?.isLoaded !== true) return;
     this.#later(name, (document) => {
       for (const [source, { clock, count }] of clocks)
         if (source !== document.replica.source) document.replica.heard(source, clock, count);
@@ -268,102 +373,260 @@ export class Documents implements DocumentService, DocumentExchange {
   }
 
   get knownNodes(): ReadonlySet<Source> {
-    return this.#shelf.knownNodes;
+    return this.#known.sources;
   }
 
   knows(sources: readonly Source[]): boolean {
-    return this.#shelf.knows(sources);
+    const added = this.#known.add(sources.filter((source) => source !== this.#source));
+    for (const document of this.#loadedDocuments())
+      for (const source of added) document.join(source);
+    return added.length > 0;
   }
 
   expect(peers: number): void {
-    this.#shelf.expect(peers);
+    this.#peers = peers;
+    for (const document of this.#loadedDocuments()) {
+      document.replica.expect(peers);
+      document.unsettle();
+    }
   }
 
   clockFor(name: string): (ClockOf & { readonly source: Source }) | undefined {
-    const slot = this.#shelf.slots.get(name);
-    if (slot === undefined) return undefined;
-    const { document } = slot;
-    // Of one that is not in memory all is durable.
-    const clock = document === undefined ? this.#shelf.promise() : document.promise();
+    const document = this.#registry.get(name);
+    if (document === undefined) return undefined;
+    const clock = document.promise();
     if (clock === undefined) return undefined;
-    const { source } = slot;
-    return { source, clock, count: slot.countOf(source) };
+    const { source } = document;
+    return { source, clock, count: document.countOf(source) };
   }
 
   memberSaid(name: string, source: Source, said: SaidOf): readonly Source[] {
-    const slot = this.#shelf.slots.get(name);
-    if (slot === undefined) return [];
-    slot.document?.replica.memberHas(source, said.vclock);
-    return this.#reports.said(slot, source, said);
+    const document = this.#registry.get(name);
+    if (document === undefined) return [];
+    if (document.isLoaded) document.replica.memberHas(source, said.vclock);
+    return this.#reports.said(document, source, said);
   }
 
   onDurable(listener: (name: string) => void): () => void {
-    return this.#shelf.onDurable(listener);
+    this.#durableListeners.add(listener);
+    return () => {
+      this.#durableListeners.delete(listener);
+    };
   }
 
   setLinks(links: () => readonly LinkStatus[]): void {
     this.#links = links;
-    this.#shelf.isLinked = (source) =>
-      links().some((link) => link.source === source && link.state === "up");
   }
 
   base(name: string): Promise<string | undefined> {
-    this.#shelf.mustRun();
-    return this.#shelf.slots.get(name)?.givenUpBase() ?? Promise.resolve(undefined);
+    this.#mustRun();
+    return this.#registry.get(name)?.givenUpBase() ?? Promise.resolve(undefined);
   }
 
-  async installBase(name: string, base: string, _from: Sender): Promise<boolean> {
-    this.#shelf.mustTake();
-    return this.#shelf.installBase(name, decodeBase(base));
-  }
-
-  /** What all documents count since the start. */
-  get counters(): DocumentCounters {
-    return this.#shelf.counters;
+  async installBase(name: string, text: string, _from: Sender): Promise<boolean> {
+    this.#mustTake();
+    const base = decodeBase(text);
+    const document = this.#obtain(name);
+    const isFree = (): boolean => !document.exists && (!document.isLoaded || document.unused);
+    if (!isFree() || document.damage !== undefined) return false;
+    await document.install(base);
+    if (!isFree()) return false;
+    const { store, damage } = openStore(this.#storeParts(name));
+    const anew = this.#register(name, store);
+    if (damage !== undefined) throw anew.readFailed(damage);
+    this.#announce(name);
+    return true;
   }
 
   /** Who follows documents. */
   get watchers(): number {
-    return this.#shelf.watchers;
+    return this.#watchers;
+  }
+
+  // The registry
+
+  /** The document of a document, which is made if there is none. Throws TrubaError BADDOCUMENTNAME or OVERLOADED. */
+  #obtain(name: string): Document {
+    const document = this.#registry.get(name);
+    if (document !== undefined) return document;
+    checkDocumentName(name);
+    if (this.#registry.size >= limits.documentsMaxCount) {
+      throw new TrubaError(
+        "OVERLOADED",
+        `the node has ${this.#registry.size} documents, as many as it may; ${name} would be one more`,
+        { retryAfterMs: limits.documentIdleMs },
+      );
+    }
+    return this.#register(name);
+  }
+
+  #register(name: string, store = new DocumentStore(this.#storeParts(name), noFiles)): Document {
+    const document = new Document(this.#host, name, store, this.#source);
+    this.#registry.set(name, document);
+    return document;
+  }
+
+  #storeParts(name: string): StoreParts {
+    const { files, clock, logger, directory } = this.#parts;
+    return { files, clock, logger, directory: `${directory}/${directoryOf(name)}` };
+  }
+
+  #mustRun(): void {
+    if (this.#failed !== undefined) throw stopped();
+  }
+
+  /** Throws what stands against anything being written now. */
+  #mustTake(): void {
+    if (this.#failed !== undefined) throw stopped();
+    if (this.refusal !== undefined) throw this.refusal;
+    if (this.#journal.openBytes > limits.pipelineMaxBytes) {
+      throw new TrubaError(
+        "OVERLOADED",
+        `${this.#journal.openBytes} bytes of documents wait for the disk; the limit is ${limits.pipelineMaxBytes}`,
+        { retryAfterMs: limits.overloadedRetryAfterMs },
+      );
+    }
   }
 
   /** The document, to be looked at. Throws TrubaError NODOCUMENT. */
   async #existing(name: string): Promise<Document> {
-    this.#shelf.mustRun();
-    const known = this.#shelf.slots.get(name);
+    this.#mustRun();
+    const known = this.#registry.get(name);
     if (known?.exists !== true && known?.damage === undefined && name !== defaultDocument) {
       checkDocumentName(name);
       throw new TrubaError("NODOCUMENT", `there is no document ${name}`);
     }
-    return this.#shelf.slot(name).use();
+    return this.#obtain(name).use();
   }
 
   /** The document, to be changed. */
   async #writable(name: string): Promise<Document> {
-    this.#shelf.mustTake();
-    const document = await this.#shelf.slot(name).use();
-    this.#shelf.mustTake();
+    this.#mustTake();
+    const document = await this.#obtain(name).use();
+    this.#mustTake();
     return document;
-  }
-
-  #slot(name: string): DocumentSlot {
-    return must(this.#shelf.slots.get(name));
   }
 
   /** What links tell of a document has no answer: it is done when the document is in memory, or not at all when its files are damaged. */
   #later(name: string, act: (document: Document) => void): void {
-    if (this.#shelf.refusal !== undefined) return;
+    if (this.refusal !== undefined) return;
     const work = async (): Promise<void> => {
       try {
-        act(await this.#shelf.slot(name).use());
+        act(await this.#obtain(name).use());
       } catch (error) {
         if (!(error instanceof TrubaError)) throw error;
       }
     };
-    const document = this.#shelf.slots.get(name)?.document;
-    if (document === undefined || document.ready !== undefined) void work();
+    const document = this.#registry.get(name);
+    if (document?.isLoaded !== true || document.isRebuilding) void work();
     else act(document);
   }
+
+  #markChanged(document: Document): void {
+    if (this.#changed.has(document)) return;
+    this.#changed.add(document);
+    this.#parts.wake();
+  }
+
+  #announce(name: string): void {
+    for (const listener of this.#durableListeners) listener(name);
+  }
+
+  // Loading and unloading
+
+  #loaded(replica: Replica): void {
+    replica.expect(this.#peers);
+    this.#known.loaded(replica.name, replica.evicted());
+    for (const source of this.#known.sources) replica.join(source);
+    this.#reports.remind(replica);
+  }
+
+  /** Of what the journal has of a document something may not be final yet, or above a cut: that is known only of a document in memory. */
+  async #loadTails(): Promise<void> {
+    for (const document of this.#registry.values()) {
+      if (document.tail.length === 0 || document.damage !== undefined) continue;
+      await nextTurn(this.#parts.clock);
+      if (this.#failed !== undefined) return;
+      try {
+        await document.use();
+      } catch (error) {
+        // Who uses it is told.
+        this.#parts.logger.warn(
+          { document: document.name, error: errorText(error) },
+          "a document cannot be loaded",
+        );
+      }
+    }
+  }
+
+  #scheduleUnloading(): void {
+    this.#idleTimer = this.#parts.clock.after(limits.documentIdleMs / 4, () => {
+      void this.#unloadIdle().finally(() => {
+        if (this.#failed === undefined) this.#scheduleUnloading();
+      });
+    });
+  }
+
+  async #unloadIdle(): Promise<void> {
+    const sinceMs = this.#parts.clock.monotonicMs() - limits.documentIdleMs;
+    for (const document of this.#registry.values()) {
+      if (!document.isUnusedSince(sinceMs)) continue;
+      if (this.#failed !== undefined) return;
+      // Names that were looked up and never written must not add up to the limit of documents.
+      if (!document.exists) this.#registry.delete(document.name);
+      else if (document.isCheckpointed || (await document.checkpoint())) {
+        if (!document.maybeUnload(sinceMs)) continue;
+        this.#changed.delete(document);
+        this.#sealed.delete(document);
+      }
+    }
+  }
+
+  *#loadedDocuments(): Iterable<Document> {
+    for (const document of this.#registry.values()) if (document.isLoaded) yield document;
+  }
+
+  // Checkpoints
+
+  async #checkpoint(): Promise<boolean> {
+    const journal = this.#journal;
+    // Where nothing has changed nothing is written: that alone would be a turn, which asks for the next round.
+    const unchanged = journal.durable === this.#restated && !journal.gathered;
+    if (unchanged && [...this.#registry.values()].every((document) => document.isCheckpointed))
+      return true;
+    let all = true;
+    for (const document of this.#registry.values()) {
+      if (journal.failed) return false;
+      const done = document.isCheckpointed || (await document.checkpoint());
+      if (!done) all = false;
+    }
+    let trimTo = journal.next - 1;
+    try {
+      await journal.whenDurable(this.#restate());
+    } catch {
+      // The node stops.
+      return false;
+    }
+    for (const document of this.#registry.values())
+      trimTo = Math.min(trimTo, document.firstIndex - 1);
+    if (!journal.failed && trimTo > 0) journal.trim(trimTo);
+    return all;
+  }
+
+  /** What concerns the whole node, and which files must be there, is said again in entries that stay. Answers the last of these. */
+  #restate(): number {
+    this.#own.beforeSeal(true);
+    this.#known.restate();
+    for (const { name, store } of this.#registry.values())
+      if (store.checkpoint > 0)
+        this.#journal.append({ kind: "files", document: name, checkpoint: store.checkpoint });
+    this.#restated = this.#journal.append({ kind: "node", source: this.#source });
+    return this.#restated;
+  }
+}
+
+function stopped(): TrubaError {
+  return new TrubaError("STOPPED", "the node has stopped");
 }
 
 function mustReach({ name, transactions }: DocumentView, moment: HistoryPoint): void {

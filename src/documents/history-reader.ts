@@ -12,7 +12,6 @@ import { canonicalText } from "../patch/canonical.ts";
 import { decodePatch } from "../patch/patch.ts";
 import { Tree } from "../patch/tree.ts";
 import type { Document } from "./document.ts";
-import type { DocumentSlot } from "./document-slot.ts";
 import { findConflicts } from "./order/conflicts.ts";
 import { visibleOperations } from "./order/payload.ts";
 import { type OrderRecord, decodeHistory } from "./storage/history-record.ts";
@@ -30,21 +29,25 @@ import type {
 const lookedAtMost = 100_000;
 
 export class HistoryReader {
+  readonly #document: Document;
   readonly #clock: Clock;
 
-  constructor(clock: Clock) {
+  constructor(document: Document, clock: Clock) {
+    this.#document = document;
     this.#clock = clock;
   }
 
-  async page(slot: DocumentSlot, document: Document, query: HistoryQuery): Promise<HistoryPage> {
-    const total = document.replica.transactions;
-    const { final } = document.replica;
+  async page(query: HistoryQuery): Promise<HistoryPage> {
+    await this.#document.version("facts");
+    const total = this.#document.replica.transactions;
+    const { final } = this.#document.replica;
     const count = Math.min(query.count ?? 100, limits.documentHistoryMaxCount);
-    const given = query.from ?? Math.min(slot.store.order.first, document.replica.firstPlaced);
+    const given =
+      query.from ?? Math.min(this.#document.store.order.first, this.#document.replica.firstPlaced);
     let place = Math.max(1, given < 0 ? total + given + 1 : given);
     const transactions: PlacedTransaction[] = [];
     const stop = place + lookedAtMost;
-    for await (const piece of this.#placed(slot, document, place)) {
+    for await (const piece of this.#placed(place)) {
       for (const placed of piece) {
         if (transactions.length >= count || placed.position >= stop)
           return { transactions, total, final, next: placed.position };
@@ -57,39 +60,32 @@ export class HistoryReader {
     return { transactions, total, final };
   }
 
-  async conflicts(
-    slot: DocumentSlot,
-    document: Document,
-    count: number,
-  ): Promise<readonly Conflict[]> {
-    const from = Math.max(1, document.replica.transactions - count + 1);
+  async conflicts(count: number): Promise<readonly Conflict[]> {
+    await this.#document.version("facts");
+    const from = Math.max(1, this.#document.replica.transactions - count + 1);
     const transactions: PlacedTransaction[] = [];
-    for await (const piece of this.#placed(slot, document, from)) transactions.push(...piece);
-    return findConflicts(transactions, document.replica.value);
+    for await (const piece of this.#placed(from)) transactions.push(...piece);
+    return findConflicts(transactions, this.#document.replica.value);
   }
 
   /** The document as it was at an earlier moment. Throws TrubaError HISTORYTRIMMED. */
-  async at(slot: DocumentSlot, document: Document, moment: HistoryPoint): Promise<DocumentView> {
-    await document.version("facts");
-    const { replica, name } = document;
+  async at(moment: HistoryPoint): Promise<DocumentView> {
+    await this.#document.version("facts");
+    const { replica, name } = this.#document;
     const recent = replica.at(moment);
     if (recent !== undefined) return { name, ...recent, hash: sha256Hex(recent.text) };
-    return this.#replay(slot, document, moment);
+    return this.#replay(moment);
   }
 
-  async #replay(
-    slot: DocumentSlot,
-    document: Document,
-    moment: HistoryPoint,
-  ): Promise<DocumentView> {
-    const { name, lenient, final } = document.replica;
+  async #replay(moment: HistoryPoint): Promise<DocumentView> {
+    const { name, lenient, final } = this.#document.replica;
     const tree = new Tree({});
     const options = { upsert: lenient, maxWeight: limits.documentMaxBytes };
     const counts = new Map<string, number>();
     let transactions = 0;
     let rejected = 0;
     let sliceMs = this.#clock.monotonicMs();
-    all: for await (const piece of this.#placed(slot, document, 1)) {
+    all: for await (const piece of this.#placed(1)) {
       for (const placed of piece) {
         if (
           "position" in moment ? placed.position > moment.position : isAfter(placed, moment.timeMs)
@@ -121,15 +117,11 @@ export class HistoryReader {
   }
 
   /** From a place on: from files as far as these go, then from memory. */
-  async *#placed(
-    slot: DocumentSlot,
-    document: Document,
-    from: number,
-  ): AsyncGenerator<readonly PlacedTransaction[], void, void> {
+  async *#placed(from: number): AsyncGenerator<readonly PlacedTransaction[], void, void> {
     let place = from;
     let refolded = false;
     for (;;) {
-      const { replica } = document;
+      const { replica } = this.#document;
       if (place > replica.transactions) return;
       if (place >= replica.firstPlaced) {
         const piece = replica.placed(place, 1_000);
@@ -140,19 +132,19 @@ export class HistoryReader {
       }
       const before = place;
       try {
-        for await (const piece of this.#settled(slot, document, place)) {
+        for await (const piece of this.#settled(place)) {
           place += piece.length;
           yield piece;
           if (place >= replica.firstPlaced) break;
         }
       } catch (error) {
         if (!(error instanceof TrubaError) || error.code !== "DOCUMENTDAMAGED" || refolded)
-          throw slot.failed(error);
+          throw this.#document.readFailed(error);
         // Where history was given up that cannot be: what these files told is lost, and the document itself is whole.
-        if (slot.store.history.first > 1) throw error;
+        if (this.#document.store.history.first > 1) throw error;
         // The order can be made again from history. If history is damaged, too, this says so.
         refolded = true;
-        await document.foldAnew();
+        await this.#document.foldAnew();
         continue;
       }
       assert(place > before, "the order in files reaches to where memory begins");
@@ -160,13 +152,10 @@ export class HistoryReader {
   }
 
   /** From the files. */
-  async *#settled(
-    slot: DocumentSlot,
-    { replica }: Document,
-    from: number,
-  ): AsyncGenerator<readonly PlacedTransaction[], void, void> {
-    const history = new RecordReader(slot.store.history);
-    for await (const piece of slot.store.settled(from)) {
+  async *#settled(from: number): AsyncGenerator<readonly PlacedTransaction[], void, void> {
+    const { replica, store } = this.#document;
+    const history = new RecordReader(store.history);
+    for await (const piece of store.settled(from)) {
       const placed: PlacedTransaction[] = [];
       for (const { place, record } of piece) {
         const body = await history.read(record.history);

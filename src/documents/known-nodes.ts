@@ -9,13 +9,16 @@ import type { Source } from "./vocabulary.ts";
 
 export class KnownNodes {
   readonly #journal: Journal;
-  readonly #sources: Set<Source>;
+  readonly #sources = new Set<Source>();
   /** Who is evicted from which document, as far as that was seen. */
   readonly #evicted = new Map<string, Set<Source>>();
 
-  constructor(journal: Journal, recovered: readonly Source[]) {
+  constructor(journal: Journal) {
     this.#journal = journal;
-    this.#sources = new Set(recovered);
+  }
+
+  recover(sources: readonly Source[]): void {
+    for (const source of sources) this.#sources.add(source);
   }
 
   get sources(): ReadonlySet<Source> {

@@ -7,8 +7,6 @@ import type { Logger } from "../base/logger.ts";
 import type { Document } from "./document.ts";
 import type { DocumentCounters } from "./document-counters.ts";
 import { defaultDocument } from "./document-name.ts";
-import type { Version } from "./document-progress.ts";
-import type { DocumentSlot } from "./document-slot.ts";
 import type { ClockOf, Head, PeerClocks, SaidOf } from "./exchange.ts";
 import type { Replica } from "./order/replica.ts";
 import { compareStamps } from "./order/stamp.ts";
@@ -42,7 +40,7 @@ export class MemberReports {
   /** Nodes that were linked with a peer of ours since the start. */
   readonly reached = new Set<Source>();
   readonly #isLinked: (source: Source) => boolean;
-  readonly #startedMs: number;
+  #startedMs = 0;
 
   constructor(parts: {
     clock: Clock;
@@ -54,7 +52,11 @@ export class MemberReports {
     this.#logger = parts.logger;
     this.#counters = parts.counters;
     this.#isLinked = parts.isLinked;
-    this.#startedMs = parts.clock.wallMs();
+  }
+
+  /** Recovery is over: only later clocks show that a member is up. */
+  start(): void {
+    this.#startedMs = this.#clock.wallMs();
   }
 
   heard(name: string, clocks: PeerClocks): void {
@@ -77,10 +79,10 @@ export class MemberReports {
     for (const [source, { vclock }] of reports.said) replica.memberHas(source, vclock);
   }
 
-  said(slot: DocumentSlot, source: Source, { vclock, hash, alike }: SaidOf): readonly Source[] {
-    const reports = this.#of(slot.name);
+  said(document: Document, source: Source, { vclock, hash, alike }: SaidOf): readonly Source[] {
+    const reports = this.#of(document.name);
     const nowMs = this.#clock.wallMs();
-    const isOurs = isSame(vclock, slot.vclock);
+    const isOurs = isSame(vclock, document.vclock);
     const news: Source[] = [];
     const before = heldBy(reports, source);
     if (isOurs && (before === undefined || !isSame(before, vclock))) news.push(source);
@@ -90,57 +92,57 @@ export class MemberReports {
     for (const other of alike) {
       const held = heldBy(reports, other);
       // What somebody holds only grows, so an old word is known by that.
-      if (other === slot.source || (held !== undefined && isWithin(vclock, held))) continue;
+      if (other === document.source || (held !== undefined && isWithin(vclock, held))) continue;
       reports.passedOn.set(other, vclock);
       if (this.reached.has(other)) reports.heardMs.set(other, nowMs);
       if (isOurs) news.push(other);
     }
-    this.#compare(slot, reports);
+    this.#compare(document, reports);
     return news;
   }
 
-  head(slot: DocumentSlot): Head {
-    const reports = this.#of(slot.name);
-    const { document } = slot;
+  head(document: Document): Head {
+    const reports = this.#of(document.name);
     const compared = (): string | undefined => {
-      this.#compare(slot, reports);
-      return this.#hashOf(slot, reports);
+      this.#compare(document, reports);
+      return this.#hashOf(document, reports);
     };
     const clocks = new Map(reports.clocks);
-    const own = document?.promised;
+    const own = document.promised;
     if (own !== undefined)
-      clocks.set(slot.source, { clock: own, count: slot.countOf(slot.source) });
+      clocks.set(document.source, { clock: own, count: document.countOf(document.source) });
     return {
-      vclock: slot.vclock,
+      vclock: document.vclock,
       get hash() {
         return compared();
       },
-      frontier: document?.replica.frontier ?? null,
+      frontier: document.isLoaded ? document.replica.frontier : null,
       clocks,
       get alike() {
-        const ours = slot.vclock;
+        const ours = document.vclock;
         return [...new Set([...reports.said.keys(), ...reports.passedOn.keys()])].filter(
           (source) =>
-            slot.cutOf(source) === undefined &&
+            document.cutOf(source) === undefined &&
             !reports.diverged.has(source) &&
             isSame(heldBy(reports, source) ?? {}, ours),
         );
       },
-      tentative: document?.tentative ?? slot.tail.length > 0,
+      tentative: document.tentative,
     };
   }
 
-  status(slot: DocumentSlot, document: Document, version: Version): DocumentStatus {
-    const reports = this.#of(slot.name);
+  async status(document: Document): Promise<DocumentStatus> {
+    const version = await document.version("hash");
+    const reports = this.#of(document.name);
     const { replica } = document;
     const { vclock, transactions, final, rejected } = version;
     const hash = version.hash ?? "";
     const { redone, redoneLongest, forged, evicted, malformed } = replica.counts;
     return {
-      name: slot.name,
-      source: slot.source,
-      view: { name: slot.name, hash, vclock, transactions, final, rejected },
-      agreement: this.#agreement(slot, reports, replica),
+      name: document.name,
+      source: document.source,
+      view: { name: document.name, hash, vclock, transactions, final, rejected },
+      agreement: this.#agreement(document, reports, replica),
       frontier: replica.frontier,
       members: replica.members().map((member): MemberStatus => {
         const said = reports.said.get(member.source);
@@ -155,9 +157,9 @@ export class MemberReports {
           ...(member.cut === undefined ? {} : { cut: member.cut }),
         };
       }),
-      lenient: slot.name === defaultDocument,
+      lenient: document.name === defaultDocument,
       stateBytes: replica.weight,
-      historyBytes: slot.store.bytes,
+      historyBytes: document.store.bytes,
       redone,
       redoneLongest,
       refused: { forged, evicted, malformed },
@@ -180,13 +182,13 @@ export class MemberReports {
     return reports;
   }
 
-  #agreement(slot: DocumentSlot, reports: Reports, replica: Replica): Agreement {
-    const ours = slot.vclock;
+  #agreement(document: Document, reports: Reports, replica: Replica): Agreement {
+    const ours = document.vclock;
     let isBehind = false;
     let isSilent = replica.expected > 0;
     for (const source of reports.said.keys()) {
       // The last word of one that is gone stays old for ever.
-      if (slot.cutOf(source) !== undefined) continue;
+      if (document.cutOf(source) !== undefined) continue;
       if (reports.diverged.has(source)) return "DIVERGED";
       if (!isSame(heldBy(reports, source) ?? {}, ours)) isBehind = true;
     }
@@ -206,9 +208,9 @@ export class MemberReports {
   }
 
   /** Of what is durable; `undefined`: it would cost too much now, or something is on its way. */
-  #hashOf(slot: DocumentSlot, reports: Reports): string | undefined {
-    const { document, store, tail } = slot;
-    if (document === undefined) {
+  #hashOf(document: Document, reports: Reports): string | undefined {
+    const { store, tail } = document;
+    if (!document.isLoaded) {
       const hash = tail.length === 0 ? store.head?.hash : undefined;
       return hash ?? undefined;
     }
@@ -221,21 +223,21 @@ export class MemberReports {
     return hash;
   }
 
-  #compare(slot: DocumentSlot, reports: Reports): void {
-    const ours = slot.vclock;
+  #compare(document: Document, reports: Reports): void {
+    const ours = document.vclock;
     for (const [source, said] of reports.said) {
-      if (said.hash === null || slot.cutOf(source) !== undefined) continue;
+      if (said.hash === null || document.cutOf(source) !== undefined) continue;
       if (!isSame(said.vclock, ours)) continue;
-      const hash = this.#hashOf(slot, reports);
+      const hash = this.#hashOf(document, reports);
       if (hash === undefined) return;
       if (hash === said.hash) {
         if (reports.diverged.delete(source))
-          this.#logger.warn({ document: slot.name, source }, "the document is equal again");
+          this.#logger.warn({ document: document.name, source }, "the document is equal again");
       } else if (!reports.diverged.has(source)) {
         reports.diverged.add(source);
         this.#counters.divergences++;
         this.#logger.error(
-          { document: slot.name, source, ours: hash, theirs: said.hash, vclock: said.vclock },
+          { document: document.name, source, ours: hash, theirs: said.hash, vclock: said.vclock },
           "the document has DIVERGED: equal transactions give another document there",
         );
       }

@@ -12,22 +12,29 @@ import type { Stamp } from "./vocabulary.ts";
 export class OwnClock {
   readonly hybrid: HybridClock;
   readonly #journal: Journal;
-  #ceiling: Stamp;
+  readonly #wake: () => void;
+  #ceiling = firstStamp;
   /** Asked of the journal and not durable yet. */
   #asked: { readonly ceiling: Stamp; readonly index: number } | undefined;
   #wanted = false;
 
-  /** `ceiling`: the highest that the journal holds. */
-  constructor(clock: Clock, journal: Journal, ceiling: Stamp) {
-    this.hybrid = new HybridClock(clock, ceiling);
+  /** `wake` asks for a turn of the node. */
+  constructor(clock: Clock, journal: Journal, wake: () => void) {
+    this.hybrid = new HybridClock(clock);
     this.#journal = journal;
+    this.#wake = wake;
+  }
+
+  /** Starts at the highest ceiling in the journal. */
+  recover(ceiling: Stamp): void {
+    this.hybrid.observe(ceiling);
     this.#ceiling = ceiling;
   }
 
-  /** Up to here promises may go; asks for more when that is near. */
-  get ceiling(): Stamp {
+  /** Has the next batch raise the ceiling, if the clock is near it. */
+  requestCeiling(): void {
     this.#wanted = true;
-    return this.#ceiling;
+    if (this.due) this.#wake();
   }
 
   /** The ceiling when all that was asked for is durable. */
@@ -35,9 +42,10 @@ export class OwnClock {
     return laterStamp(this.#ceiling, this.#asked?.ceiling ?? firstStamp);
   }
 
-  /** The earlier of a ceiling and a stamp; `undefined`: nothing may be promised yet. */
-  within(ceiling: Stamp, stamp: Stamp): Stamp | undefined {
-    const most = earlierStamp(stamp, ceiling);
+  /** The stamp, capped at the committed ceiling; `undefined`: nothing may be promised yet. */
+  promise(stamp = this.hybrid.now()): Stamp | undefined {
+    this.requestCeiling();
+    const most = earlierStamp(stamp, this.#ceiling);
     return most.ms === 0 ? undefined : most;
   }
 

@@ -1,5 +1,6 @@
 /** Names of sources: which there may be. The same for what users choose, what links bring and what transactions say. */
 import { limits } from "../base/limits.ts";
+import { type Random, randomHex } from "../base/random.ts";
 import type { Source } from "./vocabulary.ts";
 
 /** 1 to 128 bytes of UTF-8, without control characters and halves of surrogate pairs. */
@@ -20,4 +21,10 @@ function isUnusual(value: string): boolean {
     Buffer.byteLength(value) <= limits.documentSourceMaxBytes &&
     !/[\p{Cc}\p{Surrogate}]/u.test(value)
   );
+}
+
+/** A name that nobody had, from one that must not be used any more. */
+export function freshSource(random: Random, old: Source): Source {
+  const stem = old.replace(/~[0-9a-f]{8}$/, "");
+  return `${stem}~${randomHex(random, 4)}`;
 }

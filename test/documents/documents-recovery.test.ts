@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
+import { delay } from "../../src/base/clock.ts";
 import { limits } from "../../src/base/limits.ts";
 import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
 import { directoryOf } from "../../src/documents/document-name.ts";
@@ -240,6 +241,25 @@ suite("documents and memory (P8)", () => {
     const view = await clock.drive(documents.read("d7"));
     assert.equal(view.text, '{"m":7,"n":7}');
     assert.equal((await clock.drive(documents.patch("d7", add("/o", 1)))).id, 3);
+    await clock.drive(node.stop());
+  });
+
+  test("a read of history may take longer than the idle time", async (t) => {
+    const clock = new SimulatedClock();
+    const world = openWorld(undefined, "a", clock);
+    const node = await clock.drive(world.open());
+    await clock.drive(node.documents.patch("d", add("/n", 1), { untilFinal: true }));
+    await clock.drive(node.documents.checkpoint());
+    const open = world.files.openSync.bind(world.files);
+    t.mock.method(world.files, "openSync", (...given: Parameters<typeof open>) => {
+      const file = open(...given);
+      const read = file.read.bind(file);
+      file.read = (...range) => delay(clock, limits.documentIdleMs).then(() => read(...range));
+      return file;
+    });
+    const page = node.documents.history("d");
+    await clock.advanceSettled(limits.documentIdleMs * 3);
+    assert.equal((await page).transactions.length, 1);
     await clock.drive(node.stop());
   });
 

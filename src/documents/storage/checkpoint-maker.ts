@@ -6,11 +6,13 @@
 import { must } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import { TimeSlice } from "../../state/time-slice.ts";
-import type { Document } from "../document.ts";
+import type { Replica } from "../order/replica.ts";
 import type { PlacedTransaction, Source } from "../vocabulary.ts";
-import type { CheckpointHead } from "./checkpoint-format.ts";
-import type { CheckpointContent } from "./document-store.ts";
-import { encodeHistory, encodeOrder } from "./history-record.ts";
+import type { DocumentStore } from "./document-store.ts";
+import { type OrderRecord, encodeHistory, encodeOrder } from "./history-record.ts";
+import type { Journal } from "./journal.ts";
+import type { JournalTail } from "./journal-tail.ts";
+import { withRetention } from "./retention.ts";
 import type { Unplaced } from "./unplaced.ts";
 
 /** Places that are asked of the replica at once: each is read from its text. */
@@ -22,29 +24,28 @@ const bytesPerLook = 65_536;
 /** Places that are released at once, when they are in files. */
 const releasedAtOnce = 1_024;
 
-export interface MadeCheckpoint {
-  readonly content: CheckpointContent;
-  /** What it has stands in the journal up to here. */
-  readonly index: number;
-  /** It is durable: what it has leaves memory. */
-  written(): Promise<void>;
-}
-
-export interface CheckpointFacts {
-  readonly clock: Clock;
-  readonly document: Document;
+/** The parts of `Document` that a checkpoint uses. */
+export interface CheckpointSubject {
+  readonly name: string;
+  readonly store: DocumentStore;
+  readonly tail: JournalTail;
   readonly unplaced: Unplaced;
-  /** The last journal entry that is closed: what comes now goes into later ones. */
-  readonly closed: number;
-  readonly begin: CheckpointHead["begin"];
-  /** Places in the order file so far. */
-  readonly ordered: number;
+  readonly replica: Replica;
+  readonly index: number;
+  readonly idle: boolean;
+  readonly isLoaded: boolean;
+  readonly isRebuilding: boolean;
+  orderIsStale: boolean;
 }
 
 /** All that the document holds now goes into it, durable or not: it must be durable before this is written. */
-export async function makeCheckpoint(facts: CheckpointFacts): Promise<MadeCheckpoint> {
-  const { clock, document, unplaced } = facts;
-  const { replica, tail, index, name } = document;
+export async function makeCheckpoint(
+  document: CheckpointSubject,
+  host: { clock: Clock; journal: Journal; historyDays?: number | undefined },
+): Promise<void> {
+  const { clock, journal, historyDays: days } = host;
+  const { replica, store, tail, unplaced, index, name } = document;
+  const closed = journal.next - 1;
   const orderAnew = document.orderIsStale;
   // More may come behind these while this works.
   const { transactions, length } = tail;
@@ -71,7 +72,7 @@ export async function makeCheckpoint(facts: CheckpointFacts): Promise<MadeCheckp
   }
   for (const [source, cut] of cuts) unplaced.removeAbove(source, cut);
   const order: Buffer[] = [];
-  for (let place = (orderAnew ? 0 : facts.ordered) + 1; place <= base.transactions;) {
+  for (let place = (orderAnew ? 0 : store.order.last) + 1; place <= base.transactions;) {
     const piece = replica.placed(place, Math.min(placesAtOnce, base.transactions - place + 1));
     for (const each of piece) order.push(encodeOrder(orderRecordOf(each, unplaced)));
     place += piece.length;
@@ -79,49 +80,38 @@ export async function makeCheckpoint(facts: CheckpointFacts): Promise<MadeCheckp
   }
   // The first history record that the base does not cover.
   const restoreFrom = Math.min(unplaced.lowest, before + length + 1);
-  return {
-    content: {
-      head: {
-        name,
-        source: replica.source,
-        // More of the document may come into the entry that is gathered now, which the files must not be said to have.
-        index: Math.min(index, facts.closed),
-        counts: [...counts],
-        cuts,
-        restoreFrom,
-        begin: facts.begin,
-        hash,
-      },
-      base,
-      history,
-      order,
-      orderAnew,
-      inNewFiles: false,
-    },
-    index,
-    async written() {
-      slice.restart();
-      // One that is being folded anew has noted some of these places before they were given.
-      if (document.replica !== replica || document.ready !== undefined) {
-        await unplaced.giveBack(slice);
-        return;
-      }
-      unplaced.written();
-      document.orderIsStale &&= !orderAnew;
-      for (let place = replica.firstPlaced - 1; place < base.transactions;) {
-        place = Math.min(place + releasedAtOnce, base.transactions);
-        replica.release(place);
-        if (slice.isOver()) await slice.rest();
-      }
-      replica.trim();
-    },
+  const head = {
+    name,
+    source: replica.source,
+    // More of the document may come into the entry that is gathered now, which the files must not be said to have.
+    index: Math.min(index, closed),
+    counts: [...counts],
+    cuts,
+    restoreFrom,
+    begin: store.head?.begin ?? { history: 1, order: 1 },
+    hash,
   };
+  const content = { head, base, history, order, orderAnew, inNewFiles: false };
+  await journal.whenDurable(index);
+  await store.write(await withRetention(content, document, { days, nowMs: clock.wallMs() }));
+  tail.moved(length);
+  slice.restart();
+  // One that is being folded anew has noted some of these places before they were given.
+  if (!document.isLoaded || document.replica !== replica || document.isRebuilding) {
+    await unplaced.giveBack(slice);
+    return;
+  }
+  unplaced.written();
+  document.orderIsStale &&= !orderAnew;
+  for (let place = replica.firstPlaced - 1; place < base.transactions;) {
+    place = Math.min(place + releasedAtOnce, base.transactions);
+    replica.release(place);
+    if (slice.isOver()) await slice.rest();
+  }
+  replica.trim();
 }
 
-function orderRecordOf(
-  placed: PlacedTransaction,
-  unplaced: Unplaced,
-): Parameters<typeof encodeOrder>[0] {
+function orderRecordOf(placed: PlacedTransaction, unplaced: Unplaced): OrderRecord {
   const { source, id, stamp, kind, verdict, seen } = placed;
   return {
     history: unplaced.place(source, id),

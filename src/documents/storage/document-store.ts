@@ -266,10 +266,23 @@ export class DocumentStore {
   }
 
   /** Begins a document with a base in place of history that nobody has any more. */
-  async install(head: Omit<CheckpointHead, "history" | "order">, base: ReplicaBase): Promise<void> {
+  async install(
+    of: Pick<CheckpointHead, "name" | "source" | "index">,
+    base: ReplicaBase,
+  ): Promise<void> {
+    const begin = base.transactions + 1;
+    const head: CheckpointHead = {
+      ...of,
+      counts: base.sources.map(({ source, count }) => [source, count]),
+      cuts: base.evictions.flatMap(({ source, cut }) => (cut === undefined ? [] : [[source, cut]])),
+      restoreFrom: begin,
+      begin: { history: begin, order: begin },
+      hash: null,
+      history: [],
+      order: [],
+    };
     this.#make();
-    const whole: CheckpointHead = { ...head, history: [], order: [] };
-    await writeCheckpoint(this.#files, this.directory, this.#number + 1, { head: whole, base });
+    await writeCheckpoint(this.#files, this.directory, this.#number + 1, { head, base });
   }
 
   /** What is asked for was given up. */

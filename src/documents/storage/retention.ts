@@ -5,7 +5,7 @@
  * time. After that the document cannot be folded anew, and a peer that begins gets the base.
  */
 import { TrubaError } from "../../base/errors.ts";
-import type { Document } from "../document.ts";
+import type { Replica } from "../order/replica.ts";
 import { countIn } from "../vector-clock.ts";
 import type { CheckpointContent, DocumentStore, GivenUp } from "./document-store.ts";
 import type { RecordSegment } from "./record-files.ts";
@@ -17,20 +17,17 @@ const filesInTime = 8;
 /** The same checkpoint, with new files where the old ones are full of days, and with what goes. `days`: how long history is kept; `undefined`: for ever. */
 export async function withRetention(
   content: CheckpointContent,
-  {
-    store,
-    document,
-    days,
-    nowMs,
-  }: { store: DocumentStore; document: Document; days: number | undefined; nowMs: number },
+  document: { readonly store: DocumentStore; readonly replica: Replica },
+  { days, nowMs }: { days: number | undefined; nowMs: number },
 ): Promise<CheckpointContent> {
   if (days === undefined || content.orderAnew) return content;
+  const { store } = document;
   const keptMs = days * dayMs;
   const isFull = ({ firstMs }: RecordSegment): boolean => nowMs - firstMs > keptMs / filesInTime;
   const last = store.history.segments.at(-1);
   const inNewFiles = last !== undefined && isFull(last);
   const old = await store.oldHistory(nowMs - keptMs).catch(nothingIfDamaged);
-  const giveUp = old !== undefined && mayGo(old, content, document) ? old : undefined;
+  const giveUp = old !== undefined && mayGo(old, content, document.replica) ? old : undefined;
   return { ...content, inNewFiles, giveUp };
 }
 
@@ -42,7 +39,7 @@ function nothingIfDamaged(error: unknown): undefined {
 function mayGo(
   { history, lastPlace, ids }: GivenUp,
   { head }: CheckpointContent,
-  { replica }: Document,
+  replica: Replica,
 ): boolean {
   if (head.restoreFrom < history || lastPlace > replica.final) return false;
   if (replica.members().some(({ kind }) => kind === "plain")) return false;
