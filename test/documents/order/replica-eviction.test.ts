@@ -1,4 +1,4 @@
-/** Members that are gone for good, and what becomes of one that returns, as a specification (docs/documents.md#members-who-are-gone). */
+/** Members that are gone for good, and what becomes of one that returns, as a specification (docs/documents.md#eviction). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { Replica } from "../../../src/documents/order/replica.ts";
