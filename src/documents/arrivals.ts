@@ -1,10 +1,10 @@
-/** What has come from peers and waits for the turn, in which all of it is one merge, and who brought it. */
+/** Transactions from peers. They wait for the next turn, which merges them together. */
 import { limits } from "../base/limits.ts";
 import type { ReceivedSummary, Sender, WireTransaction } from "./exchange.ts";
 import type { Received } from "./order/replica-answers.ts";
 import { wireOf } from "./transaction.ts";
 
-/** What Truba adds to a patch takes less. */
+/** An upper bound on the order metadata in a payload. */
 const metadataMaxBytes = 65_536;
 /** The longest payload that is taken from a peer. */
 export const payloadMaxBytes = limits.documentPatchMaxBytes + metadataMaxBytes;
@@ -24,7 +24,7 @@ interface Caller {
 interface Answered {
   readonly caller: Caller;
   readonly summary: ReceivedSummary;
-  /** Of the journal entry that has it; Infinity: its batch is not sealed. */
+  /** The journal entry with its transactions; Infinity until the batch is sealed. */
   index: number;
 }
 
@@ -49,7 +49,7 @@ export class ArrivalQueue {
     const arriving: WireTransaction[] = [];
     for (const { source, id, payload } of transactions) {
       if (payload.length > payloadMaxBytes || loneSurrogate.test(source)) malformed++;
-      // Half a surrogate pair cannot be kept in UTF-8, nor sent on: it becomes U+FFFD for everyone who gets it.
+      // UTF-8 has no form for a lone surrogate, so it is stored and sent on as U+FFFD.
       else if (!loneSurrogate.test(payload)) arriving.push({ source, id, payload });
       else arriving.push({ source, id, payload: payload.replaceAll(loneSurrogates, "\ufffd") });
     }
@@ -79,7 +79,7 @@ export class ArrivalQueue {
     }
   }
 
-  /** What was merged since the last time stands in the journal up to this entry. */
+  /** The merges since the last call are in the journal up to this entry. */
   sealed(index: number): void {
     for (const answered of this.#answered) if (answered.index === Infinity) answered.index = index;
   }

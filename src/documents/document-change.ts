@@ -1,4 +1,4 @@
-/** One change of a document by a client: from its text to the answer, which is given when it is durable. */
+/** A client's change of a document, from its text to the answer after the commit. */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { bareText } from "../base/given-text.ts";
@@ -24,7 +24,7 @@ export async function changeDocument(
   // Nothing may come between this look and the submission.
   const conflict = ifHash === undefined ? undefined : hashConflict(document, ifHash);
   if (conflict !== undefined) {
-    // What it is about may not be durable yet.
+    // The conflicting state may not be durable yet.
     await document.version("facts");
     throw conflict;
   }
@@ -43,7 +43,7 @@ export async function changeDocument(
   return writtenUntilFinal(document, made, signal);
 }
 
-/** What was written when it is final. It is made already: an error must not sound as if it could be made again. */
+/** Waits for the final verdict. The transaction exists already, so no error may invite a retry. */
 async function writtenUntilFinal(
   document: Document,
   made: StoredTransaction,
@@ -62,7 +62,7 @@ async function writtenUntilFinal(
   }
 }
 
-/** JSON whose numbers all are what they say. Throws TrubaError BADJSON, TOOLARGE or BADVALUE. */
+/** Parses JSON and refuses inexact numbers. Throws TrubaError BADJSON, TOOLARGE or BADVALUE. */
 export function checkedJson(text: string, what: string): Json {
   const bytes = Buffer.byteLength(text, "utf8");
   if (bytes > limits.documentPatchMaxBytes) {
@@ -113,7 +113,7 @@ export function checkedPatch(text: string): readonly Json[] {
 /** The document with the transaction, durable. */
 async function written(document: Document, { source, id }: StoredTransaction): Promise<Version> {
   try {
-    // To hash a large document takes a tenth of a second, in which the node would do nothing else: whoever wants the hash reads the document.
+    // Hashing a large document blocks the node for a tenth of a second, so only reads do it.
     const isSmall = document.replica.weight <= limits.documentHashedMaxBytes;
     return await document.version(isSmall ? "hash" : "facts");
   } catch (error) {
@@ -130,7 +130,7 @@ function accepted(
   { source, id }: StoredTransaction,
   { vclock, hash }: Version,
 ): Accepted {
-  // One that is no more in memory was accepted here, and is settled.
+  // A transaction that has left memory was accepted here, and is settled.
   const { verdict = { kind: "ok" } as const, final = true } =
     document.replica.verdictOf(source, id) ?? {};
   return { source, id, verdict, final, vclock, ...(hash === undefined ? {} : { hash }) };
@@ -147,7 +147,7 @@ function failed(rejection: Rejection): TrubaError {
   return new TrubaError("PATCHFAILED", rejection.text, { cause: rejection });
 }
 
-/** Why the document is not the one that is wanted; `undefined`: it is. A hash may be as it was copied: with the quotes of its entity tag, or in capitals. */
+/** The error, if the hash does not match. It may be given in capitals or as a quoted entity tag. */
 function hashConflict(document: Document, given: string): TrubaError | undefined {
   const wanted = bareText(given).toLowerCase();
   const { replica, name } = document;

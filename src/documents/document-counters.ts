@@ -15,7 +15,7 @@ export class DocumentCounters {
   evicted = 0;
   /** Messages that are no transactions. */
   malformed = 0;
-  /** Transactions that came to stand before final ones, because their author was unknown. */
+  /** Transactions of an unknown author that were ordered before the frontier. */
   late = 0;
   /** Members that said another hash for the same vector clock. */
   divergences = 0;

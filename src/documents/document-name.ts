@@ -1,8 +1,8 @@
-/** Names of documents: which there may be, and what their directories are called. */
+/** Valid names of documents, and the names of their directories. */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 
-/** The document that plain peers share, and the one that is meant where none is named. */
+/** Plain peers share this document. Requests that name no document mean it, too. */
 export const defaultDocument = "default";
 
 const allowed = /^[A-Za-z0-9._~-]+$/;
@@ -31,7 +31,7 @@ export function checkDocumentName(name: string): void {
   );
 }
 
-/** The directory of a document: base 32 of its name (RFC 4648 §6, small letters, without padding). At most 205 characters. */
+/** The name in base 32 (RFC 4648 §6, lower case, no padding): at most 205 characters. */
 export function directoryOf(name: string): string {
   let text = "";
   let bits = 0;

@@ -1,8 +1,10 @@
 /**
- * What of a document is on its way to the disk, and who waits for it: nobody is shown or answered anything that a crash could take back (P1).
+ * A document's uncommitted changes and their waiters. No answer or event shows state that a crash
+ * could take back (P1).
  *
- *     gathered   changes since the last batch, and who asked for the document as it is with them
- *     sealed     one for each batch in which the document has something, in order; when the batch is durable, watchers are told and those who asked are answered
+ *     gathered   changes and waiters since the last batch
+ *     sealed     batches on their way to the disk, in order; each commit notifies watchers
+ *                and answers waiters
  */
 import { must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
@@ -11,7 +13,7 @@ import type { FoldChange } from "./order/change-recorder.ts";
 import type { Replica } from "./order/replica.ts";
 import type { DocumentEvent, DocumentView, Stamp, VectorClock, VerdictOf } from "./vocabulary.ts";
 
-/** A document as of one batch. `text` and `hash` are there if somebody wanted them. */
+/** A document as of one batch. `text` and `hash` are computed only on request. */
 export interface Version {
   readonly vclock: VectorClock;
   readonly transactions: number;
@@ -29,7 +31,7 @@ export interface VersionWaiter {
   readonly failed: (error: Error) => void;
 }
 
-/** What changed, of one batch or of several one behind the other. */
+/** The combined changes of one or more consecutive merges. */
 export class GatheredChange {
   /** `undefined`: too long to be told. */
   operations: Json[] | undefined = [];
@@ -101,7 +103,7 @@ export class DocumentProgress {
     this.#waiters.push(waiter);
   }
 
-  /** The strongest need of those who asked; `undefined`: nobody did. */
+  /** The strongest need among the waiters; `undefined` without waiters. */
   get need(): Need | undefined {
     let need: Need | undefined;
     for (const waiter of this.#waiters) {
@@ -111,7 +113,7 @@ export class DocumentProgress {
     return need;
   }
 
-  /** Closes what was gathered. */
+  /** Moves the gathered changes and waiters into a batch. */
   seal(batch: Omit<Sealed, "change" | "waiters">): void {
     this.#sealed.push({ ...batch, change: this.#change, waiters: this.#waiters });
     this.#change = new GatheredChange();
@@ -141,14 +143,14 @@ export function versionOf(replica: Replica, need: Need | undefined): Version {
   return { vclock, transactions, final, rejected, text, hash };
 }
 
-/** What surfaces see of a version that was asked for with its text. */
+/** The public view of a version that has its text. */
 export function viewOf(name: string, version: Version): DocumentView {
   const { vclock, transactions, final, rejected } = version;
   const text = must(version.text);
   return { name, text, hash: must(version.hash), vclock, transactions, final, rejected };
 }
 
-/** What watchers are told of a batch. `final` may have grown since the version was taken. */
+/** The event for a batch. `final` may have grown since the version was taken. */
 export function eventOf(
   name: string,
   change: GatheredChange,

@@ -1,8 +1,9 @@
 /**
- * The start of all documents of a node: the heads of their checkpoints, then the journal behind them. Documents themselves are loaded when they are used.
+ * Recovery at the start: the heads of all checkpoints, then the journal. A document is loaded
+ * later, on first use.
  *
- * A journal that is damaged is only met here by a node that has peers (alone the node has refused to start). Then own transactions may be lost that peers have seen, so the node takes a name as an
- * author that nobody ever had, for all documents, and no Id is used twice.
+ * A node without peers refuses to start on a damaged journal. A node with peers may have lost
+ * transactions that they have seen, so it takes a fresh source name and reuses no Id.
  */
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
@@ -39,7 +40,7 @@ export interface RecoveryParts {
 }
 
 export interface Recovered {
-  /** Under which the node writes. */
+  /** The node's name as an author. */
   readonly source: Source;
   /** The node may have promised its clock up to here. */
   readonly ceiling: Stamp;
@@ -72,7 +73,7 @@ export async function recoverDocuments(parts: RecoveryParts): Promise<Recovered>
       else if (record.kind === "known") known = record.sources;
       else if (record.kind === "files") {
         checkpoints.set(record.document, record.checkpoint);
-        // It was given up here: what was before does not count.
+        // The document was given up here, so its earlier records do not count.
         if (record.checkpoint === 0) parts.register(record.document);
       } else {
         if (record.kind === "author") renamed.add(record.document);
@@ -101,7 +102,7 @@ export async function recoverDocuments(parts: RecoveryParts): Promise<Recovered>
   return { source, ceiling, known };
 }
 
-/** Resolves to what is said of the first file of history that is missing. */
+/** Resolves to the error for the first missing history file. */
 async function readHeads(parts: RecoveryParts): Promise<TrubaError | undefined> {
   const { files, directory, clock, storeParts, register } = parts;
   if (!files.existsSync(directory)) return undefined;
@@ -120,7 +121,7 @@ async function readHeads(parts: RecoveryParts): Promise<TrubaError | undefined> 
   return first;
 }
 
-/** The document begins anew, under a name of this node's that no peer has seen in it: Ids of the old one may be known to them. */
+/** Begins the document anew under a fresh source name: peers may know Ids of the old name. */
 function giveUp(parts: RecoveryParts, name: string, old: Source): void {
   const { journal, logger, random } = parts;
   const source = freshSource(random, old);

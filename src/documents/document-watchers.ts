@@ -1,10 +1,10 @@
 /**
- * Who follows a document: each is told a snapshot first, then one change per batch. One that is not ready is told nothing until it is, and then a snapshot again, so that a
- * slow one costs no memory.
+ * The watchers of a document. Each gets a snapshot, then one change per batch. A slow watcher skips
+ * changes and gets a new snapshot when it is ready, so it costs no memory.
  */
 import type { DocumentEvent, DocumentListener, DocumentView, DocumentWatch } from "./vocabulary.ts";
 
-/** Asks for the document as it is, durable; `take` is called in the order of changes, before this returns if it can be. */
+/** Requests the committed document. `take` is called in order with changes, at once if possible. */
 export type AskView = (take: (view: DocumentView) => void) => void;
 
 export class DocumentWatchers {
@@ -46,7 +46,7 @@ class Watcher implements DocumentWatch {
   readonly #listener: DocumentListener;
   readonly #ask: AskView;
   readonly #remove: () => void;
-  /** `asked`: a snapshot is on its way, and what comes before it is in it. */
+  /** `asked`: a snapshot is pending, and will include all changes until then. */
   #state: "asked" | "live" | "behind" | "closed" = "asked";
 
   constructor(listener: DocumentListener, ask: AskView, remove: () => void) {

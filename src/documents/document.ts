@@ -1,9 +1,12 @@
 /**
- * One document in memory: its replica, its transactions that are not in history files yet, and who waits for it or follows it.
- *     submit, arrive   what is issued here is in the replica at once; what comes from peers waits for the turn, so that it is one merge
- *     seal             once per turn, before the journal's batch is staged: merge, settle, note what to tell
- *     confirm          the batch is durable: tell watchers, answer who waits, let links send
- * Failures of the disk end the whole node; damage of the document's own files ends the document (see documents.ts).
+ * One document, loaded or not: its files, its journal tail and, while in use, its replica. Loading
+ * reads the newest checkpoint, then later history, then the tail.
+ *
+ *     submit, arrive   a local patch is applied at once; a peer's transactions wait for the turn
+ *     merge, seal      once per turn, before the journal's batch is staged
+ *     confirm          the batch is committed: notify watchers, waiters and links
+ *
+ * A document with damaged files answers DOCUMENTDAMAGED until a restart, and leaves them unchanged.
  */
 import { must } from "../base/assert.ts";
 import { type Clock, nextTurn } from "../base/clock.ts";
@@ -42,7 +45,7 @@ import { type StoredTransaction, wireOf } from "./transaction.ts";
 import type { Rejection, Source, Stamp, VectorClock } from "./vocabulary.ts";
 import { WaitQueue } from "./wait-queue.ts";
 
-/** What a document needs of the node's documents. */
+/** The services of `Documents` that a document uses. */
 export interface DocumentHost {
   readonly journal: Journal;
   readonly ownClock: OwnClock;
@@ -52,7 +55,7 @@ export interface DocumentHost {
   readonly counters: DocumentCounters;
   /** How long history is kept; `undefined`: for ever. */
   readonly historyDays?: number | undefined;
-  /** A replica begins its life: it is told what is known of peers. */
+  /** Gives a new replica the node's knowledge of its peers. */
   loaded(replica: Replica): void;
   /** The document has something for the next turn. */
   changed(document: Document): void;
@@ -124,7 +127,7 @@ export class Document {
     return this.#replica !== undefined;
   }
 
-  /** Somebody has written it, durably or not. */
+  /** It has a transaction, committed or not. */
   get exists(): boolean {
     return this.tail.counts.size > 0 || this.tail.length > 0;
   }
@@ -183,7 +186,6 @@ export class Document {
     this.index = index;
   }
 
-  /** What the journal says of what is final, found at the start. */
   recoverFrontier(frontier: Stamp, index: number): void {
     this.#frontier = laterStamp(this.#frontier, frontier);
     this.index = index;
@@ -215,13 +217,13 @@ export class Document {
     return Math.min(this.tail.counts.get(source) ?? 0, this.cutOf(source) ?? Infinity);
   }
 
-  /** Of a source that was evicted; `undefined`: it was not, or that is not agreed. */
+  /** `undefined`: the source is not evicted, or its cut is not agreed yet. */
   cutOf(source: Source): number | undefined {
     if (this.isLoaded) return this.replica.cutOf(source);
     return this.store.head?.cuts.find(([evicted]) => evicted === source)?.[1];
   }
 
-  /** Durable transactions of a source behind its first `count`, as `DocumentExchange.after` says. */
+  /** See `DocumentExchange.after`. */
   async after(source: Source, count: number, maxBytes: number): Promise<WireTransaction[]> {
     if (this.damage !== undefined) throw this.damage;
     const last = this.countOf(source);
@@ -250,14 +252,14 @@ export class Document {
     return { transactions: counted.map(wireOf), cursor: cursor + found.length };
   }
 
-  /** What a peer begins with that needs more than history still has; `undefined`: history has all. */
+  /** The base for a new peer, if history was trimmed; otherwise `undefined`. */
   async givenUpBase(): Promise<string | undefined> {
     if (this.damage !== undefined || this.store.history.first === 1) return undefined;
     const { base } = await this.#guard(this.store.readBase());
     return base === undefined ? undefined : JSON.stringify(base);
   }
 
-  /** Begins with the base of a peer, on disk; the slot is to be opened anew. */
+  /** Writes a peer's base as the first checkpoint. The document must then be opened anew. */
   install(base: ReplicaBase): Promise<void> {
     // The base does not cover records that still join the open entry.
     const index = Math.min(this.index, this.#host.journal.next - 1);
@@ -278,7 +280,7 @@ export class Document {
     return this.tail.firstIndex ?? this.index;
   }
 
-  /** Puts what is durable into files. Resolves with whether it is all there; false when the disk refuses, and then everything is as it was. */
+  /** Moves the tail into files. Resolves false if that fails; then nothing is lost. */
   async checkpoint(): Promise<boolean> {
     this.#checkpointing ??= this.#checkpoint().finally(() => {
       this.#checkpointing = undefined;
@@ -301,14 +303,14 @@ export class Document {
     }
   }
 
-  /** What the journal has of a damaged document goes into a file of its own: the log must not grow for ever, and nothing may be lost. */
+  /** Saves a damaged document's tail in a separate file, so that the log can be trimmed. */
   async #rescue(): Promise<void> {
     const all = [...this.tail.transactions, ...this.#orphans];
     if (all.length > 0) await this.store.rescue(all);
     this.#rescued = true;
   }
 
-  /** Runs what reads this document's files; damage is for good. */
+  /** Awaits a read of the files, and records any damage. */
   async #guard<T>(work: Promise<T>): Promise<T> {
     try {
       return await work;
@@ -413,7 +415,7 @@ export class Document {
     }
   }
 
-  /** Gives a replica what history has from a record on, and notes where those stand that the base does not cover. */
+  /** Feeds history to a replica from record `from` on, and notes the records beyond the base. */
   async #restore(replica: Replica, from: number, base: ReplicaBase | undefined): Promise<void> {
     const covered = new Map(base?.sources.map((each) => [each.source, each]));
     let number = from - 1;
@@ -432,7 +434,7 @@ export class Document {
 
   // Requests and turns of a loaded document
 
-  /** Applies a patch here and writes it down. Throws as `Replica.issue`. Says what was made, if anything, or why nothing was. */
+  /** Applies and journals a local patch. Refuses and throws as `Replica.issue` does. */
   submit(
     operations: readonly Json[],
     options: IssueOptions,
@@ -460,7 +462,7 @@ export class Document {
     return final;
   }
 
-  /** Asks the members to agree on the end of one of them. Resolves with its cut. */
+  /** Starts the eviction of a member. Resolves with its cut. */
   evict(source: Source, signal?: AbortSignal): Promise<number> {
     this.#mustRun();
     const issued = this.replica.evict(source);
@@ -469,21 +471,21 @@ export class Document {
     return this.#cutWaiters.wait(() => this.replica.cutOf(source), signal);
   }
 
-  /** A Truba node takes part from now on. The replica that takes the place of one that is folded anew is told of all of them. */
+  /** Adds a member. During a rebuild, the new replica gets all known nodes from the host. */
   join(source: Source): void {
     if (this.#failed !== undefined || this.#rebuilding !== undefined) return;
     this.replica.join(source);
     this.unsettle();
   }
 
-  /** From a peer: part of the merge of the next turn. */
+  /** Queues a peer's transactions for the next turn's merge. */
   arrive(transactions: readonly WireTransaction[], from: Sender): Promise<ReceivedSummary> {
     if (this.#failed !== undefined) return Promise.reject(this.#failed);
     this.#host.changed(this);
     return this.#arrivals.add(transactions, from);
   }
 
-  /** Makes the replica again from history. Rejects with TrubaError DOCUMENTDAMAGED if that cannot be read. */
+  /** Rebuilds the replica from history. Rejects with TrubaError DOCUMENTDAMAGED. */
   async foldAnew(): Promise<void> {
     if (this.#rebuilding === undefined) this.#rebuild();
     await this.#rebuilding;
@@ -496,14 +498,14 @@ export class Document {
     this.#host.changed(this);
   }
 
-  /** What this node may promise of itself now, if nothing of its own is on its way. */
+  /** This node's clock promise. It advances only while nothing is uncommitted. */
   promise(): Stamp | undefined {
     if (!this.isLoaded) return this.#host.ownClock.promise();
     if (this.idle) this.#promiseUpTo(this.#host.ownClock.hybrid.now());
     return this.#promised;
   }
 
-  /** The first half of {@link seal}: what has come is merged and written to the batch. */
+  /** Before {@link seal}: merges the arrivals and journals them. */
   merge(): void {
     if (this.#rebuilding !== undefined || this.#failed !== undefined) return;
     for (let run = this.#arrivals.peek(); run !== undefined; run = this.#arrivals.peek()) {
@@ -524,7 +526,7 @@ export class Document {
     this.#noted(this.replica.settle());
   }
 
-  /** The batch of this turn is closed: what was gathered belongs to it. */
+  /** Assigns the gathered changes and waiters to this turn's batch. */
   seal(): void {
     const need = this.#needAtSeal();
     const promise =
@@ -563,7 +565,7 @@ export class Document {
 
   #mustRun(): void {
     if (this.#failed !== undefined) throw this.#failed;
-    // One that was folded anew just now may know already that this node was evicted.
+    // A replica that was just rebuilt may know already that this node was evicted.
     if (this.replica.isEvicted && this.#rebuilding === undefined) this.#comeBack();
     if (this.#rebuilding === undefined) return;
     throw new TrubaError("OVERLOADED", `document ${this.name} is being folded anew`, {
@@ -584,7 +586,7 @@ export class Document {
     this.#host.changed(this);
   }
 
-  /** What becomes final with this batch is written in it: nobody is told before that is durable. */
+  /** Journals the new frontier in this batch. Finality is announced only after the commit. */
   #prepareFrontier(promise: Stamp): Stamp | undefined {
     if (this.#rebuilding !== undefined) return undefined;
     const frontier = this.replica.prepareFrontier(
@@ -615,7 +617,7 @@ export class Document {
 
   #noted(change: FoldChange): void {
     this.#host.counters.changed(change);
-    // Whoever comes to watch gets a snapshot first.
+    // A later watcher starts with a snapshot.
     if (this.watchers.count > 0) this.#progress.change.add(change);
     else this.#progress.change.any ||= change.verdicts.length > 0;
     this.#host.changed(this);
@@ -625,7 +627,7 @@ export class Document {
   #committed({ change, version, waiters, promise, frontier }: Sealed): void {
     if (frontier !== undefined) this.replica.commitFrontier(frontier);
     if (promise !== undefined) this.#promiseUpTo(promise);
-    // What comes with later batches must not be told before them.
+    // Verdicts of later batches must not be announced ahead of those batches.
     if (this.tentative && this.#progress.idle && this.#rebuilding === undefined) {
       this.#unsettled = false;
       const settled = this.replica.settle();
@@ -638,7 +640,7 @@ export class Document {
     for (const { done } of waiters) done(version);
   }
 
-  /** As far as the journal lets it be said. */
+  /** Raises this node's promise, as far as the ceiling allows. */
   #promiseUpTo(stamp: Stamp): void {
     const most = this.#host.ownClock.promise(stamp);
     if (most === undefined) return;
@@ -648,7 +650,7 @@ export class Document {
     this.#unsettled = true;
   }
 
-  /** This node was evicted under its name while it could not be reached: it goes on under another, and says again what the others refuse. */
+  /** After its own eviction, this node takes a new name and reissues its patches above the cut. */
   #comeBack(): void {
     const { logger, random } = this.#host;
     const old = this.replica.source;

@@ -1,5 +1,10 @@
 /**
- * The documents of a node: what surfaces ask of them (`DocumentService`), what links to other nodes do with them (`DocumentExchange`), and the guest that the node's turns serve.
+ * The document registry of a node. It serves surfaces (`DocumentService`), links to other nodes
+ * (`DocumentExchange`) and the node's turns. It is the first of three layers:
+ *
+ *     Documents   all documents, their shared journal, and the turn
+ *     Document    one document, loaded or not; its files are in storage/
+ *     Replica     the order and its fold, without I/O; in order/
  */
 import { type Clock, type Timer, nextTurn } from "../base/clock.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
@@ -81,9 +86,9 @@ export class Documents implements DocumentService, DocumentExchange {
   readonly #reports: MemberReports;
   readonly #registry = new Map<string, Document>();
   #source: Source;
-  /** With something for the next batch. */
+  /** Documents with changes or waiters for the next batch. */
   #changed = new Set<Document>();
-  /** With something that is sealed and not durable. */
+  /** Documents with a sealed batch that is not committed. */
   readonly #sealed = new Set<Document>();
   readonly #durableListeners = new Set<(name: string) => void>();
   #watchers = 0;
@@ -92,7 +97,7 @@ export class Documents implements DocumentService, DocumentExchange {
   #failed: Error | undefined;
   #idleTimer: Timer | undefined;
   #checkpointing: Promise<boolean> | undefined;
-  /** Entry of the journal in which the last checkpoint said again what concerns the whole node; 0: it holds nothing. */
+  /** The last journal entry written by `#restate`; 0: none yet. */
   #restated = 0;
   #links: () => readonly LinkStatus[] = () => [];
   readonly #isLinked = (source: Source): boolean =>
@@ -121,7 +126,10 @@ export class Documents implements DocumentService, DocumentExchange {
     };
   }
 
-  /** Recovers all documents. Throws TrubaError DATADAMAGED or DATAVERSION when the journal cannot be read; a document whose own files are damaged answers so when it is used. */
+  /**
+   * Recovers all documents. Throws TrubaError DATADAMAGED or DATAVERSION if the journal cannot be
+   * read. A document with damaged files reports that on use.
+   */
   static async open(parts: DocumentsParts): Promise<Documents> {
     const documents = new Documents(parts);
     const { source, ceiling, known } = await recoverDocuments({
@@ -155,24 +163,24 @@ export class Documents implements DocumentService, DocumentExchange {
     return this.#changed.size > 0 || this.#journal.gathered || this.#own.due;
   }
 
-  /** Stages what has gathered, while the log is not busy. */
+  /** Merges arrivals and stages one batch for all documents. Called while the log is not busy. */
   seal(): void {
     const documents = this.#changed;
     this.#changed = new Set();
     for (const document of documents) document.merge();
-    // What is written now is final only when more may be promised.
+    // New transactions become final only if the ceiling lets this node promise past them.
     if (documents.size > 0) this.#own.requestCeiling();
     this.#own.beforeSeal();
     for (const document of documents) {
       document.seal();
       this.#sealed.add(document);
-      // What merging has said of it is in this batch.
+      // The merge marked it as changed again, but this batch has those changes.
       this.#changed.delete(document);
     }
     this.#journal.seal();
   }
 
-  /** Shows and answers what has become durable. */
+  /** Publishes the committed batches and answers their waiters. Called in every turn. */
   confirm(): void {
     const { durable } = this.#journal;
     if (durable === this.#committed && this.#sealed.size === 0) return;
@@ -193,7 +201,7 @@ export class Documents implements DocumentService, DocumentExchange {
     return this.#changed.size === 0 && this.#sealed.size === 0 && this.#journal.idle;
   }
 
-  /** Nothing can be made durable any more: what is in hand has an unknown outcome. */
+  /** Nothing can be committed any more: pending writes have an unknown outcome. */
   fail(error: Error): void {
     if (this.#failed !== undefined) return;
     this.#failed = error;
@@ -202,12 +210,12 @@ export class Documents implements DocumentService, DocumentExchange {
     for (const document of this.#loadedDocuments()) document.fail(stopped());
   }
 
-  /** What waits for the journal to put it into files waits no more: no turn comes any more. */
+  /** Fails the checkpoints that wait for the journal, because no further turn comes. */
   stopCheckpoints(): void {
     this.#journal.fail(stopped());
   }
 
-  /** Puts what the journal holds into the documents' own files, so that the log can be trimmed. Resolves with whether all of it is. */
+  /** Checkpoints every document, then trims the log. Resolves with whether all succeeded. */
   checkpoint(): Promise<boolean> {
     this.#checkpointing ??= this.#checkpoint().finally(() => {
       this.#checkpointing = undefined;
@@ -355,7 +363,7 @@ export class Documents implements DocumentService, DocumentExchange {
 
   heard(name: string, clocks: PeerClocks): void {
     this.#reports.heard(name, clocks);
-    // One that is not in memory has nothing that could become final; when it comes it is told.
+    // An unloaded document has nothing tentative. It gets the clocks when it is loaded.
     if (this.#registry.get(name)?.isLoaded !== true) return;
     this.#later(name, (document) => {
       for (const [source, { clock, count }] of clocks)
@@ -438,14 +446,13 @@ export class Documents implements DocumentService, DocumentExchange {
     return true;
   }
 
-  /** Who follows documents. */
   get watchers(): number {
     return this.#watchers;
   }
 
   // The registry
 
-  /** The document of a document, which is made if there is none. Throws TrubaError BADDOCUMENTNAME or OVERLOADED. */
+  /** Finds or registers a document. Throws TrubaError BADDOCUMENTNAME or OVERLOADED. */
   #obtain(name: string): Document {
     const document = this.#registry.get(name);
     if (document !== undefined) return document;
@@ -475,7 +482,7 @@ export class Documents implements DocumentService, DocumentExchange {
     if (this.#failed !== undefined) throw stopped();
   }
 
-  /** Throws what stands against anything being written now. */
+  /** Throws unless the node takes writes now. */
   #mustTake(): void {
     if (this.#failed !== undefined) throw stopped();
     if (this.refusal !== undefined) throw this.refusal;
@@ -507,7 +514,7 @@ export class Documents implements DocumentService, DocumentExchange {
     return document;
   }
 
-  /** What links tell of a document has no answer: it is done when the document is in memory, or not at all when its files are damaged. */
+  /** Acts on a link's news once the document is loaded. A damaged document ignores it. */
   #later(name: string, act: (document: Document) => void): void {
     if (this.refusal !== undefined) return;
     const work = async (): Promise<void> => {
@@ -541,7 +548,7 @@ export class Documents implements DocumentService, DocumentExchange {
     this.#reports.remind(replica);
   }
 
-  /** Of what the journal has of a document something may not be final yet, or above a cut: that is known only of a document in memory. */
+  /** A tail may hold transactions that are tentative or above a cut. Only a replica can tell. */
   async #loadTails(): Promise<void> {
     for (const document of this.#registry.values()) {
       if (document.tail.length === 0 || document.damage !== undefined) continue;
@@ -550,7 +557,7 @@ export class Documents implements DocumentService, DocumentExchange {
       try {
         await document.use();
       } catch (error) {
-        // Who uses it is told.
+        // The next request for it gets the error.
         this.#parts.logger.warn(
           { document: document.name, error: errorText(error) },
           "a document cannot be loaded",
@@ -590,7 +597,7 @@ export class Documents implements DocumentService, DocumentExchange {
 
   async #checkpoint(): Promise<boolean> {
     const journal = this.#journal;
-    // Where nothing has changed nothing is written: that alone would be a turn, which asks for the next round.
+    // Write nothing if nothing changed: the write would cause a turn, and so another round.
     const unchanged = journal.durable === this.#restated && !journal.gathered;
     if (unchanged && [...this.#registry.values()].every((document) => document.isCheckpointed))
       return true;
@@ -613,7 +620,7 @@ export class Documents implements DocumentService, DocumentExchange {
     return all;
   }
 
-  /** What concerns the whole node, and which files must be there, is said again in entries that stay. Answers the last of these. */
+  /** Repeats node-wide records and checkpoint numbers ahead of a trim. Returns the last index. */
   #restate(): number {
     this.#own.beforeSeal(true);
     this.#known.restate();

@@ -1,7 +1,8 @@
 /**
- * The documents of a node, as the links to other nodes see them: what there is to be sent, and where what comes is put.
+ * A node's documents as its links see them.
  *
- * All of it is durable before a link gets it: a transaction that a peer has seen is never lost, and its Id never used again (P1, P7).
+ * Links get durable transactions only. So a transaction that a peer has seen is never lost, and its
+ * Id is never reused (P1, P7).
  */
 import type { LinkStatus, Source, Stamp, VectorClock } from "./vocabulary.ts";
 
@@ -13,7 +14,7 @@ export interface WireTransaction {
   readonly payload: string;
 }
 
-/** From whom transactions come; `source` is unknown of a plain peer. */
+/** The peer that sent transactions. The `source` of a plain peer is unknown. */
 export interface Sender {
   readonly source: Source | null;
   readonly kind: "truba" | "plain";
@@ -30,7 +31,7 @@ export interface ReceivedSummary {
   /** New and durable. */
   readonly accepted: number;
   readonly duplicates: number;
-  /** To be asked for; what came behind them is held back, as far as limits allow. */
+  /** Gaps to request. Later transactions are buffered, up to a limit. */
   readonly missing: readonly Gap[];
   /** Another payload stands under this Id already: refused. */
   readonly forged: readonly { readonly source: Source; readonly id: number }[];
@@ -40,7 +41,7 @@ export interface ReceivedSummary {
   readonly malformed: number;
 }
 
-/** What a source says of itself: nothing of it comes at or before `clock` beyond its first `count` transactions. */
+/** A source's promise: beyond its first `count` transactions, all stamps are after `clock`. */
 export interface ClockOf {
   readonly clock: Stamp;
   readonly count: number;
@@ -48,10 +49,10 @@ export interface ClockOf {
 
 export type PeerClocks = ReadonlyMap<Source, ClockOf>;
 
-/** What stays in memory of every document, loaded or not; all of it durable. */
+/** The committed summary of a document, loaded or not. */
 export interface Head {
   readonly vclock: VectorClock;
-  /** SHA-256 of the canonical text, worked out when it is asked for: of a large document that takes long. `undefined`: not now. */
+  /** SHA-256 of the canonical text, computed on access. `undefined`: not available now. */
   readonly hash: string | undefined;
   readonly frontier: Stamp | null;
   /** As last heard, this node's own promise among them. */
@@ -76,50 +77,53 @@ export interface DocumentExchange {
   names(): Iterable<string>;
   /** `undefined`: nothing is known of such a document. */
   head(name: string): Head | undefined;
-  /** Durable transactions of one source behind its first `count`: as many as `maxBytes` of payloads allow, and at least one if there is one. */
+  /** A source's transactions after its first `count`: up to `maxBytes`, but at least one. */
   after(
     name: string,
     source: Source,
     count: number,
     maxBytes: number,
   ): Promise<readonly WireTransaction[]>;
-  /** Durable transactions in the order in which this node took them; `cursor` 0 is the beginning, the answer's goes on from there. */
+  /** Transactions in arrival order. Start with `cursor` 0, and continue with the result's. */
   sequence(
     name: string,
     cursor: number,
     maxBytes: number,
   ): Promise<{ readonly transactions: readonly WireTransaction[]; readonly cursor: number }>;
-  /** From a peer, in any order. Resolves when what was new is durable. What comes within one turn is one merge. */
+  /** Takes transactions in any order, one merge per turn. Resolves when they are durable. */
   receive(
     name: string,
     transactions: readonly WireTransaction[],
     from: Sender,
   ): Promise<ReceivedSummary>;
-  /** What members have said of their clocks, themselves or through others. */
+  /** Takes members' clock promises, direct or relayed. */
   heard(name: string, clocks: PeerClocks): void;
   /** The Truba nodes that this one knows, but itself. */
   readonly knownNodes: ReadonlySet<Source>;
-  /** Truba nodes take part in all documents from now on: until their clocks are heard, nothing becomes final. Durable. Says whether one is new. */
+  /**
+   * Makes Truba nodes members of all documents, durably. Finality then waits for their clocks.
+   * Returns whether any is new.
+   */
   knows(sources: readonly Source[]): boolean;
   /** A peer is linked with these now: they are up. */
   reached(sources: readonly Source[]): void;
-  /** In this document somebody takes part under this name. */
+  /** Adds a member to one document. */
   met(name: string, source: Source): void;
-  /** So many configured peers have not yet said who they are; while there are any, nothing becomes final. */
+  /** Sets the number of unidentified configured peers. Nothing becomes final until it is 0. */
   expect(peers: number): void;
-  /** What this node promises of itself: durable, so that it holds after a crash. `undefined` until the first promise is durable. */
+  /** This node's promise, which holds after a crash. `undefined` until the first is durable. */
   clockFor(name: string): (ClockOf & { readonly source: Source }) | undefined;
   /**
-   * What a member holds, by its own words: for status, agreement and the alarm on divergence. Returns of whom it is news that they hold the same as this node, for those who
-   * can hear it only from here.
+   * Takes a member's report, for status and the divergence alarm. Returns the members newly known
+   * to match this node, to be relayed to peers without a link to them.
    */
   memberSaid(name: string, source: Source, said: SaidOf): readonly Source[];
   /** Told of a document of which there is something new to send. Returns how to stop it. */
   onDurable(listener: (name: string) => void): () => void;
   /** Where `links()` of the service comes from. */
   setLinks(links: () => readonly LinkStatus[]): void;
-  /** The base of a document whose history was given up, for a peer that needs what is below it; `undefined`: all history is here. */
+  /** The base that replaces trimmed history for a new peer; `undefined`: history is complete. */
   base(name: string): Promise<string | undefined>;
-  /** Takes a base in place of history that no peer has any more. Only for a document of which nothing is held. */
+  /** Installs a peer's base in place of trimmed history. Only an empty document takes it. */
   installBase(name: string, base: string, from: Sender): Promise<boolean>;
 }

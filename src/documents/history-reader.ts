@@ -1,7 +1,6 @@
 /**
- * The past of a document: pages of its history, and the document as it was. What is settled is read from its files, the rest from memory.
- *
- * Long work goes in slices, so that others are served in between; memory holds one document and one piece of a file.
+ * Reads a document's history and earlier states: the settled part from files, the rest from memory.
+ * Long work yields in slices, and holds one document and a few pieces of files at a time.
  */
 import { assert } from "../base/assert.ts";
 import { type Clock, nextTurn } from "../base/clock.ts";
@@ -94,7 +93,7 @@ export class HistoryReader {
         transactions = placed.position;
         counts.set(placed.source, (counts.get(placed.source) ?? 0) + 1);
         if (placed.verdict.kind === "rejected") rejected++;
-        // What was rejected changed nothing, and what was not does the same again.
+        // An accepted patch has the same effect again at the same place.
         else if (placed.kind === "patch")
           tree.apply(decodePatch(placed.operations), undefined, options);
         if (this.#clock.monotonicMs() - sliceMs < limits.applyTurnMaxMs) continue;
@@ -140,7 +139,7 @@ export class HistoryReader {
       } catch (error) {
         if (!(error instanceof TrubaError) || error.code !== "DOCUMENTDAMAGED" || refolded)
           throw this.#document.readFailed(error);
-        // Where history was given up that cannot be: what these files told is lost, and the document itself is whole.
+        // Trimmed history cannot restore the order. The document itself is intact.
         if (this.#document.store.history.first > 1) throw error;
         // The order can be made again from history. If history is damaged, too, this says so.
         refolded = true;

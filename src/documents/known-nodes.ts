@@ -1,7 +1,9 @@
 /**
- * The Truba nodes that this one has met or heard of: members of every document, also of those that they have not written yet, so that nothing is called final that one of them may still come before.
+ * The Truba nodes that this node has met or heard of. They are members of every document, written
+ * by them or not, so that finality waits for them.
  *
- * Whoever is told a clock is told before, on the same link, whom its teller knows (`links/truba-link.ts`). So a node that has been met by one is counted by all before clocks from after that meeting are.
+ * A link sends the known nodes before any clock (`links/truba-link.ts`). If A has met C, then B
+ * counts C before it counts a clock of A from after that meeting.
  */
 import { limits } from "../base/limits.ts";
 import type { Journal } from "./storage/journal.ts";
@@ -10,7 +12,7 @@ import type { Source } from "./vocabulary.ts";
 export class KnownNodes {
   readonly #journal: Journal;
   readonly #sources = new Set<Source>();
-  /** Who is evicted from which document, as far as that was seen. */
+  /** The evictions seen so far, by document. */
   readonly #evicted = new Map<string, Set<Source>>();
 
   constructor(journal: Journal) {
@@ -25,7 +27,7 @@ export class KnownNodes {
     return this.#sources;
   }
 
-  /** Answers those that are new. They are durable with the next batch. */
+  /** Returns the new sources. They are durable with the next batch. */
   add(sources: readonly Source[]): readonly Source[] {
     const fresh = [...new Set(sources)].filter((source) => !this.#sources.has(source));
     const room = limits.documentNodesMaxCount - this.#sources.size;
@@ -35,14 +37,14 @@ export class KnownNodes {
     return added;
   }
 
-  /** The document was read: what happened before is over. */
+  /** Evictions found by the first load of a document count as seen. */
   loaded(document: string, evicted: readonly Source[]): void {
     if (!this.#evicted.has(document)) this.#evicted.set(document, new Set(evicted));
   }
 
   /**
-   * These are evicted from the document. Whoever is new among them and cannot be reached is not waited for in other documents that it has not written. Once only: who is
-   * heard of after that lives, and would be forgotten and heard of for ever.
+   * Forgets newly evicted nodes that have no link, so other documents need not wait for them. Each
+   * eviction counts once: a node that is heard of afterwards is alive.
    */
   evictedFrom(
     document: string,

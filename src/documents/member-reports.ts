@@ -1,6 +1,6 @@
 /**
- * How members of documents stand: what they have said of their clocks and of what they hold, and whether all hold the same. Equal vector clocks do not prove equal documents, so hashes are
- * compared wherever the clocks are equal; a difference is a bug or bad memory, and raises an alarm (P6).
+ * Members' reports of their clocks and transactions, and whether all agree. Hashes are compared
+ * whenever vector clocks are equal. A difference is a bug or bad memory, and raises an alarm (P6).
  */
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
@@ -13,7 +13,7 @@ import { compareStamps } from "./order/stamp.ts";
 import { countIn } from "./vector-clock.ts";
 import type { Agreement, DocumentStatus, MemberStatus, Source, VectorClock } from "./vocabulary.ts";
 
-/** A hash is not made again before so many times what it took have passed: of a large document that changes all the time it would take all the time. */
+/** After hashing, rest this many times as long. A large, busy document would take all the time. */
 const hashRest = 20;
 
 interface Said {
@@ -24,7 +24,7 @@ interface Said {
 interface Reports {
   readonly clocks: Map<Source, ClockOf>;
   readonly said: Map<Source, Said>;
-  /** What members hold by the word of others: of those that are not linked with this node. */
+  /** Relayed vector clocks of members without a link to this node. */
   readonly passedOn: Map<Source, VectorClock>;
   readonly heardMs: Map<Source, number>;
   readonly diverged: Set<Source>;
@@ -70,7 +70,7 @@ export class MemberReports {
     }
   }
 
-  /** Tells a replica what was heard while the document was not in memory. */
+  /** Gives a new replica the reports from before it was loaded. */
   remind(replica: Replica): void {
     const reports = this.#documents.get(replica.name);
     if (reports === undefined) return;
@@ -91,7 +91,7 @@ export class MemberReports {
     reports.heardMs.set(source, nowMs);
     for (const other of alike) {
       const held = heldBy(reports, other);
-      // What somebody holds only grows, so an old word is known by that.
+      // Vector clocks only grow, which exposes a stale report.
       if (other === document.source || (held !== undefined && isWithin(vclock, held))) continue;
       reports.passedOn.set(other, vclock);
       if (this.reached.has(other)) reports.heardMs.set(other, nowMs);
@@ -187,7 +187,7 @@ export class MemberReports {
     let isBehind = false;
     let isSilent = replica.expected > 0;
     for (const source of reports.said.keys()) {
-      // The last word of one that is gone stays old for ever.
+      // An evicted member's last report stays stale for ever.
       if (document.cutOf(source) !== undefined) continue;
       if (reports.diverged.has(source)) return "DIVERGED";
       if (!isSame(heldBy(reports, source) ?? {}, ours)) isBehind = true;
@@ -196,9 +196,9 @@ export class MemberReports {
       if (kind !== "truba" || reports.said.has(source)) continue;
       const clockMs = reports.clocks.get(source)?.clock.ms ?? 0;
       const isLinked = this.#isLinked(source);
-      // Who is linked and says nothing of a document holds nothing of it.
+      // A linked member that never mentions a document holds nothing of it.
       const held = reports.passedOn.get(source) ?? (isLinked ? {} : undefined);
-      // Others pass on what they heard of it, which may be long ago.
+      // A relayed report may be old.
       const isHeard = isLinked || this.reached.has(source) || clockMs >= this.#startedMs;
       if (!isHeard || held === undefined) isSilent = true;
       else if (!isSame(held, ours)) isBehind = true;
@@ -207,7 +207,7 @@ export class MemberReports {
     return isSilent ? "not heard" : "converged";
   }
 
-  /** Of what is durable; `undefined`: it would cost too much now, or something is on its way. */
+  /** The committed hash; `undefined` while changes are pending or hashing rests. */
   #hashOf(document: Document, reports: Reports): string | undefined {
     const { store, tail } = document;
     if (!document.isLoaded) {
@@ -245,7 +245,7 @@ export class MemberReports {
   }
 }
 
-/** What a member holds, by the latest word; `undefined`: nobody has said. */
+/** A member's vector clock by the latest report, if there is one. */
 function heldBy({ said, passedOn }: Reports, source: Source): VectorClock | undefined {
   return passedOn.get(source) ?? said.get(source)?.vclock;
 }

@@ -1,6 +1,7 @@
 /**
- * What this node promises with its clock: "I issue nothing at or before this". A promise must hold after a crash, so it never goes beyond a ceiling that the journal holds, and a start begins
- * at the ceiling. The ceiling is raised some seconds at a time, when somebody asks for a promise near it.
+ * This node's promise: "I issue nothing at or before this stamp". It must hold after a crash, so it
+ * never passes a ceiling in the journal, and a restart begins at that ceiling. The ceiling rises
+ * some seconds at a time, when a promise comes near it.
  */
 import type { Clock } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
@@ -55,7 +56,7 @@ export class OwnClock {
     return this.hybrid.now().ms + limits.documentClockReserveMs / 2 > this.#ceiling.ms;
   }
 
-  /** Before a batch is sealed. `anew`: said again, because the entry that said it is to be trimmed. */
+  /** Journals a higher ceiling if due. `anew`: repeats the present ceiling ahead of a trim. */
   beforeSeal(anew = false): void {
     if (!anew && !this.due) return;
     this.#wanted = false;

@@ -1,4 +1,4 @@
-/** Names of sources: which there may be. The same for what users choose, what links bring and what transactions say. */
+/** Valid source names. The same rule holds for users, links and metadata. */
 import { limits } from "../base/limits.ts";
 import { type Random, randomHex } from "../base/random.ts";
 import type { Source } from "./vocabulary.ts";
@@ -23,7 +23,7 @@ function isUnusual(value: string): boolean {
   );
 }
 
-/** A name that nobody had, from one that must not be used any more. */
+/** An unused name to replace `old`, such as `a~5f3c9e01` for `a`. */
 export function freshSource(random: Random, old: Source): Source {
   const stem = old.replace(/~[0-9a-f]{8}$/, "");
   return `${stem}~${randomHex(random, 4)}`;

@@ -1,4 +1,4 @@
-/** Vector clocks, whose sources may have any name: also one that objects inherit. */
+/** Vector clocks. A source may have any name, even `constructor`. */
 import type { Source, VectorClock } from "./vocabulary.ts";
 
 /** How many transactions of the source the clock has; 0 where there is none. */

@@ -1,6 +1,6 @@
 /**
- * Power loss at any operation of the disk: one story with several documents, transactions of this node and of a peer, checkpoints and rotation of the log, cut off at every so-many-th
- * operation, and everything compared after the next start. `TRUBA_TEST_WHOLE=1` cuts it off at every one.
+ * One story with several documents, a peer, checkpoints and log rotation, cut off by power loss at
+ * sampled disk operations. `TRUBA_TEST_WHOLE=1` tries every operation.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -19,13 +19,13 @@ import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
 import { SimulatedNetwork } from "../../simulator/simulated-network.ts";
 
 const names = ["one", "two", "default"];
-/** Of the disk's operations of the story this many are left out between two that are tried. */
+/** The step between the disk operations that are tried. */
 const stride = process.env["TRUBA_TEST_WHOLE"] === "1" ? 1 : 7;
 
 class CrashWorld {
   readonly clock = new SimulatedClock();
   readonly files = new SimulatedFileSystem({ clock: this.clock, directories: ["/srv"] });
-  /** What peers may have seen, by document, source and Id: it can never be another. */
+  /** Payloads that peers may have seen, by document, source and Id. They must never change. */
   readonly seen = new Map<string, string>();
   /** Acknowledged, by document and source: the highest Id. */
   readonly acknowledged = new Map<string, number>();
@@ -50,7 +50,7 @@ class CrashWorld {
     });
   }
 
-  /** What the peer `b` writes next of a document. */
+  /** The next transaction of the peer `b`. */
   written(name: string, n: number): WireTransaction {
     let peer = this.#peers.get(name);
     if (peer === undefined) {
@@ -90,7 +90,7 @@ class CrashWorld {
     await Promise.all(rounds);
   }
 
-  /** Notes what links have got. */
+  /** Notes the transactions that links can read. */
   async #look(node: Node, name: string): Promise<void> {
     for (const source of ["a", "b"]) {
       for (const { id, payload } of await allOf(node, name, source))
@@ -156,7 +156,7 @@ async function allOf(node: Node, name: string, source: string): Promise<WireTran
   }
 }
 
-/** The story is cut off at an operation of the disk: by a power loss, or by a kill, with the power loss after the next process's first checkpoints. */
+/** Cuts the story off by power loss, or by a kill with power loss after the next checkpoints. */
 async function crashAt(
   point: number,
   choose: CrashChooser,

@@ -1,4 +1,4 @@
-/** Eviction over whole nodes: the cut, the member that comes back, what is said of it afterwards. */
+/** Eviction over whole nodes: the cut, the returning member, and its status afterwards. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";

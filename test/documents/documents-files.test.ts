@@ -1,4 +1,4 @@
-/** History files and checkpoints of documents: what is written, what a start finds, what leaves memory and the log. */
+/** History files and checkpoints: writing, recovery, and trimming of memory and log. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";

@@ -1,4 +1,4 @@
-/** The past of a document: history page by page, the document as it was, folding anew what came too late. */
+/** A document's past: pages of history, earlier states, and refolding after late arrivals. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SystemClock } from "../../src/base/system-clock.ts";
@@ -37,7 +37,7 @@ class Elsewhere {
   }
 }
 
-/** What is written from now on has a later stamp. */
+/** Later writes get a later stamp. */
 function nextMillisecond(): Promise<void> {
   return new Promise((resolve) => {
     setTimeout(resolve, 3);
@@ -53,7 +53,7 @@ suite("history of a document", () => {
       await documents.patch("notes", add(`/k${n}`, n));
       if (n === 14) await node.checkpoint();
       if (n % 10 !== 0) continue;
-      // What this test wants there was written over here meanwhile.
+      // The tested value was overwritten here meanwhile.
       other.issue([{ op: "add", path: "/c", value: n }]);
       await documents.receive("notes", other.sent.splice(0), { source: "b", kind: "truba" });
       await documents.patch("notes", add("/c", "mine"));
@@ -138,7 +138,7 @@ suite("what comes from before all that can be undone", () => {
     for (let n = 0; n < 20; n++) await documents.patch("notes", add(`/k${n}`, n));
     const follower = new Follower();
     documents.watch("notes", follower);
-    // Alone, all is final: nobody was known who could still write before it.
+    // Alone, all is final: no other writer was known.
     assert.equal((await documents.read("notes")).final, 20);
     await node.checkpoint();
     await documents.patch("notes", add("/k20", 20));

@@ -1,4 +1,4 @@
-/** What documents do when something is wrong or short: full disks, stopping nodes, lost journals, damaged heads, little memory. */
+/** Documents under faults: full disks, stops, lost journals, damaged heads, little memory. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
@@ -75,7 +75,7 @@ suite("documents when the node refuses", () => {
   });
 });
 
-/** Changes a byte of what stands in the log: an acknowledged transaction. */
+/** Changes a byte of an acknowledged transaction in the log. */
 function damageJournal(files: MemoryFileSystem, text: string): void {
   const path = "data/wal";
   const [segment] = files.listSync(path).filter((name) => name.endsWith(".wal"));

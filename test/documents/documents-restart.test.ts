@@ -1,4 +1,4 @@
-/** What a restart and a minute without use must not change: what was final, the document as it was at a time, what is known of others. */
+/** Finality, earlier states and members' status survive a restart and a minute without use. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
@@ -29,7 +29,7 @@ suite("what was final stays final (D10)", () => {
       await b.stop();
       await a.documents.patch("notes", add("/later", 1));
       if (way === "stopped behind a checkpoint") await a.checkpoint();
-      // What a killed process leaves is what it had synced: nothing is written by an orderly stop that this needs.
+      // A killed process leaves only synced data, so this must not depend on an orderly stop.
       if (way === "killed") a.documents.fail(new Error("killed"));
       await a.stop();
       a = await worlds[0].open();

@@ -1,4 +1,4 @@
-/** History that is given up after some days: when, what is said of it afterwards, and how a peer begins that needs it. */
+/** Retention: when history is trimmed, the answers afterwards, and the start of a new peer. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Environment } from "../../src/base/environment.ts";

@@ -1,4 +1,4 @@
-/** A node whose documents are tested: on a disk in memory unless another is given, with a clock that moves by itself. */
+/** A node for tests of documents: by default on a disk in memory, with the system clock. */
 import assert from "node:assert/strict";
 import type { Clock } from "../../src/base/clock.ts";
 import type { Environment } from "../../src/base/environment.ts";
@@ -50,7 +50,7 @@ export function openWorld(
   };
 }
 
-/** Brings to `to` what it lacks of a document, as a link would, and what is said of clocks. */
+/** Carries missing transactions and clocks to `to`, as a link would. */
 export async function carry(from: Documents, to: Documents, name: string): Promise<void> {
   const head = from.head(name);
   if (head === undefined) return;
@@ -68,7 +68,7 @@ export async function carry(from: Documents, to: Documents, name: string): Promi
   to.memberSaid(name, sender.source, { ...head, hash: head.hash ?? null });
 }
 
-/** A listener that keeps what it is told, and holds the document as a watcher would. */
+/** A listener that records its events and applies them to its copy of the document. */
 export class Follower implements DocumentListener {
   readonly events: DocumentEvent[] = [];
   /** Says so of itself when it is asked. */

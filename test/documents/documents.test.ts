@@ -1,4 +1,4 @@
-/** The documents of one node, end to end on a disk in memory: patches, verdicts, reads, watchers, restarts. */
+/** One node's documents, end to end: patches, verdicts, reads, watchers, restarts. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";

@@ -1,4 +1,4 @@
-/** The base of a document whose history was given up, for a peer that holds nothing of it: sent in pieces, put together, installed. */
+/** Sends and receives, in pieces, the base of a document whose history was trimmed. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { DocumentExchange, Sender } from "../exchange.ts";
@@ -9,7 +9,7 @@ export interface BaseTransferParts {
   send(control: Control): void;
 }
 
-/** What a base may take: the document, and what there is beside it. */
+/** Room for the document and its metadata. */
 const baseMaxBytes = 4 * limits.documentMaxBytes;
 
 export class BaseTransfer {
@@ -37,7 +37,7 @@ export class BaseTransfer {
     }
   }
 
-  /** Resolves with what went wrong, empty: it is installed; `undefined`: more must come first. */
+  /** Resolves with an error text, `""` once installed, or `undefined` while pieces are missing. */
   async receive(
     { document, part, parts, text }: BasePart,
     from: Sender,

@@ -19,7 +19,7 @@ export interface DialedPeerParts {
   readonly host: LinkHost<TrubaLink>;
   readonly dialer: LinkDialer;
   readonly random: Random;
-  /** It is known what it is: a Truba node that may be linked to, a plain peer, or this node itself. */
+  /** The peer is identified: an acceptable Truba node, a plain peer, or this node itself. */
   resolved(): void;
 }
 
@@ -53,7 +53,7 @@ export class DialedPeer {
   /** Why the last link ended, or the last attempt failed. */
   #trouble = "";
   #sinceMs = 0;
-  /** Of links that are over. */
+  /** Totals of closed links. */
   #before: Counts = noCounts;
 
   constructor(parts: DialedPeerParts) {
@@ -96,7 +96,7 @@ export class DialedPeer {
     this.#resolve("truba");
   }
 
-  /** Whether the link is the one that was made to this peer. */
+  /** Whether this is the peer's current link. */
   owns(link: TrubaLink): boolean {
     return this.#state.kind === "truba" && this.#state.link === link;
   }

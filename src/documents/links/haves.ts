@@ -1,6 +1,7 @@
 /**
- * What one peer is told of how documents stand here: of all of them at first, and then, at each heartbeat, of those that are not at rest: something is not final, or was
- * sent and not confirmed, or the peer asks. A heartbeat tells a bounded part, in turn.
+ * The `have` messages to one peer: first for all documents, then at each heartbeat for a bounded
+ * share of the restless documents, in turn. A document is restless while it has tentative or
+ * unconfirmed transactions, or while the peer asks for it.
  */
 import type { DocumentExchange } from "../exchange.ts";
 import type { PeerCursors } from "./peer-cursors.ts";
@@ -10,21 +11,21 @@ export interface HavesParts {
   readonly exchange: DocumentExchange;
   readonly cursors: PeerCursors;
   send(control: Control): void;
-  /** How far others want the question for this document passed on to the peer; 0: they ask nothing. */
+  /** Hops left for other peers' questions about the document; 0: there are none. */
   askedByOthers(document: string): number;
 }
 
 /** Through how many nodes a question goes, at most. */
 const openHops = 8;
 
-/** Of one message, about. */
+/** Approximate size of one message. */
 const messageBytes = 32_768;
-/** Of one heartbeat, about. */
+/** Approximate budget of one heartbeat. */
 const beatBytes = 131_072;
 
 export class Haves {
   readonly #parts: HavesParts;
-  /** To be told at the next heartbeats, the one that is next first. */
+  /** Documents for the next heartbeats, in order. */
   readonly #restless = new Set<string>();
   /** Documents of which the peer wants to hear. */
   readonly #asked = new Map<string, number>();
@@ -67,7 +68,7 @@ export class Haves {
     const documents = [...this.#restless];
     this.#tell(documents, beatBytes, (document, needed) => {
       this.#restless.delete(document);
-      // Behind those that were not told this time.
+      // It goes to the end of the queue.
       if (needed) this.#restless.add(document);
     });
   }
@@ -122,7 +123,7 @@ export class Haves {
   }
 }
 
-/** What is said of a document that there is not, to one who asks. */
+/** The answer about an unknown document. */
 function nothingOf(document: string): DocumentHeld {
   return { document, vclock: {}, clocks: new Map(), hash: null, alike: [], open: 0 };
 }

@@ -1,4 +1,4 @@
-/** What a link needs of the registry that it belongs to. */
+/** The link registry as a link sees it. */
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { DocumentExchange } from "../exchange.ts";
@@ -15,12 +15,12 @@ export interface Ending {
 
 /** Why a link may not be. */
 export interface LinkRefusal extends Ending {
-  /** What the other side is told: a code of RFC 6455 §7.4 and words. */
+  /** Sent to the peer with the reason: a close code of RFC 6455 §7.4. */
   readonly code: number;
   readonly reason: string;
 }
 
-/** `Link` is what the registry holds. */
+/** `Link` is the type of the registered links. */
 export interface LinkHost<Link> {
   readonly exchange: DocumentExchange;
   readonly clock: Clock;
@@ -29,17 +29,17 @@ export interface LinkHost<Link> {
   readonly run: string;
   /** Sources of the Truba nodes that this one has links to. */
   directSources(): readonly Source[];
-  /** The other side has said who it is. `undefined`: the link may be, and is now one of those that are up. */
+  /** Checks a peer's hello. `undefined`: the link is accepted, and up. */
   greeted(link: Link, hello: Hello): LinkRefusal | undefined;
   /** Whether transactions are to be sent on this link: of several to one node, on one. */
   carries(link: Link): boolean;
-  /** Somebody knows these Truba nodes. */
+  /** A peer knows these Truba nodes. */
   heardOf(sources: readonly Source[]): void;
-  /** How far peers of other links want their questions for the document passed on; 0: they ask nothing. */
+  /** Hops left for other links' questions about the document; 0: there are none. */
   askedElsewhere(document: string, except: Link): number;
   /** The peer's question for the document goes to the other links. */
   passOn(document: string, from: Link): void;
-  /** It is news that these hold the same of the document as this node: for peers that are not linked with them. */
+  /** These members now match this node. Peers without a link to them are told. */
   alike(document: string, sources: readonly Source[], from: Link): void;
   /** Told once. */
   ended(link: Link, ending: Ending): void;

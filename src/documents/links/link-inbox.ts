@@ -1,4 +1,4 @@
-/** What comes on one link on its way to the documents: not read faster than it becomes durable, so that a link never holds more than a bounded part of what its peer has. */
+/** A link's incoming transactions. Reading pauses while too many of them are uncommitted. */
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { DocumentExchange, ReceivedSummary, Sender, WireTransaction } from "../exchange.ts";
@@ -8,9 +8,9 @@ import type { PlacedOnWire } from "./wire.ts";
 export interface InboxParts {
   readonly exchange: DocumentExchange;
   readonly link: MessageLink;
-  /** What came is durable, and this is what became of it. */
+  /** The transactions are durable. */
   readonly taken: (document: string, summary: ReceivedSummary) => void;
-  /** What came was not taken. */
+  /** The transactions were refused. */
   readonly refused: (document: string, error: TrubaError) => void;
 }
 
@@ -25,7 +25,7 @@ export class LinkInbox {
     this.#parts = parts;
   }
 
-  /** Whether the link is not read, for what came before. */
+  /** Whether reading is paused for backpressure. */
   get paused(): boolean {
     return this.#paused;
   }
@@ -70,7 +70,7 @@ export class LinkInbox {
   }
 }
 
-/** In words, what became of transactions that a peer should not have sent; `undefined`: nothing of the kind. */
+/** Describes transactions that a peer should not have sent; `undefined`: there are none. */
 export function offence(summary: ReceivedSummary, document: string): string | undefined {
   const { forged, evicted, malformed } = summary;
   const [first] = forged;
@@ -81,7 +81,7 @@ export function offence(summary: ReceivedSummary, document: string): string | un
   return undefined;
 }
 
-/** How long a peer waits before it sends again what was refused for this. */
+/** The peer's delay before it resends after this refusal. */
 export function retryMsOf(error: TrubaError): number {
   return error.retryAfterMs ?? limits.documentRedialMaxMs;
 }

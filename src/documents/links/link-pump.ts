@@ -1,6 +1,6 @@
 /**
- * Sends one Truba peer what it lacks, from cursors into the log: in order for each source, in batches, and never more ahead of the network than a limit. Nothing is queued
- * for the peer: while it does not take what was sent, its cursors wait.
+ * Sends a Truba peer its missing transactions in batches, in order for each source. Nothing is
+ * queued: while the connection's buffer is full, the peer's cursors wait.
  */
 import { TrubaError } from "../../base/errors.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -10,7 +10,7 @@ import type { MessageLink } from "./message-link.ts";
 import type { PeerCursors } from "./peer-cursors.ts";
 import { transactionText } from "./wire.ts";
 
-/** From so many characters on a message is worth compressing: catch-up, not what is live. */
+/** Messages of this length are worth compressing. They occur in catch-up, rarely live. */
 export const compressFromBytes = 4_096;
 
 export interface PumpParts {
@@ -20,7 +20,7 @@ export interface PumpParts {
   readonly cursors: PeerCursors;
   /** Whether anything may be sent now. */
   readonly open: () => boolean;
-  /** What there is of the document could not be read. */
+  /** The document's transactions could not be read. */
   readonly failed: (document: string, error: TrubaError) => void;
 }
 
@@ -34,7 +34,7 @@ export class LinkPump {
   /** Transactions that were sent. */
   sent = 0;
   readonly #parts: PumpParts;
-  /** Documents of which there may be something to send, the one that is next first. */
+  /** Documents that may have something to send, in order. */
   readonly #dirty = new Set<string>();
   /** Documents of which something is left to other links. */
   readonly #left = new Set<string>();
@@ -63,7 +63,7 @@ export class LinkPump {
     if (this.#heldUntilMs.delete(document)) this.changed(document);
   }
 
-  /** A heartbeat has passed: what was left to others or held back is looked at again. */
+  /** At each heartbeat, reconsiders documents that were held back or left to other links. */
   beat(): void {
     const { clock, cursors } = this.#parts;
     for (const document of this.#left) this.#dirty.add(document);
@@ -112,7 +112,7 @@ export class LinkPump {
     return link.bufferedBytes < limits.documentLinkBufferMaxBytes && open();
   }
 
-  /** Of as many documents as it takes to fill a message, or of all that have something. */
+  /** Fills one message from the dirty documents. */
   async #sendBatch(): Promise<void> {
     const batch: Batch = { texts: [], bytes: 0 };
     const { link, open } = this.#parts;
@@ -148,7 +148,7 @@ export class LinkPump {
         if (room <= 0) return false;
         const more = await this.#read(document, source, from, room);
         if (more === undefined) return true;
-        // The head speaks of what is durable; what is not there yet is told of when it is.
+        // Later transactions are announced when they are durable.
         if (more.length === 0) break;
         if (!cursors.sent(document, source, from, more.length, clock.monotonicMs())) return false;
         for (const transaction of more) {

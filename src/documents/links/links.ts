@@ -1,8 +1,9 @@
 /**
- * All links of a node: the peers that it dials, the connections that it accepted, and what they have in common: heartbeats, who carries, who is who.
+ * The link registry of a node: dialed peers, accepted connections, and their shared heartbeat.
  *
- * - A node that turns out to be this one is left alone. Another one with our name, or two with one name, are refused: SOURCECONFLICT.
- * - Of several links to one node each side sends transactions on its oldest. A node that has restarted has no links but those of its new run.
+ * A link to this node itself is closed. A second node with a name in use is refused with
+ * SOURCECONFLICT. Of several links to one node, each side sends transactions on its oldest. A
+ * restarted node's earlier links are closed.
  */
 import type { Clock, Timer } from "../../base/clock.ts";
 import { limits } from "../../base/limits.ts";
@@ -59,7 +60,7 @@ export class Links implements LinkHost<TrubaLink> {
   readonly #cluster: ClusterPeers | undefined;
   readonly #random: Random;
   #peers: readonly DialedPeer[];
-  /** Those of them that the cluster names, by address. */
+  /** The peers that the cluster names, by address. */
   readonly #members = new Map<string, DialedPeer>();
   readonly #unresolved = new Set<DialedPeer>();
   readonly #accepted = new Map<TrubaLink | PlainPublisher, Accepted>();
@@ -128,7 +129,7 @@ export class Links implements LinkHost<TrubaLink> {
     truba.begin();
   }
 
-  /** Takes a connection of somebody who wants to hear of one document, from `since` on. */
+  /** Accepts a listener to one document, from `since` on. */
   acceptPlain(link: MessageLink, document: string, since: VectorClock): void {
     const { exchange } = this;
     const ended = (): void => {
@@ -269,7 +270,7 @@ export class Links implements LinkHost<TrubaLink> {
   #beat(): void {
     this.#beatTimer = this.clock.after(limits.documentHeartbeatMs, () => this.#beat());
     for (const link of this.#up) link.beat();
-    // Those that have not said who they are.
+    // Links that still await a hello.
     for (const link of this.#accepted.keys())
       if (link instanceof TrubaLink && !link.isUp) link.beat();
     for (const peer of this.#peers) peer.beat();

@@ -1,6 +1,6 @@
 /**
- * Connections between nodes that hold documents, as links see them: texts that arrive whole and in order, or not at all. The real ones are WebSockets (RFC 6455),
- * made in `server/websocket`; tests and the simulator bring their own.
+ * Connections as links see them: texts arrive whole and in order, or not at all. Servers use
+ * WebSockets (RFC 6455, `server/websocket`); tests and the simulator bring their own.
  */
 
 /** A peer as the configuration names it. */
@@ -8,13 +8,13 @@ export interface PeerAddress {
   readonly host: string;
   readonly port: number;
   readonly tls: boolean;
-  /** What a plain peer is asked for. A Truba peer brings all documents, whatever stands here. */
+  /** The document to request from a plain peer. A Truba peer always brings all documents. */
   readonly document: string;
   /** As it was written. */
   readonly text: string;
 }
 
-/** What a connection tells its owner. */
+/** A connection's events for its owner. */
 export interface MessageLinkEvents {
   message(text: string): void;
   /** A message came that is not text. */
@@ -28,7 +28,7 @@ export interface MessageLinkEvents {
 export interface MessageLink {
   /** HOST:PORT of the other side, for people. */
   readonly remote: string;
-  /** Of what was sent, what has not left this process. */
+  /** Bytes that were sent but have not left this process. */
   readonly bufferedBytes: number;
   /** On the wire, framing and compression included. */
   readonly bytesSent: number;
@@ -40,19 +40,19 @@ export interface MessageLink {
   /** Stops and restarts `message`, to push back on a peer that sends too fast. */
   pause(): void;
   resume(): void;
-  /** No message is told any more. `closed` comes when the other side has answered, or soon after if it does not. Codes are those of RFC 6455 §7.4. */
+  /** Stops messages. `closed` follows the peer's answer, or a timeout. Codes: RFC 6455 §7.4. */
   close(code: number, reason: string): void;
 }
 
-/** What came of dialing. */
+/** The result of dialing. */
 export interface Dialed {
   readonly link: MessageLink;
-  /** What the other side says to speak to each other: the version of the protocol of Truba nodes; `null`: it is a plain peer. */
+  /** The peer's version of the link protocol; `null`: a plain peer. */
   readonly version: number | null;
 }
 
 export interface LinkDialer {
-  /** `query` is told to the other side; a plain peer passes over it. Rejects with an error whose text is for people; at once when the signal aborts. */
+  /** A plain peer ignores `query`. Rejects with a readable error, at once on abort. */
   dial(peer: PeerAddress, query: ReadonlyMap<string, string>, signal: AbortSignal): Promise<Dialed>;
 }
 

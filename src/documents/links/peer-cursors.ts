@@ -1,11 +1,12 @@
 /**
- * What one peer holds of each document, as far as it is known, and so what it is to be sent next: a count for each source, no queue.
+ * One peer's progress in each document: two counts for each source, and no queue.
  *
- *     said ≤ what the peer holds        it said so
- *     said ≤ sent ≤ what we hold        what is between said and sent is on its way, or was lost by the peer
+ *     said ≤ the peer's count      by its own report
+ *     said ≤ sent ≤ our count      transactions between said and sent are in flight, or lost
  *
- * What was sent and is not confirmed, although the peer tells how it stands, is sent again after a while: after two heartbeats at first, then more and more rarely. A
- * source that the peer has a link to itself is left to that link, unless the peer lags for two heartbeats.
+ * Transactions that the peer's reports leave unconfirmed are resent after two heartbeats, then with
+ * backoff. A source that the peer is linked to is left to that link, unless the peer lags for two
+ * heartbeats.
  */
 import { limits } from "../../base/limits.ts";
 import { countIn } from "../vector-clock.ts";
@@ -16,9 +17,9 @@ interface SourceCursor {
   said: number;
   /** How many it has been sent, or said to hold. */
   sent: number;
-  /** When either went forward, or what was sent was sent again. */
+  /** The time of the last progress or resend. */
   movedMs: number;
-  /** How long what was sent may stay unconfirmed. */
+  /** How long sent transactions may stay unconfirmed. */
   patienceMs: number;
   /** Since when something is left to another link; -1: nothing is. */
   leftSinceMs: number;
@@ -30,7 +31,7 @@ const patienceLastMs = 64 * limits.documentHeartbeatMs;
 /** A source of which there is something to send. */
 export interface Behind {
   readonly source: Source;
-  /** What it is to be sent comes behind the first so many. */
+  /** Sending starts after this many transactions. */
   readonly count: number;
 }
 
@@ -47,7 +48,7 @@ export class PeerCursors {
     return this.#direct.has(source);
   }
 
-  /** The peer has said what it holds. Returns whether something is to be sent again. */
+  /** Takes the peer's vector clock. Returns whether a resend is due. */
   said(document: string, vclock: VectorClock, nowMs: number): boolean {
     const cursors = this.#of(document);
     let again = false;
@@ -57,7 +58,7 @@ export class PeerCursors {
         cursor.said = count;
         cursor.movedMs = nowMs;
         cursor.patienceMs = patienceFirstMs;
-        // It gets on, so what is left to its own link may go on being left.
+        // The peer makes progress, so its direct link gets more time.
         if (cursor.leftSinceMs >= 0) cursor.leftSinceMs = nowMs;
       }
       if (cursor.sent <= cursor.said) {
@@ -87,7 +88,7 @@ export class PeerCursors {
     }
   }
 
-  /** The peer wants to have again what is behind these counts. */
+  /** The peer requests a resend after these counts. */
   wanted(document: string, from: VectorClock): void {
     const cursors = this.#of(document);
     for (const [source, count] of Object.entries(from)) {
@@ -99,12 +100,12 @@ export class PeerCursors {
     }
   }
 
-  /** What was sent of the document was not taken: it begins again where the peer said it was. */
+  /** After a refusal, goes back to the peer's last report. */
   rewind(document: string): void {
     for (const cursor of this.#of(document).values()) cursor.sent = cursor.said;
   }
 
-  /** Of a document of which this node holds `vclock`, the sources that are to be sent; those that are left to other links are told to `left`. */
+  /** The sources to send, given our `vclock`. Calls `left` for each source left to another link. */
   behind(
     document: string,
     vclock: VectorClock,
@@ -136,7 +137,7 @@ export class PeerCursors {
     return behind;
   }
 
-  /** So many more were sent behind the first `from`. Returns false, and nothing changes, if the cursor is no longer there. */
+  /** Advances the cursor by `more`. Returns false, and does nothing, unless it is at `from`. */
   sent(document: string, source: Source, from: number, more: number, nowMs: number): boolean {
     const cursor = this.#of(document).get(source);
     if (cursor === undefined || cursor.sent !== from) return false;
@@ -145,7 +146,7 @@ export class PeerCursors {
     return true;
   }
 
-  /** Whether the peer has been sent what it has not confirmed. */
+  /** Whether sent transactions await the peer's confirmation. */
   unconfirmed(document: string): boolean {
     for (const cursor of this.#of(document).values()) if (cursor.sent > cursor.said) return true;
     return false;

@@ -1,6 +1,6 @@
 /**
- * Brings a plain peer, or whoever connects without a word, the transactions of one document: all of them in the order in which this node took them, then what comes. Three
- * fields, one transaction a message. Nothing that the other side says is believed, and nothing of it is waited for but that it takes what is sent.
+ * Sends one document to a plain peer or listener: all transactions in arrival order, then each new
+ * one. A message is one transaction with three fields. Incoming messages are ignored.
  */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -15,7 +15,7 @@ export interface PlainPublisherParts {
   readonly exchange: DocumentExchange;
   readonly link: MessageLink;
   readonly document: string;
-  /** What the other side has already; of each source the first so many are left out. */
+  /** The peer's vector clock. Transactions within it are skipped. */
   readonly since: VectorClock;
   ended(trouble: string): void;
 }

@@ -1,7 +1,9 @@
 /**
- * Takes what a plain peer sends: its whole log, then what comes. It is read only: nothing is ever sent to it, not even a ping. What is no transaction is counted and passed
- * over, for a peer that knows no better must not be lost for one bad message. What this node refuses, for its disk is full, it cannot ask for again: a plain peer says its log only to who
- * connects. So the link ends, and begins anew.
+ * Reads a plain peer's whole log, then its new transactions. Nothing is sent to it, not even a
+ * ping. Garbage is counted and skipped, so one bad message does not cost the link.
+ *
+ * A plain peer resends only on a new connection. So if this node refuses transactions, for example
+ * on a full disk, the link ends and is dialed again.
  */
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -32,7 +34,7 @@ export class PlainSubscriber implements MessageLinkEvents {
   #gap: Gap | undefined;
   #refusal = "";
   #over = false;
-  /** What came in this turn, and its length. */
+  /** This turn's transactions, and the length of their messages. */
   #gathered: WireTransaction[] = [];
   #gatheredWeight = 0;
 
@@ -60,7 +62,7 @@ export class PlainSubscriber implements MessageLinkEvents {
     return this.#inbox.received;
   }
 
-  /** What is wrong with what it sends. */
+  /** The faults in the peer's messages. */
   get trouble(): string {
     const gap = this.#gap;
     return [
@@ -88,7 +90,7 @@ export class PlainSubscriber implements MessageLinkEvents {
     const { transactions, problem } = decodePlain(text);
     if (problem !== undefined) this.#wrong(problem);
     if (transactions.length === 0) return;
-    // One message, one transaction: those that come together are taken together.
+    // Each message has one transaction, so the messages of a turn are taken together.
     if (this.#gathered.length === 0) this.#parts.clock.soon(() => this.#flush());
     this.#gathered.push(...transactions);
     this.#gatheredWeight += text.length;

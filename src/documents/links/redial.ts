@@ -1,14 +1,17 @@
-/** When a peer is dialed again: "full jitter" (Brooker, Exponential Backoff and Jitter, 2015), so that nodes that lost the same peer do not come back all at once. */
+/**
+ * Redial delays with "full jitter" (Brooker, Exponential Backoff and Jitter, 2015), so that nodes
+ * that lost the same peer do not all return at once.
+ */
 import { limits } from "../../base/limits.ts";
 import { type Random, randomBelow } from "../../base/random.ts";
 
-/** How soon: `late` for a peer that breaks the protocol or may not be linked to, `rarely` for one that turned out to be this node. */
+/** `late`: the peer broke the protocol or was refused. `rarely`: the peer is this node. */
 export type Again = "soon" | "late" | "rarely";
 
-/** A link that lasted so long was healthy: what comes after it begins anew. */
+/** A link that lasts this long resets the backoff. */
 const healthyMs = 10_000;
 
-/** A peer that refuses at once is not dialed in a circle without a pause, whatever the dice say. */
+/** The least delay: it prevents a busy loop against a peer that refuses at once. */
 const leastMs = 20;
 
 export class Redial {

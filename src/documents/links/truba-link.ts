@@ -1,12 +1,12 @@
 /**
  * A link between two Truba nodes: both directions and all documents on one connection.
  *
- *     greeting ── hello of the peer ──► up ──────────────────────────► over
- *                   may it be?           haves of all documents, ready
- *                                        then, for ever: batches of what the peer lacks; haves of what is not at rest; pings
+ *     greeting ── acceptable hello ──► up ──────────────────────────► over
+ *                                      haves of all documents, ready
+ *                                      then: transactions, haves of restless documents, pings
  *
- * Each side says what it has of each document, and sends the other what that one lacks. A peer that breaks the protocol, or of which nothing was heard for ten heartbeats,
- * is closed.
+ * Each side reports its vector clocks and sends the transactions that the other lacks. The link
+ * closes on a protocol error, or after ten heartbeats of silence.
  */
 import { assert } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -44,7 +44,7 @@ export class TrubaLink implements MessageLinkEvents {
   readonly link: MessageLink;
   readonly via: string;
   readonly openedMs: number;
-  /** What is wrong with what the peer sends. */
+  /** The last fault seen on this link. */
   trouble = "";
   roundTripMs: number | null = null;
   /** Their wall clock minus ours. */
@@ -55,7 +55,7 @@ export class TrubaLink implements MessageLinkEvents {
   readonly #pump: LinkPump;
   readonly #haves: Haves;
   readonly #bases: BaseTransfer;
-  /** What the peer said of documents of which nothing has come yet. */
+  /** The peer's reports on documents that are not here yet. */
   readonly #early = new Map<string, DocumentHeld>();
   #state: "greeting" | "up" | "over" = "greeting";
   #hello: Hello | undefined;
@@ -89,7 +89,7 @@ export class TrubaLink implements MessageLinkEvents {
     this.#haves = new Haves({ exchange, cursors: this.#cursors, send, askedByOthers });
   }
 
-  /** Says who we are, which is the first thing that the peer must hear, and takes the connection over: what has come already is told at once. */
+  /** Sends the hello before it binds the connection, which delivers buffered messages at once. */
   begin(): void {
     const { exchange, run } = this.#host;
     this.#send({
@@ -103,12 +103,11 @@ export class TrubaLink implements MessageLinkEvents {
     this.link.bind(this);
   }
 
-  /** The peer has said who it is, and may stay. */
+  /** The peer's hello was accepted. */
   get isUp(): boolean {
     return this.#state === "up";
   }
 
-  /** What the peer said of itself; `undefined`: nothing yet. */
   get hello(): Hello | undefined {
     return this.#hello;
   }
@@ -162,12 +161,12 @@ export class TrubaLink implements MessageLinkEvents {
   /** Whether the peer has a link to the source itself, or is it. */
   readonly isDirect = (source: Source): boolean => this.#cursors.isDirect(source);
 
-  /** Others ask for the document what this peer may know, or there is something to tell it. */
+  /** Queues a `have`, to relay a question or news from another link. */
   passOn(document: string): void {
     this.#haves.restless(document);
   }
 
-  /** This link has become the one that carries. */
+  /** This link now carries the transactions for its node. */
   carry(): void {
     if (!this.isUp) return;
     for (const document of this.#host.exchange.names()) this.#pump.changed(document);
@@ -176,7 +175,7 @@ export class TrubaLink implements MessageLinkEvents {
   /** A heartbeat has passed. */
   beat(): void {
     if (this.#state === "over") return;
-    // What is not read because of us does not count as silence.
+    // Our own backpressure does not count as silence.
     if (this.#inbox.paused) this.#silentBeats = 0;
     else if (++this.#silentBeats > silentBeatsMaxCount) {
       const seconds = limits.documentLinkSilenceMs / 1_000;
@@ -325,7 +324,7 @@ export class TrubaLink implements MessageLinkEvents {
     else if (summary.accepted > 0) this.#haves.restless(document);
   }
 
-  /** Asks for what is missing: all that comes behind what is held. */
+  /** Requests everything after our count, for each source with a gap. */
   #ask(document: string, { missing }: ReceivedSummary): void {
     const vclock = this.#host.exchange.head(document)?.vclock ?? {};
     const from = missing.map(({ source }) => [source, countIn(vclock, source)] as const);

@@ -1,5 +1,5 @@
 /**
- * What is said on links, as text. One file knows all forms.
+ * The text of all messages on links.
  *
  *     to and from plain peers, one transaction a message:
  *       {"Source":"a","Id":1,"Payload":"[{\"op\":…}]"}
@@ -9,14 +9,15 @@
  *       {"type":"hello","version":1,"source":"a","node":81,"run":"5f…","via":"10.0.0.2:8080"}
  *       {"type":"direct","sources":["b","c"]}
  *       {"type":"known","sources":["b","c","d"]}
- *       {"type":"have","documents":[{"document":"notes","vclock":{"a":3},"clocks":{"a":[1767225600000,0,3]},"hash":"9c…","alike":["c"],"open":8}]}
+ *       {"type":"have","documents":[{"document":"notes","vclock":{"a":3},
+ *         "clocks":{"a":[1767225600000,0,3]},"hash":"9c…","alike":["c"],"open":8}]}
  *       {"type":"ready"}
  *       {"type":"want","document":"notes","from":{"a":3}}
  *       {"type":"refuse","document":"notes","code":"DOCUMENTDAMAGED","text":"…","retryMs":60000}
  *       {"type":"base","document":"notes","part":1,"parts":2,"text":"…"}
  *       {"type":"ping","at":12.5}          {"type":"pong","at":12.5,"wallMs":1767225600000}
  *
- * Whoever reads passes over members and types of messages that he does not know.
+ * A reader ignores unknown members and message types.
  */
 import { shown } from "../../base/shown-value.ts";
 import { defaultDocument, isDocumentName } from "../document-name.ts";
@@ -24,7 +25,7 @@ import type { ClockOf, PeerClocks, WireTransaction } from "../exchange.ts";
 import { isSource } from "../source-name.ts";
 import type { Source, VectorClock } from "../vocabulary.ts";
 
-/** Of the protocol between Truba nodes. */
+/** The version of the protocol between Truba nodes. */
 export const protocolVersion = 1;
 
 /** A transaction and the document that it belongs to. */
@@ -33,7 +34,7 @@ export interface PlacedOnWire {
   readonly transaction: WireTransaction;
 }
 
-/** Who speaks. */
+/** The sender's identity. */
 export interface Hello {
   readonly type: "hello";
   readonly version: number;
@@ -41,7 +42,7 @@ export interface Hello {
   readonly node: number;
   /** This run of the node: another run of it has other links. */
   readonly run: string;
-  /** The address that was dialed, as the dialer has it configured; empty from the one that was dialed. */
+  /** The dialed address as configured; empty from the accepting side. */
   readonly via: string;
 }
 
@@ -68,8 +69,8 @@ export interface DocumentHeld {
   /** Members that hold the same, as far as the speaker knows. */
   readonly alike: readonly Source[];
   /**
-   * Above 0 the speaker wants to hear the same of the listener: something is not final, or it has sent what was not confirmed. The number says through how many nodes more the question is to be
-   * passed on, for a member's clock may be known only to others.
+   * Above 0 the sender asks for a report in return, because it has tentative or unconfirmed
+   * transactions. The number is the hops left: only a third node may know a member's clock.
    */
   readonly open: number;
 }
@@ -84,14 +85,14 @@ export interface Ready {
   readonly type: "ready";
 }
 
-/** Send again, of each source what is behind its first so many. */
+/** Requests a resend of each source after the given count. */
 export interface Want {
   readonly type: "want";
   readonly document: string;
   readonly from: VectorClock;
 }
 
-/** What was sent of the document could not be taken. */
+/** The document's transactions were refused. */
 export interface Refuse {
   readonly type: "refuse";
   readonly document: string;
@@ -133,7 +134,7 @@ export type Control =
   | Ping
   | Pong;
 
-/** A message of a Truba node; `unknown` is one that a later version may have. */
+/** A message of a Truba node. `unknown` may come from a later version. */
 export type Decoded =
   | { readonly kind: "transactions"; readonly transactions: readonly PlacedOnWire[] }
   | { readonly kind: "control"; readonly control: Control }
@@ -180,7 +181,7 @@ function heldJson({ document, source, vclock, clocks, hash, alike, open }: Docum
   };
 }
 
-/** A message of a plain peer: one transaction, or, as some have it, an array of them. Never throws. */
+/** A plain peer's message: one transaction, or an array of them. Never throws. */
 export function decodePlain(text: string): PlainDecoded {
   const parsed = parsedJson(text);
   if (parsed === undefined) return { transactions: [], problem: "a message is not JSON" };
@@ -300,7 +301,7 @@ function readHeld(value: unknown): DocumentHeld | undefined {
   };
 }
 
-/** The transaction, or what is wrong with it. */
+/** The transaction, or an error text. */
 function transactionOf(value: unknown): WireTransaction | string {
   const source = member(value, "Source");
   const id = member(value, "Id");
@@ -308,7 +309,7 @@ function transactionOf(value: unknown): WireTransaction | string {
   if (!isSource(source)) return `Source is ${shown(source)}`;
   if (!isCount(id)) return `Id is ${shown(id)}`;
   if (typeof payload !== "string") return `Payload is ${shown(payload)}`;
-  // Half a surrogate pair has no form in UTF-8: it would be one text in memory and another from the disk.
+  // UTF-8 has no form for a lone surrogate, so memory and disk would differ.
   return { source, id, payload: loneSurrogates.test(payload) ? mended(payload) : payload };
 }
 

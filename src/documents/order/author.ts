@@ -1,4 +1,4 @@
-/** Makes this node's own transactions: patches of its users, which must not fail when they are made, and records for other nodes. */
+/** Makes this node's transactions: users' patches, which must apply now, and records for peers. */
 import { TrubaError } from "../../base/errors.ts";
 import type { Json } from "../../patch/json.ts";
 import { type Patch, decodePatch, operationJson } from "../../patch/patch.ts";
@@ -14,7 +14,7 @@ import { decodePayload, payloadText, recordText, refuseMetadata } from "./payloa
 import { rejectionOf } from "./rejection.ts";
 import type { IssueOptions } from "./replica-answers.ts";
 
-/** From so many characters on a payload is read back, to be sure that other nodes can: shorter ones are within all limits. */
+/** A payload of this length is read back, to prove that peers can. Shorter is within all limits. */
 const surelyReadable = 400;
 
 export class Author {
@@ -80,7 +80,7 @@ export class Author {
     this.#ledger.conclude(batch);
   }
 
-  /** The records that a batch asks of this node: adoptions of what plain peers gave it, and how much it holds of whom others want to evict. */
+  /** Issues the records that a batch calls for: adoptions, and answers to evictions. */
   answer(batch: Batch, arrivedMs: number): void {
     const { evictions, self } = this.#ledger;
     if (evictions.cutOf(self.source) !== undefined || self.held.size > 0) return;

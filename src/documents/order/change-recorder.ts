@@ -1,4 +1,4 @@
-/** Writes down what one call does to a document, as a patch for watchers, until that is too long to be of use. */
+/** Records the effect of one call as a patch for watchers, unless that grows too long. */
 import { limits } from "../../base/limits.ts";
 import type { Json } from "../../patch/json.ts";
 import { type Operation, type Patch, operationJson } from "../../patch/patch.ts";
@@ -14,9 +14,9 @@ export interface FoldChange {
   readonly undone: number;
   /** All new transactions came to stand at the end. */
   readonly appendedOnly: boolean;
-  /** A JSON Patch from the document before to the one now, which never fails; `undefined`: longer than `limits.documentChangeMaxOperations`. */
+  /** A JSON Patch from the old document to the new; `undefined`: too many operations. */
   readonly operations: readonly Json[] | undefined;
-  /** Of new transactions, and of old ones whose verdict is another or has become final. */
+  /** Verdicts that are new, have changed, or have become final. */
   readonly verdicts: readonly VerdictOf[];
 }
 
@@ -36,7 +36,7 @@ export class ChangeRecorder {
   readonly #verdicts: VerdictOf[] = [];
   readonly #moved = new Set<OrderEntry>();
 
-  /** So many operations are to be expected: there is no use in writing them down if they are too many. */
+  /** Stops recording if this many operations exceed the limit. */
   expect(operations: number): void {
     if (operations > limits.documentChangeMaxOperations) this.#operations = undefined;
   }
@@ -46,7 +46,7 @@ export class ChangeRecorder {
     this.#appendedOnly = false;
   }
 
-  /** The patch as watchers, who are strict, must be told it; before it is applied. `undefined`: it is not written down. */
+  /** The strict form of a patch, taken before it is applied. `undefined`: recording has stopped. */
   shown(patch: Patch, tree: Tree, lenient: boolean): Patch | undefined {
     if (this.#operations === undefined) return undefined;
     return lenient && patch.some(({ op }) => op === "replace") ? upsertPatch(tree, patch) : patch;
@@ -61,17 +61,17 @@ export class ChangeRecorder {
     if (this.#operations !== undefined) this.#write(undo.inverse());
   }
 
-  /** A new one is at its place. */
+  /** A new transaction is at its place. */
   fresh(entry: OrderEntry): void {
     this.#verdicts.push(verdictOf(entry, false));
   }
 
-  /** One of before is to move. */
+  /** A placed transaction is about to move. */
   moved(entry: OrderEntry): void {
     this.#moved.add(entry);
   }
 
-  /** A new one, or one that moved, is at its place. */
+  /** A new or moved transaction is at its place. */
   arrived(entry: OrderEntry, before: Verdict): void {
     if (this.#moved.has(entry)) this.redid(entry, before);
     else this.fresh(entry);

@@ -1,11 +1,14 @@
 /**
- * What went wrong among transactions whose authors did not know of each other: found on demand, by going through them in order once. Nothing of it is kept, nor needed for convergence.
+ * Finds conflicts between concurrent transactions on demand, in one pass over the order. They are
+ * not stored, and convergence does not need them.
  *
- * - `rejected`: a transaction changed nothing; the winner is the last one before it that wrote what it failed at, known to its author or not
- * - `shadowed`: one later in the order, whose author had not seen it, wrote the same place or one around it, and something else
- * - `drift`: an index of it means another element than its author saw: before it, elements were put in or taken out by one whom it had not seen
+ *     rejected   a transaction failed; the winner last wrote the failing path, seen or not
+ *     shadowed   a later, concurrent transaction wrote another value at or above the path
+ *     drift      an earlier, concurrent transaction shifted the array, so an index means
+ *                another element than its author saw
  *
- * Plain peers do not tell what they had seen, so they count as not having seen anything of others. What they overwrite may have been meant.
+ * Plain peers send no vector clocks, so they count as concurrent with all others. Their overwrites
+ * may have been intended.
  */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -24,7 +27,7 @@ const shownMaxWeight = 1_024;
 /** Reference tokens that are gone through; transactions before these are left out. */
 const tokensMaxCount = 50_000;
 
-/** What the values that are gone through may weigh, of all of them; likewise. */
+/** The same bound on the total weight of values. */
 const valuesMaxBytes = 33_554_432;
 
 /** Reasons for which a write may be to blame: of the others the patch itself is. */
@@ -37,8 +40,8 @@ const blamed: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * The conflicts among transactions that follow each other in the order, in this order; of many the last 1,000. `value` is the document behind the last. At most the last 1,000 transactions are looked at, and
- * fewer if they are large.
+ * The last 1,000 conflicts among consecutive transactions, in order. `value` is the document after
+ * the last transaction. Only the last 1,000 transactions are examined, fewer if they are large.
  */
 export function findConflicts(transactions: readonly PlacedTransaction[], value: Json): Conflict[] {
   const search = new Search(value);
@@ -90,7 +93,7 @@ class Search {
         const source = from ?? [];
         if (pointerText(source) === pointerText(path)) return;
         this.#drift(write, source, false);
-        // It is not gone, but elsewhere; who wrote it there is not followed.
+        // The value is moved, not lost. Its writer is not tracked further.
         this.#takeOut(source, { ...write, path: source, value: undefined });
         this.#put(path, write);
         return;
@@ -106,7 +109,7 @@ class Search {
     }
   }
 
-  /** As `add` does: into an array, or over what is there. */
+  /** As `add` does: inserts into an array, or overwrites. */
   #put(path: readonly string[], write: Write, value?: Json): void {
     const inserts = this.#map.isElement(path);
     this.#drift(write, path, inserts, value);
@@ -185,7 +188,7 @@ class Search {
   }
 }
 
-/** Neither author had seen the other's. Of one author all know each other. */
+/** The authors differ, and neither had seen the other's transaction. */
 function areConcurrent(a: PlacedTransaction, b: PlacedTransaction): boolean {
   return a.source !== b.source && !hasSeen(a, b) && !hasSeen(b, a);
 }
@@ -214,7 +217,7 @@ function affordable(
   return taken.toReversed();
 }
 
-/** Of what is malformed nothing is known. */
+/** Empty for a malformed transaction. */
 function patchOf({ operations }: PlacedTransaction): Patch {
   try {
     return decodePatch(operations);

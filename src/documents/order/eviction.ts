@@ -3,11 +3,14 @@
  *
  *     asked ──(all named members have answered)──► cut known ──(all up to the cut are here)──► gone
  *
- * Somebody asks (record `e`) and names the members who must answer. Each answers (record `f`) how many transactions of the member it holds, and takes no more of them until the cut is known. The cut is
- * the greatest answer of those who were named, over all requests that are answered in full: all can fetch up to it, for somebody has it, and above it everybody refuses. A named member that is itself gone need
- * not answer: had it done so, its answer would be here.
+ * A request (record `e`) names the members that must answer. Each answers (record `f`) with its
+ * count of the evicted member's transactions, and takes no more until the cut is known. A named
+ * member that is itself gone need not answer: any answer of its would be here.
  *
- * Invariant: a known cut never gets less, so what was refused under it stays refused or is fetched again, and what was taken up to it stays.
+ * The cut is the greatest answer over all fully answered requests. If A holds 5 and B holds 7, the
+ * cut is 7: A fetches 6 and 7 from B, and both refuse 8.
+ *
+ * Invariant: a known cut never decreases, so transactions accepted under it stay.
  */
 import type { Source } from "../vocabulary.ts";
 import type { EvictionBase } from "./replica-base.ts";
@@ -34,7 +37,7 @@ export class Evictions {
     return this.#evictions.keys();
   }
 
-  /** Somebody has asked for it. */
+  /** The eviction was requested. */
   isAsked(source: Source): boolean {
     const eviction = this.#evictions.get(source);
     return eviction !== undefined && (eviction.asked.length > 0 || eviction.cut !== undefined);
@@ -57,7 +60,7 @@ export class Evictions {
     this.#of(source).asked.push(members);
   }
 
-  /** `member` holds so many of `source`; its first answer counts. */
+  /** `member` holds `count` transactions of `source`. Its first answer counts. */
   freeze(member: Source, source: Source, count: number): void {
     const { frozen } = this.#of(source);
     if (!frozen.has(member)) frozen.set(member, count);
@@ -91,7 +94,7 @@ export class Evictions {
     return sources;
   }
 
-  /** Finds what cuts are known now; `count` says how many transactions of a source are here. */
+  /** Computes the cuts. `count` gives the number of a source's transactions here. */
   update(count: (source: Source) => number): void {
     for (let changed = true; changed;) {
       changed = false;

@@ -1,8 +1,9 @@
 /**
- * The document as what its transactions give, one after the other: undo, merge, redo. State is changed in place; what is needed to change it back stays with each transaction until it is settled.
+ * Folds transactions into the document, in place. Each keeps its undo until it is settled.
  *
- * A batch of arrivals costs one undo and one redo of what stands behind its first place, however many it brings (Kleppmann et al., "A highly-available move operation for replicated trees", 2021, §3.3,
- * without the redo per operation). A transaction that fails at its place changes nothing and stays (Bayou, SOSP 1995, §4.3).
+ * A batch of any size costs one undo and one redo from its first place on. See Kleppmann et al., "A
+ * highly-available move operation for replicated trees", 2021, §3.3, which redoes per operation. A
+ * transaction that fails at its place changes nothing and stays (Bayou, SOSP 1995, §4.3).
  */
 import { assert, must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
@@ -24,7 +25,7 @@ import {
 } from "./order-entry.ts";
 import { okVerdict, rejectionOf } from "./rejection.ts";
 
-/** What is to be folded at once. */
+/** The plan of one merge. */
 export interface Merge {
   /** The first place that changes, as index into the order. */
   readonly low: number;
@@ -51,12 +52,11 @@ export class Fold {
   #order: OrderEntry[] = [];
   /** How many have left memory. */
   #before: number;
-  /** The first so many of `#order` are settled; `#lastSettled` is the last of these, or of what came before. */
+  /** The length of the settled prefix of `#order`. `#lastSettled` may have left memory. */
   #settled = 0;
   #lastSettled: OrderKey | undefined;
-  /** The last of those that have left memory. */
+  /** The last transaction that has left memory. */
   lastBefore: OrderKey | undefined;
-  /** Of all. */
   #rejected: number;
   #settledRejected: number;
   #final: number;
@@ -95,7 +95,6 @@ export class Fold {
     return this.#rejected;
   }
 
-  /** Of the settled ones. */
   get settledRejected(): number {
     return this.#settledRejected;
   }
@@ -117,12 +116,12 @@ export class Fold {
     return this.#before;
   }
 
-  /** Those in memory, in order; not to be kept. */
+  /** The entries in memory, in order. The array changes in place. */
   get order(): readonly OrderEntry[] {
     return this.#order;
   }
 
-  /** Those without a stamp, all at the end. */
+  /** The entries without a stamp, all at the end. */
   unadopted(): OrderEntry[] {
     const order = this.#order;
     let from = order.length;
@@ -130,7 +129,7 @@ export class Fold {
     return order.slice(from);
   }
 
-  /** What it takes to bring these in: nothing is changed yet. `undefined`: it would stand among what is settled. */
+  /** Plans a merge without changing the fold. `undefined`: it reaches into the settled part. */
   plan(fresh: OrderEntry[], moved: readonly Restamp[]): Merge | undefined {
     sortByKey(fresh);
     let low = this.#order.length;
@@ -155,7 +154,7 @@ export class Fold {
     return { low, fresh, moved };
   }
 
-  /** Brings them in. Answers how many were undone for it. */
+  /** Carries out a plan. */
   merge({ low, fresh, moved }: Merge, change: ChangeRecorder): void {
     if (fresh.length === 0 && moved.length === 0) return;
     const order = this.#order;
@@ -186,7 +185,7 @@ export class Fold {
     this.#boundTail();
   }
 
-  /** A local transaction at its place, which must not fail. Answers why it does; then nothing is changed. */
+  /** Inserts a local transaction. If it does not apply, returns the failure and changes nothing. */
   insertStrictly(entry: OrderEntry, change: ChangeRecorder): PatchFailure | undefined {
     const order = this.#order;
     const low = this.#placeFor(entry, order.length);
@@ -201,7 +200,7 @@ export class Fold {
       change.did(patch);
       change.fresh(entry);
     } else {
-      // Only what nobody has adopted yet stands behind it.
+      // Only unadopted transactions follow it.
       const failure = this.tryStrictly(patch);
       if (failure !== undefined) return failure;
       assert(low >= this.#settled, "what is settled has a stamp");
@@ -239,7 +238,7 @@ export class Fold {
     return { seen };
   }
 
-  /** Runs `look` on the document as it was behind its first `place` transactions, at least `settled`. */
+  /** Runs `look` on the document after its first `place` transactions, at least `settled`. */
   lookAt<T>(place: number, look: () => T): T {
     const low = place - this.#before;
     assert(low >= this.#settled, "what is settled cannot be undone");
@@ -251,8 +250,8 @@ export class Fold {
   }
 
   /**
-   * All of a fresh fold at once, in any order; at most `places` are folded. For those beyond the tail nothing is kept to undo them, unless they stand at or behind `keep`, where something is about to be
-   * brought in.
+   * Fills a fresh fold with at most `places` entries, given in any order. Undo is kept for the last
+   * `maxTail`, and from `keep` on, where a merge is about to insert.
    */
   restore(entries: OrderEntry[], places: number, keep?: OrderKey): void {
     assert(this.#order.length === 0, "only a fresh fold is restored");
@@ -272,7 +271,7 @@ export class Fold {
     this.version++;
   }
 
-  /** Moves the end of what is final to the frontier. Answers those that became so and are in memory. */
+  /** Advances finality to the frontier. Returns the newly final entries that are in memory. */
   finalize(frontier: Stamp): readonly OrderEntry[] {
     const became: OrderEntry[] = [];
     if (this.#final < this.#before) {
@@ -290,7 +289,7 @@ export class Fold {
     return became;
   }
 
-  /** The first `places` of all, settled ones, leave memory: at once, for what stays has to move. */
+  /** Drops the first `places` entries, all settled, in one step: the rest must be copied. */
   trim(places: number): void {
     const gone = places - this.#before;
     if (gone <= 0) return;
@@ -390,7 +389,7 @@ export class Fold {
 
   #boundTail(): void {
     while (this.#order.length - this.#settled > this.#maxTail) {
-      // What nobody has adopted yet is going to move.
+      // An unadopted transaction is going to move.
       if (this.#order[this.#settled]?.ms === Infinity) return;
       this.#settleNext();
     }

@@ -1,8 +1,9 @@
 /**
- * The hybrid logical clock of a node (Kulkarni, Demirbas et al., "Logical Physical Clocks", 2014, figure 5): wall time as long as that goes forward, a counter where it does not. All documents of a
- * node share one, so that what it says of itself ("I issue nothing at or before this") is one statement.
+ * A node's hybrid logical clock (Kulkarni, Demirbas et al., "Logical Physical Clocks", 2014, figure
+ * 5): wall time while that advances, otherwise a counter. All documents of a node share it.
  *
- * Invariant: `next()` is behind everything that `next()`, `now()` and `observe()` have given or been given before. A peer whose clock runs ahead takes ours with it; that is shown, never refused.
+ * Invariant: `next()` is later than every stamp returned or observed before. A peer's fast clock
+ * pulls ours forward; that is shown, never refused.
  */
 import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -14,14 +15,14 @@ export class HybridClock {
   #ms: number;
   #counter: number;
 
-  /** Nothing is issued at or before `floor`: what was promised before a restart. */
+  /** Nothing is issued at or before `floor`. */
   constructor(clock: Clock, floor: Stamp = { ms: 0, counter: 0 }) {
     this.#clock = clock;
     this.#ms = floor.ms;
     this.#counter = floor.counter;
   }
 
-  /** The latest stamp that was given out or observed; nothing is issued at or before it. Does not look at the wall clock. */
+  /** The latest stamp returned or observed. Does not read the wall clock. */
   get last(): Stamp {
     return { ms: this.#ms, counter: this.#counter };
   }
@@ -40,7 +41,7 @@ export class HybridClock {
     return { ms: this.#ms, counter: this.#counter };
   }
 
-  /** A promise: nothing is issued at or before what it answers. As late as the wall clock allows. */
+  /** A promise, as late as the wall clock allows: nothing is issued at or before it. */
   now(): Stamp {
     const wallMs = this.#clock.wallMs();
     if (wallMs > this.#ms) {
@@ -50,7 +51,7 @@ export class HybridClock {
     return { ms: this.#ms, counter: this.#counter };
   }
 
-  /** Somebody has issued this: from now on we issue behind it. */
+  /** All further stamps will be later than this. */
   observe(stamp: Stamp): void {
     if (stamp.ms > this.#ms) {
       this.#ms = stamp.ms;

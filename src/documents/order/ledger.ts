@@ -1,6 +1,6 @@
 /**
- * What one node knows of a document's transactions, apart from what they give: the log of each source, who is a member, who is evicted, what is adopted. What a batch brings is gathered in a {@link Batch}
- * and folded by the owner.
+ * The bookkeeping of a document's transactions: source logs, members, evictions and adoptions. New
+ * transactions are gathered in a {@link Batch}, which the replica folds.
  */
 import { assert } from "../../base/assert.ts";
 import type { Patch } from "../../patch/patch.ts";
@@ -24,13 +24,13 @@ import type { ReplicaBase } from "./replica-base.ts";
 import { SourceLog } from "./source-log.ts";
 import { compareStamps } from "./stamp.ts";
 
-/** What came with one call. */
+/** The intake of one call. */
 export class Batch {
-  /** New ones, in the order in which they were taken; to be folded. */
+  /** New transactions to fold, in arrival order. */
   readonly fresh: OrderEntry[] = [];
-  /** Those of `fresh` that this node made. */
+  /** The part of `fresh` that this node made. */
   readonly issued: OrderEntry[] = [];
-  /** Old ones that got another stamp. */
+  /** Placed transactions that got another stamp. */
   readonly restamped = new Map<OrderEntry, Stamp>();
   readonly touched = new Set<SourceLog>();
   /** Logs of plain peers that got something from a plain peer. */
@@ -58,11 +58,11 @@ export class Ledger {
   readonly evictions: Evictions;
   readonly #clock: HybridClock;
   readonly #logs = new Map<Source, SourceLog>();
-  /** Those that got something since this node's last transaction. */
+  /** Logs that have grown since this node's last transaction. */
   readonly #unsaid = new Set<SourceLog>();
   /** Sources of which stored transactions above the cut were passed over. */
   readonly #passedOver = new Set<Source>();
-  /** Own ones among them, of the name under which this node was evicted. */
+  /** This node's transactions above the cut of its own eviction. */
   readonly voided: StoredTransaction[] = [];
   #self: SourceLog;
   /** This node has made a transaction since the document was opened: Ids above are not its past. */
@@ -101,7 +101,7 @@ export class Ledger {
     return this.#logs.get(source)?.count ?? 0;
   }
 
-  /** From a peer. */
+  /** Takes a peer's transaction, and converts its wire Id to count from 1. */
   take(batch: Batch, transaction: WireTransaction, plain: boolean, arrivedMs: number): void {
     const { source, id: sentId, payload } = transaction;
     if (!isSource(source) || !isWireId(sentId) || typeof payload !== "string") {
@@ -130,7 +130,7 @@ export class Ledger {
     else this.#takeNext(batch, log, payload, plain, arrivedMs);
   }
 
-  /** Stored before; nothing is refused but what an eviction voids. */
+  /** Takes a stored transaction. Only an eviction can void it. */
   takeStored(batch: Batch, stored: StoredTransaction): void {
     const { source, id, payload } = stored;
     const log = this.log(source);
@@ -166,7 +166,7 @@ export class Ledger {
     });
   }
 
-  /** It is made. */
+  /** Adds the result of {@link make} to this node's log. */
   takeOwn(batch: Batch, entry: OrderEntry, metadata: OrderMetadata): void {
     assert(entry.source === this.#self.source, "own transactions are of this node");
     this.#self.append(entry);
@@ -177,7 +177,7 @@ export class Ledger {
     if (entry.record) this.#heed(batch, this.#self.source, metadata, metadata.stamp);
   }
 
-  /** What this node has newly seen of others since its last transaction. */
+  /** Other sources' counts that have grown since this node's last transaction. */
   unsaid(): SourceCount[] {
     const seen: SourceCount[] = [];
     for (const { source, count } of this.#unsaid) {
@@ -187,12 +187,12 @@ export class Ledger {
     return seen;
   }
 
-  /** All of a batch is here, or all up to now: what follows for members and evictions. */
+  /** Updates members and evictions from the batch so far. */
   conclude(batch: Batch): void {
     const { members, evictions } = this;
     for (const { source, stamp, count } of batch.touched) {
       members.took(source, stamp, count);
-      // What we make will be behind all that we have seen; not by our clock, which may have seen what a crash takes away.
+      // We issue after every stamp held here. Our clock is no bound: a crash may set it back.
       if (stamp !== undefined) members.took(this.#self.source, stamp, this.#self.count);
     }
     if (evictions.size === 0) return;
@@ -209,14 +209,14 @@ export class Ledger {
       if (log.count > cut) batch.rebuild = true;
       if (cutsBefore.has(source) && cutsBefore.get(source) !== cut) batch.rebuild = true;
       if (log.count >= cut) members.remove(source);
-      // After damage, what it wrote up to the cut may be gone here: nothing is final before that is back.
+      // Damage may have lost transactions below the cut. Finality waits for their return.
       else members.add(source);
     }
   }
 
-  /** What this node has to adopt of `unadopted`: what plain peers gave it, and all before of these. */
+  /** The ranges to adopt: the unadopted transactions of sources that a plain peer just sent. */
   toAdopt(batch: Batch, unadopted: readonly OrderEntry[]): AdoptedRange[] {
-    // Who should have adopted it may be gone without.
+    // An evicted member may have left transactions unadopted.
     const anybody = [...this.evictions.sources()].some(
       (source) => this.evictions.cutOf(source) !== undefined,
     );
@@ -254,7 +254,7 @@ export class Ledger {
     for (const other of this.#logs.values()) if (other.count > 0) this.#unsaid.add(other);
   }
 
-  /** Goes on from what another replica of the same document knew beside its transactions. */
+  /** Takes over the members and cuts of the previous replica. */
   inherit(previous: Ledger): void {
     this.members.inherit(previous.members);
     this.issuedSinceOpen = previous.issuedSinceOpen;
@@ -264,7 +264,7 @@ export class Ledger {
     }
   }
 
-  /** Moves the frontier: to the least clock of all members, but not to where what is adopted and not here yet will come to stand. */
+  /** Moves the frontier to the least member clock, but keeps it before any pending adoption. */
   advance(): Stamp {
     return this.members.advance(this.#bound);
   }
@@ -278,7 +278,7 @@ export class Ledger {
     let bound: Stamp | undefined;
     for (const log of this.#logs.values()) {
       for (const { adopter, stamp } of log.adoptions) {
-        // What one who is gone has adopted may be lost with it.
+        // Transactions adopted by an evicted member may be lost with it.
         if (!this.members.has(adopter)) continue;
         if (bound === undefined || compareStamps(stamp, bound) < 0) bound = stamp;
       }
@@ -310,7 +310,7 @@ export class Ledger {
     this.#clock.observe({ ms, counter });
   }
 
-  /** The next of its source, and those that were held back for it. */
+  /** Appends a source's next transaction, and the buffered transactions that follow it. */
   #takeNext(
     batch: Batch,
     log: SourceLog,
@@ -360,7 +360,7 @@ export class Ledger {
     if (malformed === undefined && record) this.#heed(batch, log.source, metadata, stamp);
   }
 
-  /** Does what a record says. */
+  /** Applies a record. */
   #heed(batch: Batch, author: Source, metadata: OrderMetadata, stamp: Stamp): void {
     const { adopted, eviction, frozen } = metadata;
     for (const range of adopted ?? []) this.#adopt(batch, range, stamp, author);
@@ -375,7 +375,7 @@ export class Ledger {
     const { count } = log;
     for (let id = Math.max(first, log.before + 1); id <= Math.min(last, count); id++) {
       const entry = log.entry(id);
-      // What is settled has a lesser stamp already: else the record itself would have come to stand among what is settled.
+      // A settled entry has a lesser stamp, or the record itself would be in the settled part.
       if (entry === undefined || entry.stamped || entry.settled) continue;
       if (compareStamps(stamp, batch.restamped.get(entry) ?? entry) >= 0) continue;
       if (entry.placed) batch.restamped.set(entry, stamp);

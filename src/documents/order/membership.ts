@@ -1,21 +1,20 @@
 /**
- * Who writes a document, and up to which stamp nothing of them can come any more: the frontier.
+ * The members of a document, and the frontier: the stamp up to which none of them issues any more.
  *
- * A member's clock counts only together with the transactions that it had issued by then: "I issue nothing at or before C beyond my first N" says something once its first N are here. Plain peers are no
- * members: what they write is adopted by members, under members' stamps.
+ * A clock counts only with its transactions. "I issue nothing at or before C beyond my first N"
+ * takes effect once those N are here. Plain peers are not members: members adopt their writes.
  *
- * Invariant (I6): the frontier only grows, also over a restart: it goes no further than it is written down.
+ * Invariant (I6): the frontier only grows, also over a restart: it never passes its stored value.
  */
 import type { Source, Stamp, VectorClock } from "../vocabulary.ts";
 import { compareStamps, earlierStamp, firstStamp, laterStamp, stampBefore } from "./stamp.ts";
 
-/** What is known of a member. */
 interface Member {
   /** It issues nothing at or before. */
   clock: Stamp | null;
-  /** The latest clock that was heard, and how many of its transactions must be here for it to count. */
+  /** Its latest promise, which counts once `count` of its transactions are here. */
   heard: { readonly clock: Stamp; readonly count: number } | null;
-  /** What it holds, by its own words. */
+  /** By its own report. */
   vclock: VectorClock | null;
 }
 
@@ -29,12 +28,12 @@ const endless: Stamp = { ms: Infinity, counter: 0 };
 
 export class Membership {
   readonly #members = new Map<Source, Member>();
-  /** Named by others; kept apart, as what a base must remember. */
+  /** Members that joined by name. A base must remember them. */
   readonly joined = new Set<Source>();
   /** Configured peers that are still unidentified. */
   expected = 0;
   #frontier: Stamp = firstStamp;
-  /** How far the frontier is written down, and how far that is durable. Where nobody writes it, nothing holds it back. */
+  /** The journaled and the committed frontier; `endless` for a replica without storage. */
   #written: Stamp = endless;
   #durable: Stamp = endless;
 
@@ -62,7 +61,7 @@ export class Membership {
     this.#written = laterStamp(this.#written, frontier);
   }
 
-  /** What was written up to there is durable. */
+  /** The journaled frontier is durable up to here. */
   commitFrontier(frontier: Stamp): void {
     this.#durable = laterStamp(this.#durable, frontier);
   }
@@ -92,7 +91,7 @@ export class Membership {
     this.#members.delete(source);
   }
 
-  /** It said so; `count` of its transactions are here. */
+  /** Takes a member's promise. `count` of its transactions are here. */
   heard(
     source: Source,
     said: { readonly clock: Stamp; readonly count: number },
@@ -105,7 +104,7 @@ export class Membership {
     this.#weigh(member, count);
   }
 
-  /** Its transactions up to this stamp, `count` of them, are here: it issues nothing at or before. */
+  /** `count` of its transactions are here. Their last stamp counts as a promise. */
   took(source: Source, stamp: Stamp | undefined, count: number): void {
     const member = this.#members.get(source);
     if (member === undefined) return;
@@ -118,7 +117,7 @@ export class Membership {
     if (member !== undefined) member.vclock = vclock;
   }
 
-  /** The least clock of all, with `own` as one that is yet to be promised; `null`: one was never heard. */
+  /** The least member clock, counting `own` as promised; `null`: a member was never heard. */
   #least(own: OwnPromise | undefined): Stamp | null {
     let least: Stamp | null = null;
     for (const [source, member] of this.#members) {
@@ -145,7 +144,7 @@ export class Membership {
     return this.#frontier;
   }
 
-  /** Goes on from what another replica of the same document had heard. */
+  /** Takes over the reports and the frontier of the previous replica. */
   inherit(previous: Membership): void {
     this.raise(previous.#frontier);
     this.#written = previous.#written;
@@ -153,7 +152,7 @@ export class Membership {
     this.expected = previous.expected;
     for (const source of previous.joined) this.joined.add(source);
     for (const [source, { heard, vclock }] of previous.#members) {
-      // Not the clock itself, which counts with transactions that are not here yet, or never will be.
+      // The clock is not inherited: its transactions are not here yet, and may never be.
       const member: Member = { clock: null, heard, vclock };
       this.#members.set(source, member);
       this.#weigh(member, 0);

@@ -1,7 +1,8 @@
 /**
- * A transaction in memory, and the total order: by stamp, then source by UTF-16 code units, then Id. A plain peer's transaction that nobody has adopted has no stamp: it stands behind all others.
+ * A transaction in memory, and the total order: by stamp, then source by UTF-16 code units, then
+ * Id. An unadopted transaction of a plain peer has no stamp, and sorts last.
  *
- * There may be hundreds of thousands of these, so they are flat: numbers and references, no closures, nothing per entry that is the same for many.
+ * There may be hundreds of thousands of entries, so they hold only numbers and references.
  */
 import type { Patch } from "../../patch/patch.ts";
 import type { Undo } from "../../patch/undo.ts";
@@ -27,7 +28,7 @@ export class OrderEntry implements OrderKey {
   patch: Patch | undefined;
   /** `undefined`: rejected, or settled. */
   undo: Undo | undefined = undefined;
-  /** Of its present place. */
+  /** At its present place. */
   verdict: Verdict = okVerdict;
   /** Has its own stamp, or that of an earlier one of its source; else adoption gives it one. */
   readonly stamped: boolean;
@@ -36,7 +37,7 @@ export class OrderEntry implements OrderKey {
   settled = false;
   /** It stands in the order. */
   placed = false;
-  /** What its author had newly seen. */
+  /** The growth of its author's vector clock. */
   readonly seen: readonly SourceCount[] | undefined;
   /** NaN: not known. */
   readonly arrivedMs: number;

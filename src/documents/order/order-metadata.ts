@@ -1,12 +1,12 @@
 /**
- * What nodes tell each other inside a transaction: the member `"~"` of the first operation of its patch. RFC 6902 §4 has unknown members ignored, so a plain peer applies the patch, and a peer that passes
- * it on passes this on. Users never see it.
+ * Order metadata travels in the member `"~"` of a patch's first operation. RFC 6902 §4 has unknown
+ * members ignored, so a plain peer applies the patch and relays the metadata. Users never see it.
  *
- *     {"t":[ms,counter]                    stamp of the author's hybrid logical clock
- *      "d":{source:count,…}?               what the author has newly seen of others since its last transaction
- *      "a":[[source,first,last],…]?        adoption: these transactions of plain peers get this one's stamp; the least of several counts
- *      "e":{"source":S,"members":[…]}?     asks that S be evicted, when these members have answered
- *      "f":[source,count]?}                answer: the author holds so many of the source, and takes no more until the cut is known
+ *     {"t":[ms,counter]                  stamp of the author's hybrid logical clock
+ *      "d":{source:count,…}?             counts that grew since the author's last transaction
+ *      "a":[[source,first,last],…]?      adoption: these get this stamp; the least stamp counts
+ *      "e":{"source":S,"members":[…]}?   request to evict S, once these members have answered
+ *      "f":[source,count]?}              answer: the author's count, frozen until the cut is known
  *
  * A transaction with one of a, e, f is a record: it changes nothing in the document.
  */
@@ -25,7 +25,7 @@ export interface AdoptedRange {
   readonly last: number;
 }
 
-/** So many transactions of a source. */
+/** A number of transactions of a source. */
 export interface SourceCount {
   readonly source: Source;
   readonly count: number;
@@ -39,7 +39,7 @@ export interface OrderMetadata {
   readonly frozen?: SourceCount;
 }
 
-/** It is what nodes tell each other, and nothing in the document. */
+/** A record is a message between nodes. It does not change the document. */
 export function isRecord(metadata: OrderMetadata): boolean {
   return (
     metadata.adopted !== undefined ||

@@ -1,6 +1,4 @@
-/**
- * Payloads of transactions: from text to patch and metadata, and back. Decoding is a pure function of the text, so that what is malformed is malformed on every node.
- */
+/** Encodes and decodes payloads. Decoding is pure, so all nodes agree on malformed payloads. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Json, JsonObject } from "../../patch/json.ts";
@@ -15,7 +13,7 @@ import {
 } from "./order-metadata.ts";
 
 export interface DecodedPayload {
-  /** Empty of a record, and of what is malformed. */
+  /** Empty for a record or a malformed payload. */
   readonly patch: Patch;
   /** Absent: of a plain peer, or not readable. */
   readonly metadata: OrderMetadata | undefined;
@@ -25,7 +23,7 @@ export interface DecodedPayload {
 
 const emptyPatch: Patch = [];
 
-/** Never throws for what the text may be. */
+/** Never throws on bad input. */
 export function decodePayload(payload: string): DecodedPayload {
   let metadata: OrderMetadata | undefined;
   try {
@@ -39,7 +37,7 @@ export function decodePayload(payload: string): DecodedPayload {
     if (member !== undefined) {
       metadata = decodeMetadata(member);
       if (metadata === undefined) return malformed(undefined, `its member "~" cannot be read`);
-      // What a record has for plain peers is not looked at.
+      // A record's operations are only for plain peers.
       if (isRecord(metadata)) return { patch: emptyPatch, metadata, malformed: undefined };
     }
     const patch = decodePatch(json);
@@ -70,7 +68,7 @@ export function recordText(metadata: OrderMetadata): string {
   );
 }
 
-/** The operations of a payload as its author gave them, without metadata; none if it is malformed or a record. */
+/** The author's operations without metadata; none for a record or a malformed payload. */
 export function visibleOperations(payload: string): readonly Json[] {
   const { malformed: reason, metadata } = decodePayload(payload);
   if (reason !== undefined || (metadata !== undefined && isRecord(metadata))) return [];

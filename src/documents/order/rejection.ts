@@ -1,11 +1,11 @@
-/** Why a transaction was rejected, from what the patch engine says. */
+/** Makes and compares verdicts. */
 import { jsonEqual } from "../../patch/canonical.ts";
 import type { PatchFailure } from "../../patch/failure.ts";
 import type { Rejection, Verdict } from "../vocabulary.ts";
 
 export const okVerdict: Verdict = { kind: "ok" };
 
-/** What becomes of a payload that is no patch, wherever it stands. */
+/** The verdict on a payload that is not a patch, at any place. */
 export function malformedVerdict(reason: string): Rejection {
   return {
     kind: "rejected",

@@ -1,4 +1,4 @@
-/** What the methods of a replica take and answer. */
+/** Arguments and results of a replica's methods. */
 import type { Json } from "../../patch/json.ts";
 import type { Gap } from "../exchange.ts";
 import type { StoredTransaction } from "../transaction.ts";
@@ -15,19 +15,19 @@ export interface ReplicaOptions {
   readonly clock: HybridClock;
   /** Its value is the replica's from then on: it is changed in place. */
   readonly base?: ReplicaBase;
-  /** How far the frontier was written down behind the base: it goes no further before `Replica.commitFrontier` says so. Absent: nobody writes it down. */
+  /** The stored frontier, passed only after `commitFrontier`. Absent: there is no storage. */
   readonly frontier?: Stamp;
-  /** For how many transactions it is remembered how to undo them. Default: `limits.documentTailMaxCount`. 0: for none (to look at history). */
+  /** How many transactions keep their undo. Default: `limits.documentTailMaxCount`. */
   readonly maxTail?: number;
   /** Fold only up to there (to look at history; nothing is to be issued or received). */
   readonly until?: HistoryPoint;
 }
 
-/** What came of transactions from a peer. */
+/** The result of `Replica.receive`. */
 export interface Received {
-  /** New ones, per source without a gap, in the order in which they were taken: to be stored, before `issued`. */
+  /** New transactions in arrival order, without gaps. Store them before `issued`. */
   readonly accepted: readonly StoredTransaction[];
-  /** Own records that they caused (adoptions, answers to evictions): to be stored in the same batch. */
+  /** This node's resulting adoptions and answers to evictions. Store them in the same batch. */
   readonly issued: readonly StoredTransaction[];
   /** To be asked for again, as wire Ids. */
   readonly missing: readonly Gap[];
@@ -38,11 +38,12 @@ export interface Received {
   readonly evicted: number;
   /** No transactions at all (no source, Id not a whole number…): passed over. */
   readonly malformed: number;
-  /** New ones that stand at or before the frontier: their author was not known to write. */
+  /** New transactions at or before the frontier: their author was not a known member. */
   readonly late: number;
   /**
-   * Something must go where nothing can be undone any more, or be taken out. This replica shows what it showed before and takes nothing more: make a `Replica.successor`, restore all stored
-   * transactions into it, then give it the same batch before it is settled; more than once if that answers the same: each time it knows more of what is evicted. All other members are empty.
+   * The batch changes the settled part, or voids transactions. All other fields are empty, and the
+   * replica is read-only from now on. Restore all stored transactions into a `Replica.successor`,
+   * and give it the batch before `settle`. Repeat if needed: each successor knows more cuts.
    */
   readonly belowBase: boolean;
   readonly change: FoldChange;
@@ -55,7 +56,7 @@ export interface Issued {
   readonly change: FoldChange;
 }
 
-/** What a patch would make of the document. */
+/** The document that a patch would produce. */
 export interface Preview {
   readonly kind: "would";
   readonly text: string;
@@ -67,7 +68,7 @@ export interface IssueOptions {
   readonly lenient?: boolean;
 }
 
-/** What was made again under a new name; and own transactions that could not be: they fail now. */
+/** Transactions reissued under a new name, and the patches that no longer apply. */
 export interface Reissued extends Issued {
   readonly lost: readonly {
     readonly operations: readonly Json[];

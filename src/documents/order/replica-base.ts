@@ -1,6 +1,6 @@
 /**
- * A document as of a settled place in its order, as plain JSON for a checkpoint: from it and from what came behind it the same replica comes to be again. Sources stand in lists, not as member names, so
- * that no name is special.
+ * The base: a document at a settled place in its order, as JSON for a checkpoint. With the later
+ * transactions it restores the replica. Sources are in lists, so no name is special.
  */
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -14,7 +14,7 @@ export interface ReplicaBase {
   readonly version: 1;
   /** The document behind the settled transactions. */
   readonly value: Json;
-  /** Order key of the last settled transaction: `[ms, counter, source, id]`; `null`: there is none. */
+  /** The last settled transaction, if any: `[ms, counter, source, id]`. */
   readonly key: readonly [number, number, Source, number] | null;
   /** How many are settled, how many of these were rejected, and how many of them are final. */
   readonly transactions: number;
@@ -22,7 +22,7 @@ export interface ReplicaBase {
   readonly final: number;
   readonly frontier: StampJson;
   readonly sources: readonly SourceBase[];
-  /** Adoptions of what is not settled: `[source, first id, last id, ms, counter, adopter]`. */
+  /** Adoptions of unsettled transactions: `[source, first id, last id, ms, counter, adopter]`. */
   readonly adoptions: readonly (readonly [Source, number, number, number, number, Source])[];
   /** Members that were named by others. */
   readonly joined: readonly Source[];
@@ -31,7 +31,7 @@ export interface ReplicaBase {
 
 export interface SourceBase {
   readonly source: Source;
-  /** Its first so many transactions are settled. What is to be restored: those above. */
+  /** The length of its settled prefix. Higher Ids must be restored. */
   readonly count: number;
   /** Ids above `count` that are settled as well: only of a source whose stamps go back. */
   readonly ahead?: readonly number[];
@@ -39,15 +39,15 @@ export interface SourceBase {
   readonly stamp?: StampJson;
   /** It counts from 0: on the wire its Ids are one less. */
   readonly zeroBased?: true;
-  /** What it had seen of others. */
+  /** Its counts of other sources. */
   readonly seen?: readonly (readonly [Source, number])[];
 }
 
 export interface EvictionBase {
   readonly source: Source;
-  /** Lists of members who must answer, one for each time it was asked. */
+  /** For each request, the members that must answer. */
   readonly asked: readonly (readonly Source[])[];
-  /** Who has answered, and how many transactions of `source` it holds. */
+  /** The answers: each member's count of `source`. */
   readonly frozen: readonly (readonly [Source, number])[];
   /** Once known it never gets less. */
   readonly cut?: number;
@@ -56,7 +56,7 @@ export interface EvictionBase {
 /** Longest base that a peer may send. */
 const baseMaxBytes = limits.documentMaxBytes * 4;
 
-/** A base that a peer has sent. Throws TrubaError BADJSON, TOOLARGE or BADVALUE unless it has the form of one. */
+/** Parses a peer's base. Throws TrubaError BADJSON, TOOLARGE or BADVALUE. */
 export function decodeBase(text: string): ReplicaBase {
   if (text.length > baseMaxBytes)
     throw new TrubaError(

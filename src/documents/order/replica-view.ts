@@ -1,4 +1,4 @@
-/** Looking at a replica: its vector clock, its members, transactions at their places, and the document as it was. Nothing here changes anything. */
+/** Read-only views of a replica: vector clock, members, placed transactions and earlier states. */
 import { canonicalText } from "../../patch/canonical.ts";
 import { prefixLength } from "../bisect.ts";
 import type { HistoryPoint, PlacedTransaction, Source, Stamp, VectorClock } from "../vocabulary.ts";
@@ -22,9 +22,9 @@ export interface MemberState {
   readonly kind: "self" | "truba" | "plain" | "evicted";
   /** It issues nothing at or before this; `null`: it was never heard. */
   readonly clock: Stamp | null;
-  /** What it holds, by its own words. */
+  /** By its own report. */
   readonly vclock: VectorClock | null;
-  /** Of one that is evicted, or about to be: `null` while the cut is not known. Absent of all others. */
+  /** Present once an eviction is requested; `null` until the cut is known. */
   readonly cut?: number | null;
 }
 
@@ -60,7 +60,10 @@ export function memberStates(ledger: Ledger): MemberState[] {
   return states;
 }
 
-/** Behind how many transactions a moment is, of which `order` stand behind `before`, sorted; may be more than there are. A time must not be among those before. */
+/**
+ * The number of transactions up to a point, which may exceed the total. `order` is sorted and
+ * follows `before` transactions; a time must not fall among those.
+ */
 export function placesUntil(
   moment: HistoryPoint,
   before: number,
@@ -70,7 +73,7 @@ export function placesUntil(
   return before + prefixLength(order, ({ ms }) => ms <= moment.timeMs);
 }
 
-/** The document behind its first `place` transactions; `undefined`: these cannot be undone any more. */
+/** The document after `place` transactions; `undefined`: that is inside the settled part. */
 export function lookBack(fold: Fold, ledger: Ledger, place: number): PastView | undefined {
   if (place < fold.settled) return undefined;
   const counts = new Map<Source, number>();
@@ -136,7 +139,7 @@ function placedOf(
   };
 }
 
-/** What the authors of these had seen of others by then. */
+/** The author's vector clock at each entry. */
 function seenBy(ledger: Ledger, entries: readonly OrderEntry[]): Map<OrderEntry, VectorClock> {
   const ids = new Map<Source, { first: number; last: number }>();
   for (const { source, id } of entries) {

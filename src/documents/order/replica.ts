@@ -1,6 +1,9 @@
 /**
- * One document on one node: its transactions in their total order, and the JSON that they give. Pure: no files, no network, no timers; the owner stores what a call answers and gives it back after a
- * restart. What is known of transactions is in `ledger.ts`, the order in `entry.ts`, undo, merge and redo in `fold.ts`, finality in `membership.ts`, own transactions in `author.ts`.
+ * One document on one node: its transactions in total order, and the resulting JSON. It has no
+ * files, network or timers. The owner stores the returned transactions and restores them later.
+ *
+ * Bookkeeping is in `ledger.ts`, the order in `order-entry.ts`, undo and redo in `fold.ts`,
+ * finality in `membership.ts`, and this node's transactions in `author.ts`.
  */
 import { assert, must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
@@ -66,11 +69,11 @@ export class Replica {
   #hash: { readonly version: number; readonly hash: string } | undefined;
   #restoring: Batch | undefined = new Batch();
   #void = false;
-  /** So many transactions may leave memory, or have. */
+  /** The number of transactions that may leave memory, or have left it. */
   #released = 0;
-  /** Where the first stands of what could not be taken. */
+  /** The lowest key of the batch that caused `belowBase`. */
   #refused: OrderKey | undefined;
-  /** That of the replica before. */
+  /** The previous replica's `#refused`. Undo is kept from there on. */
   #wanted: OrderKey | undefined;
 
   constructor(options: ReplicaOptions) {
@@ -102,7 +105,7 @@ export class Replica {
     this.#author = new Author(clock, ledger, fold);
   }
 
-  /** A fresh replica in place of one that answered `belowBase`: without base, knowing cuts, frontier, and what members said. To be given all that is stored: `restore`, `restored`. */
+  /** An empty replica to restore after `belowBase`. It inherits cuts, frontier and reports. */
   static successor(previous: Replica): Replica {
     const { base: _, ...options } = previous.#options;
     const successor = new Replica({ ...options, source: previous.source });
@@ -172,12 +175,12 @@ export class Replica {
     return this.#fold.tree.weight;
   }
 
-  /** Above so many its transactions are refused; `undefined`: not evicted, or not agreed yet. */
+  /** The last Id that counts; `undefined`: not evicted, or not agreed yet. */
   cutOf(source: Source): number | undefined {
     return this.#ledger.evictions.cutOf(source);
   }
 
-  /** Those whose cut is known. */
+  /** The sources whose cut is known. */
   evicted(): readonly Source[] {
     const { evictions } = this.#ledger;
     if (evictions.size === 0) return [];
@@ -190,7 +193,7 @@ export class Replica {
     return frontier.ms === 0 ? null : frontier;
   }
 
-  /** How many configured peers have not said who they are. */
+  /** The number of unidentified configured peers. */
   get expected(): number {
     return this.#ledger.members.expected;
   }
@@ -199,7 +202,7 @@ export class Replica {
     return memberStates(this.#ledger);
   }
 
-  /** What every member holds, by their own words. */
+  /** The least of all members' reported vector clocks. */
   receivedEverywhere(): VectorClock {
     const { members } = this.#ledger;
     const others = [...members.sources()].filter((source) => source !== this.source);
@@ -211,7 +214,7 @@ export class Replica {
     );
   }
 
-  /** What is known to be missing, as wire Ids. */
+  /** The known gaps, as wire Ids. */
   missing(): readonly Gap[] {
     return this.#ledger.missing();
   }
@@ -250,7 +253,7 @@ export class Replica {
   /** The document as it was at a moment; `undefined`: that cannot be undone any more. */
   at(moment: HistoryPoint): PastView | undefined {
     const fold = this.#fold;
-    // Where in what has left memory it would be, only files can tell.
+    // Only the files can place a time among transactions that have left memory.
     if ("timeMs" in moment && (fold.lastBefore?.ms ?? -Infinity) > moment.timeMs) return undefined;
     const place = Math.min(placesUntil(moment, fold.before, fold.order), this.transactions);
     return lookBack(fold, this.#ledger, place);
@@ -259,8 +262,9 @@ export class Replica {
   // Changing
 
   /**
-   * Makes a local transaction of operations in the form of RFC 6902, which are not to be changed afterwards. None: no transaction. A {@link Rejection}: it fails now, nothing was made. Throws BADPATCH (also
-   * for a member "~"), TOOLARGE, and SOURCECONFLICT while own transactions of before are on their way from peers.
+   * Makes a local transaction of RFC 6902 operations, which must not change afterwards. An empty or
+   * rejected patch makes none. Throws BADPATCH (also for a member "~"), TOOLARGE, or SOURCECONFLICT
+   * while this node's earlier transactions are still coming back from peers.
    */
   issue(operations: readonly Json[], options: IssueOptions = {}): Issued | Rejection {
     this.#assertInUse();
@@ -273,7 +277,7 @@ export class Replica {
     return { kind: "issued", transactions: [this.#stored(made)], change: this.#told(change) };
   }
 
-  /** What `issue` would do: the document as it would be, or why not. */
+  /** Previews `issue` without changing anything. */
   dryRun(operations: readonly Json[], options: IssueOptions = {}): Preview | Rejection {
     this.#assertInUse();
     const { patch } = this.#author.decode(operations, options);
@@ -282,7 +286,7 @@ export class Replica {
     return { kind: "would", text: preview.seen, hash: sha256Hex(preview.seen) };
   }
 
-  /** From a peer, in any order, with duplicates and gaps: one undo, merge and redo for all. `arrivedMs` is noted in what is accepted. */
+  /** Merges a peer's transactions in one undo and redo. Any order, duplicates and gaps are fine. */
   receive(
     transactions: readonly WireTransaction[],
     from: "truba" | "plain",
@@ -329,14 +333,14 @@ export class Replica {
     };
   }
 
-  /** What was stored: any number of calls, each source's in order, then `restored` once. What the base has is passed over. */
+  /** Takes stored transactions, in order per source, skipping those in the base. Repeatable. */
   restore(transactions: Iterable<StoredTransaction>): void {
     const batch = this.#restoring;
     assert(batch !== undefined, "a replica is restored before it is used");
     for (const transaction of transactions) this.#ledger.takeStored(batch, transaction);
   }
 
-  /** Folds what was restored; to be called also if that was nothing. `belowBase`: as of `receive`: go on with a successor. */
+  /** Ends restoring, even of nothing, and folds. On `belowBase`, continue with a successor. */
   restored(): { readonly belowBase: boolean } {
     const batch = this.#restoring;
     assert(batch !== undefined, "a replica is restored once");
@@ -372,17 +376,17 @@ export class Replica {
     this.#ledger.members.heard(this.source, { clock, count }, count);
   }
 
-  /** What a member holds, by its own words. */
+  /** Takes a member's reported vector clock. */
   memberHas(member: Source, vclock: VectorClock): void {
     this.#ledger.members.holds(member, vclock);
   }
 
-  /** How many configured peers have not said who they are; while there are any, nothing becomes final. */
+  /** Sets the number of unidentified configured peers. Nothing becomes final until it is 0. */
   expect(peers: number): void {
     this.#ledger.members.expected = peers;
   }
 
-  /** A Truba node was met: it is a member from now on, unless it was evicted. Not durable before the next base. */
+  /** Adds a member, unless it was evicted. Not durable before the next base. */
   join(source: Source): void {
     this.#assertInUse();
     const { members, evictions } = this.#ledger;
@@ -406,7 +410,7 @@ export class Replica {
     );
   }
 
-  /** Moves the frontier: what became final is told, and need not be undone any more. To be called once after a batch of calls. */
+  /** Advances the frontier and returns the newly final verdicts. Call it once after a batch. */
   settle(): FoldChange {
     this.#assertInUse();
     const became = this.#fold.finalize(this.#ledger.advance());
@@ -414,7 +418,7 @@ export class Replica {
     return { ...noChange, verdicts: became.map((entry) => verdictOf(entry, true)) };
   }
 
-  /** How far the frontier will go when this node has promised `clock`, to be written down; `undefined`: that makes nothing final beyond what is written. */
+  /** The frontier to store, given the promise `clock`; `undefined`: it makes nothing more final. */
   prepareFrontier(clock: Stamp): Stamp | undefined {
     const { members } = this.#ledger;
     if (members.written === null) return undefined;
@@ -424,18 +428,18 @@ export class Replica {
     return reach;
   }
 
-  /** What `prepareFrontier` answered is durable. */
+  /** The result of `prepareFrontier` is durable. */
   commitFrontier(frontier: Stamp): void {
     this.#ledger.members.commitFrontier(frontier);
   }
 
-  /** From now on this node writes under a name that nobody has used. To be stored in the same batch as what `reissue` makes. */
+  /** Switches to an unused source name. Store it in the same batch as the result of `reissue`. */
   rename(source: Source): void {
     this.#assertInUse();
     this.#ledger.rename(source);
   }
 
-  /** After `rename`: makes own transactions above the cut again, in order; what fails now is lost, and answered. */
+  /** After `rename`: issues this node's patches above the cut again, in order. */
   reissue(options: IssueOptions = {}): Reissued {
     this.#assertInUse();
     const change = new ChangeRecorder();
@@ -478,7 +482,7 @@ export class Replica {
     };
   }
 
-  /** The first `places` transactions, settled ones, are in history files and in a checkpoint: they may leave memory. Costs as much as there are more than the last time. */
+  /** The first `places` transactions are checkpointed and may leave memory. Incremental in cost. */
   release(places: number): void {
     const { before, settled, order } = this.#fold;
     const until = Math.min(places, settled);
@@ -488,7 +492,7 @@ export class Replica {
     for (const log of this.#ledger.logs()) log.release();
   }
 
-  /** What was released leaves memory. */
+  /** Drops the released transactions. */
   trim(): void {
     this.#fold.trim(this.#released);
     for (const log of this.#ledger.logs()) log.trim();
@@ -506,7 +510,7 @@ export class Replica {
     return { kind: "issued", transactions, change: this.#told(change) };
   }
 
-  /** Folds a batch. Says no if it goes where nothing can be undone any more; then nothing is changed. */
+  /** Folds a batch. Returns false, and changes nothing, if it reaches into the settled part. */
   #merge(batch: Batch, change: ChangeRecorder): boolean {
     const plan = this.#fold.plan(batch.fresh, batch.moved);
     if (plan === undefined) return false;

@@ -1,7 +1,8 @@
 /**
- * The transactions of one source, from its first on without a gap; what came early is held back.
+ * The transactions of one source, without gaps. Early arrivals are buffered.
  *
- * Invariant (I2): Ids go up by one; what stands under an Id never changes. Stamps never go down along a source: one that would, takes the stamp of the one before.
+ * Invariant (I2): Ids go up by one, and an Id's payload never changes. Stamps never decrease along
+ * a source: a transaction with a lower stamp takes its predecessor's.
  */
 import { assert, must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
@@ -14,7 +15,7 @@ import { earlierStamp } from "./stamp.ts";
 /** Entries between two marks. */
 const markEvery = 1_024;
 
-/** A transaction that came before one that is missing. */
+/** A transaction that arrived ahead of a gap. */
 export interface Held {
   readonly payload: string;
   readonly plain: boolean;
@@ -32,7 +33,7 @@ export class SourceLog {
   zeroBased = false;
   /** Its last transactions have stamps, so it is a Truba node's; not before the first has. */
   stamp: Stamp | undefined = undefined;
-  /** What it had seen of others, as of its last transaction. */
+  /** Its counts of other sources, as of its last transaction. */
   readonly seen = new Map<Source, number>();
   adoptions: PendingAdoption[] = [];
   /** By Id. */
@@ -42,12 +43,12 @@ export class SourceLog {
   readonly ahead = new Set<number>();
   #before = 0;
   #entries: OrderEntry[] = [];
-  /** The first so many of these may leave memory. */
+  /** The length of the prefix that may leave memory. */
   #released = 0;
-  /** As of the last one that left memory. */
+  /** As of the last transaction that left memory. */
   #beforeStamp: Stamp | undefined = undefined;
   #beforeSeen: ReadonlyMap<Source, number> = new Map();
-  /** By Id: what it had seen before every so many transactions, of those in memory. */
+  /** By Id: `seen` before every `markEvery`-th transaction in memory. */
   readonly #marks = new Map<number, ReadonlyMap<Source, number>>();
 
   constructor(source: Source, base?: SourceBase) {
@@ -109,7 +110,7 @@ export class SourceLog {
     for (const [id, held] of early) this.held.set(id + 1, held);
   }
 
-  /** Ranges of Ids that are missing before what is held back. */
+  /** Ranges of Ids that are missing before buffered transactions. */
   gaps(): { from: number; to: number }[] {
     const gaps: { from: number; to: number }[] = [];
     let next = this.count + 1;
@@ -132,7 +133,7 @@ export class SourceLog {
     return least;
   }
 
-  /** This one is settled: it will not be undone any more. */
+  /** The transaction will not be undone any more. */
   settle(id: number): void {
     if (id !== this.settled + 1) {
       this.ahead.add(id);
@@ -142,7 +143,7 @@ export class SourceLog {
     while (this.ahead.size > 0 && this.ahead.delete(this.settled + 1)) this.settled++;
   }
 
-  /** What this one's author had seen of others, as of each of its transactions `first` to `last`, which are in memory. */
+  /** `seen` as of each transaction from `first` to `last`, which must be in memory. */
   *seenAlong(
     first: number,
     last: number,
@@ -157,7 +158,7 @@ export class SourceLog {
     }
   }
 
-  /** Those that are settled and were released from the order may leave memory; {@link trim} takes them out. */
+  /** Marks settled entries that the order has released, for {@link trim}. */
   release(): void {
     for (; this.#released < this.#entries.length; this.#released++) {
       const { settled, placed } = must(this.#entries[this.#released]);
@@ -165,7 +166,7 @@ export class SourceLog {
     }
   }
 
-  /** What was released leaves memory: all at once, for what stays has to move. */
+  /** Drops the released entries in one step, because the rest must be copied. */
   trim(): void {
     const gone = this.#released;
     if (gone === 0) return;
@@ -180,7 +181,7 @@ export class SourceLog {
     for (const mark of this.#marks.keys()) if (mark <= id) this.#marks.delete(mark);
   }
 
-  /** Adoptions that count for what is not settled. */
+  /** Adoptions of unsettled transactions. */
   openAdoptions(): ReplicaBase["adoptions"][number][] {
     const { source } = this;
     const open: [Source, number, number, number, number, Source][] = [];

@@ -1,4 +1,4 @@
-/** Stamps of the hybrid logical clock: their order, their bounds, their form on the wire, `[ms, counter]`. */
+/** Stamps of the hybrid logical clock: order, bounds, and the wire form `[ms, counter]`. */
 import type { Json } from "../../patch/json.ts";
 import type { Stamp } from "../vocabulary.ts";
 

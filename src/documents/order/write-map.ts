@@ -1,6 +1,6 @@
 /**
- * Who wrote what in a document, while its transactions are gone through in order: the last write of each place, and who put elements into arrays or took them out. Places are those of the document as it
- * is then: behind an element that is put in, the others' places move up.
+ * Tracks the last write at each path, and array shifts, during a pass over the order. Paths follow
+ * the document: after an insert at /list/0, an earlier write of /list/0 is at /list/1.
  */
 import { jsonEqual } from "../../patch/canonical.ts";
 import type { Json } from "../../patch/json.ts";
@@ -14,7 +14,7 @@ export interface Write {
   readonly at: number;
   /** As its author called the place. */
   readonly path: readonly string[];
-  /** What was written: `undefined` stands for a removal. Not given: it was copied or moved from elsewhere. */
+  /** `undefined`: a removal. Absent: a copy or move. */
   readonly value?: Json | undefined;
 }
 
@@ -37,7 +37,7 @@ interface Place {
   members: Map<string, Place> | undefined;
   /** Instead of members: of an array whose elements were moved, sorted. */
   elements: Element[] | undefined;
-  /** Of an array, one for each transaction. */
+  /** For an array: one shift per transaction. */
   shifts: Shift[] | undefined;
 }
 
@@ -46,7 +46,7 @@ interface Element {
   readonly place: Place;
 }
 
-/** Elements of one array that are followed, the first ones: what it takes to move them is bounded. */
+/** Only this many elements of an array are tracked, which bounds the cost of a shift. */
 const elementsMaxCount = 4_000;
 
 export class WriteMap {
@@ -73,7 +73,7 @@ export class WriteMap {
     return token === "-" || arrayIndex(token) >= 0;
   }
 
-  /** The place has this value now. Answers what stood there and below. */
+  /** Returns the overwritten writes at and below the path. */
   overwrite(path: readonly string[], write: Write): readonly LostWrite[] {
     const place = this.#reach(path, path.length, write);
     const lost = lostIn(place);
@@ -97,7 +97,7 @@ export class WriteMap {
     setInside(array, String(index), element);
   }
 
-  /** An element is taken out of an array. Answers what stood there and below. */
+  /** Removes an array element. Returns the writes at and below it. */
   takeOut(path: readonly string[], write: Write): readonly LostWrite[] {
     const array = this.#reach(path, path.length - 1, write);
     const token = path.at(-1) ?? "";
@@ -109,7 +109,7 @@ export class WriteMap {
     return taken.flatMap(({ place }) => lostIn(place));
   }
 
-  /** The last write that may have made the place what it is: of the place, of what is below or around it, or one that moved it. */
+  /** The last write at, below or above the path, or the last shift along it. */
   lastAt(path: readonly string[]): Write | undefined {
     let place: Place | undefined = this.#root;
     let last: Write | undefined;
@@ -121,7 +121,7 @@ export class WriteMap {
     return later(last, place.latest);
   }
 
-  /** The last of the writes that satisfy `isMeant` by which an element on the path stands elsewhere than it did; with `inserts` the last token is where something is to be put in. */
+  /** The last shift along the path that passes `isMeant`. `inserts`: the path ends in an insert. */
   moverOf(
     path: readonly string[],
     inserts: boolean,
@@ -132,7 +132,7 @@ export class WriteMap {
       const token = path[depth] as string;
       const index = arrayIndex(token);
       if (place.shifts !== undefined && index >= 0) {
-        // Before the element at an index stays before it, whatever was put there as well.
+        // An insert is not displaced by another insert at the same index.
         const most = inserts && depth === path.length - 1 ? index - 1 : index;
         const found = place.shifts.findLast(({ least, write }) => least <= most && isMeant(write));
         if (found !== undefined) return { write: found.write, depth };
@@ -159,7 +159,7 @@ export class WriteMap {
   }
 }
 
-/** What is at the path; `undefined`: nothing. */
+/** The value at the path, if any. */
 export function valueAt(value: Json | undefined, path: readonly string[]): Json | undefined {
   let found = value;
   for (const token of path) found = childOf(found, token);
@@ -253,7 +253,7 @@ function elementsOf(array: Place): Element[] {
   return elements;
 }
 
-/** Of the first element at the index or behind it. */
+/** The position of the first element at or after the index. */
 function placeOf(elements: readonly Element[], index: number): number {
   return prefixLength(elements, (element) => element.index < index);
 }

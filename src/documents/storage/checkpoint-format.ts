@@ -1,5 +1,5 @@
 /**
- * A checkpoint of one document: what its files hold, and the document at the settled part of its order. All numbers are little-endian.
+ * A checkpoint: the extent of a document's files, and its base. Numbers are little-endian.
  *
  *     offset  bytes
  *     0       8      `TrubaDoc`
@@ -13,7 +13,8 @@
  *     36      …      the head: JSON, {@link CheckpointHead}
  *     …       …      the base: JSON, `ReplicaBase`
  *
- * It is written under another name, synced, and renamed; the one before it is kept until the next, and removed then. A start reads heads only.
+ * It is written under another name, synced, and renamed. The last two checkpoints are kept. A start
+ * reads only heads.
  */
 import { checksum } from "../../base/checksum.ts";
 import { TrubaError, systemErrorCode } from "../../base/errors.ts";
@@ -31,7 +32,7 @@ const temporaryName = "checkpoint.new";
 
 export interface CheckpointHead {
   readonly name: string;
-  /** Under which this node writes it. */
+  /** This node's name as an author of the document. */
   readonly source: Source;
   /** All that the journal has of the document up to this entry is in its files. */
   readonly index: number;
@@ -43,7 +44,7 @@ export interface CheckpointHead {
   readonly order: readonly RecordSegment[];
   /** Number of the first history record that the base does not cover. */
   readonly restoreFrom: number;
-  /** Numbers of the first record of history and of the first place, where a base of a peer took the place of what came before; else 1. */
+  /** The first history record and the first place: 1, unless a peer's base was installed. */
   readonly begin: { readonly history: number; readonly order: number };
   /** SHA-256 of the canonical text with all that history holds, if it was known. */
   readonly hash: string | null;

@@ -1,7 +1,6 @@
 /**
- * What a document's next checkpoint has: its transactions that are not in history yet, the places that were settled since the last one, and the document at the end of the settled part.
- *
- * The document goes on while this works in slices: what it looks at (settled places, transactions that were taken) does not change any more.
+ * Writes a document's checkpoint: the journal tail, the newly settled places, and the base. The
+ * work yields in slices while the document goes on, because its inputs no longer change.
  */
 import { must } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -18,7 +17,7 @@ import type { Unplaced } from "./unplaced.ts";
 /** Places that are asked of the replica at once: each is read from its text. */
 const placesAtOnce = 64;
 
-/** History that is written between two looks at the clock: on the slowest machine too, a checkpoint must be faster than the writes that go on meanwhile. */
+/** Bytes encoded between looks at the clock. Even a slow machine must outpace new writes. */
 const bytesPerLook = 65_536;
 
 /** Places that are released at once, when they are in files. */
@@ -38,7 +37,7 @@ export interface CheckpointSubject {
   orderIsStale: boolean;
 }
 
-/** All that the document holds now goes into it, durable or not: it must be durable before this is written. */
+/** Captures the document now, waits for its commit, writes the files, then frees memory. */
 export async function makeCheckpoint(
   document: CheckpointSubject,
   host: { clock: Clock; journal: Journal; historyDays?: number | undefined },
@@ -83,7 +82,7 @@ export async function makeCheckpoint(
   const head = {
     name,
     source: replica.source,
-    // More of the document may come into the entry that is gathered now, which the files must not be said to have.
+    // The open entry may get more records of the document, which these files will not have.
     index: Math.min(index, closed),
     counts: [...counts],
     cuts,
@@ -96,7 +95,7 @@ export async function makeCheckpoint(
   await store.write(await withRetention(content, document, { days, nowMs: clock.wallMs() }));
   tail.moved(length);
   slice.restart();
-  // One that is being folded anew has noted some of these places before they were given.
+  // A rebuild may have noted some of these transactions before they were placed here.
   if (!document.isLoaded || document.replica !== replica || document.isRebuilding) {
     await unplaced.giveBack(slice);
     return;

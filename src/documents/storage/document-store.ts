@@ -1,11 +1,11 @@
 /**
- * The files of one document, in `documents/NAME/` (its name in base 32, because names tell upper from lower case and not every disk does):
+ * The files of one document, in `documents/NAME/`. NAME is in base 32: some disks ignore case.
  *
- *     history-N      every transaction, in the order in which this node took them
- *     order-N        the settled part of the total order: which history record stands where, with its verdict
- *     checkpoint-N   how much of these files counts, and the document at the end of the settled part
+ *     history-N      every transaction, in arrival order
+ *     order-N        the settled part of the total order: history numbers and verdicts
+ *     checkpoint-N   the valid extent of these files, and the base
  *
- * History is the truth. The others can be made from it, so a damaged base costs time, and nothing else. See docs/documents-format.md.
+ * Order and base can be rebuilt from history. See docs/documents-format.md.
  */
 import { must } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -25,10 +25,10 @@ import { type OrderRecord, decodeHistory, decodeOrder, encodeHistory } from "./h
 import { RecordFiles, type RecordSegment } from "./record-files.ts";
 import { type RecordKind, recordFileNumber } from "./record-format.ts";
 
-/** Of every so-many-th transaction of a source it is remembered where it stands. */
+/** The step of the sparse index from Ids to history numbers. */
 const sourceMarkEvery = 64;
 
-/** What a checkpoint adds to the files. */
+/** A checkpoint's additions to the files. */
 export interface CheckpointContent {
   readonly head: Omit<CheckpointHead, "history" | "order">;
   readonly base: ReplicaBase | undefined;
@@ -36,9 +36,9 @@ export interface CheckpointContent {
   readonly order: readonly Buffer[];
   /** The order in files no longer holds: `order` is all of it. */
   readonly orderAnew: boolean;
-  /** They go into new files, so that the old ones can be given up one day. */
+  /** Begin new files, so that the old files can be trimmed later. */
   readonly inNewFiles: boolean;
-  /** What is given up with it; absent: nothing. */
+  /** The history to trim, if any. */
   readonly giveUp?: GivenUp | undefined;
 }
 
@@ -48,13 +48,13 @@ export interface GivenUp {
   readonly history: number;
   /** The first place that stays. */
   readonly order: number;
-  /** The last place of those that go. */
+  /** The last place of a trimmed transaction. */
   readonly lastPlace: number;
   /** The highest Id of each source that goes. */
   readonly ids: ReadonlyMap<Source, number>;
 }
 
-/** What a load begins with. */
+/** The starting point of a load. */
 export interface FoundBase {
   readonly base: ReplicaBase | undefined;
   /** History goes on from this record. */
@@ -71,7 +71,7 @@ export class DocumentStore {
   readonly #files: FileSystem;
   readonly #logger: Logger;
   #head: CheckpointHead | undefined;
-  /** Of the newest checkpoint. */
+  /** The number of the newest checkpoint. */
   #number: number;
   /** The checkpoint whose base is good with the head; the newest, unless that is damaged. */
   #baseNumber: number;
@@ -107,7 +107,7 @@ export class DocumentStore {
     this.#rescued = open("rescued");
   }
 
-  /** Of the newest checkpoint; `undefined`: there is none. */
+  /** The head of the newest checkpoint, if any. */
   get head(): CheckpointHead | undefined {
     return this.#head;
   }
@@ -122,15 +122,16 @@ export class DocumentStore {
   }
 
   /**
-   * What a start has found is taken for durable, and the journal is trimmed below it. A process that was killed may have left some of it that the disk has not got yet: the name of a checkpoint, and, where history makes
-   * up for a damaged one, the end of history. `checkpoint`: the newest that is known to be durable.
+   * Syncs the files found at the start, because the journal will be trimmed in reliance on them. A
+   * killed process may have left a checkpoint's name unsynced, or the end of history that replaces
+   * a damaged checkpoint. `checkpoint` is the newest number known to be durable.
    */
   async makeDurable(checkpoint: number): Promise<void> {
     if (this.#baseNumber !== this.#number) await this.history.sync();
     else if (this.#number > checkpoint) await this.#files.syncDirectory(this.directory);
   }
 
-  /** The document at the settled part, and from which history record on it goes on. Throws TrubaError DOCUMENTDAMAGED. */
+  /** Throws TrubaError DOCUMENTDAMAGED. */
   async readBase(): Promise<FoundBase> {
     if (this.#head === undefined) return { base: undefined, restoreFrom: 1, healed: false };
     const path = `${this.directory}/${checkpointName(this.#baseNumber)}`;
@@ -170,7 +171,7 @@ export class DocumentStore {
     return found;
   }
 
-  /** Of one source from an Id on, which is in history: as many as `maxBytes` of payloads allow, and at least one. */
+  /** A source's transactions from `id` on, which is in history: up to `maxBytes`, at least one. */
   async ofSource(source: Source, id: number, maxBytes: number): Promise<StoredTransaction[]> {
     const from = Math.max(await this.#numberOf(source, id), this.history.first);
     const last = must(this.#head?.counts.find(([name]) => name === source))[1];
@@ -198,7 +199,7 @@ export class DocumentStore {
       yield piece.map(({ number, body }) => ({ place: number, record: decodeOrder(body) }));
   }
 
-  /** Adds to the files what a checkpoint has; all of it is durable when this resolves. Whatever goes wrong, what was there before holds. */
+  /** Resolves when the checkpoint is durable. After a failure the previous state still holds. */
   async write(content: CheckpointContent): Promise<void> {
     this.#make();
     const { giveUp, inNewFiles } = content;
@@ -227,7 +228,7 @@ export class DocumentStore {
     if (!this.#tidied) await this.#tidy(head);
   }
 
-  /** Removes what crashes have left: files that were being written, and that no checkpoint names. */
+  /** Removes files that a crash left behind and the checkpoint does not name. */
   async #tidy(head: CheckpointHead): Promise<void> {
     this.#tidied = true;
     for (const kind of ["history", "order"] as const) {
@@ -239,14 +240,14 @@ export class DocumentStore {
     }
   }
 
-  /** Keeps transactions of a document whose files are damaged in a file of their own, as history has them, so that the log need not. */
+  /** Saves a damaged document's transactions in a separate file, in the format of history. */
   async rescue(transactions: readonly StoredTransaction[]): Promise<void> {
     this.#make();
     const bodies = transactions.map((transaction) => encodeHistory(transaction));
     this.#rescued.commit(await this.#rescued.append(bodies, []));
   }
 
-  /** What of history may go that was written before `beforeMs`; `undefined`: nothing. The newest files always stay. */
+  /** History files written before `beforeMs` that may go, if any. The newest always stay. */
   async oldHistory(beforeMs: number): Promise<GivenUp | undefined> {
     const { segments } = this.history;
     const young = segments.findIndex(({ lastMs }) => lastMs >= beforeMs);
@@ -285,7 +286,7 @@ export class DocumentStore {
     await writeCheckpoint(this.#files, this.directory, this.#number + 1, { head, base });
   }
 
-  /** What is asked for was given up. */
+  /** The error for a request below the start of history. */
   trimmed(): TrubaError {
     return new TrubaError(
       "HISTORYTRIMMED",
@@ -307,7 +308,7 @@ export class DocumentStore {
     return number;
   }
 
-  /** Looks through what of history was not looked through yet. */
+  /** Extends the sparse index to the end of history. */
   async #mark(): Promise<void> {
     const from = Math.max(this.#markedTo + 1, this.history.first);
     for await (const piece of this.history.scan(from)) {
@@ -321,7 +322,7 @@ export class DocumentStore {
     }
   }
 
-  /** The directory, with the first checkpoint. Its names are synced also when it was there: an earlier process may have been killed before it did that. */
+  /** Makes the directory. Always syncs its parents: a killed process may not have done so. */
   #make(): void {
     if (this.#made) return;
     const files = this.#files;
@@ -344,12 +345,12 @@ export interface StoreParts {
   readonly directory: string;
 }
 
-/** What a directory holds, as a start finds it (store-opening.ts). */
+/** A directory's contents at the start (store-opening.ts). */
 export interface FoundFiles {
   readonly head: CheckpointHead | undefined;
   /** Number of the newest checkpoint, 0 = there is none. */
   readonly newest: number;
-  /** Of the one whose head this is. */
+  /** The number of the checkpoint that `head` comes from. */
   readonly base: number;
   readonly nextFile: Readonly<Record<RecordKind, number>>;
 }

@@ -1,5 +1,5 @@
 /**
- * The bodies of the records of a document's history and of its order (record-format.ts has what stands around them). All numbers are little-endian.
+ * Bodies of history and order records, framed by record-format.ts. Numbers are little-endian.
  *
  *     history  offset  bytes      in the order in which this node took the transactions
  *              0       1      flags: bit 0: its source counts from 0
@@ -14,7 +14,7 @@
  *              16      4      counter of its stamp
  *              20      1      flags: bit 0: a record of nodes, no patch; bit 1: rejected
  *              21      4      length of the JSON of its rejection, 0 if it has none
- *              25      …      the rejection, then what its author had seen (JSON of a vector clock, or nothing)
+ *              25      …      the rejection, then its author's vector clock as JSON, if any
  */
 import { readU64, writeU64 } from "../../base/bytes.ts";
 import type { StoredTransaction } from "../transaction.ts";

@@ -1,22 +1,23 @@
 /**
- * The bytes of one batch of the documents' journal: the body of one entry in the node's write-ahead log, which has checksum and length.
- * All numbers are little-endian.
+ * One batch of the documents' journal: the body of an entry in the write-ahead log, which supplies
+ * checksum and length. Numbers are little-endian. docs/documents-format.md explains the records.
  *
  *     offset  bytes
  *     0       1      version, 2; 1 has no records of the kinds 6 and 7
  *     1       3      0
  *     4       4      records
- *     8       8      wall clock when the batch was begun, ms since 1970: when its transactions came to this node
+ *     8       8      wall clock at sealing, ms since 1970: the arrival time of its transactions
  *     16      …      the records, one behind the other
  *
  *     record: kind u8, then by kind
- *     1 transaction  document, flags u8 (bit 0: its source counts from 0), source, id u64 (from 1), payload length u32, payload in UTF-8
- *     2 ceiling      milliseconds u64, counter u32: no clock up to here was promised before this batch was durable; all after a start is above it
- *     3 node         source: the name under which this node writes from now on, where a document has no other
- *     4 author       document, source: the name under which this node writes this document from now on
- *     5 known        count u16, that many sources: all Truba nodes that this one knows, in place of those said before
- *     6 frontier     document, milliseconds u64, counter u32: all of the document that stands up to there is final
- *     7 files        document, number u64: of its newest checkpoint; what is older in the log may be trimmed, so the files must be there
+ *     1 transaction  document, flags u8 (bit 0: its source counts from 0), source,
+ *                    id u64 (from 1), payload length u32, payload in UTF-8
+ *     2 ceiling      milliseconds u64, counter u32: the bound on this node's promises
+ *     3 node         source: this node's default name as an author
+ *     4 author       document, source: this node's name in that document
+ *     5 known        count u16, that many sources: all known Truba nodes
+ *     6 frontier     document, milliseconds u64, counter u32: final up to there
+ *     7 files        document, number u64: its newest checkpoint, which must exist
  *
  *     document: length u8, name in ASCII        source: length u16, name in UTF-8
  */
@@ -153,7 +154,7 @@ export class JournalBatch {
   }
 }
 
-/** The records of a batch. `where` names the batch in errors. Throws TrubaError DATAVERSION, or DATADAMAGED when it is not a batch although its checksum is right. */
+/** `where` names the batch in errors. Throws TrubaError DATAVERSION or DATADAMAGED. */
 export function decodeBatch(body: Buffer, where: string): JournalRecord[] {
   return new BatchReader(body, where).records();
 }

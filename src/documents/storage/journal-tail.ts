@@ -1,7 +1,4 @@
-/**
- * The transactions of a document that are not in its history files yet, in the order in which this node took them, and which of them are durable.
- * Peers are sent durable ones only.
- */
+/** A document's transactions that are in the journal but not in history files, in arrival order. */
 import { assert, must } from "../../base/assert.ts";
 import { prefixLength } from "../bisect.ts";
 import type { StoredTransaction } from "../transaction.ts";
@@ -19,7 +16,7 @@ export class JournalTail {
   #durable = 0;
   readonly #counts: Map<Source, number>;
 
-  /** `before`: transactions in history files, of each source so many as `counts` says. */
+  /** `before` and `counts`: the transactions in history files, in total and by source. */
   constructor(before: number, counts: ReadonlyMap<Source, number>) {
     this.#before = before;
     this.#counts = new Map(counts);
@@ -60,7 +57,7 @@ export class JournalTail {
     else numbers.push(this.#before + this.length);
   }
 
-  /** What stands in the journal up to `index` is durable. Says whether anything has become so. */
+  /** The journal is committed up to `index`. Returns whether any transaction became durable. */
   confirm(index: number): boolean {
     const before = this.#durable;
     for (; this.#durable < this.#transactions.length; this.#durable++) {
@@ -88,7 +85,7 @@ export class JournalTail {
     return this.#at(this.#bySource.get(source)?.[0])?.id;
   }
 
-  /** Durable ones of a source from `id` on, which is here: as many as `maxBytes` of payloads allow, and at least one. */
+  /** A source's durable transactions from `id` on, which is here: up to `maxBytes`, at least 1. */
   after(source: Source, id: number, maxBytes: number): StoredTransaction[] {
     const own = this.#bySource.get(source) ?? [];
     const found: StoredTransaction[] = [];
@@ -103,7 +100,7 @@ export class JournalTail {
     return found;
   }
 
-  /** Durable ones from the place `number` on (from 1, over all that this node ever took), which is here. */
+  /** Durable transactions from the history number `number` on, which is here. */
   from(number: number, maxBytes: number): StoredTransaction[] {
     const found: StoredTransaction[] = [];
     let bytes = 0;
@@ -126,7 +123,7 @@ export class JournalTail {
     return this.#indexes[0];
   }
 
-  /** The first `count`, durable ones, are in history files now. */
+  /** The first `count` transactions are in history files now. */
   moved(count: number): void {
     assert(count <= this.#durable, "only what is durable goes into history");
     this.#transactions = this.#transactions.slice(count);

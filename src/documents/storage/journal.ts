@@ -1,12 +1,11 @@
 /**
- * The journal of all documents of a node: one group of the node's write-ahead log, one entry for each batch that was gathered while the disk was busy.
+ * The journal of all documents: one group of the node's write-ahead log, one entry per batch.
  *
- *     gather    records are written into the batch being built, and told the index of the entry that it becomes
- *     seal      the batch is staged; the node's turn makes it durable together with what its partitions have staged
- *     confirm   who waits for an index is told
+ *     append    a record joins the open batch
+ *     seal      the batch is staged; the node's turn syncs it with the partitions' entries
+ *     confirm   waiters for committed entries are resolved
  *
- * What a document has put into its own files (checkpoints) is trimmed here. What belongs to the node as a whole (its name as an author, the ceiling of its clock, the nodes that it knows)
- * is said again in a new batch before the one that said it is trimmed.
+ * Entries are trimmed after checkpoints. Node-wide records are first repeated in a new batch.
  */
 import { assert, must } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -33,7 +32,7 @@ export class Journal {
   readonly #clock: Clock;
   readonly #entryMaxBytes: number;
   readonly #wake: () => void;
-  /** Full ones first; the last is being built. */
+  /** Full batches, then the open batch. */
   readonly #batches: JournalBatch[] = [new JournalBatch()];
   readonly #free: JournalBatch[] = [];
   #staged: number;
@@ -58,13 +57,13 @@ export class Journal {
     return wal.damaged.get(documentsGroup);
   }
 
-  /** Begins a damaged group anew, behind `index`, which no file of a document knows. It is durable with the next flush. */
+  /** Resets a damaged group after `index`, which no checkpoint exceeds. The next flush syncs it. */
   static beginAnew(wal: Wal, index: number): void {
     wal.stageRemoved(documentsGroup, term, 0);
     wal.stageReset(documentsGroup, index, term, Buffer.alloc(0));
   }
 
-  /** What the log holds, in order, batch by batch. Throws TrubaError DATADAMAGED or DATAVERSION. */
+  /** The stored batches, in order. Throws TrubaError DATADAMAGED or DATAVERSION. */
   *recovered(): Generator<{ readonly index: number; readonly records: readonly JournalRecord[] }> {
     const group = this.#wal.group(documentsGroup);
     let index = group.firstIndex;
@@ -88,7 +87,7 @@ export class Journal {
     return this.#wal.group(documentsGroup).lastIndex;
   }
 
-  /** The index of the entry that takes what is gathered now. */
+  /** The index that the open batch will have. */
   get next(): number {
     return this.#staged + this.#batches.length;
   }
@@ -108,7 +107,7 @@ export class Journal {
     return this.#openBytes + this.#batches.reduce((sum, batch) => sum + batch.length, 0);
   }
 
-  /** Adds a record to the open batch, or to a new one if that is full. Returns the entry's index. */
+  /** Adds a record, in a new batch if the open batch is full. Returns the entry's index. */
   append(record: JournalRecord): number {
     const { records, length } = this.#current;
     const most = Math.min(this.#entryMaxBytes, limits.batchMaxBytes);
@@ -119,7 +118,7 @@ export class Journal {
     return this.next;
   }
 
-  /** Stages what is gathered. */
+  /** Stages the gathered batches. */
   seal(): void {
     const wallMs = this.#clock.wallMs();
     for (const batch of this.#batches) {
@@ -137,7 +136,7 @@ export class Journal {
     }
   }
 
-  /** Tells who waits for what has become durable. */
+  /** Resolves the waiters for committed entries. */
   confirm(): void {
     const { durable } = this;
     while ((this.#stagedBytes[0]?.index ?? Infinity) <= durable)
@@ -145,7 +144,7 @@ export class Journal {
     while ((this.#waiters[0]?.index ?? Infinity) <= durable) this.#waiters.shift()?.resolve();
   }
 
-  /** Resolves when the entry of this index is durable. Rejects with what {@link fail} was told. */
+  /** Resolves when the entry is durable. Rejects with the error given to {@link fail}. */
   whenDurable(index: number): Promise<void> {
     if (index <= this.durable) return Promise.resolve();
     if (this.#failed !== undefined) return Promise.reject(this.#failed);
@@ -160,7 +159,7 @@ export class Journal {
     return this.#failed !== undefined;
   }
 
-  /** Nobody is told any more what becomes durable. */
+  /** Rejects present and future waiters for uncommitted entries. */
   fail(error: Error): void {
     if (this.#failed !== undefined) return;
     this.confirm();
@@ -168,7 +167,7 @@ export class Journal {
     for (const { reject } of this.#waiters.splice(0)) reject(error);
   }
 
-  /** Entries up to `index`, durable ones, are no longer needed. The next turn writes that down. */
+  /** Drops the committed entries up to `index`. The next turn writes that down. */
   trim(index: number): void {
     assert(index <= this.durable, "only what is durable is trimmed");
     if (index <= this.#wal.group(documentsGroup).trimmedTo.index) return;

@@ -1,8 +1,9 @@
 /**
- * Files of documents that must be there and are not: a restore has left them out, or somebody has removed them. What they held is trimmed from the log, so without them a document would be as it was long ago,
- * or new, and Ids that were used would be given out again.
+ * Detects missing files, for example after a partial restore. The log no longer has their contents,
+ * so the document would show an old state and reuse Ids.
  *
- * Who has them no more, and can do without, says so: an empty file `given-up`, alone in the document's directory. The document then begins anew, and comes back from peers as far as they have it.
+ * An operator accepts the loss with an empty file `given-up`, alone in the document's directory.
+ * The document then begins anew and is fetched from peers.
  */
 import { TrubaError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
@@ -19,7 +20,7 @@ export function isGivenUp(files: FileSystem, directory: string): boolean {
   return names.length === 1 && names[0] === givenUpName;
 }
 
-/** `directory`: of all documents. `checkpoint`: its newest, as the log has it. `undefined`: it is there. */
+/** The error if the journal's newest `checkpoint` is absent. `directory` holds all documents. */
 export function missingCheckpoint(
   files: FileSystem,
   directory: string,
@@ -33,7 +34,7 @@ export function missingCheckpoint(
   return missing(`${own}/${checkpointName(checkpoint)}`, document);
 }
 
-/** `names`: what the document's directory has. */
+/** `names` lists the document's directory. */
 export function missingHistory(
   names: readonly string[],
   directory: string,

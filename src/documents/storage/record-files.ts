@@ -1,8 +1,6 @@
 /**
- * Records in files that only grow, one after the other: append, read from any record on. A file is closed when it is full, or when it holds bytes of which nobody knows
- * whether they are whole: the next record then begins a new file, so that nothing is ever written over.
- *
- * What was appended counts only when {@link RecordFiles.commit} has been called, which is when a checkpoint that names it is durable.
+ * Numbered records in append-only files. A new file begins when the last is full or may have a torn
+ * end, so nothing is overwritten. Appended records count only after {@link RecordFiles.commit}.
  */
 import { assert, must } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -63,7 +61,7 @@ export class RecordFiles {
   #tidy: boolean;
   #nextFile: number;
 
-  /** `nextFile`: no file with this number or a larger one is there. `begin`: number of the first record of all, unless history before it was given up. */
+  /** `nextFile` is above all existing files. `begin` is the number of the very first record. */
   constructor(parts: {
     files: FileSystem;
     clock: Clock;
@@ -106,8 +104,8 @@ export class RecordFiles {
   }
 
   /**
-   * Writes records behind the last of `segments`, and syncs them and their names. Answers what a checkpoint has to name; to be given to {@link commit} when it is durable. Not to be called
-   * again before that or {@link abandon}. Whatever goes wrong, what counted before counts still.
+   * Appends after `segments`, and syncs files and directory. Returns the segments for a checkpoint;
+   * pass them to {@link commit} when it is durable. A failure leaves committed records intact.
    */
   async append(
     bodies: readonly Uint8Array[],
@@ -143,7 +141,7 @@ export class RecordFiles {
     return made;
   }
 
-  /** Makes durable what a start has found, to the ends of the files. */
+  /** Syncs the files found at the start, to their ends. */
   async sync(): Promise<void> {
     for (const { file } of this.#segments) {
       const handle = this.#files.openSync(this.pathOf(file), "write");
@@ -156,7 +154,7 @@ export class RecordFiles {
     await this.#files.syncDirectory(this.#directory);
   }
 
-  /** These count from now on. */
+  /** The checkpoint that names these segments is durable. */
   commit(segments: readonly RecordSegment[]): void {
     this.#segments = segments;
     this.#tidy = true;
@@ -164,7 +162,7 @@ export class RecordFiles {
     for (const file of this.#marks.keys()) if (!named.has(file)) this.#marks.delete(file);
   }
 
-  /** Records from `number` on, in pieces that were read at once. Throws TrubaError DOCUMENTDAMAGED, naming file and offset. */
+  /** Records from `number` on, one piece per read. Throws TrubaError DOCUMENTDAMAGED. */
   async *scan(number: number): AsyncGenerator<readonly FoundRecord[], void, void> {
     assert(number >= this.first, "records that were given up cannot be read");
     let next = number;
@@ -195,7 +193,7 @@ export class RecordFiles {
       handle.closeSync();
       return size === last.bytes;
     } catch {
-      // Who reads it is told.
+      // A later read reports the error.
       return false;
     }
   }
@@ -255,7 +253,7 @@ export class RecordFiles {
             at + recordHeaderBytes > got ||
             at + recordHeaderBytes + bodyBytesAt(bytes, at) > got
           ) {
-            // It reaches beyond what was read; or what says so is damaged.
+            // The record extends past this read, or its length is damaged.
             if (at > 0) break;
             wanted = got < recordHeaderBytes ? 0 : recordHeaderBytes + bodyBytesAt(bytes, at);
             if (wanted <= got || offset + wanted > segment.bytes) wanted = 0;

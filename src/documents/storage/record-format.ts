@@ -1,5 +1,5 @@
 /**
- * The bytes of the files that only grow: a document's history and its order. All numbers are little-endian.
+ * The framing of a document's history and order files. Numbers are little-endian.
  *
  *     header  offset  bytes
  *             0       8      `TrubaDoc`
@@ -14,8 +14,8 @@
  *             8       8      number: 1 for the first record of the document, one more for each
  *             16      …      body
  *
- * How many records of a file count is not said in it but in the newest checkpoint (document-checkpoint.ts): what stands behind them was being written when the node
- * stopped, and the journal has it.
+ * The newest checkpoint (checkpoint-format.ts) says how many records count. Later bytes were being
+ * written when the node stopped, and the journal has their contents.
  */
 import { readU64, writeU64 } from "../../base/bytes.ts";
 import { checksum } from "../../base/checksum.ts";
@@ -93,7 +93,7 @@ export function bodyBytesAt(bytes: Buffer, at: number): number {
   return bytes.readUInt32LE(at);
 }
 
-/** The body of the record at `at`, all of which is in `bytes`; `undefined`: it is not the record of this number, or damaged. */
+/** The body of the record at `at`; `undefined`: it is damaged, or has another number. */
 export function decodeRecord(bytes: Buffer, at: number, number: number): Buffer | undefined {
   const end = at + recordHeaderBytes + bytes.readUInt32LE(at);
   if (end > bytes.length || readU64(bytes, at + 8) !== number) return undefined;

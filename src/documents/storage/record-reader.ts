@@ -1,6 +1,6 @@
 /**
- * Reads records in any order, as a document's total order asks for its history: near each other mostly, but from several places in turn, one for each node that wrote while it was cut off.
- * So some pieces are kept, those that were used last.
+ * Random access to records through an LRU cache of pieces. The total order reads history from
+ * several positions in turn: one for each node that wrote while it was cut off.
  */
 import { must } from "../../base/assert.ts";
 import type { FoundRecord, RecordFiles } from "./record-files.ts";

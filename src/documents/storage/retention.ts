@@ -1,8 +1,9 @@
 /**
- * Giving up old history, where the configuration asks for it: whole files of history and order from the beginning on, older than so many days.
+ * Trims the oldest history and order files, if a retention time is configured.
  *
- * Nothing goes that anybody may still need: it is in the base, final, and by their own words all members have it; and no plain peer was ever seen in the document, because those want all history each
- * time. After that the document cannot be folded anew, and a peer that begins gets the base.
+ * A transaction goes only if it is in the base, final, and held by every member. Nothing goes once
+ * a plain peer was seen, because plain peers need all history. Afterwards the document cannot be
+ * folded anew, and a new peer gets the base.
  */
 import { TrubaError } from "../../base/errors.ts";
 import type { Replica } from "../order/replica.ts";
@@ -11,10 +12,10 @@ import type { CheckpointContent, DocumentStore, GivenUp } from "./document-store
 import type { RecordSegment } from "./record-files.ts";
 
 const dayMs = 86_400_000;
-/** A file takes records for this part of the time that history is kept, so that not much more is kept than is asked for. */
+/** Files per retention time. More files keep less surplus history. */
 const filesInTime = 8;
 
-/** The same checkpoint, with new files where the old ones are full of days, and with what goes. `days`: how long history is kept; `undefined`: for ever. */
+/** Adds file rotation and trimming to a checkpoint. Without `days` history is kept for ever. */
 export async function withRetention(
   content: CheckpointContent,
   document: { readonly store: DocumentStore; readonly replica: Replica },
@@ -31,7 +32,7 @@ export async function withRetention(
   return { ...content, inNewFiles, giveUp };
 }
 
-/** Where files cannot be read it is not known what may go; the checkpoint needs none of them. */
+/** Damaged files prevent trimming, but not the checkpoint. */
 function nothingIfDamaged(error: unknown): undefined {
   if (!(error instanceof TrubaError) || error.code !== "DOCUMENTDAMAGED") throw error;
 }

@@ -1,14 +1,14 @@
 /**
- * What a start finds in the directory of a document. The newest checkpoint says how much of the other files counts.
+ * Opens a document's directory without changing it. The newest good checkpoint decides:
  *
- *     newest checkpoint   the one before   what is done
- *     good                any              it counts
- *     damaged             good             history is read on from where the older one ends; if all of it is whole to the ends of the files, nothing is missing, because history is synced
- *                                          before the checkpoint that names it is begun. The order behind the older one is made again.
- *     damaged             damaged, none    DOCUMENTDAMAGED
- *     none                none             there is nothing yet: what is in other files was being written, and the journal has it
+ *     newest     previous        result
+ *     good       any             the newest counts
+ *     damaged    good            the previous counts, with all later history; the order is redone
+ *     damaged    damaged, none   DOCUMENTDAMAGED
+ *     none       none            empty: other files are unfinished, and the journal has their data
  *
- * Nothing is changed on disk.
+ * History is synced before its checkpoint is begun. So if it is intact to the ends of its files,
+ * nothing is missing.
  */
 import { TrubaError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
@@ -42,7 +42,7 @@ export interface OpenedStore {
   readonly missing?: TrubaError | undefined;
 }
 
-/** What was put aside while the document was damaged is not in its files: as they are now they would be taken for all of it. */
+/** Rescued transactions are not in history, so the files must not be taken as complete. */
 function wasDamaged(directory: string, nextRescued: number): TrubaError | undefined {
   if (nextRescued === 1) return undefined;
   return new TrubaError(
@@ -91,7 +91,7 @@ export function openStore(parts: StoreParts): OpenedStore {
   return { store: new DocumentStore(parts, { ...noFiles, newest, nextFile }), damage };
 }
 
-/** The head of an older checkpoint with all that history holds. Throws TrubaError DOCUMENTDAMAGED unless the files are whole to their ends. */
+/** Extends an older head over all history. Throws TrubaError DOCUMENTDAMAGED on a torn file. */
 function readOn(
   files: FileSystem,
   directory: string,

@@ -1,7 +1,7 @@
 /**
  * Which history records hold the transactions that have no place in the order file yet.
  *
- * There may be a million, and a checkpoint works in short slices, so they stand in pages by Id: a map of that many would stop everybody each time it grows.
+ * There may be a million. They are paged by Id, because growing one such map would stall the node.
  */
 import { must } from "../../base/assert.ts";
 import type { TimeSlice } from "../../state/time-slice.ts";
@@ -61,14 +61,14 @@ type Numbers = Map<Source, NumbersById>;
 
 export class Unplaced {
   readonly #numbers: Numbers = new Map();
-  /** Those that have a place in a checkpoint that is not known to be durable. */
+  /** Transactions placed by a checkpoint that is not known to be durable. */
   #placed: Numbers = new Map();
 
   add(source: Source, id: number, number: number): void {
     addTo(this.#numbers, source, id, number);
   }
 
-  /** The number of one that gets its place; again, if the checkpoint before was not written. */
+  /** Marks a transaction as placed and returns its number. Repeatable after a failed checkpoint. */
   place(source: Source, id: number): number {
     const own = this.#numbers.get(source);
     const number = own?.get(id);

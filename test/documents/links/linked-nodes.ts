@@ -71,7 +71,7 @@ export class LinkedNodes {
     return new LinkedNode(name, exchange, links);
   }
 
-  /** A connection of somebody who says nothing, to a node. */
+  /** Connects a silent listener to a node. */
   listen(node: LinkedNode, since: VectorClock = {}, document = "default"): PlainListener {
     const [near, far] = MemoryLink.pair(this.clock, { from: "somebody", to: node.name });
     const listener = new PlainListener(near, far);
@@ -84,7 +84,7 @@ export class LinkedNodes {
   }
 }
 
-/** Keeps what it is sent, and says nothing. */
+/** Records messages, and sends none. */
 export class PlainListener {
   readonly texts: string[] = [];
   readonly link: MemoryLink;

@@ -1,4 +1,6 @@
-/** Links between Truba nodes: who is sent what, and what happens when the network or a peer does what it should not (docs/documents.md#peers). */
+/**
+ * Links between Truba nodes: routing, and faults of network and peers (docs/documents.md#peers).
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../../src/base/limits.ts";
@@ -244,7 +246,7 @@ suite("who is who", () => {
     const b = nodes.node("b");
     const first = nodes.node("a", { peers: ["b"], nodeId: 9 });
     await nodes.pass(500);
-    // It dies without a word, and comes back with what it had.
+    // It dies silently, and comes back with its data.
     nodes.network.cut("a", "b");
     nodes.network.heal("a", "b");
     const again = nodes.node("a", { peers: ["b"], exchange: first.exchange });

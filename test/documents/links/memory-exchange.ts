@@ -1,4 +1,4 @@
-/** The transactions of documents without the documents: a `DocumentExchange` in memory for tests of links, with the promises of the real one: FIFO for each source, gaps told, forgeries refused. */
+/** A `DocumentExchange` in memory, without a fold: FIFO by source, with gaps and forgeries told. */
 import { TrubaError } from "../../../src/base/errors.ts";
 import type { Clock } from "../../../src/base/clock.ts";
 import type {
@@ -27,12 +27,12 @@ export class MemoryExchange implements DocumentExchange {
   readonly knownNodes = new Set<Source>();
   readonly nodeId: number;
   readonly source: Source;
-  /** What arrived, in order: the calls of `receive`. */
+  /** The calls of `receive`, in order. */
   readonly arrivals: { document: string; ids: string[]; from: Sender }[] = [];
   expected = -1;
   /** Members are waited for. */
   tentative = false;
-  /** Refuses what comes. */
+  /** While set, `receive` fails with it. */
   refusal: TrubaError | undefined;
   /** So many transactions of each source have no history any more. */
   trimmed = 0;
@@ -61,7 +61,7 @@ export class MemoryExchange implements DocumentExchange {
     this.#told(document);
   }
 
-  /** Every transaction of the document as `source:id`, in the order in which this node took them. */
+  /** Every transaction of the document as `source:id`, in arrival order. */
   log(document = "default"): readonly string[] {
     return (this.#documents.get(document)?.order ?? []).map(({ source, id }) => `${source}:${id}`);
   }

@@ -1,4 +1,4 @@
-/** Links that exist in memory: pairs of ends over a virtual clock, with the faults of a network: latency, readers that do not read, messages that vanish, cables that are cut. */
+/** Links in memory on a virtual clock, with latency, stuck readers, lost messages and cuts. */
 import { assert, must } from "../../../src/base/assert.ts";
 import type { Clock } from "../../../src/base/clock.ts";
 import type {
@@ -16,7 +16,7 @@ export class MemoryLink implements MessageLink {
   bytesReceived = 0;
   /** Texts that this end was given to send. */
   readonly sentTexts: string[] = [];
-  /** What becomes of texts on their way to the other end. Default: they arrive. */
+  /** Changes texts on their way to the other end. Default: they arrive. */
   tamper: (text: string) => readonly string[] = (text) => [text];
   /** Nothing arrives any more, and neither end is told: a cable was cut. */
   silent = false;
@@ -70,7 +70,7 @@ export class MemoryLink implements MessageLink {
     this.#clock.after(this.latencyMs, () => this.flush());
   }
 
-  /** Moves on what waits, after `stuck` was lifted. */
+  /** Delivers waiting texts, after `stuck` was lifted. */
   flush(): void {
     if (this.stuck || this.#other?.isFull === true) return;
     const nowMs = this.#clock.monotonicMs();
@@ -137,7 +137,7 @@ export class MemoryLink implements MessageLink {
     if (!this.#paused) this.#other?.flush();
   }
 
-  /** It is over, and whoever holds this end is told. */
+  /** Closes this end and tells its owner. */
   end(reason: string): void {
     if (this.#over) return;
     this.#over = true;
@@ -147,19 +147,19 @@ export class MemoryLink implements MessageLink {
   }
 }
 
-/** Who answers at an address. */
+/** The listener at an address. */
 export interface Listening {
-  /** What the answer says; `null`: a plain peer. */
+  /** The version in its answer; `null`: a plain peer. */
   readonly version: number | null;
   accept(link: MemoryLink, query: ReadonlyMap<string, string>): void;
 }
 
-/** Where dialers find who listens. */
+/** Connects dialers to listeners. */
 export class MemoryNetwork {
   readonly #clock: Clock;
   readonly #listening = new Map<string, Listening>();
   readonly #cut = new Set<string>();
-  /** All links that were made, the dialer's end and the other one, with the address that was dialed. */
+  /** All links so far: both ends, and the dialed address. */
   readonly links: { from: string; to: string; near: MemoryLink; far: MemoryLink }[] = [];
   dials = 0;
 

@@ -1,4 +1,4 @@
-/** Cursors: what a peer is sent next, from what it said and what it was sent. */
+/** Cursors: a peer's next transactions, from its reports and earlier sends. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { PeerCursors } from "../../../src/documents/links/peer-cursors.ts";

@@ -1,4 +1,4 @@
-/** Plain peers and listeners (D12, docs/documents.md#plain-peers): what they are sent, and what is taken of them. */
+/** Sending to plain peers and receiving from them (D12, docs/documents.md#plain-peers). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
@@ -7,7 +7,7 @@ import { limits } from "../../../src/base/limits.ts";
 import type { MemoryLink } from "./memory-links.ts";
 import { LinkedNodes, idsOf } from "./linked-nodes.ts";
 
-/** A plain peer at an address that sends what it is told to. */
+/** A scripted plain peer at an address. */
 function plainPeer(nodes: LinkedNodes, name = "p") {
   const links: MemoryLink[] = [];
   const received: string[] = [];

@@ -1,4 +1,4 @@
-/** Messages between nodes as text: three fields for plain peers, arrays and objects between Truba nodes (docs/documents.md#peers). */
+/** The text of messages for plain peers and Truba nodes (docs/documents.md#peers). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
@@ -95,7 +95,7 @@ suite("messages as text", () => {
   test("what is said about them is what it was, names that mean something to JavaScript included", () => {
     fc.assert(
       fc.property(control, (given) => {
-        // What is drawn has no prototype.
+        // Generated objects have no prototype.
         const plain = structuredClone(given);
         assert.deepEqual(decodeMessage(controlText(given)), { kind: "control", control: plain });
       }),

@@ -1,4 +1,4 @@
-/** What it takes to find conflicts is bounded, and what is found is what going through all pairs gives. */
+/** The search for conflicts has a bounded cost, and agrees with a search over all pairs. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { chance, randomBelow } from "../../../src/base/random.ts";

@@ -1,4 +1,4 @@
-/** Orders of transactions whose verdicts and documents the patch engine has made, and what is found among them. */
+/** Orders of transactions, folded by the patch engine, and their conflicts. */
 import { limits } from "../../../src/base/limits.ts";
 import { findConflicts } from "../../../src/documents/order/conflicts.ts";
 import { rejectionOf } from "../../../src/documents/order/rejection.ts";
@@ -19,7 +19,7 @@ export interface Given {
   readonly does: readonly Step[];
 }
 
-/** Runs them in this order, and gives what is found. */
+/** Runs them in this order, and returns their conflicts. */
 export function conflicts(start: Json, given: readonly Given[]): readonly Conflict[] {
   const tree = new Tree(start);
   const transactions = given.map(({ by, seen, does }): PlacedTransaction => {

@@ -1,4 +1,4 @@
-/** The hybrid logical clock of a node, and what nodes tell each other inside payloads. */
+/** The hybrid logical clock of a node, and the order metadata in payloads. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { VirtualClock } from "../../../src/base/virtual-clock.ts";

@@ -1,4 +1,4 @@
-/** Patches of all kinds for a document as it is, from a seed: most can be done there, some cannot, many will not be able to at another place. */
+/** Seeded patches for a document: most apply now, and many fail at another place. */
 import { chance, randomBelow } from "../../../src/base/random.ts";
 import type { Random } from "../../../src/base/random.ts";
 import { pointerText } from "../../../src/patch/pointer.ts";

@@ -1,4 +1,4 @@
-/** Members that are gone for good, and what becomes of one that returns, as a specification (docs/documents.md#eviction). */
+/** Eviction, and the return of an evicted member (docs/documents.md#eviction). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { Replica } from "../../../src/documents/order/replica.ts";
@@ -114,7 +114,7 @@ suite("eviction (D11)", () => {
   });
 });
 
-/** Three nodes that know each other and have written; `all`: what. */
+/** Three nodes that know each other and have written; `all` has their transactions. */
 function three(): { a: Replica; b: Replica; c: Replica; all: StoredTransaction[] } {
   const [a, b, c] = [open("a"), open("b"), open("c")];
   for (const one of [a, b, c])

@@ -1,4 +1,7 @@
-/** Random histories: replicas that hold the same transactions hold the same document, the same verdicts and the same order (P6, I1 to I10), however they came to hold them. */
+/**
+ * Random histories: the same transactions give the same order, verdicts and document (P6, I1 to
+ * I10).
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { expected, World } from "./replica-world.ts";

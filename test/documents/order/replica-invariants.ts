@@ -1,12 +1,13 @@
 /**
- * The invariants of convergent documents, as one executable file. `Watch` is kept for each replica over its life and looks after every step; `sameEverywhere` compares replicas that hold the same.
+ * The invariants of convergent documents. A `Watch` checks one replica after every step;
+ * `sameEverywhere` compares replicas with the same transactions.
  *
  * I1  same transactions: same canonical state, same verdict of each, same order
- * I2  Ids of a source go up by one without gaps; what stands under one never changes
- * I3  a transaction of a Truba node stands behind all that its author had seen (and could place)
- * I4  folding is pure, I5 atomic: the document is what a fresh fold of the order gives
- * I6  the frontier only grows; nothing comes to stand at or before it; places and verdicts of what is final stay
- * I8  behind the same final transactions the hash is the same everywhere
+ * I2  Ids of a source go up by one without gaps; an Id's payload never changes
+ * I3  a transaction of a Truba node follows all that its author had seen (and could place)
+ * I4  folding is pure, I5 atomic: the document equals a fresh fold of the order
+ * I6  the frontier only grows; nothing is inserted at or before it; final places and verdicts stay
+ * I8  after the same final transactions the hash is the same everywhere
  * I9  vclock[s] is the number of transactions of s in the order
  * I10 plain peers never hold back the frontier
  */
@@ -65,10 +66,10 @@ export class Watch {
   readonly #payloads = new Map<string, string>();
   #frontier: Stamp = { ms: 0, counter: 0 };
   readonly #known: boolean;
-  /** Final since the start of the process; what was said before it still holds, but is not said again before all were heard again. */
+  /** Final since this start. Earlier finality holds, but is repeated only once all are heard. */
   readonly #said = new Set<string>();
 
-  /** `known`: all who write are members of whom the others know. */
+  /** `known`: every writer is a member known to the others. */
   constructor(known: boolean) {
     this.#known = known;
   }
@@ -145,7 +146,7 @@ export class Watch {
     for (const { source, id, position, seen } of placed) {
       for (const [other, count] of Object.entries(seen ?? {})) {
         const name = `${other}:${count}`;
-        // A plain peer's transaction gets its place from who adopts it, later.
+        // A plain peer's transaction gets its place later, from its adopter.
         if (!stamped.has(name)) continue;
         assert.ok(
           (places.get(name) ?? 0) < position,
@@ -161,7 +162,7 @@ export class Watch {
   }
 }
 
-/** I4 and I5: from what stands before them in memory, the transactions give the document again. */
+/** I4 and I5: folding the transactions in memory again gives the same document. */
 function fold(replica: Replica, placed: readonly PlacedTransaction[]): void {
   const start = replica.at({ position: replica.settled });
   assert.ok(start !== undefined);

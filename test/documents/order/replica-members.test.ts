@@ -1,4 +1,4 @@
-/** Who takes part, what is final, plain peers and restarts, as a specification (docs/documents.md). */
+/** Members, finality, plain peers and restarts, as a specification (docs/documents.md). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { VirtualClock } from "../../../src/base/virtual-clock.ts";
@@ -187,7 +187,7 @@ suite("plain peers (I10)", () => {
     a.receive(byB, "truba");
     b.receive(byA, "truba");
     c.receive([...from, ...byA, ...byB], "truba");
-    // Also before what they adopt is there.
+    // Also when the adoptions arrive first.
     const [d, e] = [open("d"), open("e")];
     for (const transactions of [byB, byA, from]) d.receive(transactions, "truba");
     for (const transactions of [byA, byB, from]) e.receive(transactions, "truba");

@@ -1,4 +1,4 @@
-/** A node of the random histories: a replica, and an owner that keeps what it answers, restarts it, and builds it anew when it asks for that. */
+/** A node of the random histories: it stores, restarts and rebuilds its replica. */
 import assert from "node:assert/strict";
 import type { Clock } from "../../../src/base/clock.ts";
 import type { WireTransaction } from "../../../src/documents/exchange.ts";
@@ -15,7 +15,7 @@ import { Tree } from "../../../src/patch/tree.ts";
 import { Undo } from "../../../src/patch/undo.ts";
 import { Watch } from "./replica-invariants.ts";
 
-/** A node: a replica, and what its owner has on disk. */
+/** A replica and its stored data. */
 export class TestNode {
   readonly clock: HybridClock;
   readonly lenient: boolean;
@@ -138,7 +138,7 @@ export class TestNode {
     this.watch.look(this.replica, thorough);
   }
 
-  /** What watchers are told leads from what they had to what is. */
+  /** The watchers' patch leads from the old document to the new. */
   told(before: string, change: FoldChange): void {
     if (change.operations === undefined) return;
     const tree = new Tree(JSON.parse(before) as Json);

@@ -1,6 +1,6 @@
 /**
- * A small world of replicas and plain peers, driven step by step from a seed: patches of all kinds, deliveries in any order with duplicates and gaps, restarts, heartbeats. Every step is looked at by
- * `replica-invariants.ts`; `expected` is a second, simple-minded telling of what the document must be.
+ * A seeded world of replicas and plain peers: patches, unordered deliveries, restarts, heartbeats.
+ * `replica-invariants.ts` checks every step; `expected` is a simple reference model.
  */
 import assert from "node:assert/strict";
 import { limits } from "../../../src/base/limits.ts";
@@ -132,7 +132,7 @@ export class World {
     }
   }
 
-  /** Some of what one node has and, maybe, the other has not: with gaps, twice, in any order. */
+  /** Delivers some transactions: with gaps, twice, in any order. */
   deliver(from: TestNode, to: TestNode): void {
     const { random } = this;
     let some = from.stored.filter(
@@ -149,7 +149,7 @@ export class World {
     );
   }
 
-  /** The first Id of a plain peer tells how it counts: nodes send none before that, and connections keep their order. */
+  /** A plain peer's first Id shows how it counts, so it always arrives first. */
   #isEarly(
     to: TestNode,
     { source, id }: WireTransaction,
@@ -173,7 +173,7 @@ export class World {
     to.replica.memberHas(from.source, from.replica.vclock);
   }
 
-  /** Some are gone for good, as far as the others can tell; any of these asks for it, or several do. */
+  /** Cuts off some nodes. One or more of the others request their eviction. */
   #cutOff(count: number): void {
     for (const node of this.nodes.slice(0, count)) this.#away.add(node);
     const others = this.nodes.slice(count);
@@ -198,12 +198,12 @@ export class World {
     }
   }
 
-  /** Those who are left find the cut, and come to the end of what is not final without those who are gone. */
+  /** The remaining nodes agree on the cut and make everything final. */
   #agree(): void {
     const gone = [...this.#away].map(({ source }) => source);
     const left = this.nodes.filter((node) => !this.#away.has(node));
     for (let round = 0; round < 8; round++) this.#exchange();
-    // Each of two requests may have named the other's member as one who must answer: a person asks again.
+    // Two requests may each await the other's evicted member, so an operator asks again.
     for (const source of gone)
       for (const node of left) node.record((replica) => replica.evict(source));
     for (let round = 0; round < 8; round++) this.#exchange();
@@ -280,7 +280,7 @@ interface Simple {
   own: boolean;
 }
 
-/** The order, the verdicts and the document, told anew from the transactions alone, without any of the replica's code but for patches and payloads. */
+/** A reference model of order, verdicts and document. It shares only patch and payload code. */
 export function expected(
   stored: readonly StoredTransaction[],
   lenient: boolean,

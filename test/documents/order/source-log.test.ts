@@ -1,4 +1,4 @@
-/** What walking the transactions of one source costs, in steps. */
+/** The cost of walking the transactions of one source, in steps. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { OrderEntry } from "../../../src/documents/order/order-entry.ts";
