@@ -7,6 +7,12 @@ import type { DocumentEvent, DocumentListener, DocumentView, DocumentWatch } fro
 /** Requests the committed document. `take` is called in order with changes, at once if possible. */
 export type AskView = (take: (view: DocumentView) => void) => void;
 
+interface Watcher {
+  readonly listener: DocumentListener;
+  /** `asked`: a snapshot is pending, and will include all changes until then. */
+  state: "asked" | "live" | "behind" | "closed";
+}
+
 export class DocumentWatchers {
   readonly #ask: AskView;
   readonly #watchers = new Set<Watcher>();
@@ -23,69 +29,44 @@ export class DocumentWatchers {
   }
 
   add(listener: DocumentListener): DocumentWatch {
-    const watcher = new Watcher(listener, this.#ask, () => {
-      if (this.#watchers.delete(watcher)) this.#closed();
-    });
+    const watcher: Watcher = { listener, state: "asked" };
     this.#watchers.add(watcher);
-    watcher.begin();
-    return watcher;
+    this.#snapshot(watcher);
+    return {
+      resume: () => {
+        if (watcher.state === "behind") this.#snapshot(watcher);
+      },
+      close: () => {
+        watcher.state = "closed";
+        if (this.#watchers.delete(watcher)) this.#closed();
+      },
+    };
   }
 
   /** `snapshot` stands in for a change that is too long to be told. */
   tell(event: DocumentEvent): void {
-    for (const watcher of this.#watchers) watcher.tell(event);
+    for (const watcher of this.#watchers) if (watcher.state === "live") send(watcher, event);
   }
 
   end(error: Error): void {
-    for (const watcher of this.#watchers) watcher.end(error);
+    for (const watcher of this.#watchers) {
+      watcher.state = "closed";
+      watcher.listener.ended(error);
+    }
     this.#watchers.clear();
+  }
+
+  #snapshot(watcher: Watcher): void {
+    watcher.state = "asked";
+    this.#ask((view) => {
+      if (watcher.state !== "asked") return;
+      watcher.state = "live";
+      send(watcher, { kind: "snapshot", ...view });
+    });
   }
 }
 
-class Watcher implements DocumentWatch {
-  readonly #listener: DocumentListener;
-  readonly #ask: AskView;
-  readonly #remove: () => void;
-  /** `asked`: a snapshot is pending, and will include all changes until then. */
-  #state: "asked" | "live" | "behind" | "closed" = "asked";
-
-  constructor(listener: DocumentListener, ask: AskView, remove: () => void) {
-    this.#listener = listener;
-    this.#ask = ask;
-    this.#remove = remove;
-  }
-
-  begin(): void {
-    this.#state = "asked";
-    this.#ask((view) => {
-      if (this.#state !== "asked") return;
-      if (!this.#listener.ready()) {
-        this.#state = "behind";
-        return;
-      }
-      this.#state = "live";
-      this.#listener.event({ kind: "snapshot", ...view });
-    });
-  }
-
-  tell(event: DocumentEvent): void {
-    if (this.#state !== "live") return;
-    if (this.#listener.ready()) this.#listener.event(event);
-    else this.#state = "behind";
-  }
-
-  end(error: Error): void {
-    if (this.#state === "closed") return;
-    this.#state = "closed";
-    this.#listener.ended(error);
-  }
-
-  resume(): void {
-    if (this.#state === "behind") this.begin();
-  }
-
-  close(): void {
-    this.#state = "closed";
-    this.#remove();
-  }
+function send(watcher: Watcher, event: DocumentEvent): void {
+  if (watcher.listener.ready()) watcher.listener.event(event);
+  else watcher.state = "behind";
 }

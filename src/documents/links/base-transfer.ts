@@ -2,15 +2,13 @@
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { DocumentExchange, Sender } from "../exchange.ts";
+import { baseMaxBytes } from "../order/replica-base.ts";
 import type { BasePart, Control } from "./wire.ts";
 
 export interface BaseTransferParts {
   readonly exchange: DocumentExchange;
   send(control: Control): void;
 }
-
-/** Room for the document and its metadata. */
-const baseMaxBytes = 4 * limits.documentMaxBytes;
 
 export class BaseTransfer {
   readonly #parts: BaseTransferParts;

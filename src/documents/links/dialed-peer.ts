@@ -30,20 +30,6 @@ type State =
   | { readonly kind: "waiting"; readonly timer: Timer; readonly untilMs: number }
   | { readonly kind: "stopped" };
 
-interface Counts {
-  readonly transactionsSent: number;
-  readonly transactionsReceived: number;
-  readonly bytesSent: number;
-  readonly bytesReceived: number;
-}
-
-const noCounts: Counts = {
-  transactionsSent: 0,
-  transactionsReceived: 0,
-  bytesSent: 0,
-  bytesReceived: 0,
-};
-
 export class DialedPeer {
   readonly #parts: DialedPeerParts;
   readonly #redial: Redial;
@@ -54,7 +40,7 @@ export class DialedPeer {
   #trouble = "";
   #sinceMs = 0;
   /** Totals of closed links. */
-  #before: Counts = noCounts;
+  #before = { transactionsSent: 0, transactionsReceived: 0, bytesSent: 0, bytesReceived: 0 };
 
   constructor(parts: DialedPeerParts) {
     this.#parts = parts;
@@ -84,9 +70,8 @@ export class DialedPeer {
   /** Its link is over. */
   ended(link: TrubaLink, ending: Ending): void {
     if (this.#state.kind !== "truba" || this.#state.link !== link) return;
-    const { transactionsSent, transactionsReceived, openedMs } = link;
-    this.#count({ transactionsSent, transactionsReceived, ...bytesOf(link) });
-    this.#wait(ending, openedMs);
+    this.#before = this.#totals(link);
+    this.#wait(ending, link.openedMs);
   }
 
   /** Its link is up. */
@@ -113,8 +98,6 @@ export class DialedPeer {
     const link = truba ?? plain;
     const up = plain !== undefined || truba?.isUp === true;
     const waiting = state.kind === "waiting";
-    const before = this.#before;
-    const now = link === undefined ? { bytesSent: 0, bytesReceived: 0 } : bytesOf(link);
     return {
       address: this.#parts.peer.text,
       direction: "dialed",
@@ -124,11 +107,7 @@ export class DialedPeer {
       sinceMs: this.#sinceMs,
       roundTripMs: truba?.roundTripMs ?? null,
       skewMs: truba?.skewMs ?? null,
-      transactionsSent: before.transactionsSent + (truba?.transactionsSent ?? 0),
-      transactionsReceived:
-        before.transactionsReceived + (truba?.transactionsReceived ?? plain?.received ?? 0),
-      bytesSent: before.bytesSent + now.bytesSent,
-      bytesReceived: before.bytesReceived + now.bytesReceived,
+      ...this.#totals(link),
       backlog: truba?.backlog ?? 0,
       trouble: up ? (link?.trouble ?? "") : this.#trouble,
       retryInMs: waiting ? Math.max(0, Math.ceil(state.untilMs - this.#clock.monotonicMs())) : null,
@@ -186,8 +165,8 @@ export class DialedPeer {
   #plainEnded(trouble: string): void {
     const state = this.#state;
     if (state.kind !== "plain") return;
-    const { received, openedMs } = state.link;
-    this.#count({ transactionsSent: 0, transactionsReceived: received, ...bytesOf(state.link) });
+    const { openedMs } = state.link;
+    this.#before = this.#totals(state.link);
     this.#wait({ trouble: trouble === "" ? state.link.trouble : trouble, again: "soon" }, openedMs);
   }
 
@@ -211,17 +190,14 @@ export class DialedPeer {
     this.#parts.resolved();
   }
 
-  #count(more: Counts): void {
-    const before = this.#before;
-    this.#before = {
-      transactionsSent: before.transactionsSent + more.transactionsSent,
-      transactionsReceived: before.transactionsReceived + more.transactionsReceived,
-      bytesSent: before.bytesSent + more.bytesSent,
-      bytesReceived: before.bytesReceived + more.bytesReceived,
-    };
+  /** The counts of closed links plus those of `current`. */
+  #totals(current: TrubaLink | PlainSubscriber | undefined) {
+    const totals = { ...this.#before };
+    if (current === undefined) return totals;
+    if (current instanceof TrubaLink) totals.transactionsSent += current.transactionsSent;
+    totals.transactionsReceived += current.transactionsReceived;
+    totals.bytesSent += current.link.bytesSent;
+    totals.bytesReceived += current.link.bytesReceived;
+    return totals;
   }
-}
-
-function bytesOf({ link }: { link: { bytesSent: number; bytesReceived: number } }) {
-  return { bytesSent: link.bytesSent, bytesReceived: link.bytesReceived };
 }

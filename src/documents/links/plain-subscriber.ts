@@ -58,7 +58,7 @@ export class PlainSubscriber implements MessageLinkEvents {
     this.link.bind(this);
   }
 
-  get received(): number {
+  get transactionsReceived(): number {
     return this.#inbox.received;
   }
 

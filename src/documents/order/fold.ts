@@ -8,7 +8,6 @@
 import { assert, must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { PatchFailure } from "../../patch/failure.ts";
-import type { Json } from "../../patch/json.ts";
 import type { Patch } from "../../patch/patch.ts";
 import { Tree } from "../../patch/tree.ts";
 import { Undo } from "../../patch/undo.ts";
@@ -24,6 +23,7 @@ import {
   sortByKey,
 } from "./order-entry.ts";
 import { okVerdict, rejectionOf } from "./rejection.ts";
+import type { ReplicaBase } from "./replica-base.ts";
 
 /** The plan of one merge. */
 export interface Merge {
@@ -31,15 +31,6 @@ export interface Merge {
   readonly low: number;
   readonly fresh: readonly OrderEntry[];
   readonly moved: readonly Restamp[];
-}
-
-export interface FoldStart {
-  readonly value: Json;
-  /** Key of the last transaction that the value has. */
-  readonly key: OrderKey | undefined;
-  readonly transactions: number;
-  readonly rejected: number;
-  readonly final: number;
 }
 
 export class Fold {
@@ -67,20 +58,20 @@ export class Fold {
   constructor(options: {
     readonly lenient: boolean;
     readonly maxTail: number;
-    readonly start: FoldStart;
+    readonly base: ReplicaBase | undefined;
     readonly onSettled: (entry: OrderEntry) => void;
   }) {
-    const { lenient, maxTail, start } = options;
+    const { lenient, maxTail, base } = options;
     this.#onSettled = options.onSettled;
-    this.tree = new Tree(start.value);
+    this.tree = new Tree(base?.value ?? {});
     this.#lenient = { upsert: lenient, maxWeight: limits.documentMaxBytes };
     this.#maxTail = maxTail;
-    this.#before = start.transactions;
-    this.#lastSettled = start.key;
-    this.lastBefore = start.key;
-    this.#rejected = start.rejected;
-    this.#settledRejected = start.rejected;
-    this.#final = start.final;
+    this.#before = base?.transactions ?? 0;
+    this.#lastSettled = keyOf(base);
+    this.lastBefore = this.#lastSettled;
+    this.#rejected = base?.rejected ?? 0;
+    this.#settledRejected = base?.rejected ?? 0;
+    this.#final = base?.final ?? 0;
   }
 
   get lenient(): boolean {
@@ -203,10 +194,7 @@ export class Fold {
       // Only unadopted transactions follow it.
       const failure = this.tryStrictly(patch);
       if (failure !== undefined) return failure;
-      assert(low >= this.#settled, "what is settled has a stamp");
-      for (let at = order.length - 1; at >= low; at--) order[at]?.undo?.revert(this.tree);
-      const there = this.tryStrictly(patch);
-      for (let at = low; at < order.length; at++) this.#again(must(order[at]));
+      const there = this.lookAt(this.#before + low, () => this.tryStrictly(patch));
       if (there !== undefined) return there;
       change.insert();
       this.#undoTo(low, change);
@@ -394,4 +382,10 @@ export class Fold {
       this.#settleNext();
     }
   }
+}
+
+function keyOf(base: ReplicaBase | undefined): OrderKey | undefined {
+  if (base === undefined || base.key === null) return undefined;
+  const [ms, counter, source, id] = base.key;
+  return { ms, counter, source, id };
 }

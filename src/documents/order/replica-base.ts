@@ -54,7 +54,7 @@ export interface EvictionBase {
 }
 
 /** Longest base that a peer may send. */
-const baseMaxBytes = limits.documentMaxBytes * 4;
+export const baseMaxBytes = limits.documentMaxBytes * 4;
 
 /** Parses a peer's base. Throws TrubaError BADJSON, TOOLARGE or BADVALUE. */
 export function decodeBase(text: string): ReplicaBase {

@@ -28,7 +28,6 @@ import { Fold } from "./fold.ts";
 import type { HybridClock } from "./hybrid-clock.ts";
 import { Batch, Ledger } from "./ledger.ts";
 import { type OrderEntry, type OrderKey, isFinal } from "./order-entry.ts";
-import type { OrderMetadata } from "./order-metadata.ts";
 import { visibleOperations } from "./payload.ts";
 import { isRejection, rejectionOf } from "./rejection.ts";
 import {
@@ -86,16 +85,8 @@ export class Replica {
     const fold = new Fold({
       lenient,
       maxTail: options.maxTail ?? limits.documentTailMaxCount,
-      start: {
-        value: base?.value ?? {},
-        key: keyOf(base),
-        transactions: base?.transactions ?? 0,
-        rejected: base?.rejected ?? 0,
-        final: base?.final ?? 0,
-      },
-      onSettled: (entry) => {
-        ledger.log(entry.source).settle(entry.id);
-      },
+      base,
+      onSettled: (entry) => ledger.log(entry.source).settle(entry.id),
     });
     this.name = options.name;
     this.#ledger = ledger;
@@ -403,11 +394,11 @@ export class Replica {
     );
     if (this.isEvicted || evictions.isAskedOf(source, answering)) return issuedNothing;
     const frozen = { source, count: this.#ledger.countOf(source) };
-    return this.#record(
-      evictions.hasAnswered(this.source, source)
-        ? { eviction: { source, members: answering } }
-        : { eviction: { source, members: answering }, frozen },
-    );
+    const eviction = { source, members: answering };
+    const batch = new Batch();
+    const hasAnswered = evictions.hasAnswered(this.source, source);
+    this.#author.record(batch, hasAnswered ? { eviction } : { eviction, frozen }, NaN);
+    return this.#conclude(batch, new ChangeRecorder(), []);
   }
 
   /** Advances the frontier and returns the newly final verdicts. Call it once after a batch. */
@@ -452,12 +443,7 @@ export class Replica {
       if (isRejection(entry)) lost.push({ operations, rejection: entry });
       else made.push(entry);
     }
-    const batch = new Batch();
-    this.#author.answer(batch, NaN);
-    const merged = this.#merge(batch, change);
-    assert(merged, "own records stand behind what is settled");
-    const transactions = [...made, ...batch.issued].map((entry) => this.#stored(entry));
-    return { kind: "issued", transactions, lost, change: this.#told(change) };
+    return { ...this.#conclude(new Batch(), change, made), lost };
   }
 
   /** The settled part, for a checkpoint. All that was taken must be durable before the base is. */
@@ -498,15 +484,12 @@ export class Replica {
     for (const log of this.#ledger.logs()) log.trim();
   }
 
-  #record(parts: Omit<OrderMetadata, "stamp">): Issued {
-    const batch = new Batch();
-    const change = new ChangeRecorder();
-    this.#author.record(batch, parts, NaN);
-    // It may have been the last answer to an eviction.
+  /** Adds the records that are now due, and folds the batch. `made` is folded already. */
+  #conclude(batch: Batch, change: ChangeRecorder, made: readonly OrderEntry[]): Issued {
     this.#author.answer(batch, NaN);
     const merged = this.#merge(batch, change);
     assert(merged, "own records stand behind what is settled");
-    const transactions = batch.issued.map((entry) => this.#stored(entry));
+    const transactions = [...made, ...batch.issued].map((entry) => this.#stored(entry));
     return { kind: "issued", transactions, change: this.#told(change) };
   }
 
@@ -533,10 +516,4 @@ export class Replica {
     assert(this.#restoring === undefined, "a replica is used after restored()");
     assert(!this.#void, "a replica that answered belowBase takes nothing more");
   }
-}
-
-function keyOf(base: ReplicaBase | undefined): OrderKey | undefined {
-  if (base === undefined || base.key === null) return undefined;
-  const [ms, counter, source, id] = base.key;
-  return { ms, counter, source, id };
 }

@@ -17,14 +17,13 @@
  * reads only heads.
  */
 import { checksum } from "../../base/checksum.ts";
-import { TrubaError, systemErrorCode } from "../../base/errors.ts";
-import type { FileSystem } from "../../base/file-system.ts";
+import { TrubaError } from "../../base/errors.ts";
+import type { FileHandle, FileSystem } from "../../base/file-system.ts";
 import type { ReplicaBase } from "../order/replica-base.ts";
 import type { Source } from "../vocabulary.ts";
 import type { RecordSegment } from "./record-files.ts";
-import { damagedAt } from "./record-format.ts";
+import { damagedAt, magic, openToRead } from "./record-format.ts";
 
-const magic = Buffer.from("TrubaDoc", "latin1");
 const version = 1;
 const kind = 3;
 const fixedBytes = 36;
@@ -95,7 +94,7 @@ export async function writeCheckpoint(
 
 /** Throws TrubaError DOCUMENTDAMAGED or DATAVERSION. */
 export function readCheckpointHead(files: FileSystem, path: string): CheckpointHead {
-  const file = open(files, path);
+  const file = openToRead(files, path);
   try {
     const fixed = readFixed(file, path);
     const bytes = Buffer.alloc(fixed.headBytes);
@@ -114,7 +113,7 @@ export async function readCheckpointBase(
   files: FileSystem,
   path: string,
 ): Promise<ReplicaBase | undefined> {
-  const file = open(files, path);
+  const file = openToRead(files, path);
   try {
     const fixed = readFixed(file, path);
     if (fixed.baseBytes === 0) return undefined;
@@ -129,17 +128,8 @@ export async function readCheckpointBase(
   }
 }
 
-function open(files: FileSystem, path: string): ReturnType<FileSystem["openSync"]> {
-  try {
-    return files.openSync(path, "read");
-  } catch (error) {
-    if (systemErrorCode(error) !== "ENOENT") throw error;
-    throw damagedAt(path, 0, "it is missing");
-  }
-}
-
 function readFixed(
-  file: { sizeSync(): number; readSync(target: Uint8Array, position: number): number },
+  file: FileHandle,
   path: string,
 ): { headBytes: number; baseBytes: number; headChecksum: number; baseChecksum: number } {
   const bytes = Buffer.alloc(fixedBytes);

@@ -4,7 +4,6 @@
  */
 import { assert, must } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
-import { systemErrorCode } from "../../base/errors.ts";
 import type { FileHandle, FileSystem } from "../../base/file-system.ts";
 import {
   type RecordKind,
@@ -15,6 +14,7 @@ import {
   encodeFileHeader,
   encodeRecord,
   fileHeaderBytes,
+  openToRead,
   recordBytes,
   recordFileName,
   recordHeaderBytes,
@@ -279,13 +279,7 @@ export class RecordFiles {
 
   #open(segment: RecordSegment): FileHandle {
     const path = this.pathOf(segment.file);
-    let handle: FileHandle;
-    try {
-      handle = this.#files.openSync(path, "read");
-    } catch (error) {
-      if (systemErrorCode(error) !== "ENOENT") throw error;
-      throw damagedAt(path, 0, "it is missing");
-    }
+    const handle = openToRead(this.#files, path);
     try {
       if (!this.#marks.has(segment.file)) {
         const header = Buffer.alloc(fileHeaderBytes);

@@ -19,11 +19,12 @@
  */
 import { readU64, writeU64 } from "../../base/bytes.ts";
 import { checksum } from "../../base/checksum.ts";
-import { TrubaError } from "../../base/errors.ts";
+import { TrubaError, systemErrorCode } from "../../base/errors.ts";
+import type { FileHandle, FileSystem } from "../../base/file-system.ts";
 
 export const fileHeaderBytes = 32;
 export const recordHeaderBytes = 16;
-const magic = Buffer.from("TrubaDoc", "latin1");
+export const magic = Buffer.from("TrubaDoc", "latin1");
 const version = 1;
 
 export type RecordKind = "history" | "order" | "rescued";
@@ -106,4 +107,14 @@ export function damagedAt(path: string, offset: number, what: string): TrubaErro
     "DOCUMENTDAMAGED",
     `the document's file ${path} is damaged at offset ${offset}: ${what}; nothing was changed`,
   );
+}
+
+/** Throws TrubaError DOCUMENTDAMAGED if the file is missing. */
+export function openToRead(files: FileSystem, path: string): FileHandle {
+  try {
+    return files.openSync(path, "read");
+  } catch (error) {
+    if (systemErrorCode(error) !== "ENOENT") throw error;
+    throw damagedAt(path, 0, "it is missing");
+  }
 }
