@@ -51,9 +51,10 @@ export class DocumentWatchers {
   end(error: Error): void {
     for (const watcher of this.#watchers) {
       watcher.state = "closed";
+      this.#watchers.delete(watcher);
+      this.#closed();
       watcher.listener.ended(error);
     }
-    this.#watchers.clear();
   }
 
   #snapshot(watcher: Watcher): void {

@@ -263,6 +263,26 @@ suite("documents and memory (P8)", () => {
     await clock.drive(node.stop());
   });
 
+  test("a document whose value is null is null after a checkpoint and a restart", async (t) => {
+    const world = openWorld();
+    const before = await world.open();
+    await before.documents.put("d", "null", { untilFinal: true });
+    await before.documents.checkpoint();
+    await before.stop();
+    const after = await world.open();
+    t.after(() => after.stop());
+    assert.equal((await after.documents.read("d")).text, "null");
+  });
+
+  test("watchers that a failure has ended count no more", async () => {
+    const node = await openWorld().open();
+    node.documents.watch("d", { event() {}, ready: () => true, ended() {} });
+    await node.documents.put("d", "1");
+    assert.equal(node.documents.watchers, 1);
+    await node.stop();
+    assert.equal(node.documents.watchers, 0);
+  });
+
   test("names that are only looked at or watched do not add up to documents", async () => {
     const node = await openWorld().open();
     for (let n = 0; n < 20; n++)

@@ -59,7 +59,7 @@ export class Haves {
   }
 
   /** Tells of all that there are. */
-  tellAll(documents: Iterable<string>): void {
+  tellAll(documents: readonly string[]): void {
     this.tell(documents);
     for (const document of documents) this.#restless.add(document);
   }

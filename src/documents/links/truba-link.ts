@@ -299,7 +299,7 @@ export class TrubaLink implements MessageLinkEvents {
     this.#setDirect([]);
     this.directChanged();
     this.knownChanged();
-    this.#haves.tellAll(this.#host.exchange.names());
+    this.#haves.tellAll([...this.#host.exchange.names()]);
     return this.#send({ type: "ready" });
   }
 

@@ -63,7 +63,7 @@ export class Fold {
   }) {
     const { lenient, maxTail, base } = options;
     this.#onSettled = options.onSettled;
-    this.tree = new Tree(base?.value ?? {});
+    this.tree = new Tree(base === undefined ? {} : base.value);
     this.#lenient = { upsert: lenient, maxWeight: limits.documentMaxBytes };
     this.#maxTail = maxTail;
     this.#before = base?.transactions ?? 0;
