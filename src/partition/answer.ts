@@ -27,6 +27,12 @@ export class Waiting {
     this.sinks[index]?.settle(this.tags[index] as number, outcome);
   }
 
+  /** Settles all now; the batch's own outcomes will reach nobody. */
+  dismiss(outcome: Outcome): void {
+    this.settleFrom(0, outcome);
+    this.sinks.fill(undefined);
+  }
+
   /** Settles all from `first` on. */
   settleFrom(first: number, outcome: Outcome): void {
     for (let i = first; i < this.sinks.length; i++) this.settle(i, outcome);

@@ -156,6 +156,11 @@ export class Outbox {
     else if (this.#sent < this.#batches.length || (waits && !isOrdered)) this.#sendAll(stamps);
   }
 
+  /** The waiters are answered now. Their batches keep their sequences, and are sent again later. */
+  dismiss(outcome: ErrorOutcome): void {
+    for (let at = 0; at < this.#batches.length; at++) this.#batches.at(at).waiting.dismiss(outcome);
+  }
+
   /** Nothing comes back any more. */
   giveUp(outcome: ErrorOutcome): void {
     this.#sent = 0;

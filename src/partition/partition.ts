@@ -57,6 +57,11 @@ const unstamped: Stamps = { now: () => 0 };
 
 const stopped = errorOutcome("STOPPED", "the copy of the partition has stopped");
 
+const undecided = errorOutcome(
+  "UNKNOWNOUTCOME",
+  "a majority of the copies cannot be reached; the write had left this node, and may be done when they are back",
+);
+
 export class Partition implements Proposing {
   readonly id: number;
   readonly log: SharedLog;
@@ -368,6 +373,8 @@ export class Partition implements Proposing {
     if (this.#stopped || this.#replaced) return;
     this.#outbox.look(this.#leadership !== undefined, this.#stamps);
     this.#leaderlessLooks = this.log.reachedTerm > 0 ? 0 : this.#leaderlessLooks + 1;
+    // A database that is away comes back within a failover, so there the writes wait for it.
+    if (this.#isLeaderless && this.log.outage === undefined) this.#outbox.dismiss(undecided);
     if (this.#isLeaderless) this.#gather.refuse(this.#noLeader());
     const { watch, onCutOff } = this.#parts;
     // One look may fall into an ordinary election.

@@ -76,6 +76,18 @@ suite("cluster: failover", () => {
     assert.equal(await a.get("key"), "first");
   });
 
+  test("a write that enters the log as the majority goes is answered within 5 s, as undecided", async () => {
+    const { world, a, b, c } = await threeNodes();
+    b.kill("powerOff");
+    c.kill("powerOff");
+    const sinceMs = world.time.monotonicMs();
+    await assert.rejects(a.set("key", "second"), { code: "UNKNOWNOUTCOME", message: /majority/ });
+    assert.ok(world.time.monotonicMs() - sinceMs < 5_000);
+    await c.start();
+    await a.set("other", "x");
+    assert.equal(await c.get("key"), "second");
+  });
+
   test("P4: the lease of a dead node's client returns after dead-after, not before", async () => {
     const { world, a, c } = await threeNodes();
     await lease(world, c);

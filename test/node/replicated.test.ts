@@ -127,7 +127,7 @@ suite("the leader is lost", () => {
     await cluster.stop();
   });
 
-  test("P3: what it had in hand when it was cut off waits, and is done once", async () => {
+  test("P3: what it had in hand when it was cut off is answered as undecided, and is done once", async () => {
     const cluster = await Cluster.open();
     const first = await cluster.leader();
     await cluster.ask(set(0));
@@ -140,13 +140,14 @@ suite("the leader is lost", () => {
     await cluster.run(1_500);
     // It has noticed that nobody answers.
     assert.equal(first.partition().ledTerm, 0);
+    assert.deepEqual(new Set(left.map(codeOf)), new Set(["open"]));
     const gathered = first.ask(set(20));
     await cluster.run(4_000);
     assert.equal(codeOf(gathered), "NOQUORUM");
-    assert.deepEqual(new Set(left.map(codeOf)), new Set(["open"]));
+    assert.deepEqual(new Set(left.map(codeOf)), new Set(["UNKNOWNOUTCOME"]));
     first.cutOff = false;
     await cluster.run(3_000);
-    assert.deepEqual(new Set(left.map(codeOf)), new Set(["record"]));
+    assert.ok(left.every(({ answers }) => answers.length === 1));
     const wanted = summaryOf((await cluster.leader()).partition());
     for (const host of cluster.hosts) assert.equal(summaryOf(host.partition()), wanted);
     assert.equal(recordsOf(first), 7);

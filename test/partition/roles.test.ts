@@ -212,7 +212,7 @@ suite("nobody leads", () => {
     assert.equal(world.codeOf(tag), "record");
   });
 
-  test("P7: after three seconds it was surely not done: NOQUORUM; what had left waits on", async () => {
+  test("P7: after three seconds it was surely not done: NOQUORUM; a write that had left is undecided, and stays in line", async () => {
     const world = await openFollowing();
     const left = world.issue(set(1));
     await world.run();
@@ -223,11 +223,11 @@ suite("nobody leads", () => {
     await world.clock.advanceSettled(4 * second);
     assert.equal(world.codeOf(gathered), "NOQUORUM");
     assert.equal(world.partition.admit()?.code, "NOQUORUM");
-    assert.equal(world.answers.length, 1);
+    assert.equal(world.codeOf(left), "UNKNOWNOUTCOME");
     world.log.lose(3);
     await world.clock.advanceSettled(1.5 * second);
     await settle(world);
-    assert.equal(world.codeOf(left), "record");
+    assert.equal(world.answers.length, 2);
     assert.equal(world.partition.admit(), undefined);
     assert.equal(world.partition.stack.records.count, 1);
   });
