@@ -43,6 +43,7 @@ const verbSummary = {
 const browser = {
   platform: "browser",
   target: "es2022",
+  minifySyntax: true,
   define: { "Symbol.asyncDispose": "asyncDispose" },
   inject: ["scripts/async-dispose.js"],
   plugins: [verbSummary],
@@ -95,6 +96,9 @@ const parts = [
     ...node,
     entryPoints: { "cli/main": "src/cli/main.ts", [ports]: "src/server/embedded-ports.ts" },
     splitting: true,
+    // Most of it is the code of libraries.
+    minifyWhitespace: true,
+    lineLimit: 200,
     chunkNames: "cli/[name]-[hash]",
     banner: { js: withRequire },
     plugins: [nodeOfDoor],
