@@ -33,6 +33,8 @@ export function isAddress(text: string): boolean {
 }
 
 function addressIn(text: string): Address | undefined {
+  // A port alone would be dialled as an IPv4 address of one part.
+  if (/^(?:truba:\/\/)?[1-9]\d*\/?$/.test(text)) return undefined;
   const parts =
     /^(?:truba:\/\/)?(?:\[([0-9a-fA-F:.]+(?:%[\w.-]+)?)\]|([^\s:/[\]]+))(?::(\d{1,5}))?\/?$/.exec(
       text,

@@ -72,6 +72,7 @@ suite("connect", () => {
   });
 
   test("addresses are HOST, HOST:PORT, [IPV6]:PORT, with or without truba://", () => {
+    assert.throws(() => parseAddress("8765"), /"8765" is no address .* HOST:PORT/);
     assert.deepEqual(parseAddress("a.example"), { host: "a.example", port: 8_765 });
     assert.deepEqual(parseAddress("truba://a:1"), { host: "a", port: 1 });
     assert.deepEqual(parseAddress("[::1]:80"), { host: "::1", port: 80 });

@@ -38,7 +38,8 @@ const notUuid = errorOutcome("BADKEY", "Key is not a proper UUID4");
 
 /** Room for one key, used again for each request. */
 export class RecordKeyParser implements RecordKey {
-  readonly buffer = Buffer.alloc(rowKeyMaxBytes);
+  /** From the pool: the library makes a parser for each call. Only its first `bytes` are read. */
+  readonly buffer = Buffer.allocUnsafe(rowKeyMaxBytes);
   bytes = 0;
   slot = 0;
   whole: Buffer | undefined;
