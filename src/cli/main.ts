@@ -22,7 +22,12 @@ const program = new Command("truba")
 
 const serve = program
   .command("serve")
+  .alias("start")
   .description("run a node")
+  .addHelpText(
+    "after",
+    "\ntruba.yaml also takes tokens, sessions, queues and documents;\ndocs/configuration.md shows a whole file.",
+  )
   .allowUnknownOption()
   .allowExcessArguments()
   .action(async (flags, command) => {

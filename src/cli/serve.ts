@@ -251,7 +251,7 @@ function hints(parts: {
 }): string {
   const { address, url, secret, encrypted } = parts;
   const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
-  const host = isLoopback(address.host) ? "" : ` -h ${address.host}`;
+  const host = address.host === "127.0.0.1" ? "" : ` -h ${address.host}`;
   const cli = `redis-cli${host} -p ${address.port}${encrypted ? " --tls" : ""}${secret ? " -a TOKEN" : ""}`;
   return [
     "Try, in another terminal:",

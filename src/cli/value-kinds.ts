@@ -82,7 +82,7 @@ export function choice<const Word extends string, Value>(
   return {
     range: `one of ${words.join(", ")}`,
     schema: fromText((given) => {
-      const word = words.find((one) => one === given);
+      const word = words.find((one) => one === given.toLowerCase());
       return word === undefined ? undefined : to(word);
     }),
   };

@@ -178,6 +178,16 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
     const shown = terminal.screen.text;
     terminal.type("\u001b[A\u001b[A");
     await terminal.shows(`${shown}GET ${key}`);
+    // Ctrl-U, a letter of both lines, then Ctrl-R twice.
+    terminal.type("\u0015t\u0012");
+    await terminal.shows(`${shown}exit`);
+    terminal.type("\u0012");
+    await terminal.shows(`${shown}GET ${key}`);
+    terminal.type("\u0015help\rhe\u0012");
+    await eventually(
+      () => /Records[^]*> help$/.test(terminal.screen.text),
+      () => terminal.screen.text,
+    );
   });
 
   test("colours are for terminals, and not for those who do not want them", async () => {

@@ -29,12 +29,17 @@ export class Terminal {
   readonly #onLine: (line: string) => Promise<void>;
   /** Resolves when the person has left. */
   readonly closed: Promise<void>;
+  /** The history of the editor, which changes it in place; the newest line first. */
+  readonly #lines: string[];
+  /** While Ctrl-R is repeated: the matching lines that were not shown yet. */
+  #matches: string[] | undefined;
   #isPrompting = false;
   #isClosed = false;
 
   constructor({ input, output, history, completer, onLine, onInterrupt }: TerminalParts) {
     this.#output = output;
     this.#history = history;
+    this.#lines = history.lines.toReversed();
     this.#onLine = onLine;
     this.#input = new GatedInput({
       source: input,
@@ -46,8 +51,7 @@ export class Terminal {
       output,
       terminal: true,
       prompt,
-      // Newest first; its own list may be changed in "history".
-      history: history.lines.toReversed(),
+      history: this.#lines,
       historySize: history.maxCount,
       removeHistoryDuplicates: true,
       completer: (line: string, callback: CompleterCallback) => {
@@ -66,6 +70,10 @@ export class Terminal {
       });
     });
     this.#editor.on("line", (line) => void this.#take(line));
+    this.#input.on("keypress", (_text: unknown, key: readline.Key) => {
+      if (key.ctrl === true && key.name === "r") this.#search();
+      else this.#matches = undefined;
+    });
     this.#editor.on("SIGINT", () => this.#clear());
     this.#editor.on("history", (lines: string[]) => {
       if (lines[0] !== undefined && !isKept(lines[0])) lines.shift();
@@ -111,9 +119,23 @@ export class Terminal {
   /** Ctrl-C at the prompt. */
   #clear(): void {
     const isEmpty = this.#editor.line === "";
+    this.#erase();
+    if (isEmpty) this.print(hint);
+  }
+
+  /** Ctrl-R: the latest line that contains the typed text; again: the one before it. */
+  #search(): void {
+    const typed = this.#editor.line.toLowerCase();
+    this.#matches ??= this.#lines.filter((line) => line.toLowerCase().includes(typed));
+    const found = this.#matches.shift();
+    if (found === undefined) return;
+    this.#erase();
+    this.#editor.write(found);
+  }
+
+  #erase(): void {
     this.#editor.write(null, { ctrl: true, name: "e" });
     this.#editor.write(null, { ctrl: true, name: "u" });
-    if (isEmpty) this.print(hint);
   }
 }
 
