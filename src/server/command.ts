@@ -120,6 +120,8 @@ export interface PreparedRequest {
   readonly waits: boolean;
   /** It hands out nothing, so a client that has ended its side is still answered. */
   readonly onlyReads?: boolean;
+  /** A read without WAIT: writes to its slot wait for its answer, so that it does not see them. */
+  readonly holdsWrites?: boolean;
   /** Its answer may be so large. */
   readonly answerMaxBytes: number;
   /** The outcome goes to the sink. Returns how to give up waiting. Throws TrubaError. */

@@ -33,7 +33,8 @@ export function waitingReadCommand(
         };
         const answerMaxBytes = limits.takeMaxBytes + limits.valueMaxBytes;
         const scope = requests.slot(verb, request);
-        return { scope, waits: true, onlyReads: true, answerMaxBytes, begin };
+        const holdsWrites = (request["waitMs"] ?? 0) === 0;
+        return { scope, waits: true, onlyReads: true, holdsWrites, answerMaxBytes, begin };
       } catch (error) {
         return outcomeOf(error);
       }

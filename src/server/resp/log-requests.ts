@@ -55,6 +55,7 @@ export class LogRequests {
     const answer = (outcome: Outcome): void => {
       this.#answersBytes -= request.answerMaxBytes;
       if (request.waits) this.#waiting = undefined;
+      if (request.holdsWrites === true) this.#order.readDone(request.scope);
       render(outcome);
     };
     if (request.waits) this.#waitInTurn(request, answer);
@@ -96,7 +97,7 @@ export class LogRequests {
   #waitInTurn(request: PreparedRequest, answer: Render): void {
     this.#order.beginWaits(request.scope);
     this.#flow.queue.expectInTurn((tag) => {
-      this.#order.readDone(request.scope);
+      if (request.holdsWrites !== true) this.#order.readDone(request.scope);
       // For a connection that is gone nothing is taken.
       if (!this.#flow.closed) this.#begin(request, undefined, tag);
     }, answer);
