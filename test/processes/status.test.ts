@@ -118,7 +118,7 @@ suite("truba status", { skip: notBuilt }, () => {
     {
       title: "a server that knows none of this",
       serve: (socket) =>
-        socket.on("data", () => socket.write("-ERR unknown command\r\n".repeat(3))),
+        socket.on("data", () => socket.write("-ERR unknown command\r\n".repeat(4))),
       says: /answers INFO with "ERR unknown command": it is no node/,
     },
     {
