@@ -96,9 +96,6 @@ const parts = [
     ...node,
     entryPoints: { "cli/main": "src/cli/main.ts", [ports]: "src/server/embedded-ports.ts" },
     splitting: true,
-    // Most of it is the code of libraries.
-    minifyWhitespace: true,
-    lineLimit: 200,
     chunkNames: "cli/[name]-[hash]",
     banner: { js: withRequire },
     plugins: [nodeOfDoor],
