@@ -2,7 +2,7 @@
  * The queue machine by itself: no log, no network, no other process. A million tasks of 100 bytes are pushed, the memory that they hold is looked at, an empty machine takes
  * their rows as from a checkpoint, then all of them are popped and acknowledged. What a server does above this costs extra; this is the ceiling.
  *
- *     node --import tsx --expose-gc bench/queue-machine.ts [--tasks 1000000] [--bytes 100] [--type fifo] [--priorities 1] [--pop 16] [--held]
+ *     node --import tsx --expose-gc bench/queue-machine.ts [--tasks 1000000] [--bytes 100] [--type fifo] [--priorities 1] [--groups 0] [--pop 16] [--held]
  */
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
@@ -25,6 +25,7 @@ const { values } = parseArgs({
     bytes: { type: "string", default: "100" },
     type: { type: "string", default: "fifo" },
     priorities: { type: "string", default: "1" },
+    groups: { type: "string", default: "0" },
     pop: { type: "string", default: "16" },
     held: { type: "boolean", default: false },
   },
@@ -32,6 +33,7 @@ const { values } = parseArgs({
 const tasks = Number(values.tasks);
 const payload = Buffer.alloc(Number(values.bytes), 0x61);
 const priorities = Number(values.priorities);
+const groups = Number(values.groups);
 const popCount = Number(values.pop);
 const owner: Owner = values.held ? { node: 1, run: 2, connection: 3 } : detached;
 
@@ -90,7 +92,8 @@ function pushAll(machine: Machine): void {
     for (const end = Math.min(tasks, i + pushesPerBatch); i < end; i++) {
       // Priorities in no order, but the same ones in every run.
       const priority = ((i * 7_919) % priorities) + 0;
-      machine.write(queueOperation("queue.push", { queue, payload, priority }, owner));
+      const group = groups === 0 ? {} : { group: `customer-${i % groups}` };
+      machine.write(queueOperation("queue.push", { queue, payload, priority, ...group }, owner));
     }
     machine.apply(mustNotFail);
   }

@@ -35,7 +35,7 @@ export class TaskWorkload implements MachineWorkload {
         ratePeriodMs: pick(random, [300, 5_000]),
         keepMs: limits.keepMaxMs,
       };
-      const plan = { settings, waits: chance(random, 0.4), revives: chance(random, 0.3) };
+      const plan = { settings, waits: chance(random, 0.4), revives: chance(random, 0.4) };
       return { plan, hands: [], lastPushed: 1, isMade: false };
     });
   }
@@ -83,12 +83,14 @@ function stepOf({ plan, hands, lastPushed, isMade }: Played, random: Random): An
   if (hands.length > 0 && chance(random, 0.6)) {
     const leases = hands.splice(randomBelow(random, hands.length), 1);
     const result = Buffer.from(String(leases[0]?.lease));
-    if (chance(random, 0.7)) return { verb: "queue.ack", request: { queue, leases, result } };
-    const how = { delayMs: pick(random, [0, 200]), dead: chance(random, 0.3), reason: "failed" };
+    if (chance(random, plan.revives ? 0.4 : 0.8))
+      return { verb: "queue.ack", request: { queue, leases, result } };
+    const how = { delayMs: pick(random, [0, 200]), dead: chance(random, 0.5), reason: "failed" };
     return { verb: "queue.nack", request: { queue, leases, ...how } };
   }
   if (chance(random, 0.05)) return { verb: "queue.cancel", request: { queue, task: lastPushed } };
-  if (plan.revives && chance(random, 0.1)) return { verb: "queue.revive", request: { queue } };
+  if (plan.revives && chance(random, hands.length > 0 ? 0.4 : 0.03))
+    return { verb: "queue.revive", request: { queue } };
   if (chance(random, 0.6)) {
     const waitMs = plan.waits ? randomBelow(random, 250) : 0;
     return { verb: "queue.pop", request: { queue, count: pick(random, [1, 1, 4]), waitMs } };

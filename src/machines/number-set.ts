@@ -1,54 +1,75 @@
 /** Numbers above 0 in their order. One by itself takes no more memory than this object: there may be a million sets with one number each. */
+import { assert } from "../base/assert.ts";
 import { SortedRows } from "./sorted-rows.ts";
+
+/** Up to so many numbers a plain array is several times smaller than sorted rows. */
+const fewMaxCount = 16;
 
 export class NumberSet {
   /** While there is one number only; 0 = there is none, or there are more. */
   #only = 0;
-  #rows: SortedRows | undefined;
+  /** Never empty. */
+  #more: number[] | SortedRows | undefined;
 
   get size(): number {
-    return this.#rows?.size ?? (this.#only === 0 ? 0 : 1);
+    const more = this.#more;
+    if (more === undefined) return this.#only === 0 ? 0 : 1;
+    return Array.isArray(more) ? more.length : more.size;
   }
 
   /** The lowest; 0: there is none. */
   get first(): number {
-    return this.#rows?.first() ?? this.#only;
+    const more = this.#more;
+    if (more === undefined) return this.#only;
+    return Array.isArray(more) ? (more[0] as number) : more.first();
   }
 
   /** Adds a number that is not there. */
   add(number: number): void {
-    if (this.#rows === undefined) {
-      if (this.#only === 0) {
-        this.#only = number;
-        return;
-      }
-      this.#rows = new SortedRows(1);
-      this.#rows.add(this.#only);
-      this.#only = 0;
+    const more = this.#more;
+    if (more === undefined) {
+      const only = this.#only;
+      this.#only = only === 0 ? number : 0;
+      if (only !== 0) this.#more = only < number ? [only, number] : [number, only];
+    } else if (!Array.isArray(more)) more.add(number);
+    else if (more.length < fewMaxCount) {
+      const before = more.findLastIndex((each) => each <= number);
+      assert(before < 0 || more[before] !== number, "a number is there already");
+      this.#more = more.toSpliced(before + 1, 0, number);
+    } else {
+      this.#more = new SortedRows(1);
+      for (const each of [...more, number]) this.#more.add(each);
     }
-    this.#rows.add(number);
   }
 
   /** Takes out a number, which must be there. */
   delete(number: number): void {
-    if (this.#rows === undefined) {
-      this.#only = 0;
-      return;
+    const more = this.#more;
+    if (more === undefined) this.#only = 0;
+    else if (!Array.isArray(more)) more.delete(number);
+    else if (more[0] === number) more.shift();
+    else {
+      const at = more.indexOf(number);
+      assert(at >= 0, "a number that is taken out is not there");
+      more.splice(at, 1);
     }
-    this.#rows.delete(number);
-    if (this.#rows.size === 0) this.#rows = undefined;
+    if (this.size === 0) this.#more = undefined;
   }
 
   /** Calls `visit` with those above `after`, rising, until it returns false. Returns whether it went through. Nothing must change meanwhile. */
   each(after: number, visit: (number: number) => boolean): boolean {
-    if (this.#rows !== undefined) return this.#rows.each(after, visit);
-    return this.#only <= after || visit(this.#only);
+    const more = this.#more;
+    if (more === undefined) return this.#only <= after || visit(this.#only);
+    if (!Array.isArray(more)) return more.each(after, visit);
+    return more.every((number) => number <= after || visit(number));
   }
 
   /** The lowest above `after`; Infinity: there is none. */
   above(after: number): number {
-    if (this.#rows !== undefined) return this.#rows.above(after);
-    return this.#only > after ? this.#only : Infinity;
+    const more = this.#more;
+    if (more === undefined) return this.#only > after ? this.#only : Infinity;
+    if (!Array.isArray(more)) return more.above(after);
+    return more.find((number) => number > after) ?? Infinity;
   }
 
   /** The lowest ones, at most `maxCount`. */

@@ -87,7 +87,7 @@ suite("a set of numbers", () => {
       const set = new NumberSet();
       const there = new Set<number>();
       for (let i = 0; i < 300; i++) {
-        const number = 1 + draws.below(4);
+        const number = 1 + draws.below(i < 200 ? 4 : 48);
         if (there.delete(number)) set.delete(number);
         else {
           there.add(number);

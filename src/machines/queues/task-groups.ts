@@ -40,6 +40,8 @@ export class TaskGroups {
   readonly #byPlace = new Map<number, Group>();
   /** By leased task: settling a task needs no lookup by name. */
   readonly #byLeased = new Map<number, Group>();
+  /** The group that stood first in line last; its task is usually leased next. */
+  #front: Group | undefined;
 
   constructor(rows: { readonly tasks: TaskRows; readonly deliveries: DeliveryRows }, line: Order) {
     this.#tasks = rows.tasks;
@@ -59,6 +61,7 @@ export class TaskGroups {
   /** The task to hand out next: `single`, the first task without a group (or 0), or a group's. */
   next(single: number, lowestFirst: boolean): number {
     const group = this.#byPlace.get(this.#line.first());
+    this.#front = group;
     if (group === undefined) return single;
     if (single === 0) return group.first;
     const priority = this.#tasks.priorityOf(this.#tasks.find(single));
@@ -78,7 +81,7 @@ export class TaskGroups {
   /** A task went from one state to another. Returns whether its group has entered the line. */
   changed(number: number, task: number, from: number, to: number): boolean {
     if (from === to) return false;
-    const group = from === leased ? must(this.#byLeased.get(number)) : this.#groupOf(task);
+    const group = from === leased ? must(this.#byLeased.get(number)) : this.#groupOf(number, task);
     if (from === absent) group.add(number);
     const isBehind = number !== group.first && from !== leased && to !== leased;
     if (to === absent) group.delete(number);
@@ -98,7 +101,8 @@ export class TaskGroups {
     return false;
   }
 
-  #groupOf(task: number): Group {
+  #groupOf(number: number, task: number): Group {
+    if (this.#front?.first === number) return this.#front;
     const name = must(this.#tasks.groupOf(task));
     let group = this.#byName.get(name);
     if (group === undefined) {

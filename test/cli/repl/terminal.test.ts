@@ -188,8 +188,8 @@ suite("the terminal", { timeout: 30_000 }, () => {
     using desk = new Desk();
     await desk.type("que", "> que");
     await desk.type("\t", "> queue ");
-    await desk.type("pus\t", "> queue push ");
-    await desk.type("x y pri", "> queue push x y pri");
+    await desk.type("pus\t", "> queue push");
+    await desk.type(" x y pri", "> queue push x y pri");
     await desk.type("\t", "> queue push x y PRIORITY ");
   });
 
