@@ -60,7 +60,7 @@ export class SimulatedStore implements LogStore {
   }
 
   async exchange(exchange: Exchange): Promise<ExchangeAnswer> {
-    const { database, random, weather } = this.#parts;
+    const { database, clock, random, weather } = this.#parts;
     const { server, heads } = await this.#call((fails) => {
       const appended = exchange.logs.map((request) => {
         const batches = request.batches.filter(() => !fails || chance(random, 0.7));
@@ -71,6 +71,9 @@ export class SimulatedStore implements LogStore {
       return { server: database.server, heads: appended };
     });
     // The read follows the commit, and a trim may have come between them.
+    const isBehind = heads.some(({ request, head }) => head.last > request.cursor.position + 8);
+    if (isBehind && weather.failures > 0 && chance(random, 0.2))
+      await delay(clock, randomBelow(random, lateMaxMs));
     if (server !== database.server) throw broken();
     const logs = heads.map(({ request, head: { cursor, last } }) => ({
       cursor,
