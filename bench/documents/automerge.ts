@@ -3,7 +3,7 @@
  * `ImmutableString`s, for a plain one is a text that several edit at once, which the others are not asked for.
  */
 import * as automerge from "@automerge/automerge";
-import type { Json } from "../../src/patch/json.ts";
+import type { Json } from "../../src/base/json.ts";
 import { type Client, type Library, type Update, binary } from "./library.ts";
 
 interface Content extends Record<string, unknown> {

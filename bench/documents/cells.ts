@@ -7,7 +7,7 @@ import { deflateRawSync } from "node:zlib";
 import { must } from "../../src/base/assert.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import type { Json } from "../../src/patch/json.ts";
+import type { Json } from "../../src/base/json.ts";
 import { spread } from "../measure.ts";
 import { type Client, type Library, type Update, bytesOf } from "./library.ts";
 

@@ -1,5 +1,5 @@
 /** What the document benchmarks ask of a library: a map and a list that several clients change at once, and what they send each other. */
-import type { Json } from "../../src/patch/json.ts";
+import type { Json } from "../../src/base/json.ts";
 
 /** As it goes over the wire. */
 export type Update = Uint8Array | string;

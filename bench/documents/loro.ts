@@ -1,6 +1,6 @@
 /** loro, in its own terms: one container of each kind; an update is what was added since the last export. */
 import { LoroDoc, LoroMap, type Value, type VersionVector } from "loro-crdt";
-import type { Json } from "../../src/patch/json.ts";
+import type { Json } from "../../src/base/json.ts";
 import { type Client, type Library, type Update, binary } from "./library.ts";
 
 class LoroClient implements Client {

@@ -9,7 +9,7 @@ import type { WireTransaction } from "../../src/documents/exchange.ts";
 import { HybridClock } from "../../src/documents/order/hybrid-clock.ts";
 import { Replica } from "../../src/documents/order/replica.ts";
 import type { StoredTransaction } from "../../src/documents/transaction.ts";
-import type { Json, JsonObject } from "../../src/patch/json.ts";
+import type { Json, JsonObject } from "../../src/base/json.ts";
 import { spread } from "../measure.ts";
 import { batches } from "./truba.ts";
 

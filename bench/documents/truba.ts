@@ -10,7 +10,7 @@ import { HybridClock } from "../../src/documents/order/hybrid-clock.ts";
 import { Replica } from "../../src/documents/order/replica.ts";
 import type { StoredTransaction } from "../../src/documents/transaction.ts";
 import { decodeMessage, transactionText } from "../../src/documents/links/wire.ts";
-import type { Json, JsonObject } from "../../src/patch/json.ts";
+import type { Json, JsonObject } from "../../src/base/json.ts";
 import type { Client, Library, Update } from "./library.ts";
 
 const origin = "origin";

@@ -1,6 +1,6 @@
 /** yjs, in its own terms: shared types of one `Y.Doc`, updates of the second encoding. */
 import * as Y from "yjs";
-import type { Json } from "../../src/patch/json.ts";
+import type { Json } from "../../src/base/json.ts";
 import { type Client, type Library, type Update, binary } from "./library.ts";
 
 class YjsClient implements Client {

@@ -5,7 +5,7 @@
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { canonicalText } from "../../src/patch/canonical.ts";
-import type { Json } from "../../src/patch/json.ts";
+import type { Json } from "../../src/base/json.ts";
 import { decodePatch } from "../../src/patch/patch.ts";
 import { Tree } from "../../src/patch/tree.ts";
 import type { PlacedTransaction } from "../../src/documents/vocabulary.ts";

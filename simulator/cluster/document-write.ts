@@ -3,7 +3,7 @@ import { must } from "../../src/base/assert.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import type { Random } from "../../src/base/random.ts";
 import type { Verdict } from "../../src/documents/vocabulary.ts";
-import type { JsonObject } from "../../src/patch/json.ts";
+import type { JsonObject } from "../../src/base/json.ts";
 
 export interface DocumentWrite {
   /** The word that stands in it and in nothing else. */

@@ -10,7 +10,7 @@
 import { assert } from "./assert.ts";
 import type { Clock, Timer } from "./clock.ts";
 
-interface Waiting {
+interface PendingTimer {
   readonly at: number;
   readonly order: number;
   readonly task: () => void;
@@ -26,7 +26,7 @@ export class VirtualClock implements Clock {
   #shiftMs = 0;
   #order = 0;
   #soon = 0;
-  readonly #timers = new Set<Waiting>();
+  readonly #timers = new Set<PendingTimer>();
 
   /** `startMs`: what it shows at first, milliseconds since 1970. */
   constructor(startMs = Date.UTC(2026, 0, 1)) {
@@ -81,8 +81,8 @@ export class VirtualClock implements Clock {
     this.#shiftMs += ms;
   }
 
-  #first(end: number): Waiting | undefined {
-    let first: Waiting | undefined;
+  #first(end: number): PendingTimer | undefined {
+    let first: PendingTimer | undefined;
     for (const each of this.#timers) {
       if (each.at > end) continue;
       if (

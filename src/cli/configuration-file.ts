@@ -5,7 +5,7 @@ import type { YAMLMap } from "yaml";
 import { errorText, systemErrorCode } from "../base/errors.ts";
 import { readText } from "../base/given-text.ts";
 import { limits } from "../base/limits.ts";
-import type { Problem } from "./configuration-problem.ts";
+import type { ConfigurationProblem } from "./configuration-problem.ts";
 
 /** Reads configuration files. Tests bring their own. */
 export interface ConfigurationFiles {
@@ -48,7 +48,7 @@ export interface FileSetting {
 
 interface FileContent {
   readonly settings: readonly FileSetting[];
-  readonly problems: readonly Problem[];
+  readonly problems: readonly ConfigurationProblem[];
 }
 
 /** Reads the file; never throws. A missing file is a problem only if it was asked for. */
@@ -109,13 +109,15 @@ function parseSettings(path: string, text: string): FileContent {
   });
   const sourceAt = (offset: number): string => `${path}:${Math.max(1, lines.linePos(offset).line)}`;
   const settings: FileSetting[] = [];
-  const problems: Problem[] = [...document.errors, ...document.warnings].map((error) => ({
-    source: sourceAt(error.pos[0]),
-    text:
-      error.code === "DUPLICATE_KEY"
-        ? "the name stands here a second time"
-        : `is not proper YAML: ${error.message}${quotesWanted(lineAt(text, error.pos[0]))}`,
-  }));
+  const problems: ConfigurationProblem[] = [...document.errors, ...document.warnings].map(
+    (error) => ({
+      source: sourceAt(error.pos[0]),
+      text:
+        error.code === "DUPLICATE_KEY"
+          ? "the name stands here a second time"
+          : `is not proper YAML: ${error.message}${quotesWanted(lineAt(text, error.pos[0]))}`,
+    }),
+  );
   // After a syntax error the rest is guesswork and would only add noise.
   if (document.errors.some((error) => error.code !== "DUPLICATE_KEY"))
     return { settings, problems };
@@ -149,9 +151,9 @@ function quotesWanted(line: string): string {
 /** Turns the parser's nodes into ours. */
 class NodeReader {
   readonly #sourceAt: (offset: number) => string;
-  readonly #problems: Problem[];
+  readonly #problems: ConfigurationProblem[];
 
-  constructor(sourceAt: (offset: number) => string, problems: Problem[]) {
+  constructor(sourceAt: (offset: number) => string, problems: ConfigurationProblem[]) {
     this.#sourceAt = sourceAt;
     this.#problems = problems;
   }

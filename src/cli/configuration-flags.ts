@@ -1,6 +1,6 @@
 /** The options of the table as flags of the command line. */
 import { Option as Flag } from "@commander-js/extra-typings";
-import { meantOption, type Problem } from "./configuration-problem.ts";
+import { meantOption, type ConfigurationProblem } from "./configuration-problem.ts";
 import { environmentNameOf, keyOf, optionNames, options } from "./options.ts";
 import type { OptionName } from "./options.ts";
 
@@ -32,9 +32,9 @@ export function flagTexts(given: Readonly<Record<string, unknown>>): Map<OptionN
 }
 
 /** A problem for each argument that commander could not place, so that they are told together with all others. */
-export function unplacedProblems(unplaced: readonly string[]): Problem[] {
+export function unplacedProblems(unplaced: readonly string[]): ConfigurationProblem[] {
   const known = optionNames.map((name) => `--${keyOf(name)}`);
-  const problems: Problem[] = [];
+  const problems: ConfigurationProblem[] = [];
   let afterUnknown = false;
   for (const argument of unplaced) {
     const flag = argument.startsWith("-") && argument !== "-";

@@ -1,14 +1,14 @@
 /** What is wrong with a configuration: where it stands, and what to change. */
 import { suggestion } from "../base/suggestion.ts";
 
-export interface Problem {
+export interface ConfigurationProblem {
   /** `truba.yaml:12`, `TRUBA_PARTITIONS` or `--partitions`. */
   readonly source: string;
   readonly text: string;
 }
 
 /** All problems as lines for a person. */
-export function problemsText(problems: readonly Problem[]): string {
+export function problemsText(problems: readonly ConfigurationProblem[]): string {
   const head =
     problems.length === 1
       ? "The configuration has a problem:"

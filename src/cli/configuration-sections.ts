@@ -9,7 +9,7 @@ import type { TokenSettings } from "../server/access.ts";
 import type { ConfigurationFiles, FileNode, FileSetting } from "./configuration-file.ts";
 import { shown } from "../base/shown-value.ts";
 import { suggestion } from "../base/suggestion.ts";
-import type { Problem } from "./configuration-problem.ts";
+import type { ConfigurationProblem } from "./configuration-problem.ts";
 import { type ConfiguredHandler, HandlerReader, handlerParts } from "./handler-settings.ts";
 import { choice, duration, listedName, refusalOf, sha256, size, whole } from "./value-kinds.ts";
 import type { ValueKind } from "./value-kinds.ts";
@@ -36,7 +36,7 @@ interface Part<Value> extends ValueKind<Value> {
 type Parts = Readonly<Record<string, Part<unknown>>>;
 
 /** What the parts of an entry are once they are read. */
-type Entry<P extends Parts> = {
+type SectionValues<P extends Parts> = {
   readonly [Name in keyof P]: P[Name] extends Part<infer Value> ? Value : never;
 };
 
@@ -77,7 +77,7 @@ const queueParts = { ...handlerParts, delay: { ...delayKind, default: 1_000 } } 
 export function readSections(
   settings: readonly FileSetting[],
   files: ConfigurationFiles,
-  problems: Problem[],
+  problems: ConfigurationProblem[],
 ): Sections {
   const reader = new SectionReader(files, problems);
   let tokens: readonly TokenSettings[] = [];
@@ -93,9 +93,9 @@ export function readSections(
 class SectionReader {
   readonly handlers: ConfiguredHandler[] = [];
   readonly #handlerReader: HandlerReader;
-  readonly #problems: Problem[];
+  readonly #problems: ConfigurationProblem[];
 
-  constructor(files: ConfigurationFiles, problems: Problem[]) {
+  constructor(files: ConfigurationFiles, problems: ConfigurationProblem[]) {
     this.#handlerReader = new HandlerReader(files, problems);
     this.#problems = problems;
   }
@@ -198,7 +198,7 @@ class SectionReader {
     title: string,
     map: FileNode & { kind: "map" },
     parts: P,
-  ): Entry<P> | undefined {
+  ): SectionValues<P> | undefined {
     const before = this.#problems.length;
     const values = new Map<string, unknown>();
     for (const { key, value, source } of map.settings) {
@@ -220,7 +220,9 @@ class SectionReader {
         this.#refuse(map, `${title} has no ${name}; it must be ${part.range}`);
       values.set(name, part.default);
     }
-    return this.#problems.length === before ? (Object.fromEntries(values) as Entry<P>) : undefined;
+    return this.#problems.length === before
+      ? (Object.fromEntries(values) as SectionValues<P>)
+      : undefined;
   }
 
   #checkCount(
@@ -237,10 +239,10 @@ class SectionReader {
 
 /** What must be there once. */
 class Places {
-  readonly #problems: Problem[];
+  readonly #problems: ConfigurationProblem[];
   readonly #claimed = new Map<string, string>();
 
-  constructor(problems: Problem[]) {
+  constructor(problems: ConfigurationProblem[]) {
     this.#problems = problems;
   }
 

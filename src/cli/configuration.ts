@@ -12,7 +12,7 @@ import { flagTexts, unplacedProblems } from "./configuration-flags.ts";
 import { bareText } from "../base/given-text.ts";
 import { shown } from "../base/shown-value.ts";
 import { suggestion } from "../base/suggestion.ts";
-import { meantOption, type Problem } from "./configuration-problem.ts";
+import { meantOption, type ConfigurationProblem } from "./configuration-problem.ts";
 import { readSections, sectionNames, whatIs } from "./configuration-sections.ts";
 import type { Sections } from "./configuration-sections.ts";
 import { documentKeyOf, environmentNameOf, keyOf, optionNames, options } from "./options.ts";
@@ -64,7 +64,7 @@ export interface LoadedConfiguration {
   /** `undefined`: the own log. */
   readonly postgres: PostgresOptions | undefined;
   /** In the order file, environment, flags, and what does not fit together last. */
-  readonly problems: readonly Problem[];
+  readonly problems: readonly ConfigurationProblem[];
   /** Where each value comes from: `default`, `truba.yaml:12`, `TRUBA_PARTITIONS`, `--partitions`. */
   readonly sources: ReadonlyMap<OptionName, string>;
 }
@@ -111,7 +111,7 @@ type FileOption =
 
 /** The values gathered so far, each source over those before it. */
 class Layers {
-  readonly problems: Problem[] = [];
+  readonly problems: ConfigurationProblem[] = [];
   readonly sources = new Map<OptionName, string>();
   readonly #values = new Map<OptionName, unknown>();
   readonly #refused = new Set<OptionName>();

@@ -8,7 +8,7 @@ import type { HandlerSettings } from "../delivery/remote-handler.ts";
 import { base64Bytes } from "../delivery/webhook.ts";
 import type { EndpointSettings } from "../server/http-endpoint.ts";
 import type { ConfigurationFiles, FileSetting } from "./configuration-file.ts";
-import type { Problem } from "./configuration-problem.ts";
+import type { ConfigurationProblem } from "./configuration-problem.ts";
 import { type NamedFile, readPem, readTlsFiles } from "./tls-files.ts";
 import { duration, httpUrl, path, whole } from "./value-kinds.ts";
 
@@ -53,9 +53,9 @@ const ownHeader = /^(webhook-.*|content-(type|length)|transfer-encoding|connecti
 
 export class HandlerReader {
   readonly #files: ConfigurationFiles;
-  readonly #problems: Problem[];
+  readonly #problems: ConfigurationProblem[];
 
-  constructor(files: ConfigurationFiles, problems: Problem[]) {
+  constructor(files: ConfigurationFiles, problems: ConfigurationProblem[]) {
     this.#files = files;
     this.#problems = problems;
   }

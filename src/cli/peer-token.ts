@@ -2,7 +2,7 @@
 import { errorText } from "../base/errors.ts";
 import { readText } from "../base/given-text.ts";
 import type { ConfigurationFiles } from "./configuration-file.ts";
-import type { Problem } from "./configuration-problem.ts";
+import type { ConfigurationProblem } from "./configuration-problem.ts";
 import { readSecret } from "./secret.ts";
 import type { NamedFile } from "./tls-files.ts";
 
@@ -10,7 +10,7 @@ import type { NamedFile } from "./tls-files.ts";
 export function readPeerToken(
   files: ConfigurationFiles,
   { path, source }: NamedFile,
-  problems: Problem[],
+  problems: ConfigurationProblem[],
   read: typeof readSecret = readSecret,
 ): string | undefined {
   const refuse = (text: string): undefined => {

@@ -7,7 +7,7 @@ import { tlsOptions } from "../base/node-tls.ts";
 import type { TlsFiles } from "../base/node-tls.ts";
 import { chainOf, type PemReading, readCertificates, readKey } from "../base/pem.ts";
 import type { ConfigurationFiles } from "./configuration-file.ts";
-import type { Problem } from "./configuration-problem.ts";
+import type { ConfigurationProblem } from "./configuration-problem.ts";
 
 /** A path, and where the configuration names it. */
 export interface NamedFile {
@@ -25,7 +25,7 @@ interface Named {
 export function readTlsFiles(
   files: ConfigurationFiles,
   named: Named,
-  problems: Problem[],
+  problems: ConfigurationProblem[],
 ): TlsFiles | undefined {
   const before = problems.length;
   const { clientAuthorities: authorities } = named;
@@ -61,7 +61,7 @@ export function readPem(
   files: ConfigurationFiles,
   file: NamedFile,
   read: (bytes: Uint8Array) => PemReading,
-  problems: Problem[],
+  problems: ConfigurationProblem[],
 ): string {
   const refuse = (text: string): string => {
     problems.push({ source: file.source, text: `${file.path} ${text}` });

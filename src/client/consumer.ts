@@ -4,7 +4,7 @@ import type { Caller } from "./caller.ts";
 import { type Duration, optionalMs } from "./duration.ts";
 import { atLeastOne, type NamesOf } from "./options.ts";
 import { type Task, type TaskCodecs, taskOf } from "./task.ts";
-import type { TaskDesk } from "./task-desk.ts";
+import type { LeaseKeeper } from "./lease-keeper.ts";
 import { TaskFeed } from "./task-feed.ts";
 
 /** Options of `consume`. */
@@ -26,7 +26,7 @@ export interface Running {
 
 export interface ConsumerParts<Out> extends TaskCodecs<Out> {
   readonly caller: Caller;
-  readonly desk: TaskDesk;
+  readonly keeper: LeaseKeeper;
   /** The queue has a concurrency or a rate, which tasks fetched ahead would use up. */
   readonly isLimited: boolean;
   readonly running: Set<Running>;
@@ -51,7 +51,7 @@ export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDis
     this.#signal = options.signal;
     this.#feed = new TaskFeed({
       caller: parts.caller,
-      desk: parts.desk,
+      keeper: parts.keeper,
       prefetch: atLeastOne(options.prefetch ?? (parts.isLimited ? 1 : 16), "prefetch"),
       leaseMs: optionalMs(options.lease, "lease"),
       ready: () => this.#wakeAll(),
@@ -74,7 +74,7 @@ export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDis
     for (;;) {
       const held = this.#open ? this.#feed.take() : undefined;
       if (held !== undefined) {
-        return { done: false, value: await taskOf(held, this.#parts.desk, this.#parts) };
+        return { done: false, value: await taskOf(held, this.#parts.keeper, this.#parts) };
       }
       if (!this.#open) {
         const failure = this.#failure;
@@ -89,7 +89,7 @@ export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDis
   /** Ends the iteration: what a loop calls that is left. */
   async return(): Promise<IteratorResult<Task<Out>, undefined>> {
     this.close();
-    await this.#parts.desk.settled();
+    await this.#parts.keeper.settled();
     return { done: true, value: undefined };
   }
 

@@ -21,7 +21,7 @@ export async function whenFinal(
   signal: AbortSignal | undefined,
 ): Promise<Verdict> {
   const { caller, name, running } = document;
-  const waiting = new Waiting();
+  const waiting = new FinalityWaiter();
   const feed = new DocumentFeed({
     caller,
     name,
@@ -60,7 +60,7 @@ export async function whenFinal(
 }
 
 /** Somebody who waits for his next turn, or for the end. */
-class Waiting implements Running {
+class FinalityWaiter implements Running {
   #resolve: (() => void) | undefined;
   /** What ended it. */
   failure: Error | undefined;

@@ -4,7 +4,7 @@ import { placedRecordKey } from "../placement/tags.ts";
 import type { AnyRequest, SessionHandle, StoredResponse } from "../protocol/requests.ts";
 import type { QueueDefinition, RecordDefinition, SessionDefinition } from "./definitions.ts";
 import { type Duration, optionalDelayMs } from "./duration.ts";
-import type { SessionDesk } from "./held-session.ts";
+import type { SessionKeeper } from "./held-session.ts";
 import { nameGiven, optionsOf } from "./options.ts";
 import { type Pushed, pushRequest, taskNames, type TaskOptions } from "./queue-options.ts";
 import {
@@ -132,12 +132,12 @@ export class GroupRecords<In> {
 /** Sessions of a kind in a group. */
 export class GroupSessions<In, Out> {
   readonly #definition: SessionDefinition<In, Out>;
-  readonly #desk: SessionDesk;
+  readonly #keeper: SessionKeeper;
   readonly #record: RecordOne;
 
-  constructor(definition: SessionDefinition<In, Out>, desk: SessionDesk, record: RecordOne) {
+  constructor(definition: SessionDefinition<In, Out>, keeper: SessionKeeper, record: RecordOne) {
     this.#definition = definition;
-    this.#desk = desk;
+    this.#keeper = keeper;
     this.#record = record;
   }
 
@@ -155,17 +155,17 @@ export class GroupSessions<In, Out> {
             request: { ...rest, data: bytes },
           }));
     const later = new Later<Session<In, Out>>();
-    const desk = this.#desk;
+    const keeper = this.#keeper;
     this.#record({
       request,
       key: tag === undefined ? undefined : { text: `{${tag}}`, of: "session tag" },
       async done(response) {
-        const held = desk.hold(response as SessionHandle, { detached });
+        const held = keeper.hold(response as SessionHandle, { detached });
         const bytes = await encoded;
         const known = bytes === undefined ? [] : [await values.decode(bytes)];
-        const createdAtMs = desk.caller.channel.serverNowMs();
+        const createdAtMs = keeper.caller.channel.serverNowMs();
         const facts = { kind, repeats: 0, createdAtMs, records: known };
-        Later.settle(later, new Session({ held, desk, values }, facts));
+        Later.settle(later, new Session({ held, keeper, values }, facts));
       },
     });
     return later;
@@ -288,12 +288,12 @@ export class GroupSession<In, Out> {
     fate: "deleted" | "stored",
     answered: (response: unknown) => void = () => {},
   ): void {
-    const { held, desk } = this.#parts();
+    const { held, keeper } = this.#parts();
     this.#record({
       request,
       key: { text: held.session, of: "session" },
       done(response) {
-        desk.endedInGroup(held, fate);
+        keeper.endedInGroup(held, fate);
         answered(response);
       },
       undone: (code, error) => {
@@ -305,8 +305,9 @@ export class GroupSession<In, Out> {
   }
 
   #refused(code: ErrorCode | undefined, error: Error): void {
-    const { held, desk } = Session.partsOf(this.#session);
-    if (code === "FENCED" || code === "NOSESSION" || code === "REPEATLIMIT") desk.lose(held, error);
+    const { held, keeper } = Session.partsOf(this.#session);
+    if (code === "FENCED" || code === "NOSESSION" || code === "REPEATLIMIT")
+      keeper.lose(held, error);
   }
 }
 

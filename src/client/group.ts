@@ -25,14 +25,14 @@ import {
   GroupSessions,
   type Recorded,
 } from "./group-operations.ts";
-import type { SessionDesk } from "./held-session.ts";
+import type { SessionKeeper } from "./held-session.ts";
 import { optionsOf } from "./options.ts";
 import type { Session } from "./session.ts";
 import { ackNames, type AckOptions, nackManner, type NackOptions, Task } from "./task.ts";
 
 /** What `db.atomic` hands to its callback. All keys must be on one partition: give queues, records and sessions one `{tag}`. */
 export class Group {
-  readonly #sessions: SessionDesk;
+  readonly #sessions: SessionKeeper;
   #recorded: Recorded[] = [];
   #open = true;
 
@@ -46,7 +46,7 @@ export class Group {
     group.#undo(error);
   }
 
-  constructor(sessions: SessionDesk) {
+  constructor(sessions: SessionKeeper) {
     this.#sessions = sessions;
   }
 
@@ -85,14 +85,14 @@ export class Group {
 
   /** The group is not applied unless the task's lease holds. */
   check(task: Task<unknown>): void {
-    const { held, desk } = Task.partsOf(task);
-    held.mustBeHeld(desk.queue);
+    const { held, keeper } = Task.partsOf(task);
+    held.mustBeHeld(keeper.queue);
     this.#record({
       request: {
         verb: "queue.check",
-        request: { queue: desk.queue, leases: [{ task: held.task, lease: held.lease }] },
+        request: { queue: keeper.queue, leases: [{ task: held.task, lease: held.lease }] },
       },
-      key: { text: desk.queue, of: "queue" },
+      key: { text: keeper.queue, of: "queue" },
       done() {},
     });
   }
@@ -127,18 +127,18 @@ export class Group {
       leases: { task: number; lease: number }[];
     }) => Recorded["request"],
   ): void {
-    const { held, desk } = Task.partsOf(task);
-    held.mustBeHeld(desk.queue);
+    const { held, keeper } = Task.partsOf(task);
+    held.mustBeHeld(keeper.queue);
     this.#record({
       request: request({
-        queue: desk.queue,
+        queue: keeper.queue,
         leases: [{ task: held.task, lease: held.lease }],
       }),
-      key: { text: desk.queue, of: "queue" },
-      done: () => desk.settledInGroup(held, fate),
+      key: { text: keeper.queue, of: "queue" },
+      done: () => keeper.settledInGroup(held, fate),
       undone(code, error) {
         if (held.fate === "grouped") held.fate = "held";
-        if (code === "LEASELOST") desk.lose(held, error);
+        if (code === "LEASELOST") keeper.lose(held, error);
       },
     });
     held.fate = "grouped";

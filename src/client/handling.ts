@@ -7,7 +7,7 @@ import { Backoff, type BackoffOptions } from "./backoff.ts";
 import { Complaints } from "./complaints.ts";
 import type { Running } from "./consumer.ts";
 import { type Duration, optionalMs } from "./duration.ts";
-import { type HeldSession, type SessionDesk, signsInSilence } from "./held-session.ts";
+import { type HeldSession, type SessionKeeper, signsInSilence } from "./held-session.ts";
 import { LastingSubscription } from "./lasting-subscription.ts";
 import { atLeastOne, type NamesOf } from "./options.ts";
 import { Session } from "./session.ts";
@@ -50,7 +50,7 @@ export type SessionHandler<In, Out> = (
 ) => NextOperation<In> | undefined | void | Promise<NextOperation<In> | undefined | void>;
 
 export interface HandlingParts<In, Out> {
-  readonly desk: SessionDesk;
+  readonly keeper: SessionKeeper;
   readonly kind: string;
   readonly values: ValueCodec<In, Out>;
   readonly running: Set<Running>;
@@ -82,9 +82,9 @@ export class Handling<In, Out> implements AsyncDisposable, Running {
     this.#parts = parts;
     this.#signal = options.signal;
     const of = `sessions of kind "${parts.kind}"`;
-    this.#complaints = new Complaints(parts.desk.caller, of, options.onError);
+    this.#complaints = new Complaints(parts.keeper.caller, of, options.onError);
     this.#handler = handler;
-    this.#backoff = Backoff.of(parts.desk.caller.random, options.backoff);
+    this.#backoff = Backoff.of(parts.keeper.caller.random, options.backoff);
     this.#timeoutMs = optionalMs(options.timeout, "timeout");
     const concurrency = atLeastOne(options.concurrency ?? 1, "concurrency");
     parts.running.add(this);
@@ -126,9 +126,9 @@ export class Handling<In, Out> implements AsyncDisposable, Running {
 
   /** The kind's silence says how often a session needs a sign of life. */
   async #begin(concurrency: number): Promise<void> {
-    const { desk, kind } = this.#parts;
+    const { keeper, kind } = this.#parts;
     try {
-      const { kinds } = await desk.caller.call("session.kinds", {});
+      const { kinds } = await keeper.caller.call("session.kinds", {});
       const silenceMs = kinds.find((one) => one.kind === kind)?.silenceMs;
       if (silenceMs === undefined)
         throw new TrubaError("NOKIND", `the node knows no kind of sessions "${kind}"`);
@@ -138,9 +138,9 @@ export class Handling<In, Out> implements AsyncDisposable, Running {
       return;
     }
     if (!this.#open) return;
-    const { channel } = desk.caller;
+    const { channel } = keeper.caller;
     this.#subscription = new LastingSubscription({
-      caller: desk.caller,
+      caller: keeper.caller,
       credit: concurrency,
       subscribe: (credit, sink) => channel.sessions({ kinds: [kind], credit }, sink),
       items: (sessions) => {
@@ -150,7 +150,7 @@ export class Handling<In, Out> implements AsyncDisposable, Running {
       settled: () => Promise.resolve(),
       lost: (error) => {
         const fenced = new TrubaError("FENCED", `its session was stored: ${error.message}`);
-        for (const held of this.#held) desk.lose(held, fenced);
+        for (const held of this.#held) keeper.lose(held, fenced);
       },
       ended: (error) => this.#fail(error),
     });
@@ -179,7 +179,7 @@ export class Handling<In, Out> implements AsyncDisposable, Running {
 
   #take(delivered: DeliveredSession): void {
     const touchEveryMs = this.#touchEveryMs;
-    const held = this.#parts.desk.hold(delivered, { detached: false, touchEveryMs });
+    const held = this.#parts.keeper.hold(delivered, { detached: false, touchEveryMs });
     this.#inHand++;
     this.#held.add(held);
     void this.#handle(held, delivered).finally(() => {
@@ -203,21 +203,21 @@ export class Handling<In, Out> implements AsyncDisposable, Running {
       }
     };
     const work = { destination, id, attempt, traceparent };
-    await processing(this.#parts.desk.caller, work, run).catch((error: unknown) =>
+    await processing(this.#parts.keeper.caller, work, run).catch((error: unknown) =>
       this.#tell(error, held, session),
     );
   }
 
   async #sessionOf(held: HeldSession, delivered: DeliveredSession): Promise<Session<In, Out>> {
-    const { desk, values } = this.#parts;
+    const { keeper, values } = this.#parts;
     const { kind, repeats, createdAtMs } = delivered;
     const records = await Promise.all(delivered.records.map((record) => values.decode(record)));
-    return new Session({ held, desk, values }, { kind, repeats, createdAtMs, records });
+    return new Session({ held, keeper, values }, { kind, repeats, createdAtMs, records });
   }
 
   /** Asks the handler once and does what it says. True if it is to be asked again. */
   async #step(session: Session<In, Out>, held: HeldSession): Promise<boolean> {
-    const { clock } = this.#parts.desk.caller;
+    const { clock } = this.#parts.keeper.caller;
     const attempt = new Attempt(clock, this.#timeoutMs, [
       () => held.signal,
       () => this.#closed.signal,
@@ -241,11 +241,11 @@ export class Handling<In, Out> implements AsyncDisposable, Running {
     if (held.fate !== "held") return;
     try {
       // A handler that the end of the database interrupted has not failed.
-      if (this.#closed.signal.aborted) await this.#parts.desk.store(held, 0);
-      else await this.#parts.desk.fail(held, this.#backoff.delayMs(repeats), failure);
+      if (this.#closed.signal.aborted) await this.#parts.keeper.store(held, 0);
+      else await this.#parts.keeper.fail(held, this.#backoff.delayMs(repeats), failure);
     } catch (error) {
       // The node stores it after its silence.
-      this.#parts.desk.lose(held, error as Error);
+      this.#parts.keeper.lose(held, error as Error);
       this.#tell(error, held, session);
     }
   }

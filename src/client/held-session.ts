@@ -58,7 +58,7 @@ export class HeldSession implements SessionHandle {
 }
 
 /** The sessions that one client holds. */
-export class SessionDesk {
+export class SessionKeeper {
   readonly caller: Caller;
   readonly #held = new Set<HeldSession>();
   /** Those of them that are given signs of life. */

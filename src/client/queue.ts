@@ -40,13 +40,13 @@ import { policiesOf, policyOptionNames, type QueueChanges } from "./queue-polici
 import { decoded, resultOf, type SeenTask, type TaskStatus } from "./seen-task.ts";
 import { Schedules } from "./schedules.ts";
 import { type Task, taskOf } from "./task.ts";
-import type { TaskDesk } from "./task-desk.ts";
+import type { LeaseKeeper } from "./lease-keeper.ts";
 import type { ResultOptions } from "./task-ends.ts";
 import { type TaskHandler, Worker, workNames, type WorkOptions } from "./worker.ts";
 
 export interface QueueParts {
   readonly caller: Caller;
-  readonly desk: TaskDesk;
+  readonly keeper: LeaseKeeper;
   readonly running: Set<Running>;
 }
 
@@ -57,16 +57,19 @@ export interface QueueParts {
 export class Queue<In, Out, Result = unknown> {
   readonly #definition: QueueDefinition<In, Out, Result>;
   readonly #caller: Caller;
-  readonly #desk: TaskDesk;
+  readonly #keeper: LeaseKeeper;
   readonly #parts: ConsumerParts<Out>;
 
-  constructor(definition: QueueDefinition<In, Out, Result>, { caller, desk, running }: QueueParts) {
+  constructor(
+    definition: QueueDefinition<In, Out, Result>,
+    { caller, keeper, running }: QueueParts,
+  ) {
     this.#definition = definition;
     this.#caller = caller;
-    this.#desk = desk;
+    this.#keeper = keeper;
     const { values, results, settings } = definition;
     const isLimited = settings.concurrency !== undefined || settings.rate !== undefined;
-    this.#parts = { caller, desk, running, values, results, isLimited };
+    this.#parts = { caller, keeper, running, values, results, isLimited };
   }
 
   get name(): string {
@@ -182,7 +185,7 @@ export class Queue<In, Out, Result = unknown> {
    */
   async result(task: number, options?: ResultOptions): Promise<Result> {
     const given = optionsOf(options, { onProgress: true, ...limitNames }, "result");
-    return resultOf(await this.#desk.ends.wait(this.#about(task).task, given), this.#definition);
+    return resultOf(await this.#keeper.ends.wait(this.#about(task).task, given), this.#definition);
   }
 
   /**
@@ -216,8 +219,8 @@ export class Queue<In, Out, Result = unknown> {
       ({ tasks } = await this.#caller.call("queue.pop", waiting, given));
       leftMs -= waitMs;
     } while (tasks.length === 0 && leftMs > 0);
-    const held = tasks.map((task) => this.#desk.hold(task, undefined));
-    return Promise.all(held.map(async (one) => taskOf(one, this.#desk, this.#parts)));
+    const held = tasks.map((task) => this.#keeper.hold(task, undefined));
+    return Promise.all(held.map(async (one) => taskOf(one, this.#keeper, this.#parts)));
   }
 
   /**

@@ -4,7 +4,7 @@ import { shown } from "../base/shown-value.ts";
 import type { StoredResponse } from "../protocol/requests.ts";
 import { writeNames, type WriteOptions } from "./caller.ts";
 import { type Duration, optionalDelayMs } from "./duration.ts";
-import type { HeldSession, SessionDesk } from "./held-session.ts";
+import type { HeldSession, SessionKeeper } from "./held-session.ts";
 import { optionsOf } from "./options.ts";
 import type { ValueCodec } from "./values.ts";
 
@@ -19,7 +19,7 @@ export interface SessionFacts<Out> {
 
 export interface SessionParts<In, Out> {
   readonly held: HeldSession;
-  readonly desk: SessionDesk;
+  readonly keeper: SessionKeeper;
   readonly values: ValueCodec<In, Out>;
 }
 
@@ -91,53 +91,53 @@ export class Session<In, Out> implements AsyncDisposable {
 
   /** Adds a record. Rejects with SESSIONTOOLONG, and changes nothing, if the kind does not allow so much. */
   async append(record: In, options?: WriteOptions): Promise<void> {
-    const { held, desk, values } = this.#parts;
+    const { held, keeper, values } = this.#parts;
     const limited = optionsOf(options, writeNames, "append");
     const data = await values.encode(record);
     held.mustBeHeld();
-    await desk.append(held, data, limited);
+    await keeper.append(held, data, limited);
     this.#records = [...this.#records, await values.decode(data)];
   }
 
   /** Drops the records so far and keeps this one. */
   async replace(record: In, options?: WriteOptions): Promise<void> {
-    const { held, desk, values } = this.#parts;
+    const { held, keeper, values } = this.#parts;
     const limited = optionsOf(options, writeNames, "replace");
     const data = await values.encode(record);
     held.mustBeHeld();
-    await desk.replace(held, data, limited);
+    await keeper.replace(held, data, limited);
     this.#records = [await values.decode(data)];
   }
 
   /** Tells that its owner is alive: its silence begins anew. Every other write tells it too. */
   async touch(options?: WriteOptions): Promise<void> {
-    const { held, desk } = this.#parts;
+    const { held, keeper } = this.#parts;
     const limited = optionsOf(options, writeNames, "touch");
     held.mustBeHeld();
-    await desk.touch(held, limited);
+    await keeper.touch(held, limited);
   }
 
   /** The session is done; it goes. */
   async delete(options?: WriteOptions): Promise<void> {
-    const { held, desk } = this.#parts;
+    const { held, keeper } = this.#parts;
     const limited = optionsOf(options, writeNames, "delete");
     held.mustBeHeld();
-    await desk.delete(held, limited);
+    await keeper.delete(held, limited);
   }
 
   /** Puts it off: its handler gets it after this time, or after the delay of its kind; 0 = at once. After the repeat limit it is dead instead. */
   async store(after?: Duration, options?: WriteOptions): Promise<StoredResponse> {
-    const { held, desk } = this.#parts;
+    const { held, keeper } = this.#parts;
     const limited = optionsOf(options, writeNames, "store");
     held.mustBeHeld();
-    return desk.store(held, optionalDelayMs(after, "after"), limited);
+    return keeper.store(held, optionalDelayMs(after, "after"), limited);
   }
 
   /** Stores it, due at once, unless it is settled. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.settled) return;
-    const { held, desk } = this.#parts;
-    await desk.store(held, 0).catch((error: unknown) => {
+    const { held, keeper } = this.#parts;
+    await keeper.store(held, 0).catch((error: unknown) => {
       // Lost: then somebody else has it already.
       const { fate } = held;
       if (!(error instanceof TrubaError && fate === "lost")) throw error;

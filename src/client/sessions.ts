@@ -14,7 +14,7 @@ import type { Running } from "./consumer.ts";
 import type { SessionDefinition } from "./definitions.ts";
 import { type Duration, optionalDelayMs } from "./duration.ts";
 import { handleNames, type HandleOptions, Handling, type SessionHandler } from "./handling.ts";
-import type { SessionDesk } from "./held-session.ts";
+import type { SessionKeeper } from "./held-session.ts";
 import { handlerGiven, nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { Schedules } from "./schedules.ts";
 import { Session } from "./session.ts";
@@ -86,12 +86,16 @@ export interface SeenSession<Out> extends Omit<SessionInfo, "records"> {
 /** Sessions of one kind. `In` is what is recorded, `Out` what is read. */
 export class Sessions<In, Out> {
   readonly #definition: SessionDefinition<In, Out>;
-  readonly #desk: SessionDesk;
+  readonly #keeper: SessionKeeper;
   readonly #running: Set<Running>;
 
-  constructor(definition: SessionDefinition<In, Out>, desk: SessionDesk, running: Set<Running>) {
+  constructor(
+    definition: SessionDefinition<In, Out>,
+    keeper: SessionKeeper,
+    running: Set<Running>,
+  ) {
     this.#definition = definition;
-    this.#desk = desk;
+    this.#keeper = keeper;
     this.#running = running;
   }
 
@@ -101,7 +105,7 @@ export class Sessions<In, Out> {
 
   /** The schedules that open sessions of this kind, for its handler. */
   get schedules(): Schedules<In, Out> {
-    return new Schedules({ kind: this.kind }, this.#definition.values, this.#desk.caller);
+    return new Schedules({ kind: this.kind }, this.#definition.values, this.#keeper.caller);
   }
 
   /**
@@ -124,20 +128,20 @@ export class Sessions<In, Out> {
       ...(tag === undefined ? {} : { tag }),
       ...(detached ? { detached } : {}),
     };
-    const { caller } = this.#desk;
+    const { caller } = this.#keeper;
     const createdAtMs = caller.channel.serverNowMs();
     const handle = await caller.call("session.new", request, given);
-    const held = this.#desk.hold(handle, { detached });
+    const held = this.#keeper.hold(handle, { detached });
     const records = bytes === undefined ? [] : [await values.decode(bytes)];
     const facts = { kind: this.kind, repeats: 0, createdAtMs, records };
-    return new Session({ held, desk: this.#desk, values }, facts);
+    return new Session({ held, keeper: this.#keeper, values }, facts);
   }
 
   /** Opens a session and hands it to its handler, in one write. Resolves with its id. */
   async start(data?: In, options?: StartOptions & WriteOptions): Promise<string> {
     const given = optionsOf(options, { ...startNames, ...writeNames }, "start");
     const request = { ...startRequest(this.kind, given), ...(await this.#dataOf(data)) };
-    return (await this.#desk.caller.call("session.new", request, given)).session;
+    return (await this.#keeper.caller.call("session.new", request, given)).session;
   }
 
   /**
@@ -151,7 +155,7 @@ export class Sessions<In, Out> {
       session: nameGiven(id, "the id of a session"),
       ...(await this.#dataOf(data)),
     };
-    return (await this.#desk.caller.call("session.signal", request, limited)).woken;
+    return (await this.#keeper.caller.call("session.signal", request, limited)).woken;
   }
 
   /**
@@ -177,13 +181,13 @@ export class Sessions<In, Out> {
       "handle",
     );
     const { values } = this.#definition;
-    const parts = { desk: this.#desk, kind: this.kind, values, running: this.#running };
+    const parts = { keeper: this.#keeper, kind: this.kind, values, running: this.#running };
     return new Handling(parts, optionsOf(options, handleNames, "handle"), handler);
   }
 
   /** A session with its records, whoever has it. Rejects with NOSESSION. */
   async get(id: string, options?: CallLimits): Promise<SeenSession<Out>> {
-    const { caller } = this.#desk;
+    const { caller } = this.#keeper;
     const request = { session: nameGiven(id, "the id of a session") };
     const limited = optionsOf(options, limitNames, "get");
     return this.#seen(await caller.call("session.get", request, limited));
@@ -205,7 +209,7 @@ export class Sessions<In, Out> {
       ...(after === undefined ? {} : { after }),
       ...(count === undefined ? {} : { count }),
     };
-    const { sessions } = await this.#desk.caller.call("session.list", request, given);
+    const { sessions } = await this.#keeper.caller.call("session.list", request, given);
     return steps === true ? Promise.all(sessions.map((one) => this.#seen(one))) : sessions;
   }
 
@@ -213,13 +217,13 @@ export class Sessions<In, Out> {
   async revive(id: string, options?: WriteOptions): Promise<StoredResponse> {
     const request = { session: nameGiven(id, "the id of a session") };
     const limited = optionsOf(options, writeNames, "revive");
-    return this.#desk.caller.call("session.revive", request, limited);
+    return this.#keeper.caller.call("session.revive", request, limited);
   }
 
   /** All kinds that the node knows, with their settings. */
   async kinds(options?: CallLimits): Promise<readonly KindInfo[]> {
     const limited = optionsOf(options, limitNames, "kinds");
-    return (await this.#desk.caller.call("session.kinds", {}, limited)).kinds;
+    return (await this.#keeper.caller.call("session.kinds", {}, limited)).kinds;
   }
 
   /**
@@ -228,7 +232,8 @@ export class Sessions<In, Out> {
    */
   async closeKind(options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "closeKind");
-    return (await this.#desk.caller.call("session.closekind", { kind: this.kind }, limited)).closed;
+    return (await this.#keeper.caller.call("session.closekind", { kind: this.kind }, limited))
+      .closed;
   }
 
   async #dataOf(record: In | undefined): Promise<{ data?: Uint8Array }> {

@@ -3,11 +3,11 @@ import type { DeliveredTask } from "../protocol/requests.ts";
 import type { Caller } from "./caller.ts";
 import type { HeldTask, TaskHolder } from "./held-task.ts";
 import { LastingSubscription } from "./lasting-subscription.ts";
-import type { TaskDesk } from "./task-desk.ts";
+import type { LeaseKeeper } from "./lease-keeper.ts";
 
 export interface TaskFeedOptions {
   readonly caller: Caller;
-  readonly desk: TaskDesk;
+  readonly keeper: LeaseKeeper;
   /** Tasks that may be here, handed out ones included, 1 or more. */
   readonly prefetch: number;
   readonly leaseMs: number | undefined;
@@ -18,26 +18,26 @@ export interface TaskFeedOptions {
 }
 
 export class TaskFeed implements TaskHolder {
-  readonly #desk: TaskDesk;
+  readonly #keeper: LeaseKeeper;
   readonly #subscription: LastingSubscription<DeliveredTask>;
   #waiting: HeldTask[] = [];
   /** Those before this one were taken. */
   #taken = 0;
 
   constructor(options: TaskFeedOptions) {
-    const { caller, desk, prefetch, leaseMs } = options;
-    this.#desk = desk;
-    const request = { queue: desk.queue, ...(leaseMs === undefined ? {} : { leaseMs }) };
+    const { caller, keeper, prefetch, leaseMs } = options;
+    this.#keeper = keeper;
+    const request = { queue: keeper.queue, ...(leaseMs === undefined ? {} : { leaseMs }) };
     this.#subscription = new LastingSubscription({
       caller,
       credit: prefetch,
       subscribe: (credit, sink) => caller.channel.tasks({ ...request, credit }, sink),
       items: (tasks) => {
-        for (const task of tasks) this.#waiting.push(desk.hold(task, this));
+        for (const task of tasks) this.#waiting.push(keeper.hold(task, this));
         options.ready();
       },
-      settled: () => desk.settled(),
-      lost: (error) => desk.loseOf(this, error),
+      settled: () => keeper.settled(),
+      lost: (error) => keeper.loseOf(this, error),
       ended: (error) => options.ended(error),
     });
   }
@@ -48,9 +48,9 @@ export class TaskFeed implements TaskHolder {
       const held = this.#waiting[this.#taken++];
       if (held?.fate !== "held") continue;
       held.buffered = false;
-      if (!this.#desk.hasEnded(held)) return held;
+      if (!this.#keeper.hasEnded(held)) return held;
       // It would be done twice: somebody else may have it already.
-      this.#desk.refuse(held);
+      this.#keeper.refuse(held);
     }
     this.#waiting = [];
     this.#taken = 0;
@@ -64,6 +64,6 @@ export class TaskFeed implements TaskHolder {
   /** Takes nothing more; what was not taken from here goes back, as if it had not been delivered. */
   close(): void {
     this.#subscription.close();
-    for (let held = this.take(); held !== undefined; held = this.take()) this.#desk.refuse(held);
+    for (let held = this.take(); held !== undefined; held = this.take()) this.#keeper.refuse(held);
   }
 }

@@ -8,7 +8,7 @@ import { type Duration, optionalDelayMs, optionalMs } from "./duration.ts";
 import type { HeldTask } from "./held-task.ts";
 import { jsonText } from "./json-value.ts";
 import { type NamesOf, optionsOf } from "./options.ts";
-import type { NackManner, TaskDesk } from "./task-desk.ts";
+import type { NackManner, LeaseKeeper } from "./lease-keeper.ts";
 import { rawValues, type ValueCodec } from "./values.ts";
 
 /** Options of `nack`. */
@@ -40,7 +40,7 @@ export interface TaskCodecs<Out> {
 /** What an atomic group needs of a task. */
 export interface TaskParts {
   readonly held: HeldTask;
-  readonly desk: TaskDesk;
+  readonly keeper: LeaseKeeper;
 }
 
 /**
@@ -49,18 +49,18 @@ export interface TaskParts {
  */
 export class Task<Out> implements AsyncDisposable {
   readonly #held: HeldTask;
-  readonly #desk: TaskDesk;
+  readonly #keeper: LeaseKeeper;
   readonly #decoded: Out | TrubaError;
   readonly #results: TaskCodecs<Out>["results"];
 
   constructor(
     held: HeldTask,
-    desk: TaskDesk,
+    keeper: LeaseKeeper,
     decoded: Out | TrubaError,
     results?: TaskCodecs<Out>["results"],
   ) {
     this.#held = held;
-    this.#desk = desk;
+    this.#keeper = keeper;
     this.#decoded = decoded;
     this.#results = results;
   }
@@ -69,7 +69,7 @@ export class Task<Out> implements AsyncDisposable {
   static partsOf(task: Task<unknown>): TaskParts {
     if (typeof task !== "object" || task === null || !(#held in task))
       throw new TrubaError("BADVALUE", `${shown(task)} is no task that this queue handed out`);
-    return { held: task.#held, desk: task.#desk };
+    return { held: task.#held, keeper: task.#keeper };
   }
 
   /** For workers and atomic groups. Rejects with TrubaError BADVALUE or TOOLARGE. */
@@ -143,28 +143,28 @@ export class Task<Out> implements AsyncDisposable {
   async ack(options?: AckOptions): Promise<void> {
     const { result } = optionsOf(options, ackNames, "ack");
     const bytes = result === undefined ? undefined : await Task.encodeResult(this, result);
-    await this.#desk.ack(this.#held, bytes);
+    await this.#keeper.ack(this.#held, bytes);
   }
 
   /** It returns to its place in the queue, after a delay perhaps; after its last delivery it is dead instead. Rejects as {@link ack}. */
   async nack(options?: NackOptions): Promise<void> {
-    await this.#desk.nack(this.#held, nackManner(options));
+    await this.#keeper.nack(this.#held, nackManner(options));
   }
 
   /** Tells others how far the work has come: any JSON value of up to 1 KiB. Rejects as {@link ack}. */
   async progress(value: unknown): Promise<void> {
-    await this.#desk.progress(this.#held, jsonText(value, "the progress"));
+    await this.#keeper.progress(this.#held, jsonText(value, "the progress"));
   }
 
   /** The lease begins anew, as long as it was, or as long as named. Rejects as {@link ack}. */
   async extend(lease?: Duration): Promise<void> {
-    await this.#desk.extend(this.#held, optionalMs(lease, "lease") ?? this.#held.leaseMs);
+    await this.#keeper.extend(this.#held, optionalMs(lease, "lease") ?? this.#held.leaseMs);
   }
 
   /** Gives it back uncounted unless it is settled. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.settled) return;
-    await this.#desk.nack(this.#held, { uncounted: true }).catch((error: unknown) => {
+    await this.#keeper.nack(this.#held, { uncounted: true }).catch((error: unknown) => {
       // Lost: then it has gone back already.
       if (!(error instanceof TrubaError && error.code === "LEASELOST")) throw error;
     });
@@ -185,18 +185,18 @@ export function nackManner(options: NackOptions | undefined): NackManner {
 /** The task that was held, with its value or why it has none. */
 export function taskOf<Out>(
   held: HeldTask,
-  desk: TaskDesk,
+  keeper: LeaseKeeper,
   { values, results }: TaskCodecs<Out>,
 ): Task<Out> | Promise<Task<Out>> {
   try {
     const decoded = values.decode(held.payload);
-    if (!(decoded instanceof Promise)) return new Task(held, desk, decoded, results);
+    if (!(decoded instanceof Promise)) return new Task(held, keeper, decoded, results);
     return decoded.then(
-      (value) => new Task(held, desk, value, results),
-      (error: unknown) => new Task<Out>(held, desk, badValue(error), results),
+      (value) => new Task(held, keeper, value, results),
+      (error: unknown) => new Task<Out>(held, keeper, badValue(error), results),
     );
   } catch (error) {
-    return new Task<Out>(held, desk, badValue(error), results);
+    return new Task<Out>(held, keeper, badValue(error), results);
   }
 }
 

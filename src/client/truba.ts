@@ -27,13 +27,13 @@ import { SharedDocument } from "./document.ts";
 import { anyJson, type DocumentValues, schemaValues } from "./document-values.ts";
 import { type Duration, durationMs } from "./duration.ts";
 import { Group } from "./group.ts";
-import { SessionDesk } from "./held-session.ts";
+import { SessionKeeper } from "./held-session.ts";
 import { type ListOptions, listNames } from "./list-options.ts";
 import { functionGiven, nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { Queue } from "./queue.ts";
 import { Records } from "./records.ts";
 import { Sessions } from "./sessions.ts";
-import { TaskDesk } from "./task-desk.ts";
+import { LeaseKeeper } from "./lease-keeper.ts";
 import { type OpenTelemetry, TracedCaller } from "./traced-caller.ts";
 
 /** Refuses a callback of `atomic` that returns a promise, with a type that says why. */
@@ -62,8 +62,8 @@ export function clientTimeoutMs({ timeout = limits.clientTimeoutMs }: TrubaOptio
  */
 export class Truba implements AsyncDisposable {
   readonly #caller: Caller;
-  readonly #sessionDesk: SessionDesk;
-  readonly #taskDesks = new Map<string, TaskDesk>();
+  readonly #sessionKeeper: SessionKeeper;
+  readonly #leaseKeepers = new Map<string, LeaseKeeper>();
   readonly #running: Set<Running>;
   #closing: Promise<void> | undefined;
 
@@ -95,7 +95,7 @@ export class Truba implements AsyncDisposable {
     this.#caller =
       opentelemetry === undefined ? new Caller(parts) : new TracedCaller(parts, opentelemetry);
     this.#running = new HeldSet(world.hold);
-    this.#sessionDesk = new SessionDesk(this.#caller);
+    this.#sessionKeeper = new SessionKeeper(this.#caller);
     channel.onLoss?.(() => this.#lose());
   }
 
@@ -113,8 +113,8 @@ export class Truba implements AsyncDisposable {
   queue<In, Out>(definition: QueueDefinition<In, Out> | string): Queue<In, Out> {
     // Called with a name it is the overload for bytes.
     const defined = definitionOf(definition, queue as (name: string) => QueueDefinition<In, Out>);
-    const desk = this.#taskDesk(defined.name);
-    return new Queue(defined, { caller: this.#caller, desk, running: this.#running });
+    const keeper = this.#leaseKeeper(defined.name);
+    return new Queue(defined, { caller: this.#caller, keeper, running: this.#running });
   }
 
   /** Settings and counts of queues, by name. */
@@ -134,7 +134,7 @@ export class Truba implements AsyncDisposable {
   sessions<In, Out>(definition: SessionDefinition<In, Out> | string): Sessions<In, Out> {
     const make = session as (kind: string) => SessionDefinition<In, Out>;
     const defined = definitionOf(definition, make);
-    return new Sessions(defined, this.#sessionDesk, this.#running);
+    return new Sessions(defined, this.#sessionKeeper, this.#running);
   }
 
   /** The schedules of all queues and kinds, by name. */
@@ -213,7 +213,7 @@ export class Truba implements AsyncDisposable {
   ): Promise<T> {
     const limited = optionsOf(options, writeNames, "atomic");
     functionGiven(record, "the callback of atomic");
-    const group = new Group(this.#sessionDesk);
+    const group = new Group(this.#sessionKeeper);
     let result: T;
     try {
       result = record(group);
@@ -247,28 +247,29 @@ export class Truba implements AsyncDisposable {
     for (const one of this.#running) one.close();
     // Handlers that heed their signals end now.
     await nextTurn(this.#caller.clock);
-    await Promise.all([...this.#taskDesks.values()].map((desk) => desk.settled()));
+    await Promise.all([...this.#leaseKeepers.values()].map((keeper) => keeper.settled()));
     await this.#caller.channel.close();
     this.#release(new TrubaError("CLOSED", "the database was closed"));
   }
 
-  #taskDesk(queueName: string): TaskDesk {
-    let desk = this.#taskDesks.get(queueName);
-    if (desk === undefined) {
-      desk = new TaskDesk(this.#caller, queueName);
-      this.#taskDesks.set(queueName, desk);
+  #leaseKeeper(queueName: string): LeaseKeeper {
+    let keeper = this.#leaseKeepers.get(queueName);
+    if (keeper === undefined) {
+      keeper = new LeaseKeeper(this.#caller, queueName);
+      this.#leaseKeepers.set(queueName, keeper);
     }
-    return desk;
+    return keeper;
   }
 
   #lose(): void {
     const text = "the connection through which it was held is lost, and it has gone back";
-    for (const desk of this.#taskDesks.values()) desk.loseAll(new TrubaError("LEASELOST", text));
-    this.#sessionDesk.loseConnected(new TrubaError("FENCED", text));
+    for (const keeper of this.#leaseKeepers.values())
+      keeper.loseAll(new TrubaError("LEASELOST", text));
+    this.#sessionKeeper.loseConnected(new TrubaError("FENCED", text));
   }
 
   #release(error: TrubaError): void {
-    for (const desk of this.#taskDesks.values()) desk.loseAll(error);
-    this.#sessionDesk.loseAll(error);
+    for (const keeper of this.#leaseKeepers.values()) keeper.loseAll(error);
+    this.#sessionKeeper.loseAll(error);
   }
 }

@@ -68,7 +68,7 @@ export class Worker<Out> implements AsyncDisposable, Running {
   constructor(parts: ConsumerParts<Out>, options: WorkOptions, handler: TaskHandler<Out>) {
     this.#parts = parts;
     this.#signal = options.signal;
-    const of = `queue "${parts.desk.queue}"`;
+    const of = `queue "${parts.keeper.queue}"`;
     this.#complaints = new Complaints(parts.caller, of, options.onError);
     this.#handler = handler;
     this.#backoff = Backoff.of(parts.caller.random, options.backoff);
@@ -78,7 +78,7 @@ export class Worker<Out> implements AsyncDisposable, Running {
     const prefetch = atLeastOne(options.prefetch ?? this.#concurrency + ahead, "prefetch");
     this.#feed = new TaskFeed({
       caller: parts.caller,
-      desk: parts.desk,
+      keeper: parts.keeper,
       prefetch: Math.max(prefetch, this.#concurrency),
       leaseMs: optionalMs(options.lease, "lease"),
       ready: () => this.#fill(),
@@ -143,7 +143,7 @@ export class Worker<Out> implements AsyncDisposable, Running {
     const finished = this.#finished.splice(0);
     if (finished.length === 0) return;
     // What was fetched ahead is on its way back.
-    void this.#parts.desk.settled().then(() => {
+    void this.#parts.keeper.settled().then(() => {
       for (const resolve of finished) resolve();
     });
   }
@@ -158,17 +158,17 @@ export class Worker<Out> implements AsyncDisposable, Running {
   }
 
   async #handle(held: HeldTask): Promise<void> {
-    const { caller, desk, results } = this.#parts;
+    const { caller, keeper, results } = this.#parts;
     held.kept = true;
     const attempt = new Attempt(caller.clock, this.#timeoutMs, [
       () => held.signal,
       () => this.#closed.signal,
     ]);
-    const made = taskOf(held, desk, this.#parts);
+    const made = taskOf(held, keeper, this.#parts);
     const task = made instanceof Promise ? await made : made;
     try {
       const { traceparent, deliveries } = held;
-      const work = { destination: desk.queue, id: held.task, attempt: deliveries, traceparent };
+      const work = { destination: keeper.queue, id: held.task, attempt: deliveries, traceparent };
       const returned = await processing(caller, work, () =>
         attempt.run(() => {
           // What does not fit the schema is a failure of its own, not the handler's.
@@ -180,7 +180,7 @@ export class Worker<Out> implements AsyncDisposable, Running {
       const result = hasResult ? await Task.encodeResult(task, returned) : undefined;
       // Its work was in vain, and will be done again.
       if (held.lostBy !== undefined) throw held.lostBy;
-      if (!task.settled) this.#settle(task, desk.ack(held, result));
+      if (!task.settled) this.#settle(task, keeper.ack(held, result));
     } catch (error) {
       if (!task.settled) this.#settle(task, this.#putOff(held, error));
       this.#tell(error, task);
@@ -194,9 +194,9 @@ export class Worker<Out> implements AsyncDisposable, Running {
 
   #putOff(held: HeldTask, reason: unknown): Promise<void> {
     // A handler that the end of the worker interrupted has not failed.
-    if (this.#closed.signal.aborted) return this.#parts.desk.nack(held, { uncounted: true });
+    if (this.#closed.signal.aborted) return this.#parts.keeper.nack(held, { uncounted: true });
     const delay = this.#backoff.delayMs(held.deliveries);
-    return this.#parts.desk.nack(held, nackManner({ delay, reason }));
+    return this.#parts.keeper.nack(held, nackManner({ delay, reason }));
   }
 
   /** Whoever waits for the worker's end waits for it; the next handler does not. */

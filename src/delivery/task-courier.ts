@@ -2,7 +2,7 @@
 import type { Caller } from "../client/caller.ts";
 import type { Subscription, SubscriptionSink } from "../client/channel.ts";
 import type { HeldTask } from "../client/held-task.ts";
-import { TaskDesk } from "../client/task-desk.ts";
+import { LeaseKeeper } from "../client/lease-keeper.ts";
 import { reasonOf } from "../protocol/reason.ts";
 import type { DeliveredTask } from "../protocol/requests.ts";
 import type { Courier } from "./dispatcher.ts";
@@ -11,33 +11,33 @@ import { jsonBytes } from "./webhook.ts";
 
 export class TaskCourier implements Courier<DeliveredTask> {
   readonly #caller: Caller;
-  readonly #desk: TaskDesk;
+  readonly #keeper: LeaseKeeper;
   readonly #handler: RemoteHandler;
 
   constructor(caller: Caller, handler: RemoteHandler) {
     this.#caller = caller;
-    this.#desk = new TaskDesk(caller, handler.settings.name);
+    this.#keeper = new LeaseKeeper(caller, handler.settings.name);
     this.#handler = handler;
   }
 
   subscribe(credit: number, sink: SubscriptionSink<DeliveredTask>): Subscription {
-    return this.#caller.channel.tasks({ queue: this.#desk.queue, credit }, sink);
+    return this.#caller.channel.tasks({ queue: this.#keeper.queue, credit }, sink);
   }
 
   async deliver(delivered: DeliveredTask): Promise<void> {
-    const held = this.#desk.hold(delivered, undefined);
-    if (this.#desk.hasEnded(held)) return this.#desk.refuse(held);
+    const held = this.#keeper.hold(delivered, undefined);
+    if (this.#keeper.hasEnded(held)) return this.#keeper.refuse(held);
     held.kept = true;
     // A task that cannot be settled comes back when its lease ends.
     return this.#settle(held, delivered).catch(() => {});
   }
 
   abandon(error: Error): void {
-    this.#desk.loseAll(error);
+    this.#keeper.loseAll(error);
   }
 
   async #settle(held: HeldTask, delivered: DeliveredTask): Promise<void> {
-    const { queue } = this.#desk;
+    const { queue } = this.#keeper;
     const { task, lease, deliveries: attempt, pushedAtMs, group, traceparent } = delivered;
     const data = { queue, task, attempt, lease, group, payload: jsonBytes(delivered.payload) };
     // Without the lease: every attempt has the same id, so the handler can drop duplicates by it.
@@ -47,8 +47,8 @@ export class TaskCourier implements Courier<DeliveredTask> {
     } catch (error) {
       held.mustBeHeld(queue);
       const delayMs = this.#handler.failed(error, { id: task, attempt });
-      return this.#desk.nack(held, { delayMs, reason: reasonOf(error) });
+      return this.#keeper.nack(held, { delayMs, reason: reasonOf(error) });
     }
-    return this.#desk.ack(held);
+    return this.#keeper.ack(held);
   }
 }

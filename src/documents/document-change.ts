@@ -4,7 +4,7 @@ import { TrubaError } from "../base/errors.ts";
 import { bareText } from "../base/given-text.ts";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
-import type { Json } from "../patch/json.ts";
+import type { Json } from "../base/json.ts";
 import { inexactNumber, parseJson, repeatedName } from "../patch/json-text.ts";
 import type { Document } from "./document.ts";
 import { defaultDocument } from "./document-name.ts";

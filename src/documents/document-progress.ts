@@ -8,7 +8,7 @@
  */
 import { must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
-import type { Json } from "../patch/json.ts";
+import type { Json } from "../base/json.ts";
 import type { FoldChange } from "./order/change-recorder.ts";
 import type { Replica } from "./order/replica.ts";
 import type { DocumentEvent, DocumentView, Stamp, VectorClock, VerdictOf } from "./vocabulary.ts";

@@ -14,7 +14,7 @@ import { TrubaError, errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
-import type { Json } from "../patch/json.ts";
+import type { Json } from "../base/json.ts";
 import { ArrivalQueue } from "./arrivals.ts";
 import type { DocumentCounters } from "./document-counters.ts";
 import { defaultDocument } from "./document-name.ts";

@@ -18,11 +18,11 @@ import type { Wal } from "../wal/wal.ts";
 import { type ConfigurationPoints, isMember } from "./configuration-points.ts";
 import type { PendingEntries } from "./pending-entries.ts";
 import { trimmed } from "./recovered-copy.ts";
-import type { Entry, Position } from "./shared-log.ts";
+import type { LogEntry, Position } from "./shared-log.ts";
 import { fromStoredBody } from "./stored-entry.ts";
 
 const emptyBatch = Buffer.alloc(0);
-const noEntries: readonly Entry[] = [];
+const noEntries: readonly LogEntry[] = [];
 
 export interface CommittedReaderParts {
   readonly raft: Raft;
@@ -81,10 +81,10 @@ export class CommittedReader {
   }
 
   /** See `SharedLog.committed`. */
-  take(maxBytes: number): readonly Entry[] {
+  take(maxBytes: number): readonly LogEntry[] {
     if (this.#read < this.#taken) return this.#readBack(maxBytes);
     if (this.#taken === this.#last) return noEntries;
-    const entries: Entry[] = [];
+    const entries: LogEntry[] = [];
     let bytes = 0;
     while (entries.length === 0 || bytes < maxBytes) {
       const entry = this.#next();
@@ -119,11 +119,11 @@ export class CommittedReader {
     return emptyBatch;
   }
 
-  #readBack(maxBytes: number): readonly Entry[] {
+  #readBack(maxBytes: number): readonly LogEntry[] {
     const { raft, wal, group } = this.#parts;
     const next = this.#read + 1;
     if (next <= raft.baseIndex) throw trimmed(next, group, raft.baseIndex + 1);
-    const entries: Entry[] = [];
+    const entries: LogEntry[] = [];
     for (const { index, body } of wal.read(group, next, maxBytes)) {
       if (index > this.#taken) break;
       const { kind, data } = fromStoredBody(body);

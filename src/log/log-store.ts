@@ -6,7 +6,7 @@
  * Every call may reject. Its effects may then have happened wholly or in part, or may happen later.
  * The next call connects again.
  */
-import type { Entry, Position } from "./shared-log.ts";
+import type { LogEntry, Position } from "./shared-log.ts";
 
 /** Names one entry. After a failover its position may hold another entry, with another mark. */
 export interface Cursor {
@@ -15,7 +15,7 @@ export interface Cursor {
   readonly mark: number | undefined;
 }
 
-export interface StoreEntry extends Entry {
+export interface StoreEntry extends LogEntry {
   /** The mark of the exchange that appended it. */
   readonly mark: number;
   /** Log time, in ms since 1970. It never falls within a log. */

@@ -4,7 +4,7 @@
 import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
-import type { Entry, LogStatus, Position, SharedLog } from "./shared-log.ts";
+import type { LogEntry, LogStatus, Position, SharedLog } from "./shared-log.ts";
 
 export class MemoryLog implements SharedLog {
   readonly #clock: Clock;
@@ -35,7 +35,7 @@ export class MemoryLog implements SharedLog {
     this.#read = position;
   }
 
-  committed(maxBytes: number): readonly Entry[] {
+  committed(maxBytes: number): readonly LogEntry[] {
     if (this.#read >= this.#committed) return [];
     if (this.#read < this.#base) {
       throw new TrubaError(
@@ -43,7 +43,7 @@ export class MemoryLog implements SharedLog {
         `entry ${this.#read + 1} was asked for; the log begins at ${this.#base + 1}`,
       );
     }
-    const entries: Entry[] = [];
+    const entries: LogEntry[] = [];
     let bytes = 0;
     while (this.#read < this.#committed && (entries.length === 0 || bytes < maxBytes)) {
       const batch = this.#entries[this.#read - this.#base];

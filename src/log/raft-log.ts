@@ -31,7 +31,7 @@ import { PendingReads } from "./pending-reads.ts";
 import type { CheckpointPoint, CopyIdentity, RaftGroup } from "./raft-group.ts";
 import { RecoveredCopy } from "./recovered-copy.ts";
 import { notLeading, refusedBy, unknownOutcome } from "./refusals.ts";
-import type { Entry, LogStatus, Position, SharedLog } from "./shared-log.ts";
+import type { LogEntry, LogStatus, Position, SharedLog } from "./shared-log.ts";
 
 export interface RaftLogParts extends Pick<
   CoreHostParts,
@@ -58,7 +58,7 @@ interface Leadership {
   readonly term: Term;
 }
 
-const noEntries: readonly Entry[] = [];
+const noEntries: readonly LogEntry[] = [];
 
 export class RaftLog implements SharedLog, GroupCopy {
   /** Has something to do in the node's next turn; kept by `RaftLogs`. */
@@ -121,7 +121,7 @@ export class RaftLog implements SharedLog, GroupCopy {
     this.#touchIfReady(this.#host);
   }
 
-  committed(maxBytes: number): readonly Entry[] {
+  committed(maxBytes: number): readonly LogEntry[] {
     const host = this.#host;
     if (host === undefined) return this.#recovered.take(maxBytes);
     if (this.#installing !== undefined) return noEntries;

@@ -25,7 +25,7 @@ import {
 } from "./configuration-points.ts";
 import { type LogToken, decodeToken, encodeToken } from "./log-token.ts";
 import type { CopyIdentity } from "./raft-group.ts";
-import type { Entry, Position } from "./shared-log.ts";
+import type { LogEntry, Position } from "./shared-log.ts";
 import { fromStoredBody } from "./stored-entry.ts";
 
 const emptyBatch = Buffer.alloc(0);
@@ -128,11 +128,11 @@ export class RecoveredCopy {
   }
 
   /** See `SharedLog.committed`. */
-  take(maxBytes: number): readonly Entry[] {
+  take(maxBytes: number): readonly LogEntry[] {
     if (this.#read >= this.committed) return [];
     const next = this.#read + 1;
     if (next < this.first) throw trimmed(next, this.#group.id, this.first);
-    const entries: Entry[] = [];
+    const entries: LogEntry[] = [];
     for (const { index, body } of this.#wal.read(this.#group.id, next, maxBytes)) {
       if (index > this.committed) break;
       const { kind, data } = fromStoredBody(body);

@@ -8,7 +8,7 @@ import type { TrubaError } from "../base/errors.ts";
 
 export type Position = number;
 
-export interface Entry {
+export interface LogEntry {
   readonly position: Position;
   /** Belongs to the reader; empty for an entry of the engine itself. */
   readonly batch: Buffer;
@@ -54,7 +54,7 @@ export interface SharedLog {
    * `maxBytes`; it may give fewer, or none while it fetches them. Throws TrubaError DATADAMAGED when they cannot be read, among others because they were trimmed. What was confirmed can
    * be read also after the log has stopped, if its engine can still read. What was given counts as applied: it is in the next checkpoint.
    */
-  committed(maxBytes: number): readonly Entry[];
+  committed(maxBytes: number): readonly LogEntry[];
   /**
    * Resolves with a position such that a state that has applied everything up to it has seen all that was acknowledged before the call, by any copy. Rejects with
    * TrubaError NOQUORUM, when nobody has said it for too long, or STOPPED.

@@ -11,7 +11,7 @@ import { TrubaError } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
 import { limits } from "../base/limits.ts";
 import type { Cursor, LogAnswer, LogRequest, StoreEntry } from "./log-store.ts";
-import type { Entry, LogStatus, Position, SharedLog } from "./shared-log.ts";
+import type { LogEntry, LogStatus, Position, SharedLog } from "./shared-log.ts";
 import { markOfToken, tokenOfMark } from "./store-token.ts";
 
 /** The cost of an entry beside its batch, so that many small entries lead to a checkpoint too. */
@@ -86,7 +86,7 @@ export class StoreLog implements SharedLog {
     this.#host.want();
   }
 
-  committed(maxBytes: number): readonly Entry[] {
+  committed(maxBytes: number): readonly LogEntry[] {
     const from = this.#given.position;
     if (from < this.#checkpointed)
       throw new TrubaError("DATADAMAGED", `entry ${from + 1} of partition ${this.id} was trimmed`);

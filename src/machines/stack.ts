@@ -6,7 +6,7 @@ import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { State } from "../state/state.ts";
 import type { Machine, Moment } from "./machine.ts";
-import { Members } from "./members/members.ts";
+import { RosterMachine } from "./members/members.ts";
 import { Once } from "./once/once.ts";
 import { ReleasedOutcomes } from "./once/released-outcomes.ts";
 import { OperationReader, operationCodes } from "./operation.ts";
@@ -34,7 +34,7 @@ export class MachineStack {
   readonly records: Records;
   readonly queues: Queues;
   readonly sessions: Sessions;
-  readonly members: Members;
+  readonly members: RosterMachine;
   readonly schedules: Schedules;
   readonly once: Once;
   /** What batches of format 1 remember. */
@@ -54,7 +54,7 @@ export class MachineStack {
     this.once = new Once(state, this.releasedOnce);
     this.queues = new Queues(state, moment);
     this.sessions = new Sessions(state);
-    this.members = new Members(state);
+    this.members = new RosterMachine(state);
     this.schedules = new Schedules(state, this.queues, this.sessions);
     this.#machines = [this.members, this.records, this.queues, this.sessions, this.schedules];
     this.#holders = [this.queues, this.sessions];

@@ -1,7 +1,7 @@
 /** How a node is: one reason to refuse operations at a time, the gravest. */
 import { limits } from "../base/limits.ts";
 import { type ErrorOutcome, errorOutcome } from "../machines/outcome.ts";
-import type { Refusal } from "../partition/refusal.ts";
+import type { Refusal } from "../partition/proposing.ts";
 import type { DiskSpace } from "../wal/wal-options.ts";
 
 export type Condition = "serving" | "diskfull" | "draining" | "stopped";

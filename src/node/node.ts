@@ -250,7 +250,7 @@ export class Node {
     const { clock } = this.#environment;
     this.#condition.drain();
     const { outcome } = must(this.#condition.refusal);
-    for (const partition of this.partitions) partition.takers.refuseAll(outcome);
+    for (const partition of this.partitions) partition.waiters.refuseAll(outcome);
     this.store?.giveBack();
     const isIdle = (): boolean =>
       this.partitions.every((partition) => partition.idle) && this.#documents?.idle !== false;

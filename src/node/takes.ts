@@ -14,7 +14,7 @@ import type { Partition } from "../partition/partition.ts";
 import { partitionOfSlot } from "../placement/slots.ts";
 import type { DeliveredSession, DeliveredTask, RequestOf } from "../protocol/requests.ts";
 import { operationOf } from "./request-operation.ts";
-import { CreditTaker, WaitingTake, type WaitingParts } from "./waiting.ts";
+import { CreditWaiter, WaitingTake, type WaitingParts } from "./waiting.ts";
 
 /** What a subscription brings goes here. */
 export interface ItemsSink<Item> {
@@ -49,7 +49,7 @@ export class Takes {
   /** Pops and takes that wait, on all partitions; one of sessions counts on each. */
   get waiting(): number {
     let count = 0;
-    for (const { takers } of this.#parts.partitions()) count += takers.count;
+    for (const { waiters } of this.#parts.partitions()) count += waiters.count;
     return count;
   }
 
@@ -193,7 +193,7 @@ export class Takes {
   ): TakeSubscription {
     checkCredit(credit, 0);
     this.#mustHaveRoom();
-    const taker = new CreditTaker(parts, {
+    const waiter = new CreditWaiter(parts, {
       credit,
       items: sink.items,
       ended: (outcome) => sink.ended(errorOf(outcome)),
@@ -201,9 +201,9 @@ export class Takes {
     return {
       credit: (count) => {
         checkCredit(count, 1);
-        taker.credit(count);
+        waiter.credit(count);
       },
-      close: () => taker.close(),
+      close: () => waiter.close(),
     };
   }
 

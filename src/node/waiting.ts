@@ -8,7 +8,7 @@ import type { Clock, Timer } from "../base/clock.ts";
 import type { Operation } from "../machines/operation.ts";
 import type { ErrorOutcome, Outcome } from "../machines/outcome.ts";
 import type { Partition } from "../partition/partition.ts";
-import type { Source, Taker } from "../partition/takers.ts";
+import type { Source, Waiter } from "../partition/waiters.ts";
 
 /** Where somebody waits, and what is done in his name. */
 export interface WaitingParts {
@@ -29,26 +29,26 @@ export function itemsCount(outcome: Outcome): number {
 /** The partition with the oldest due session first: in a fixed order, a backlog would starve the others. */
 function oldestFirst({ partitions, source }: WaitingParts): readonly Partition[] {
   if (!("kinds" in source)) return partitions;
-  const dueMs = ({ takers }: Partition): number =>
-    Math.min(takers.nextStored(source.kinds), Number.MAX_SAFE_INTEGER);
+  const dueMs = ({ waiters }: Partition): number =>
+    Math.min(waiters.nextStored(source.kinds), Number.MAX_SAFE_INTEGER);
   return partitions.toSorted((a, b) => dueMs(a) - dueMs(b));
 }
 
-function enterLines(parts: WaitingParts, taker: Taker): void {
-  for (const { takers } of oldestFirst(parts)) takers.enter(parts.source, taker);
+function enterLines(parts: WaitingParts, waiter: Waiter): void {
+  for (const { waiters } of oldestFirst(parts)) waiters.enter(parts.source, waiter);
 }
 
-/** The taker wants more than it did. A partition sets no alarm for a taker that wants nothing. */
-function noteLines(parts: WaitingParts): void {
-  for (const { takers } of parts.partitions) takers.note(parts.source);
+/** The waiter wants more than it did. A partition sets no alarm for a waiter that wants nothing. */
+function noteQueues(parts: WaitingParts): void {
+  for (const { waiters } of parts.partitions) waiters.note(parts.source);
 }
 
-function leaveLines(parts: WaitingParts, taker: Taker): void {
-  for (const { takers } of parts.partitions) takers.leave(parts.source, taker);
+function leaveLines(parts: WaitingParts, waiter: Waiter): void {
+  for (const { waiters } of parts.partitions) waiters.leave(parts.source, waiter);
 }
 
 /** Waits for the first it can have, up to `count`, until `waitMs` have passed: then the answer is none. */
-export class WaitingTake implements Taker {
+export class WaitingTake implements Waiter {
   readonly #parts: WaitingParts;
   readonly #count: number;
   readonly #answer: (outcome: Outcome) => void;
@@ -112,7 +112,7 @@ export class WaitingTake implements Taker {
     }
     // Somebody else was faster.
     if (outcome.kind !== "error" && itemsCount(outcome) === 0 && !this.#late) {
-      noteLines(this.#parts);
+      noteQueues(this.#parts);
       return true;
     }
     this.#finish(outcome);
@@ -138,7 +138,7 @@ export class WaitingTake implements Taker {
 }
 
 /** Takes what comes, as far as there is credit. */
-export class CreditTaker implements Taker {
+export class CreditWaiter implements Waiter {
   readonly #parts: WaitingParts;
   readonly #items: (outcome: Outcome) => void;
   readonly #ended: (outcome: ErrorOutcome) => void;
@@ -171,8 +171,8 @@ export class CreditTaker implements Taker {
     if (this.#over) return;
     this.#credit += count;
     const { source } = this.#parts;
-    if ("kinds" in source) for (const { takers } of oldestFirst(this.#parts)) takers.ask(source);
-    else noteLines(this.#parts);
+    if ("kinds" in source) for (const { waiters } of oldestFirst(this.#parts)) waiters.ask(source);
+    else noteQueues(this.#parts);
   }
 
   close(): void {
@@ -203,7 +203,7 @@ export class CreditTaker implements Taker {
       return false;
     }
     this.#credit -= itemsCount(outcome);
-    if (itemsCount(outcome) < count) noteLines(this.#parts);
+    if (itemsCount(outcome) < count) noteQueues(this.#parts);
     if (itemsCount(outcome) > 0) this.#items(outcome);
     return !this.#over;
   }

@@ -113,7 +113,7 @@ export class Watches {
       throw new TrubaError("OVERLOADED", `${this.#waiting} reads wait, which is the limit`, {
         retryAfterMs: limits.overloadedRetryAfterMs,
       });
-    const { watchers } = partition.takers;
+    const { watchers } = partition.waiters;
     return new Promise((resolve, reject) => {
       const watcher: Watcher = {
         queue: wait.queue,

@@ -3,7 +3,7 @@
  * every operation with NOTLEADER, so that whoever works through all partitions of a node needs no special case.
  */
 import { TrubaError } from "../base/errors.ts";
-import type { Entry, LogStatus, Position, SharedLog } from "../log/shared-log.ts";
+import type { LogEntry, LogStatus, Position, SharedLog } from "../log/shared-log.ts";
 
 export class AbsentLog implements SharedLog {
   readonly leadingTerm = 0;
@@ -15,7 +15,7 @@ export class AbsentLog implements SharedLog {
 
   readFrom(): void {}
 
-  committed(): readonly Entry[] {
+  committed(): readonly LogEntry[] {
     return [];
   }
 

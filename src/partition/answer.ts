@@ -8,7 +8,7 @@ export interface OutcomeSink {
 }
 
 /** Who waits for the operations of one batch, in their order. Two arrays rather than objects: this is one of the hot paths. */
-export class Waiting {
+export class BatchWaiters {
   readonly sinks: (OutcomeSink | undefined)[] = [];
   readonly tags: number[] = [];
   /** Encoded size of the batch. */

@@ -2,13 +2,13 @@
  * The third stage: confirmed batches, in order, to the machines. Cannot fail; whatever goes wrong here is a bug or damage, and stops the node.
  */
 import { assert } from "../base/assert.ts";
-import type { Entry } from "../log/shared-log.ts";
+import type { LogEntry } from "../log/shared-log.ts";
 import type { Moment } from "../machines/machine.ts";
 import { OperationReader, operationCodes } from "../machines/operation.ts";
 import { type Outcome, done, errorOutcome } from "../machines/outcome.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { State } from "../state/state.ts";
-import type { Waiting } from "./answer.ts";
+import type { BatchWaiters } from "./answer.ts";
 import { type BatchHeader, batchHeaderBytes, readBatchHeader } from "./batch.ts";
 import type { DigestCheck } from "./digest-check.ts";
 import type { Writers } from "./writers.ts";
@@ -26,7 +26,7 @@ interface ApplyParts {
 /** Who wrote what is applied, as far as that is somebody here. */
 export interface OwnBatches {
   /** Who waits for a batch that is applied now. */
-  waitingOf(header: BatchHeader): Waiting | undefined;
+  waitingOf(header: BatchHeader): BatchWaiters | undefined;
   /** A batch is not applied: it was already, or one before it was not, or its writer has ended. */
   passedOver(header: BatchHeader): void;
 }
@@ -59,7 +59,7 @@ export class Apply {
   /**
    * Applies one entry; outcomes go to who waits for it. Throws TrubaError DATADAMAGED when a digest differs and DATAVERSION when the batch is of a later version.
    */
-  entry(entry: Entry, own: OwnBatches): void {
+  entry(entry: LogEntry, own: OwnBatches): void {
     const moment = this.#moment;
     assert(entry.position === moment.position + 1, "entries are applied out of order");
     moment.position = entry.position;

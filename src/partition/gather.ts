@@ -4,7 +4,7 @@
 import { limits } from "../base/limits.ts";
 import type { ErrorOutcome } from "../machines/outcome.ts";
 import { OperationWriter } from "../machines/operation.ts";
-import { type OutcomeSink, Waiting } from "./answer.ts";
+import { type OutcomeSink, BatchWaiters } from "./answer.ts";
 import { type BatchHeader, batchHeaderBytes, writeBatchHeader } from "./batch.ts";
 
 /** What all partitions of a node have in hand: gathered or not yet confirmed. */
@@ -17,13 +17,13 @@ export interface PipelineLoad {
 
 export interface SealedBatch {
   readonly batch: Buffer;
-  readonly waiting: Waiting;
+  readonly waiting: BatchWaiters;
 }
 
 export class Gather {
   readonly writer = new OperationWriter();
   readonly #load: PipelineLoad;
-  #waiting = new Waiting();
+  #waiting = new BatchWaiters();
 
   constructor(load: PipelineLoad) {
     this.#load = load;
@@ -58,14 +58,14 @@ export class Gather {
     const waiting = this.#waiting;
     const batch = this.writer.take();
     writeBatchHeader(batch, header, waiting.count);
-    this.#waiting = new Waiting();
+    this.#waiting = new BatchWaiters();
     return { batch, waiting };
   }
 
   /** Answers all that has gathered with one outcome; nothing of it goes into the log. */
   refuse(outcome: ErrorOutcome): void {
     const waiting = this.#waiting;
-    this.#waiting = new Waiting();
+    this.#waiting = new BatchWaiters();
     this.writer.take();
     this.#load.operations -= waiting.count;
     this.#load.bytes -= waiting.bytes;

@@ -12,7 +12,7 @@ import { Fifo } from "../base/fifo.ts";
 import type { SharedLog } from "../log/shared-log.ts";
 import { OperationWriter, operationCodes } from "../machines/operation.ts";
 import { type ErrorOutcome, outcomeOf } from "../machines/outcome.ts";
-import type { Waiting } from "./answer.ts";
+import type { BatchWaiters } from "./answer.ts";
 import { type BatchHeader, batchHeaderBytes, readBatchHeader, writeBatchHeader } from "./batch.ts";
 import type { PipelineLoad, SealedBatch } from "./gather.ts";
 import { type Writers, writeBeginning } from "./writers.ts";
@@ -95,7 +95,7 @@ export class Outbox {
   }
 
   /** The state has taken a batch of ours. Returns who waits for it. */
-  applied(): Waiting {
+  applied(): BatchWaiters {
     const waiting = this.#release(must(this.#batches.shift(), "a batch of ours is applied once"));
     if (this.#sent > 0) this.#sent--;
     return waiting;
@@ -167,7 +167,7 @@ export class Outbox {
     while (this.#batches.length > 0) this.applied().settleFrom(0, outcome);
   }
 
-  #release({ waiting }: SealedBatch): Waiting {
+  #release({ waiting }: SealedBatch): BatchWaiters {
     const { load } = this.#parts;
     load.operations -= waiting.count;
     load.bytes -= waiting.bytes;

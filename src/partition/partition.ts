@@ -9,8 +9,11 @@
  * One object is one state that only grows: when a peer's checkpoint replaces it, another object takes its place, and with it all who wait here.
  */
 import { must } from "../base/assert.ts";
+import type { Clock } from "../base/clock.ts";
 import { Histogram } from "../base/histogram.ts";
 import { limits } from "../base/limits.ts";
+import type { Logger } from "../base/logger.ts";
+import type { Random } from "../base/random.ts";
 import { LogTime } from "../client/log-time.ts";
 import type { SharedLog } from "../log/shared-log.ts";
 import type { Moment } from "../machines/machine.ts";
@@ -24,17 +27,19 @@ import { type ErrorOutcome, errorOf, errorOutcome } from "../machines/outcome.ts
 import type { KindSettings } from "../machines/sessions/kinds.ts";
 import { kindsOperation } from "../machines/sessions/session-operation.ts";
 import { MachineStack } from "../machines/stack.ts";
+import type { CheckpointStore } from "../state/checkpoint-store.ts";
 import { State } from "../state/state.ts";
 import { AbsentLog } from "./absent-log.ts";
-import type { OutcomeSink, Waiting } from "./answer.ts";
+import type { OutcomeSink, BatchWaiters } from "./answer.ts";
 import { Apply, type OwnBatches } from "./apply.ts";
 import { Barriers } from "./barriers.ts";
 import type { BatchHeader } from "./batch.ts";
 import { Checkpointer } from "./checkpointer.ts";
 import { DigestCheck } from "./digest-check.ts";
-import { Gather } from "./gather.ts";
+import { Gather, type PipelineLoad } from "./gather.ts";
 import { Leadership } from "./leadership.ts";
 import type { TimeLine } from "./log-alarm.ts";
+import type { LogClock } from "./log-clock.ts";
 import { Outbox, type Stamps } from "./outbox.ts";
 import {
   type OwnOperation,
@@ -43,12 +48,37 @@ import {
   ended,
   restarted,
 } from "./own-operations.ts";
-import type { PartitionParts } from "./partition-parts.ts";
-import type { Proposing } from "./proposing.ts";
-import type { Refusal } from "./refusal.ts";
-import { Silence } from "./silence.ts";
-import { Takers } from "./takers.ts";
+import type { Proposing, Refusal } from "./proposing.ts";
+import type { RequestIdRoom } from "./request-id-room.ts";
+import { type NodeWatch, Silence } from "./silence.ts";
+import { Waiters } from "./waiters.ts";
 import { type Silent, Writers } from "./writers.ts";
+
+export interface PartitionParts {
+  readonly id: number;
+  readonly log: SharedLog;
+  readonly store: CheckpointStore;
+  readonly clock: Clock;
+  /** Of the node. */
+  readonly logClock: LogClock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly load: PipelineLoad;
+  readonly node: number;
+  /** This run of the node: no other run of any node has the same. */
+  readonly run: number;
+  /** See `MachineStack`. */
+  readonly releasedMaxBytes: number;
+  readonly idRoom: RequestIdRoom;
+  /** How this node knows of the others; absent: it is alone. */
+  readonly watch?: NodeWatch | undefined;
+  /** The kinds of sessions that the configuration has; absent: those that the state has stay. */
+  readonly kinds?: readonly KindSettings[] | undefined;
+  /** The others take this node for dead (`isDone`), or soon will: its clients lose their leases and sessions. */
+  readonly onCutOff?: (partition: number, isDone: boolean) => void;
+  /** Asks for a turn of the node: something was gathered. */
+  readonly wake: () => void;
+}
 
 /** Operations. */
 const batchBounds = [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1_024, 2_048, 4_096, 8_192];
@@ -69,7 +99,7 @@ export class Partition implements Proposing {
   readonly stack: MachineStack;
   readonly checkpointer: Checkpointer;
   /** Pops, takes and subscriptions that wait here. */
-  readonly takers: Takers;
+  readonly waiters: Waiters;
   /** Operations in each batch that this object has sealed. */
   readonly batches = new Histogram(batchBounds);
   /** There may be something to apply, or to propose: {@link applyConfirmed} should be called. */
@@ -102,10 +132,10 @@ export class Partition implements Proposing {
   #leaderlessLooks = 0;
   readonly #onTimeChange = (): void => {
     this.#leadership?.timeChanged();
-    this.takers.timeChanged();
+    this.waiters.timeChanged();
   };
   readonly #ownBatches: OwnBatches = {
-    waitingOf: (header: BatchHeader): Waiting | undefined =>
+    waitingOf: (header: BatchHeader): BatchWaiters | undefined =>
       this.#isOwn(header) ? this.#outbox.applied() : undefined,
     passedOver: (header: BatchHeader): void => {
       if (this.#isOwn(header)) this.#outbox.passedOver(header, this.#stamps);
@@ -133,15 +163,15 @@ export class Partition implements Proposing {
       this.#outbox = new Outbox(parts);
       this.#barriers = new Barriers();
       this.#own = new OwnOperations();
-      this.takers = new Takers(clock, this, this.stack);
+      this.waiters = new Waiters(clock, this, this.stack);
     } else {
       this.#gather = before.#gather;
       this.#outbox = before.#outbox;
       this.#barriers = before.#barriers;
       this.#own = before.#own;
       this.#hasBegun = before.#hasBegun;
-      this.takers = before.takers;
-      this.takers.standAt(this, this.stack);
+      this.waiters = before.waiters;
+      this.waiters.standAt(this, this.stack);
     }
     this.#digest = new DigestCheck(parts.node, (own, text) => {
       parts.logger.error({ partition: parts.id }, `copies differ: ${text}`);
@@ -389,7 +419,7 @@ export class Partition implements Proposing {
     this.#stopped = true;
     this.#parts.logClock.unwatch(this.#onTimeChange);
     this.#leadership?.end();
-    this.takers.refuseAll(stopped);
+    this.waiters.refuseAll(stopped);
     this.#barriers.rejectAll(errorOf(stopped));
   }
 
@@ -466,7 +496,7 @@ export class Partition implements Proposing {
   #propose(): void {
     this.#own.propose(this, this.stack);
     this.#hasBegun ||= this.#own.begun;
-    if (this.takers.waits) this.takers.serve();
+    if (this.waiters.waits) this.waiters.serve();
     this.#leadership?.propose();
   }
 

@@ -1,4 +1,5 @@
 /** A partition, as its own parts see it that propose operations. */
+import type { ErrorOutcome } from "../machines/outcome.ts";
 import type { OperationWriter } from "../machines/operation.ts";
 import type { OutcomeSink } from "./answer.ts";
 import type { TimeLine } from "./log-alarm.ts";
@@ -16,4 +17,11 @@ export interface Proposing {
   seal(): void;
   /** Asks for a turn, in which what may be proposed is. */
   wake(): void;
+}
+
+/** Why a partition takes no operations, as its node says. */
+export interface Refusal {
+  readonly outcome: ErrorOutcome;
+  /** What makes room is done nevertheless: see `makesRoom` of operations. */
+  readonly takesRoomMakers: boolean;
 }

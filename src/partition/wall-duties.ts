@@ -11,8 +11,7 @@ import { stepOperation } from "../machines/schedules/schedule-operation.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { OutcomeSink } from "./answer.ts";
 import { LogAlarm, type TimeLine } from "./log-alarm.ts";
-import type { Proposing } from "./proposing.ts";
-import type { Refusal } from "./refusal.ts";
+import type { Proposing, Refusal } from "./proposing.ts";
 
 export interface WallParts {
   readonly clock: Clock;

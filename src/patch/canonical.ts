@@ -1,5 +1,5 @@
 /** The one text of a JSON value (RFC 8785): members sorted by the UTF-16 code units of their names, no blanks, numbers as ECMAScript writes them. */
-import type { Json, JsonArray, JsonObject } from "./json.ts";
+import type { Json, JsonArray, JsonObject } from "../base/json.ts";
 
 /** Equal values have equal texts. `-0` is written `0`; half a surrogate pair is escaped. */
 export function canonicalText(value: Json): string {

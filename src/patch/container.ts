@@ -1,6 +1,6 @@
 /** Objects and arrays of a document, as their owner changes them. All names are names: what objects inherit is never seen, and `__proto__` is a member like any other. */
 import { isArray } from "./canonical.ts";
-import type { Json, JsonArray, JsonObject } from "./json.ts";
+import type { Json, JsonArray, JsonObject } from "../base/json.ts";
 
 export type MutableArray = Json[];
 export type MutableObject = Record<string, Json>;

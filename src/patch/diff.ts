@@ -2,7 +2,7 @@
 import { limits } from "../base/limits.ts";
 import { isArray, jsonEqual } from "./canonical.ts";
 import { isContainer } from "./container.ts";
-import type { Json, JsonArray, JsonObject } from "./json.ts";
+import type { Json, JsonArray, JsonObject } from "../base/json.ts";
 import type { Operation } from "./patch.ts";
 import { isLighter, weightOf } from "./weight.ts";
 

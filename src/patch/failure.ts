@@ -1,5 +1,5 @@
 /** Why a patch cannot be done on a document. Plain data: it travels, is compared, and is shown to people. */
-import type { Json } from "./json.ts";
+import type { Json } from "../base/json.ts";
 
 /**
  * - `missing`: the target, or a part of the way to it, does not exist

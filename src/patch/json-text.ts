@@ -4,7 +4,7 @@
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { isFiniteJson } from "./json-value.ts";
-import type { Json } from "./json.ts";
+import type { Json } from "../base/json.ts";
 
 /** `what` names the text in errors. Throws TrubaError BADJSON, or TOOLARGE for what is longer than `documentMaxBytes` or nests deeper than `documentDepthMaxCount` (by two levels, so that it may be a patch). A member `__proto__` is a member like any other. */
 export function parseJson(text: string, what: string): Json {

@@ -3,7 +3,7 @@ import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
 import { setMember, type MutableObject } from "./container.ts";
-import type { Json } from "./json.ts";
+import type { Json } from "../base/json.ts";
 
 /**
  * The value as its JSON text would come back: members that are `undefined` are left out, as `JSON.stringify` does. `what` names it in errors. Throws TrubaError BADPATCH for what JSON cannot hold

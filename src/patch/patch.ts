@@ -3,7 +3,7 @@ import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
 import { copiedJson } from "./json-value.ts";
-import type { Json } from "./json.ts";
+import type { Json } from "../base/json.ts";
 import { parsePointer, pointerText } from "./pointer.ts";
 
 export const operationNames = ["add", "remove", "replace", "move", "copy", "test"] as const;

@@ -3,11 +3,11 @@ import { limits } from "../base/limits.ts";
 import { isArray } from "./canonical.ts";
 import { copyOf, isContainer, member } from "./container.ts";
 import type { FailureReason } from "./failure.ts";
-import type { Json } from "./json.ts";
+import type { Json } from "../base/json.ts";
 import { arrayIndex, pointerText } from "./pointer.ts";
 import { isLighter } from "./weight.ts";
 
-export interface Problem {
+export interface PatchProblem {
   readonly path: readonly string[];
   readonly reason: FailureReason;
   readonly text: string;
@@ -22,7 +22,7 @@ const shownMaxWeight = 1_024;
 const quotedMaxLength = 128;
 
 /** Nothing can be put at the path, or nothing is there that must be. */
-export function noPlace(root: Json, path: readonly string[]): Problem {
+export function noPlace(root: Json, path: readonly string[]): PatchProblem {
   if (path.length === 0)
     return { path, reason: "missing", text: "the whole document cannot be removed" };
   let value = root;
@@ -40,7 +40,12 @@ export function noPlace(root: Json, path: readonly string[]): Problem {
   return { path, reason: "missing", text: `${quoted(path)} does not exist` };
 }
 
-function nothingAt(path: readonly string[], value: Json, token: string, place: string): Problem {
+function nothingAt(
+  path: readonly string[],
+  value: Json,
+  token: string,
+  place: string,
+): PatchProblem {
   const shown = quoted(path);
   if (!isContainer(value))
     return {
@@ -79,7 +84,7 @@ export function mismatch(
   path: readonly string[],
   wanted: Json,
   found: Json | undefined,
-): Problem {
+): PatchProblem {
   const expected = isLighter(wanted, shownMaxWeight) ? { expected: copyOf(wanted) } : {};
   if (found === undefined) return { ...noPlace(root, path), ...expected };
   return {
@@ -91,7 +96,7 @@ export function mismatch(
   };
 }
 
-export function intoItself(from: readonly string[], path: readonly string[]): Problem {
+export function intoItself(from: readonly string[], path: readonly string[]): PatchProblem {
   return {
     path,
     reason: "into-itself",
@@ -99,7 +104,7 @@ export function intoItself(from: readonly string[], path: readonly string[]): Pr
   };
 }
 
-export function tooLarge(path: readonly string[], weight: number, maxWeight: number): Problem {
+export function tooLarge(path: readonly string[], weight: number, maxWeight: number): PatchProblem {
   return {
     path,
     reason: "too-large",
@@ -107,7 +112,7 @@ export function tooLarge(path: readonly string[], weight: number, maxWeight: num
   };
 }
 
-export function tooMuchWork(path: readonly string[], maxWeight: number): Problem {
+export function tooMuchWork(path: readonly string[], maxWeight: number): PatchProblem {
   return {
     path,
     reason: "too-large",
@@ -115,7 +120,7 @@ export function tooMuchWork(path: readonly string[], maxWeight: number): Problem
   };
 }
 
-export function tooDeep(path: readonly string[]): Problem {
+export function tooDeep(path: readonly string[]): PatchProblem {
   return {
     path,
     reason: "too-deep",

@@ -18,11 +18,11 @@ import {
   type MutableObject,
 } from "./container.ts";
 import type { PatchFailure } from "./failure.ts";
-import type { Json } from "./json.ts";
+import type { Json } from "../base/json.ts";
 import type { Operation, Patch } from "./patch.ts";
 import { arrayIndex, pointerText } from "./pointer.ts";
 import { intoItself, mismatch, noPlace, tooDeep, tooLarge, tooMuchWork } from "./problem.ts";
-import type { Problem } from "./problem.ts";
+import type { PatchProblem } from "./problem.ts";
 import { insertElement, removeElement, Undo } from "./undo.ts";
 import { depthOf, elementWeight, nameWeight, weightOf } from "./weight.ts";
 
@@ -89,7 +89,12 @@ export class Tree {
     return undefined;
   }
 
-  #do(operation: Operation, at: number, undo: Undo, options: ApplyOptions): Problem | undefined {
+  #do(
+    operation: Operation,
+    at: number,
+    undo: Undo,
+    options: ApplyOptions,
+  ): PatchProblem | undefined {
     const { op, path, value } = operation;
     switch (op) {
       case "add":
@@ -114,7 +119,7 @@ export class Tree {
     value: Json,
     undo: Undo,
     options: ApplyOptions,
-  ): Problem | undefined {
+  ): PatchProblem | undefined {
     if (!isContainer(value)) return this.#add(path, value, weightOf(value), undo, options);
     if (isTooDeep(path, value)) return tooDeep(path);
     return this.#add(path, copyOf(value), weightOf(value), undo, options);
@@ -127,7 +132,7 @@ export class Tree {
     weight: number,
     undo: Undo,
     options: ApplyOptions,
-  ): Problem | undefined {
+  ): PatchProblem | undefined {
     const container = this.#containerOf(path);
     if (container === undefined) return noPlace(this.value, path);
     const token = path.length === 0 ? rootKey : (path[path.length - 1] as string);
@@ -158,7 +163,7 @@ export class Tree {
     at: number,
     undo: Undo,
     options: ApplyOptions,
-  ): Problem | undefined {
+  ): PatchProblem | undefined {
     const container = this.#containerOf(path);
     if (container === undefined) return noPlace(this.value, path);
     const token = path.length === 0 ? rootKey : (path[path.length - 1] as string);
@@ -180,14 +185,14 @@ export class Tree {
     return undefined;
   }
 
-  #remove(path: readonly string[], undo: Undo, options: ApplyOptions): Problem | undefined {
+  #remove(path: readonly string[], undo: Undo, options: ApplyOptions): PatchProblem | undefined {
     const value = this.find(path);
     if (value === undefined || path.length === 0) return noPlace(this.value, path);
     this.#weight -= weightOf(value);
     return this.#takeOut(path, value, undo, options);
   }
 
-  #test(path: readonly string[], value: Json): Problem | undefined {
+  #test(path: readonly string[], value: Json): PatchProblem | undefined {
     const found = this.find(path);
     if (found !== undefined && jsonEqual(value, found)) return undefined;
     return mismatch(this.value, path, value, found);
@@ -198,7 +203,7 @@ export class Tree {
     path: readonly string[],
     undo: Undo,
     options: ApplyOptions,
-  ): Problem | undefined {
+  ): PatchProblem | undefined {
     const value = this.find(from);
     if (value === undefined) return noPlace(this.value, from);
     const weight = weightOf(value);
@@ -215,7 +220,7 @@ export class Tree {
     path: readonly string[],
     undo: Undo,
     options: ApplyOptions,
-  ): Problem | undefined {
+  ): PatchProblem | undefined {
     const value = this.find(from);
     if (value === undefined) return noPlace(this.value, from);
     if (isPrefix(from, path))
@@ -234,7 +239,7 @@ export class Tree {
     value: Json,
     undo: Undo,
     options: ApplyOptions,
-  ): Problem | undefined {
+  ): PatchProblem | undefined {
     const container = must(this.#containerOf(path));
     const token = must(path[path.length - 1]);
     if (Array.isArray(container)) {
@@ -253,14 +258,22 @@ export class Tree {
   }
 
   /** Makes room for so much, or says that there is none. What is over its limit may still shrink. */
-  #grow(more: number, path: readonly string[], { maxWeight }: ApplyOptions): Problem | undefined {
+  #grow(
+    more: number,
+    path: readonly string[],
+    { maxWeight }: ApplyOptions,
+  ): PatchProblem | undefined {
     const weight = this.#weight + more;
     if (weight > maxWeight && more > 0) return tooLarge(path, weight, maxWeight);
     this.#weight = weight;
     return undefined;
   }
 
-  #labour(more: number, path: readonly string[], { maxWeight }: ApplyOptions): Problem | undefined {
+  #labour(
+    more: number,
+    path: readonly string[],
+    { maxWeight }: ApplyOptions,
+  ): PatchProblem | undefined {
     this.#work += more;
     return this.#work > maxWeight ? tooMuchWork(path, maxWeight) : undefined;
   }

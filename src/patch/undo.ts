@@ -6,7 +6,7 @@
 import { assert } from "../base/assert.ts";
 import { isArray } from "./canonical.ts";
 import { type Container, copyOf, type MutableArray, setMember } from "./container.ts";
-import type { Json } from "./json.ts";
+import type { Json } from "../base/json.ts";
 import type { Operation } from "./patch.ts";
 
 /** What was done to the container at the key. */

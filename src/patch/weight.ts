@@ -7,7 +7,7 @@
  *     an object                              2 + for each member 2 + the weights of its name and its value
  */
 import { isArray } from "./canonical.ts";
-import type { Json } from "./json.ts";
+import type { Json } from "../base/json.ts";
 
 /** What an element adds beside its own weight. */
 export const elementWeight = 1;

@@ -1,18 +1,18 @@
 /** Work for one connection, one piece at a time. After any error the next piece connects anew. */
 import { TrubaError } from "../base/errors.ts";
-import type { Row, Session } from "./session.ts";
+import type { Row, PostgresSession } from "./session.ts";
 
 export class Lane {
-  readonly #connect: () => Promise<Session>;
-  #session: Session | undefined;
+  readonly #connect: () => Promise<PostgresSession>;
+  #session: PostgresSession | undefined;
   #tail: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
-  constructor(connect: () => Promise<Session>) {
+  constructor(connect: () => Promise<PostgresSession>) {
     this.#connect = connect;
   }
 
-  run<T>(work: (session: Session) => Promise<T>): Promise<T> {
+  run<T>(work: (session: PostgresSession) => Promise<T>): Promise<T> {
     const result = this.#tail.then(() => this.#run(work));
     this.#tail = result.catch(() => this.disconnect());
     return result;
@@ -32,7 +32,7 @@ export class Lane {
     this.disconnect();
   }
 
-  async #run<T>(work: (session: Session) => Promise<T>): Promise<T> {
+  async #run<T>(work: (session: PostgresSession) => Promise<T>): Promise<T> {
     if (!this.#isClosed && this.#session?.isBroken !== false) this.#session = await this.#connect();
     if (this.#isClosed || this.#session === undefined)
       throw new TrubaError("STOPPED", "the connection to the database is closed");

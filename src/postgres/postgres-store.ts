@@ -20,7 +20,7 @@ import { exchangeAnswer, exchangeArguments } from "./exchange-call.ts";
 import { Lane } from "./lane.ts";
 import { type PostgresOptions, type Primary, connectPrimary, ensureSchema } from "./primary.ts";
 import { quoted, wallMsSql } from "./schema.ts";
-import { type Session, bytesOf, jsonOf } from "./session.ts";
+import { type PostgresSession, bytesOf, jsonOf } from "./session.ts";
 
 /** Every beat sends an empty notification. They count as working for so long after one has come. */
 const notifiedMs = 2_500;
@@ -160,7 +160,7 @@ export class PostgresStore implements LogStore {
     this.#side.close();
   }
 
-  async #connect(listens: boolean): Promise<Session> {
+  async #connect(listens: boolean): Promise<PostgresSession> {
     const primary = await connectPrimary(this.#options, this.#clock);
     const { session, facts } = primary;
     try {
@@ -185,7 +185,7 @@ export class PostgresStore implements LogStore {
     );
   }
 
-  async #listen(session: Session): Promise<void> {
+  async #listen(session: PostgresSession): Promise<void> {
     session.onNotification((payload) => {
       this.#notifiedAtMs = this.#clock.monotonicMs();
       if (payload !== "" && payload !== this.#own) this.#listener();
@@ -193,7 +193,7 @@ export class PostgresStore implements LogStore {
     await session.query(`LISTEN ${this.#schema}`);
   }
 
-  async #readCluster(session: Session): Promise<StoreCluster & { wallMs: number }> {
+  async #readCluster(session: PostgresSession): Promise<StoreCluster & { wallMs: number }> {
     const [[id, name, partitions, wallMs] = []] = await session.query(
       `SELECT id, name, partitions, ${wallMsSql}::bigint FROM ${this.#schema}.cluster`,
     );

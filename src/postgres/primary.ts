@@ -3,7 +3,7 @@ import type { Clock } from "../base/clock.ts";
 import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import type { PostgresAddress } from "./address.ts";
 import { quoted, schemaFormat, schemaSql } from "./schema.ts";
-import { Session, jsonOf } from "./session.ts";
+import { PostgresSession, jsonOf } from "./session.ts";
 
 export interface PostgresOptions {
   readonly address: PostgresAddress;
@@ -25,7 +25,7 @@ interface ServerFacts {
 }
 
 export interface Primary {
-  readonly session: Session;
+  readonly session: PostgresSession;
   readonly facts: ServerFacts;
 }
 
@@ -52,9 +52,9 @@ export async function connectPrimary(options: PostgresOptions, clock: Clock): Pr
   for (const given of options.address.urls) {
     const url = new URL(given);
     if (options.password !== undefined) url.password = encodeURIComponent(options.password);
-    let session: Session | undefined;
+    let session: PostgresSession | undefined;
     try {
-      session = await Session.open(url, clock);
+      session = await PostgresSession.open(url, clock);
       const primary = { session, facts: await readFacts(session, options.schema) };
       if (!primary.facts.isStandby) return checked(primary, options.schema);
       reasons.push(`${url.host} is a read-only standby; name the primary, or all hosts`);
@@ -102,7 +102,7 @@ async function maybeCreate({ session, facts }: Primary, schema: string): Promise
   }
 }
 
-async function readFacts(session: Session, schema: string): Promise<ServerFacts> {
+async function readFacts(session: PostgresSession, schema: string): Promise<ServerFacts> {
   const [[facts] = []] = await session.query(factsSql, [schema]);
   return jsonOf(facts) as ServerFacts;
 }

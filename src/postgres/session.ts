@@ -14,7 +14,7 @@ type DriverClient = Client & { readonly processID: number; ref(): void; unref():
 export type Row = readonly (string | null)[];
 const asText = { getTypeParser: () => (text: string) => text };
 
-export class Session {
+export class PostgresSession {
   /** `HOST:PORT`. */
   readonly host: string;
   readonly #client: DriverClient;
@@ -33,7 +33,7 @@ export class Session {
   }
 
   /** Rejects with the driver's error, or with TrubaError BADCONFIG when `pg` is not installed. */
-  static async open(url: URL, clock: Clock): Promise<Session> {
+  static async open(url: URL, clock: Clock): Promise<PostgresSession> {
     const driver = await import("pg").catch((cause: unknown) => {
       if (systemErrorCode(cause)?.endsWith("MODULE_NOT_FOUND") !== true) throw cause;
       const text = "--log postgres:// needs the package pg: npm install pg";
@@ -45,7 +45,7 @@ export class Session {
       connectionTimeoutMillis: limits.storeConnectMaxMs,
       types: asText,
     });
-    const session = new Session(client as DriverClient, url.host, clock);
+    const session = new PostgresSession(client as DriverClient, url.host, clock);
     try {
       await client.connect();
     } catch (error) {

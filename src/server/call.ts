@@ -3,6 +3,7 @@
  */
 import { must } from "../base/assert.ts";
 import { shown } from "../base/shown-value.ts";
+import { errorOutcome } from "../machines/outcome.ts";
 
 /** Arguments 0 (the name) to `count` - 1, each the bytes start(i) to end(i) of `buffer`. */
 export interface Call {
@@ -104,3 +105,6 @@ export function quoted(call: Call, index: number): string {
 export function withoutRequestId(call: Call): CallView {
   return new CallView(call, { nameIndex: 0, firstIndex: 1, end: call.count - 2 });
 }
+
+/** The answer to a call whose words are not in their places. */
+export const syntaxError = errorOutcome("ERR", "syntax error");

@@ -8,7 +8,7 @@ import type { NeededRole } from "./access.ts";
 import { type Call, isWord } from "./call.ts";
 import type { Operation } from "../machines/operation.ts";
 import type { ReadScope } from "./request-order.ts";
-import type { Session } from "./resp/session.ts";
+import type { CommandSession } from "./resp/session.ts";
 
 export type CommandGroup =
   | "records"
@@ -68,15 +68,15 @@ export interface Subcommand {
   readonly help: string;
   /** Where its key stands, if it has one. */
   readonly key?: number;
-  run(call: Call, session: Session, reply: RespWriter): void;
+  run(call: Call, session: CommandSession, reply: RespWriter): void;
 }
 
 /** Answers by itself, from what the node knows now. */
 export interface PlainCommand extends CommandFacts {
   readonly kind: "plain";
   /** For READONLY: whether this copy has the thing to read. By default the keys name records. */
-  finds?(call: Call, session: Session): boolean;
-  run(call: Call, session: Session, reply: RespWriter): void;
+  finds?(call: Call, session: CommandSession): boolean;
+  run(call: Call, session: CommandSession, reply: RespWriter): void;
 }
 
 /** What a write is to know that does not stand in its call. */
@@ -90,16 +90,16 @@ export interface WriteContext {
 export interface WriteCommand extends CommandFacts {
   readonly kind: "write";
   /** Parses the call into an operation that is good until the next parse. */
-  parse(call: Call, session: Session, context?: WriteContext): Operation | ErrorOutcome;
+  parse(call: Call, session: CommandSession, context?: WriteContext): Operation | ErrorOutcome;
   /** Of a write that may name no key, and then goes wherever a group goes: the tag that this call names all the same. */
   tagOf?(call: Call): string | undefined;
-  render(outcome: Outcome, reply: RespWriter, session: Session): void;
+  render(outcome: Outcome, reply: RespWriter, session: CommandSession): void;
 }
 
 /** Becomes an operation for each of its keys, argument 1 and on. */
 export interface ManyCommand extends CommandFacts {
   readonly kind: "many";
-  parse(call: Call, index: number, session: Session): Operation | ErrorOutcome;
+  parse(call: Call, index: number, session: CommandSession): Operation | ErrorOutcome;
   /** Its operations are one group, so its keys must be on one partition. */
   readonly isAtomic: boolean;
   render(outcomes: readonly Outcome[], reply: RespWriter): void;
@@ -109,8 +109,8 @@ export interface ManyCommand extends CommandFacts {
 export interface LogCommand extends CommandFacts {
   readonly kind: "log";
   readonly takesRequestId: boolean;
-  prepare(call: Call, session: Session): PreparedRequest | ErrorOutcome;
-  render(outcome: Outcome, reply: RespWriter, session: Session): void;
+  prepare(call: Call, session: CommandSession): PreparedRequest | ErrorOutcome;
+  render(outcome: Outcome, reply: RespWriter, session: CommandSession): void;
 }
 
 /** Holds nothing of the call. */
@@ -131,15 +131,15 @@ export interface PreparedRequest {
 /** A read of records that may also stand in MULTI, where it sees what the group did before it. */
 export interface ReadCommand extends CommandFacts {
   readonly kind: "read";
-  run(call: Call, session: Session, reply: RespWriter): void;
+  run(call: Call, session: CommandSession, reply: RespWriter): void;
   /** Answers from the records of its keys. */
-  render(records: readonly ValueOutcome[], call: Call, session: Session): void;
+  render(records: readonly ValueOutcome[], call: Call, session: CommandSession): void;
 }
 
 /** Changes how the next commands are taken: MULTI, EXEC, DISCARD, REQUEST, FCALL, QUIT, RESET. Runs at once; its answer keeps its place. */
 export interface ControlCommand extends CommandFacts {
   readonly kind: "control";
-  control(call: Call, session: Session): void;
+  control(call: Call, session: CommandSession): void;
   /** Inside MULTI this is queued in its place. */
   readonly queued?: PlainCommand;
 }
@@ -170,3 +170,6 @@ export function neededRole(command: Command | undefined, call: Call): NeededRole
   const subcommand = command.subcommands.find(({ name }) => isWord(call, 1, name));
   return subcommand?.role ?? command.role;
 }
+
+/** The version of Redis whose clients can be sure of what they find here: libraries branch on it. */
+export const redisVersion = "7.2.4";

@@ -18,8 +18,7 @@ import {
   plainSet,
 } from "../machines/records/record-encoding.ts";
 import { type ErrorOutcome, errorOutcome } from "../machines/outcome.ts";
-import { type Call, integerOf, isWord, quoted } from "./call.ts";
-import { syntaxError } from "./syntax-error.ts";
+import { type Call, integerOf, isWord, quoted, syntaxError } from "./call.ts";
 import type { Operation } from "../machines/operation.ts";
 import { RecordKeyParser } from "../machines/records/record-key.ts";
 

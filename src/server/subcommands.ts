@@ -3,7 +3,7 @@ import type { RespWriter } from "../protocol/resp-writer.ts";
 import { errorOutcome } from "../machines/outcome.ts";
 import { type Call, isWord, quoted } from "./call.ts";
 import type { CommandGroup, PlainCommand, Subcommand } from "./command.ts";
-import { type Session, writeError } from "./resp/session.ts";
+import { type CommandSession, writeError } from "./resp/session.ts";
 
 interface ContainerFacts {
   readonly name: string;
@@ -11,7 +11,7 @@ interface ContainerFacts {
   readonly help: string;
   readonly flags: readonly string[];
   /** What the name alone does; without it a subcommand must follow. */
-  readonly alone?: (call: Call, session: Session, reply: RespWriter) => void;
+  readonly alone?: (call: Call, session: CommandSession, reply: RespWriter) => void;
 }
 
 /** A command that is its subcommands. */

@@ -17,7 +17,7 @@ import type {
   WriteCommand,
 } from "./command.ts";
 import { writeResponse } from "./resp/response-writer.ts";
-import { type Session, writeError } from "./resp/session.ts";
+import { type CommandSession, writeError } from "./resp/session.ts";
 import { VerbParser, numberIn } from "./verb-call.ts";
 import { argumentFacts, usageLine } from "./verb-usage.ts";
 import { waitingReadCommand } from "./waiting-read.ts";
@@ -139,7 +139,7 @@ function logCommand(
   kind: "take" | "admin",
 ): LogCommand {
   const isTake = kind === "take";
-  const prepare = (call: Call, session: Session): PreparedRequest | ErrorOutcome => {
+  const prepare = (call: Call, session: CommandSession): PreparedRequest | ErrorOutcome => {
     try {
       const request = parser.parse(call);
       const { requests } = session.context.node;

@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import type { Entry, Position, SharedLog } from "../../src/log/shared-log.ts";
+import type { LogEntry, Position, SharedLog } from "../../src/log/shared-log.ts";
 
 export interface LogUnderTest {
   readonly log: SharedLog;
@@ -280,8 +280,8 @@ export function batch(number: number): Buffer {
 }
 
 /** All that is confirmed. */
-export function drain(log: SharedLog, maxBytes: number): Entry[] {
-  const entries: Entry[] = [];
+export function drain(log: SharedLog, maxBytes: number): LogEntry[] {
+  const entries: LogEntry[] = [];
   for (;;) {
     const some = log.committed(maxBytes);
     if (some.length === 0) return entries;
@@ -290,7 +290,7 @@ export function drain(log: SharedLog, maxBytes: number): Entry[] {
 }
 
 /** The batches, without the engine's own. */
-export function textsOf(entries: readonly Entry[]): string[] {
+export function textsOf(entries: readonly LogEntry[]): string[] {
   return entries.map((entry) => entry.batch.toString()).filter((text) => text !== "");
 }
 

@@ -5,7 +5,7 @@ import { SystemClock } from "../../src/base/system-clock.ts";
 import { HybridClock } from "../../src/documents/order/hybrid-clock.ts";
 import { Replica } from "../../src/documents/order/replica.ts";
 import type { WireTransaction } from "../../src/documents/exchange.ts";
-import type { Json } from "../../src/patch/json.ts";
+import type { Json } from "../../src/base/json.ts";
 import { Follower, openWorld, until } from "./documents-world.ts";
 
 const add = (path: string, value: unknown): string => JSON.stringify([{ op: "add", path, value }]);

@@ -13,7 +13,7 @@ import type { DocumentEvent, DocumentListener } from "../../src/documents/vocabu
 import { limits } from "../../src/base/limits.ts";
 import { Node, type NodeOptions } from "../../src/node/node.ts";
 import { canonicalText } from "../../src/patch/canonical.ts";
-import type { Json } from "../../src/patch/json.ts";
+import type { Json } from "../../src/base/json.ts";
 import { decodePatch } from "../../src/patch/patch.ts";
 import { Tree } from "../../src/patch/tree.ts";
 

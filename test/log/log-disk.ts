@@ -6,7 +6,7 @@ import type { CopyIdentity } from "../../src/log/raft-group.ts";
 import type { RaftLog } from "../../src/log/raft-log.ts";
 import { RaftLogs } from "../../src/log/raft-logs.ts";
 import type { PeerSender } from "../../src/raft/peer-sender.ts";
-import type { Entry } from "../../src/log/shared-log.ts";
+import type { LogEntry } from "../../src/log/shared-log.ts";
 import { Wal } from "../../src/wal/wal.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
@@ -108,8 +108,8 @@ export class LogDisk {
   }
 
   /** All that is confirmed, while the log goes on. */
-  async read(group: number): Promise<Entry[]> {
-    const entries: Entry[] = [];
+  async read(group: number): Promise<LogEntry[]> {
+    const entries: LogEntry[] = [];
     for (;;) {
       const some = drain(this.log(group), 1_048_576);
       if (some.length === 0) return entries;

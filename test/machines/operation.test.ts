@@ -115,7 +115,7 @@ suite("operations as bytes", () => {
           const sequence = writer.take();
           assert.equal(sequence.length, bytes);
           assert.equal(writer.bytes, 0);
-          // The header is the taker's to fill in.
+          // The header is the waiter's to fill in.
           sequence.fill(0xee, 0, header);
           return sequence;
         });

@@ -98,7 +98,7 @@ suite("a pop that waits", () => {
       world.call("queue.pop", { queue: "q", waitMs: 5_000 }, owner),
     );
     await turn();
-    const partition = must(world.node.partitions.find(({ takers }) => takers.count > 0));
+    const partition = must(world.node.partitions.find(({ waiters }) => waiters.count > 0));
     const before = partition.number;
     await world.push("q", "one", owner);
     await turn();
@@ -106,7 +106,7 @@ suite("a pop that waits", () => {
     await world.clock.advance(5_000);
     const answers = await Promise.all(waiting);
     assert.equal(answers.filter(({ tasks }) => tasks.length === 1).length, 1);
-    assert.equal(partition.takers.count, 0);
+    assert.equal(partition.waiters.count, 0);
     await world.stop();
   });
 
@@ -166,7 +166,7 @@ suite("a pop that waits", () => {
       0,
     );
     const pushed = world.push("q", "one", detached);
-    const partition = must(world.node.partitions.find(({ takers }) => takers.count > 0));
+    const partition = must(world.node.partitions.find(({ waiters }) => waiters.count > 0));
     const started = partition.number;
     while (partition.number === started) await new Promise(setImmediate);
     must(giveUp)();

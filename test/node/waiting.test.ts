@@ -1,4 +1,4 @@
-/** A taker of sessions stands at every partition. None of them may be forgotten or starved. */
+/** A waiter of sessions stands at every partition. None of them may be forgotten or starved. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { VirtualClock } from "../../src/base/virtual-clock.ts";
@@ -21,7 +21,7 @@ async function backlog() {
   return { db, clock, ids, [Symbol.asyncDispose]: () => db.close() };
 }
 
-suite("a taker of sessions on several partitions", () => {
+suite("a waiter of sessions on several partitions", () => {
   test("gets the oldest due session first, wherever it is", async () => {
     await using here = await backlog();
     const seen: string[] = [];

@@ -6,7 +6,7 @@ import type { Clock } from "../../src/base/clock.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
 import type { Random } from "../../src/base/random.ts";
-import type { Entry, LogStatus, Position, SharedLog } from "../../src/log/shared-log.ts";
+import type { LogEntry, LogStatus, Position, SharedLog } from "../../src/log/shared-log.ts";
 import { stampBatch } from "../../src/partition/batch.ts";
 
 export class CommonStore {
@@ -61,7 +61,7 @@ export class CommonLog implements SharedLog {
     this.#read = position;
   }
 
-  committed(): readonly Entry[] {
+  committed(): readonly LogEntry[] {
     const batch = this.#read < this.#known ? this.#store.batches[this.#read] : undefined;
     return batch === undefined ? [] : [{ position: ++this.#read, batch }];
   }

@@ -19,7 +19,7 @@ const tasks = 60;
 function work(world: PartitionWorld<CommonLog>, done: string[]): void {
   const { partition } = world;
   let isAsked = false;
-  partition.takers.enter(
+  partition.waiters.enter(
     { queue },
     {
       wanted: () => (isAsked ? 0 : 1),

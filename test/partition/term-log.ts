@@ -4,7 +4,7 @@
  */
 import { must } from "../../src/base/assert.ts";
 import { TrubaError } from "../../src/base/errors.ts";
-import type { Entry, LogStatus, Position, SharedLog } from "../../src/log/shared-log.ts";
+import type { LogEntry, LogStatus, Position, SharedLog } from "../../src/log/shared-log.ts";
 
 export class TermLog implements SharedLog {
   /** What this copy has passed on to the leader that it follows. */
@@ -63,7 +63,7 @@ export class TermLog implements SharedLog {
     this.#read = position;
   }
 
-  committed(): readonly Entry[] {
+  committed(): readonly LogEntry[] {
     if (this.#read >= this.#committed) return [];
     const { batch } = must(this.#entries[this.#read]);
     return [{ position: ++this.#read, batch }];

@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { sha256Hex } from "../../src/base/sha256.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { canonicalText, jsonEqual } from "../../src/patch/canonical.ts";
-import type { Json } from "../../src/patch/json.ts";
+import type { Json } from "../../src/base/json.ts";
 import { isLighter, weightOf } from "../../src/patch/weight.ts";
 import { randomJson } from "./random-json.ts";
 

@@ -5,7 +5,7 @@ import { TrubaError } from "../../src/base/errors.ts";
 import { limits } from "../../src/base/limits.ts";
 import { canonicalText } from "../../src/patch/canonical.ts";
 import type { PatchFailure } from "../../src/patch/failure.ts";
-import type { Json } from "../../src/patch/json.ts";
+import type { Json } from "../../src/base/json.ts";
 import { decodePatch } from "../../src/patch/patch.ts";
 import { Tree } from "../../src/patch/tree.ts";
 

@@ -1,6 +1,6 @@
 /** Values and patches from a seed, with all names that are dangerous in JavaScript and all tokens that are no index; most operations can be done on the document they are made for. */
 import { chance, randomBelow, type Random } from "../../src/base/random.ts";
-import type { Json } from "../../src/patch/json.ts";
+import type { Json } from "../../src/base/json.ts";
 import type { Operation, Patch } from "../../src/patch/patch.ts";
 import { Tree } from "../../src/patch/tree.ts";
 

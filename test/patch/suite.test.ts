@@ -7,7 +7,7 @@ import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
 import { limits } from "../../src/base/limits.ts";
 import { canonicalText } from "../../src/patch/canonical.ts";
-import type { Json } from "../../src/patch/json.ts";
+import type { Json } from "../../src/base/json.ts";
 import { decodePatch, type Patch } from "../../src/patch/patch.ts";
 import { Tree } from "../../src/patch/tree.ts";
 import { Undo } from "../../src/patch/undo.ts";

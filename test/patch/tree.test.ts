@@ -6,7 +6,7 @@ import { chance, randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { limits } from "../../src/base/limits.ts";
 import { canonicalText } from "../../src/patch/canonical.ts";
-import type { Json } from "../../src/patch/json.ts";
+import type { Json } from "../../src/base/json.ts";
 import { decodePatch, operationJson, type Patch } from "../../src/patch/patch.ts";
 import { Tree } from "../../src/patch/tree.ts";
 import { Undo } from "../../src/patch/undo.ts";

@@ -6,7 +6,7 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { limits } from "../../src/base/limits.ts";
 import { canonicalText } from "../../src/patch/canonical.ts";
 import { diffPatch } from "../../src/patch/diff.ts";
-import type { Json } from "../../src/patch/json.ts";
+import type { Json } from "../../src/base/json.ts";
 import { decodePatch, operationJson, type Patch } from "../../src/patch/patch.ts";
 import { Tree } from "../../src/patch/tree.ts";
 import { upsertPatch } from "../../src/patch/upsert.ts";

@@ -15,7 +15,7 @@ import { ServerProcess, TemporaryDirectory, freePort, notBuilt, run } from "./fi
 const root = join(import.meta.dirname, "..", "..");
 
 suite("handlers over HTTP", { skip: notBuilt }, () => {
-  test("the example of docs/handlers.md finishes a session; a kind without takers is shown", async (t) => {
+  test("the example of docs/handlers.md finishes a session; a kind without waiters is shown", async (t) => {
     const page = readFileSync(join(root, "docs", "handlers.md"), "utf8");
     const example = join(root, "examples", "handler.mjs");
     assert.ok(page.includes(readFileSync(example, "utf8")), "the page has the example as it is");

@@ -333,15 +333,15 @@ suite("a node that stops", () => {
   test("lets nobody wait: they are told, and the stop is quick", async () => {
     const server = await TestServer.start({ kinds });
     await pushed(server, "jobs", 0, "");
-    const [popper, taker, subscriber] = [server.connect(), server.connect(), server.connect()];
+    const [popper, waiter, subscriber] = [server.connect(), server.connect(), server.connect()];
     popper.send(request("QUEUE.POP", "jobs", "WAIT", "60"));
-    taker.send(request("SESSION.TAKE", "payment", "WAIT", "60"));
+    waiter.send(request("SESSION.TAKE", "payment", "WAIT", "60"));
     subscriber.send(request("HELLO", "3") + request("QUEUE.SUBSCRIBE", "jobs", "CREDIT", "1"));
     await server.clock.settle();
     const began = server.clock.monotonicMs();
     await server.stop();
     assert.ok(server.clock.monotonicMs() - began < 5_000);
-    for (const wire of [popper, taker]) assert.match(wire.take(), /^-[A-Z]+ /);
+    for (const wire of [popper, waiter]) assert.match(wire.take(), /^-[A-Z]+ /);
     assert.match(subscriber.take(), /truba\.ended/);
   });
 });

@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { canonicalText } from "../../src/patch/canonical.ts";
-import type { Json } from "../../src/patch/json.ts";
+import type { Json } from "../../src/base/json.ts";
 import { decodePatch } from "../../src/patch/patch.ts";
 import { Tree } from "../../src/patch/tree.ts";
 import { differenceOf, isEqual } from "../../web/documents/difference.js";

@@ -10,8 +10,8 @@ const tokenKey = "truba-token";
  * @property {string} [op]
  * @property {string} [path]
  * @property {string} [reason]
- * @property {import("../../src/patch/json.ts").Json} [expected]
- * @property {import("../../src/patch/json.ts").Json} [actual]
+ * @property {import("../../src/base/json.ts").Json} [expected]
+ * @property {import("../../src/base/json.ts").Json} [actual]
  */
 
 /** What the node refused, as it said it. */

@@ -9,7 +9,7 @@ import { operationText, patchText } from "./timeline.js";
 import { briefJson, countText, counted, shortHash, transactionName } from "./words.js";
 
 /**
- * @typedef {import("../../src/patch/json.ts").Json} Json
+ * @typedef {import("../../src/base/json.ts").Json} Json
  * @typedef {import("../../src/documents/vocabulary.ts").Accepted} Accepted
  * @typedef {import("./patching.js").Operation} Operation
  * @typedef {import("./patch-check.js").Checked} Checked

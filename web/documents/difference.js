@@ -2,7 +2,7 @@
 import { escapeToken, isContainer } from "./patching.js";
 
 /**
- * @typedef {import("../../src/patch/json.ts").Json} Json
+ * @typedef {import("../../src/base/json.ts").Json} Json
  * @typedef {import("./patching.js").Operation} Operation
  * @typedef {Record<string, Json>} Members
  */

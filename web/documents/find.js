@@ -1,7 +1,7 @@
 /** Finding names and values in the document, in the order in which the tree shows them. */
 import { escapeToken } from "./patching.js";
 
-/** @typedef {import("../../src/patch/json.ts").Json} Json */
+/** @typedef {import("../../src/base/json.ts").Json} Json */
 
 /**
  * @typedef {object} Found

@@ -3,7 +3,7 @@ import { element, elementOf, say } from "./elements.js";
 import { find } from "./find.js";
 import { countText } from "./words.js";
 
-/** @typedef {import("../../src/patch/json.ts").Json} Json */
+/** @typedef {import("../../src/base/json.ts").Json} Json */
 
 /** @param {{ value: () => Json, chosen: () => string, reveal: (pointer: string) => void }} parts */
 export function offerFinding({ value, chosen, reveal }) {

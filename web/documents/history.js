@@ -3,7 +3,7 @@ import { addressOf, askJson } from "./asking.js";
 import { pointerOf, tokensOf, valueAt } from "./patching.js";
 
 /**
- * @typedef {import("../../src/patch/json.ts").Json} Json
+ * @typedef {import("../../src/base/json.ts").Json} Json
  * @typedef {import("../../src/documents/vocabulary.ts").PlacedTransaction} PlacedTransaction
  * @typedef {import("../../src/documents/vocabulary.ts").HistoryPage} HistoryPage
  * @typedef {{ readonly source: string, readonly verdict: string }} Filter empty: all

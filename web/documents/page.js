@@ -20,7 +20,7 @@ import { showNoVerdict, showOldVerdict, showVerdict } from "./verdict.js";
 import { countText, counted, durationText, transactionName } from "./words.js";
 
 /**
- * @typedef {import("../../src/patch/json.ts").Json} Json
+ * @typedef {import("../../src/base/json.ts").Json} Json
  * @typedef {import("../../src/documents/vocabulary.ts").DocumentEvent} DocumentEvent
  * @typedef {import("../../src/documents/vocabulary.ts").DocumentStatus} DocumentStatus
  * @typedef {import("../../src/documents/vocabulary.ts").LinkStatus} LinkStatus

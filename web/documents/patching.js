@@ -4,7 +4,7 @@
  */
 
 /**
- * @typedef {import("../../src/patch/json.ts").Json} Json
+ * @typedef {import("../../src/base/json.ts").Json} Json
  * @typedef {{ op: string, path: string, from?: string, value?: Json }} Operation
  * @typedef {Record<string, Json>} Members
  */

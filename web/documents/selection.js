@@ -6,7 +6,7 @@ import { copyOf } from "./patching.js";
 import { countText, timeText, transactionName } from "./words.js";
 
 /**
- * @typedef {import("../../src/patch/json.ts").Json} Json
+ * @typedef {import("../../src/base/json.ts").Json} Json
  * @typedef {import("./tree-rows.js").Row} Row
  */
 

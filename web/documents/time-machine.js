@@ -4,7 +4,7 @@ import { element, elementOf, say } from "./elements.js";
 import { countText, timeText, transactionName } from "./words.js";
 
 /**
- * @typedef {import("../../src/patch/json.ts").Json} Json
+ * @typedef {import("../../src/base/json.ts").Json} Json
  * @typedef {import("../../src/documents/vocabulary.ts").HistoryPage} HistoryPage
  * @typedef {object} Wishes
  * @property {(position: number, value: Json) => void} show the document as it was there

@@ -14,7 +14,7 @@ import {
 
 /**
  * @typedef {import("./history.js").PlacedTransaction} PlacedTransaction
- * @typedef {import("../../src/patch/json.ts").Json} Json
+ * @typedef {import("../../src/base/json.ts").Json} Json
  * @typedef {object} Wishes
  * @property {(position: number) => void} lookAt
  * @property {(transaction: PlacedTransaction) => void} again

@@ -2,7 +2,7 @@
 import { escapeToken, valueAt } from "./patching.js";
 
 /**
- * @typedef {import("../../src/patch/json.ts").Json} Json
+ * @typedef {import("../../src/base/json.ts").Json} Json
  * @typedef {object} Row
  * @property {string} pointer
  * @property {string | number | undefined} key `undefined`: the whole document

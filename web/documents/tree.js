@@ -8,7 +8,7 @@ import { TreeRows, sizeOf } from "./tree-rows.js";
 import { briefJson, countText } from "./words.js";
 
 /**
- * @typedef {import("../../src/patch/json.ts").Json} Json
+ * @typedef {import("../../src/base/json.ts").Json} Json
  * @typedef {import("./tree-rows.js").Row} Row
  */
 

@@ -3,7 +3,7 @@
 /**
  * @typedef {import("../../src/documents/vocabulary.ts").Stamp} Stamp
  * @typedef {import("../../src/documents/vocabulary.ts").VectorClock} VectorClock
- * @typedef {import("../../src/patch/json.ts").Json} Json
+ * @typedef {import("../../src/base/json.ts").Json} Json
  */
 
 const whole = new Intl.NumberFormat("en-US");

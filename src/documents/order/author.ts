@@ -1,6 +1,6 @@
 /** Makes this node's transactions: users' patches, which must apply now, and records for peers. */
 import { TrubaError } from "../../base/errors.ts";
-import type { Json } from "../../patch/json.ts";
+import type { Json } from "../../base/json.ts";
 import { type Patch, decodePatch, operationJson } from "../../patch/patch.ts";
 import { upsertPatch } from "../../patch/upsert.ts";
 import type { Rejection } from "../vocabulary.ts";

@@ -1,6 +1,6 @@
 /** Records the effect of one call as a patch for watchers, unless that grows too long. */
 import { limits } from "../../base/limits.ts";
-import type { Json } from "../../patch/json.ts";
+import type { Json } from "../../base/json.ts";
 import { type Operation, type Patch, operationJson } from "../../patch/patch.ts";
 import type { Tree } from "../../patch/tree.ts";
 import type { Undo } from "../../patch/undo.ts";

@@ -13,7 +13,7 @@
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { copyOf } from "../../patch/container.ts";
-import type { Json } from "../../patch/json.ts";
+import type { Json } from "../../base/json.ts";
 import { type Operation, type Patch, decodePatch } from "../../patch/patch.ts";
 import { parsePointer, pointerText } from "../../patch/pointer.ts";
 import { isLighter, weightOf } from "../../patch/weight.ts";

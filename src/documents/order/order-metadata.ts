@@ -10,7 +10,7 @@
  *
  * A transaction with one of a, e, f is a record: it changes nothing in the document.
  */
-import type { Json, JsonObject } from "../../patch/json.ts";
+import type { Json, JsonObject } from "../../base/json.ts";
 import { isSource } from "../source-name.ts";
 import type { Source, Stamp } from "../vocabulary.ts";
 import { decodeStamp } from "./stamp.ts";

@@ -1,7 +1,7 @@
 /** Encodes and decodes payloads. Decoding is pure, so all nodes agree on malformed payloads. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import type { Json, JsonObject } from "../../patch/json.ts";
+import type { Json, JsonObject } from "../../base/json.ts";
 import { parseJson } from "../../patch/json-text.ts";
 import { type Patch, decodePatch } from "../../patch/patch.ts";
 import {

@@ -1,5 +1,5 @@
 /** Arguments and results of a replica's methods. */
-import type { Json } from "../../patch/json.ts";
+import type { Json } from "../../base/json.ts";
 import type { Gap } from "../exchange.ts";
 import type { StoredTransaction } from "../transaction.ts";
 import type { HistoryPoint, Rejection, Source, Stamp } from "../vocabulary.ts";

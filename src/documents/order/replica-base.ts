@@ -4,7 +4,7 @@
  */
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import type { Json } from "../../patch/json.ts";
+import type { Json } from "../../base/json.ts";
 import type { Source } from "../vocabulary.ts";
 
 /** `[ms, counter]` */

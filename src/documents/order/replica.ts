@@ -9,7 +9,7 @@ import { assert, must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { sha256Hex } from "../../base/sha256.ts";
 import { canonicalText } from "../../patch/canonical.ts";
-import type { Json } from "../../patch/json.ts";
+import type { Json } from "../../base/json.ts";
 import type { Gap, WireTransaction } from "../exchange.ts";
 import type { StoredTransaction } from "../transaction.ts";
 import { countIn } from "../vector-clock.ts";

@@ -1,5 +1,5 @@
 /** Stamps of the hybrid logical clock: order, bounds, and the wire form `[ms, counter]`. */
-import type { Json } from "../../patch/json.ts";
+import type { Json } from "../../base/json.ts";
 import type { Stamp } from "../vocabulary.ts";
 
 /** Milliseconds of a stamp are below this, 2^48: the year 10889. */

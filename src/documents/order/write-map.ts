@@ -3,7 +3,7 @@
  * the document: after an insert at /list/0, an earlier write of /list/0 is at /list/1.
  */
 import { jsonEqual } from "../../patch/canonical.ts";
-import type { Json } from "../../patch/json.ts";
+import type { Json } from "../../base/json.ts";
 import { arrayIndex } from "../../patch/pointer.ts";
 import { prefixLength } from "../bisect.ts";
 import type { PlacedTransaction } from "../vocabulary.ts";

@@ -14,7 +14,7 @@ const tableId = 30;
 const key = Buffer.of(0);
 const versionBytes = 8;
 
-export class Members implements Machine {
+export class RosterMachine implements Machine {
   readonly codes = [operationCodes.rosterSet];
   readonly #state: State;
   readonly #table: Table;

@@ -32,3 +32,9 @@ function mixed(seed: number, number: number, session: number): number {
   }
   return hash >>> 0;
 }
+
+/** As the time of a store: after the delay of the kind. */
+export const asKindSays = -1;
+
+/** As the time of a store: at once, and the delivery does not count. */
+export const notHandled = -2;

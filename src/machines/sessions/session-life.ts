@@ -4,13 +4,12 @@ import type { DeliveredSession } from "../../protocol/requests.ts";
 import type { Moment } from "../machine.ts";
 import type { ErrorOutcome, SessionOutcome, SessionStatus } from "../outcome.ts";
 import { type Owner, detached } from "../owner.ts";
-import { dueAfter, kindDelayMs } from "./repeat-time.ts";
+import { dueAfter, kindDelayMs, asKindSays, notHandled } from "./repeat-time.ts";
 import { sessionIdText } from "./session-id.ts";
 import type { RecordsSize } from "./session-notes.ts";
 import type { SessionTables } from "./session-read.ts";
 import { kindClosed, noKind, notDead, tooLong, tooManyRecords } from "./session-refusals.ts";
-import type { Session } from "./session-row.ts";
-import { asKindSays, notHandled } from "./store-times.ts";
+import type { SessionRow } from "./session-row.ts";
 
 export interface Opening {
   readonly kind: string;
@@ -58,14 +57,14 @@ export class SessionLife {
     });
   }
 
-  append(session: Session, record: Buffer, moment: Moment): Result {
+  append(session: SessionRow, record: Buffer, moment: Moment): Result {
     return (
       this.#overflow(session, session, record) ??
       this.#put("appended", this.#withRecord(this.#alive(session, moment), record))
     );
   }
 
-  replace(session: Session, record: Buffer, moment: Moment): Result {
+  replace(session: SessionRow, record: Buffer, moment: Moment): Result {
     const emptied = { ...this.#alive(session, moment), recordsCount: 0, bytes: 0 };
     const refusal = this.#overflow(session, emptied, record);
     if (refusal !== undefined) return refusal;
@@ -73,11 +72,11 @@ export class SessionLife {
     return this.#put("replaced", this.#withRecord(emptied, record));
   }
 
-  touch(session: Session, moment: Moment): SessionOutcome {
+  touch(session: SessionRow, moment: Moment): SessionOutcome {
     return this.#put("touched", this.#alive(session, moment));
   }
 
-  delete(session: Session): SessionOutcome {
+  delete(session: SessionRow): SessionOutcome {
     const { records, notes, rows } = this.#tables;
     records.drop(session.number, 0, session.recordsCount);
     notes.dropAll(session.number);
@@ -86,7 +85,7 @@ export class SessionLife {
   }
 
   /** Its owner puts it off. `reason` replaces the last one; it is empty if nothing failed. */
-  store(session: Session, afterMs: number, reason: string, moment: Moment): SessionOutcome {
+  store(session: SessionRow, afterMs: number, reason: string, moment: Moment): SessionOutcome {
     if (afterMs === notHandled)
       return this.putOff({ ...session, repeats: session.repeats - 1 }, 0, moment);
     this.#tables.notes.setText(session.number, "reason", reason);
@@ -94,7 +93,7 @@ export class SessionLife {
   }
 
   /** Out of its owner's hands for `afterMs`, which may be {@link asKindSays}; or it is dead. */
-  putOff(session: Session, afterMs: number, moment: Moment): SessionOutcome {
+  putOff(session: SessionRow, afterMs: number, moment: Moment): SessionOutcome {
     const kind = this.#tables.kinds.of(session.kind);
     const epoch = moment.number;
     const away = { ...session, epoch, owner: detached };
@@ -110,7 +109,7 @@ export class SessionLife {
    * Wakes a stored session. An active one keeps the signal until it is put off, so that its owner
    * can neither sleep through the signal nor replace a record that it has not seen.
    */
-  signal(session: Session, record: Buffer | undefined, moment: Moment): Result {
+  signal(session: SessionRow, record: Buffer | undefined, moment: Moment): Result {
     const refusal = record && this.#overflow(session, session, record);
     if (refusal !== undefined) return refusal;
     if (session.state === "active") {
@@ -122,12 +121,12 @@ export class SessionLife {
     return this.#wake(session, record === undefined ? [] : [record], dueAtMs);
   }
 
-  revive(session: Session, moment: Moment): Result {
+  revive(session: SessionRow, moment: Moment): Result {
     if (session.state !== "dead") return notDead(session);
     return this.#wake({ ...session, epoch: moment.number }, [], moment.timestamp);
   }
 
-  deliver(session: Session, owner: Owner, moment: Moment): DeliveredSession {
+  deliver(session: SessionRow, owner: Owner, moment: Moment): DeliveredSession {
     const { kinds, rows, records, notes } = this.#tables;
     const kind = kinds.of(session.kind);
     const repeats = session.repeats + 1;
@@ -147,13 +146,13 @@ export class SessionLife {
   }
 
   /** Stored with more records, and with its repeats counted anew. */
-  #wake(session: Session, records: readonly Buffer[], dueAtMs: number): SessionOutcome {
+  #wake(session: SessionRow, records: readonly Buffer[], dueAtMs: number): SessionOutcome {
     const longer = records.reduce((each, record) => this.#withRecord(each, record), session);
     return this.#put("stored", { ...longer, state: "stored", dueAtMs, repeats: 0 });
   }
 
   /** The refusal if a record has no room beside those that are `kept` and those of signals. */
-  #overflow(session: Session, kept: RecordsSize, record: Buffer): ErrorOutcome | undefined {
+  #overflow(session: SessionRow, kept: RecordsSize, record: Buffer): ErrorOutcome | undefined {
     const kind = this.#tables.kinds.of(session.kind);
     const waiting = this.#tables.notes.waiting(session.number);
     const bytes = kept.bytes + waiting.bytes + record.length;
@@ -163,29 +162,29 @@ export class SessionLife {
     return tooManyRecords({ ...session, recordsCount });
   }
 
-  #withRecord(session: Session, record: Buffer): Session {
+  #withRecord(session: SessionRow, record: Buffer): SessionRow {
     const { number, recordsCount, bytes } = session;
     this.#tables.records.put(number, recordsCount, record);
     return { ...session, recordsCount: recordsCount + 1, bytes: bytes + record.length };
   }
 
   /** Its silence begins anew. */
-  #alive(session: Session, moment: Moment): Session {
+  #alive(session: SessionRow, moment: Moment): SessionRow {
     const { silenceMs } = this.#tables.kinds.of(session.kind);
     return { ...session, dueAtMs: moment.timestamp + silenceMs };
   }
 
-  #put(status: SessionStatus, session: Session): SessionOutcome {
+  #put(status: SessionStatus, session: SessionRow): SessionOutcome {
     this.#tables.rows.put(session);
     return outcomeOf(status, session);
   }
 }
 
-function outcomeOf(status: SessionStatus, session: Session): SessionOutcome {
+function outcomeOf(status: SessionStatus, session: SessionRow): SessionOutcome {
   const { epoch, dueAtMs, recordsCount, bytes } = session;
   return { kind: "session", status, session: idOf(session), epoch, dueAtMs, recordsCount, bytes };
 }
 
-function idOf({ number, tag }: Session): string {
+function idOf({ number, tag }: SessionRow): string {
   return sessionIdText(number, tag);
 }

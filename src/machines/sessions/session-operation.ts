@@ -30,7 +30,7 @@ import { type Owner, writeOwner } from "../owner.ts";
 import { encodeKinds } from "./kind-rows.ts";
 import { type KindSettings, checkKinds, isKindName } from "./kinds.ts";
 import { type SessionId, checkedTag, parseSessionId } from "./session-id.ts";
-import { asKindSays, notHandled } from "./store-times.ts";
+import { asKindSays, notHandled } from "./repeat-time.ts";
 
 export type SessionVerb = Extract<Verb, `session.${string}`>;
 

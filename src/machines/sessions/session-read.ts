@@ -12,7 +12,7 @@ import type { SessionIndex } from "./session-index.ts";
 import type { SessionNotes } from "./session-notes.ts";
 import type { SessionRecords } from "./session-records.ts";
 import { noKind, noSession } from "./session-refusals.ts";
-import type { Session, SessionRows } from "./session-row.ts";
+import type { SessionRow, SessionRows } from "./session-row.ts";
 
 export type SessionReadVerb = "session.get" | "session.list" | "session.kinds";
 
@@ -81,7 +81,7 @@ export function kindNumbers(kinds: KindRows, name: string): readonly number[] {
   throw errorOf(noKind(shown(name)));
 }
 
-function infoOf(session: Session, kinds: KindRows, notes: SessionNotes): SessionInfo {
+function infoOf(session: SessionRow, kinds: KindRows, notes: SessionNotes): SessionInfo {
   const lastError = notes.text(session.number, "reason");
   return {
     session: sessionIdText(session.number, session.tag),

@@ -3,7 +3,7 @@ import { limits } from "../../base/limits.ts";
 import { type ErrorOutcome, errorOutcome } from "../outcome.ts";
 import type { Kind } from "./kind-rows.ts";
 import { sessionIdText } from "./session-id.ts";
-import type { Session } from "./session-row.ts";
+import type { SessionRow } from "./session-row.ts";
 
 export function noSession(number: number, tag: string): ErrorOutcome {
   return errorOutcome("NOSESSION", `there is no session ${sessionIdText(number, tag)}`);
@@ -17,7 +17,7 @@ export function kindClosed(name: string): ErrorOutcome {
   return errorOutcome("KINDCLOSED", `kind ${name} is closed: it has no new sessions`);
 }
 
-export function fenced(session: Session, epoch: number): ErrorOutcome {
+export function fenced(session: SessionRow, epoch: number): ErrorOutcome {
   const id = sessionIdText(session.number, session.tag);
   const text =
     session.state === "active"
@@ -26,12 +26,12 @@ export function fenced(session: Session, epoch: number): ErrorOutcome {
   return errorOutcome("FENCED", text);
 }
 
-export function repeatLimit(session: Session): ErrorOutcome {
+export function repeatLimit(session: SessionRow): ErrorOutcome {
   const id = sessionIdText(session.number, session.tag);
   return errorOutcome("REPEATLIMIT", `session ${id} is dead after ${session.repeats} repeats`);
 }
 
-export function notDead(session: Session): ErrorOutcome {
+export function notDead(session: SessionRow): ErrorOutcome {
   const id = sessionIdText(session.number, session.tag);
   return errorOutcome("NOTDEAD", `session ${id} is ${session.state}, not dead`);
 }
@@ -43,7 +43,7 @@ export function tooLong(id: string, bytes: number, kind: Kind): ErrorOutcome {
   );
 }
 
-export function tooManyRecords(session: Session): ErrorOutcome {
+export function tooManyRecords(session: SessionRow): ErrorOutcome {
   const id = sessionIdText(session.number, session.tag);
   return errorOutcome(
     "SESSIONTOOLONG",

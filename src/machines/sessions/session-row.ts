@@ -22,7 +22,7 @@ const tagStart = 42;
 /** In the order of their bytes. */
 const states = ["active", "stored", "dead"] as const satisfies readonly SessionState[];
 
-export interface Session {
+export interface SessionRow {
   readonly number: number;
   /** Number of the operation that gave it to its owner, or that put it off. */
   readonly epoch: number;
@@ -111,7 +111,7 @@ export class SessionRows {
     };
   }
 
-  read(address: number): Session {
+  read(address: number): SessionRow {
     const buffer = this.#buffer(address);
     const body = this.#body(address);
     const tag = body + tagStart;
@@ -131,7 +131,7 @@ export class SessionRows {
   }
 
   /** Puts the row in the place of the one with its number, if any. */
-  put(session: Session): void {
+  put(session: SessionRow): void {
     const tag = Buffer.from(session.tag, "utf8");
     const owned = session.state === "active" && !isDetached(session.owner);
     const bytes = tagStart + tag.length + (owned ? ownerBytes : 0);

@@ -33,7 +33,7 @@ import {
 import { SessionRecords } from "./session-records.ts";
 import { fenced, noKind, noSession, repeatLimit } from "./session-refusals.ts";
 import { SessionRows } from "./session-row.ts";
-import { asKindSays } from "./store-times.ts";
+import { asKindSays } from "./repeat-time.ts";
 
 export class Sessions implements Machine, Holder {
   readonly codes = [

@@ -1,13 +1,12 @@
 /** CLIENT: the connections of this node, and what each says of itself. */
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { type ErrorOutcome, errorOutcome } from "../../machines/outcome.ts";
-import { type Call, integerOf, isWord, quoted, textOf } from "../call.ts";
+import { type Call, integerOf, isWord, quoted, textOf, syntaxError } from "../call.ts";
 import { checkClientName } from "../client-name.ts";
 import type { PlainCommand, Subcommand } from "../command.ts";
-import { syntaxError } from "../syntax-error.ts";
 import { addressText } from "../heartbeat.ts";
 import type { ListedSession, ServerContext } from "../server-context.ts";
-import { type Session, writeError } from "../resp/session.ts";
+import { type CommandSession, writeError } from "../resp/session.ts";
 import { container } from "../subcommands.ts";
 
 /** One line of CLIENT LIST. What is not measured is not there. */
@@ -33,7 +32,7 @@ function sessionLine(session: ListedSession, context: ServerContext): string {
   return `${fields.join(" ")}\n`;
 }
 
-function list(call: Call, session: Session, reply: RespWriter): void {
+function list(call: Call, session: CommandSession, reply: RespWriter): void {
   const { context } = session;
   let listed: readonly ListedSession[] = [...context.sessions.values()];
   if (call.count > 2) {
@@ -95,7 +94,7 @@ function parseKill(call: Call): KillFilter | ErrorOutcome {
   return filter;
 }
 
-function kill(call: Call, session: Session, reply: RespWriter): void {
+function kill(call: Call, session: CommandSession, reply: RespWriter): void {
   const filter = parseKill(call);
   if ("text" in filter) {
     writeError(reply, filter);
@@ -122,7 +121,7 @@ function kill(call: Call, session: Session, reply: RespWriter): void {
   else writeError(reply, errorOutcome("ERR", "No such client"));
 }
 
-function setInfo(call: Call, session: Session, reply: RespWriter): void {
+function setInfo(call: Call, session: CommandSession, reply: RespWriter): void {
   const isName = isWord(call, 2, "LIB-NAME");
   if (!isName && !isWord(call, 2, "LIB-VER")) {
     writeError(reply, errorOutcome("ERR", `Unrecognized option ${quoted(call, 2)}`));

@@ -14,7 +14,7 @@ import type { PlainCommand, Subcommand } from "../command.ts";
 import { unready } from "../heartbeat.ts";
 import { writeResponse } from "../resp/response-writer.ts";
 import type { ServerContext } from "../server-context.ts";
-import { type Session, writeError } from "../resp/session.ts";
+import { type CommandSession, writeError } from "../resp/session.ts";
 import { container } from "../subcommands.ts";
 
 const lastSlot = slotsCount - 1;
@@ -36,12 +36,12 @@ function shardOf({ node }: ServerContext, local: Address): readonly ShardNode[] 
   return shard.toSorted((a, b) => rank(a) - rank(b));
 }
 
-function slots(_call: Call, { context, local }: Session, reply: RespWriter): void {
+function slots(_call: Call, { context, local }: CommandSession, reply: RespWriter): void {
   const up = shardOf(context, local).filter(({ known }) => known.isUp);
   writeResponse([[0, lastSlot, ...up.map(({ host, port, id }) => [host, port, id, {}])]], reply);
 }
 
-function shards(_call: Call, { context, local }: Session, reply: RespWriter): void {
+function shards(_call: Call, { context, local }: CommandSession, reply: RespWriter): void {
   const applied = context.node.partitions.reduce((sum, { position }) => sum + position, 0);
   const members = shardOf(context, local).map(({ id, host, port, known }, at) => ({
     id,
@@ -56,7 +56,7 @@ function shards(_call: Call, { context, local }: Session, reply: RespWriter): vo
 }
 
 /** Peers come through the client port, so there is no other port to name behind the @. */
-function nodes(_call: Call, { context, local }: Session, reply: RespWriter): void {
+function nodes(_call: Call, { context, local }: CommandSession, reply: RespWriter): void {
   const shard = shardOf(context, local);
   const master = must(shard[0]);
   const lines = shard.map(({ id, host, port, known: { isSelf, isUp } }, at) => {
@@ -68,7 +68,7 @@ function nodes(_call: Call, { context, local }: Session, reply: RespWriter): voi
   reply.verbatim("txt", lines.join(""));
 }
 
-function info(_call: Call, { context, local }: Session, reply: RespWriter): void {
+function info(_call: Call, { context, local }: CommandSession, reply: RespWriter): void {
   const shard = shardOf(context, local);
   const { term } = must(shard[0]).known;
   const isDown = unready(context.node)?.code === "NOQUORUM";
@@ -88,7 +88,7 @@ function info(_call: Call, { context, local }: Session, reply: RespWriter): void
 }
 
 /** Slot of a record's key as the node places it (capitals in a UUID count as small letters), or of any other key as Redis does. */
-function keySlot(call: Call, session: Session, reply: RespWriter): void {
+function keySlot(call: Call, session: CommandSession, reply: RespWriter): void {
   const { key } = session.context;
   const isRecord = key.parse(call.buffer, call.start(2), call.end(2)) === undefined;
   reply.integer(isRecord ? key.slot : slotOf(call.buffer, call.start(2), call.end(2)));

@@ -1,10 +1,9 @@
 /** COMMAND: the command table, told to clients. Cluster clients take from it where keys stand, redis-cli its help. */
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { errorOutcome } from "../../machines/outcome.ts";
-import { type Call, CallView, integerOf, isWord, textOf } from "../call.ts";
+import { type Call, CallView, integerOf, isWord, textOf, syntaxError } from "../call.ts";
 import type { Command, PlainCommand, Subcommand } from "../command.ts";
 import { type UsageArgument, readUsage } from "../command-usage.ts";
-import { syntaxError } from "../syntax-error.ts";
 import { globMatches } from "../glob.ts";
 import { writeResponse } from "../resp/response-writer.ts";
 import { writeError } from "../resp/session.ts";

@@ -1,12 +1,10 @@
 /** Commands about the connection itself: what stock clients of Redis send before their first request. */
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { type ErrorOutcome, errorOutcome } from "../../machines/outcome.ts";
-import { type Call, integerOf, isWord, textOf } from "../call.ts";
+import { type Call, integerOf, isWord, textOf, syntaxError } from "../call.ts";
 import { checkClientName } from "../client-name.ts";
-import type { Command } from "../command.ts";
-import { syntaxError } from "../syntax-error.ts";
-import { redisVersion } from "../redis-version.ts";
-import { type Session, writeError } from "../resp/session.ts";
+import { type Command, redisVersion } from "../command.ts";
+import { type CommandSession, writeError } from "../resp/session.ts";
 
 const facts = {
   kind: "plain",
@@ -59,7 +57,7 @@ function parseHello(call: Call): Greeting | ErrorOutcome {
 }
 
 /** Takes effect at once, so that what stands behind it is judged by the new token; the answer, from which on RESP3 may be spoken, has its turn. */
-function hello(call: Call, session: Session): void {
+function hello(call: Call, session: CommandSession): void {
   if (call.count > 1 && ![2, 3, undefined].includes(integerOf(call, 1))) {
     // Redis' clients look for its own word.
     session.answer((reply) => reply.error("NOPROTO", "unsupported protocol version"));
@@ -89,7 +87,7 @@ function hello(call: Call, session: Session): void {
   });
 }
 
-function auth(call: Call, session: Session): void {
+function auth(call: Call, session: CommandSession): void {
   if (call.count > 3) session.refuse(syntaxError);
   else {
     const nameAt = call.count === 3 ? 1 : 0;
@@ -100,7 +98,11 @@ function auth(call: Call, session: Session): void {
 }
 
 /** Whether the token was taken; if it was not, says so, later each time, and in the end closes. */
-function tryToken(call: Call, session: Session, at: { nameAt: number; secretAt: number }): boolean {
+function tryToken(
+  call: Call,
+  session: CommandSession,
+  at: { nameAt: number; secretAt: number },
+): boolean {
   const { admission, context } = session;
   const secret = call.buffer.subarray(call.start(at.secretAt), call.end(at.secretAt));
   const { failure: failed, afterMs } = admission.attempt(
@@ -117,12 +119,12 @@ function tryToken(call: Call, session: Session, at: { nameAt: number; secretAt: 
   return false;
 }
 
-function readLocally(session: Session, isLocal: boolean): void {
+function readLocally(session: CommandSession, isLocal: boolean): void {
   session.readsLocally = isLocal;
   session.answer((reply) => reply.ok());
 }
 
-function writeGreeting(session: Session, reply: RespWriter): void {
+function writeGreeting(session: CommandSession, reply: RespWriter): void {
   reply.map(9);
   reply.bulkText("server");
   reply.bulkText("truba");

@@ -13,12 +13,12 @@ import type { Call } from "../call.ts";
 import type { Command, ControlCommand, PlainCommand } from "../command.ts";
 import { writeDocumentAnswer } from "../resp/document-writer.ts";
 import { historyPage } from "../http/document-history.ts";
-import { type Session, writeError } from "../resp/session.ts";
+import { type CommandSession, writeError } from "../resp/session.ts";
 import { VerbParser, textIn } from "../verb-call.ts";
 import { commandFacts } from "../verb-command.ts";
 import { argumentFacts, usageLine } from "../verb-usage.ts";
 
-type Answer = Parameters<Parameters<Session["answerInTurn"]>[0]>[0];
+type Answer = Parameters<Parameters<CommandSession["answerInTurn"]>[0]>[0];
 
 function documentCommand(verb: DocumentVerb): ControlCommand {
   const facts: VerbFacts = documentVerbs[verb];
@@ -52,7 +52,11 @@ function askedIn(verb: DocumentVerb, parser: VerbParser, call: Call): AnyDocumen
   return { verb, request: plain } as unknown as AnyDocumentRequest;
 }
 
-async function run(asked: AnyDocumentRequest, session: Session, answer: Answer): Promise<void> {
+async function run(
+  asked: AnyDocumentRequest,
+  session: CommandSession,
+  answer: Answer,
+): Promise<void> {
   const { node, clock } = session.context;
   const { documents } = node;
   try {

@@ -2,12 +2,11 @@
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { type Call, textOf } from "../call.ts";
 import { clusterIdText } from "../cluster-id.ts";
-import type { PlainCommand } from "../command.ts";
+import { type PlainCommand, redisVersion } from "../command.ts";
 import { databaseInfo } from "../database-state.ts";
 import { kindStatuses } from "../kind-status.ts";
-import { redisVersion } from "../redis-version.ts";
 import type { ServerContext } from "../server-context.ts";
-import type { Session } from "../resp/session.ts";
+import type { CommandSession } from "../resp/session.ts";
 
 type Line = readonly [name: string, value: string | number];
 
@@ -203,7 +202,7 @@ const sections: ReadonlyMap<string, (context: ServerContext) => readonly Line[]>
 
 const wholeNames: readonly string[] = ["default", "all", "everything"];
 
-function run(call: Call, session: Session, reply: RespWriter): void {
+function run(call: Call, session: CommandSession, reply: RespWriter): void {
   const asked = Array.from({ length: call.count - 1 }, (_, i) => textOf(call, i + 1).toLowerCase());
   const all = asked.length === 0 || asked.some((name) => wholeNames.includes(name));
   const texts: string[] = [];

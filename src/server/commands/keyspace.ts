@@ -11,12 +11,11 @@ import { type Outcome, errorOf } from "../../machines/outcome.ts";
 import { encodeRecordDelete } from "../../machines/records/record-encoding.ts";
 import { recordKey } from "../../machines/records/record-request.ts";
 import type { Partition } from "../../partition/partition.ts";
-import { isWord } from "../call.ts";
+import { isWord, syntaxError } from "../call.ts";
 import type { ControlCommand } from "../command.ts";
 import { globMatches } from "../glob.ts";
 import { writeResponse } from "../resp/response-writer.ts";
 import type { ServerContext } from "../server-context.ts";
-import { syntaxError } from "../syntax-error.ts";
 
 const facts = { kind: "control", group: "records", since: "0.4.0", keys: [0, 0, 0] } as const;
 

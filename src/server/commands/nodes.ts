@@ -5,7 +5,7 @@ import { type Call, integerOf } from "../call.ts";
 import type { Command } from "../command.ts";
 import { heartbeatOf, membersOf } from "../heartbeat.ts";
 import { writeResponse } from "../resp/response-writer.ts";
-import { type Session, writeError } from "../resp/session.ts";
+import { type CommandSession, writeError } from "../resp/session.ts";
 
 const facts = {
   kind: "plain",
@@ -21,7 +21,7 @@ const facts = {
 /** So often WAIT looks whether its client and the awaited nodes are still there. */
 const waitSliceMs = 500;
 
-function wait(call: Call, session: Session): void {
+function wait(call: Call, session: CommandSession): void {
   const replicas = integerOf(call, 1);
   const timeoutMs = integerOf(call, 2);
   if (replicas === undefined || timeoutMs === undefined)
@@ -37,7 +37,7 @@ function wait(call: Call, session: Session): void {
 }
 
 async function holdersCount(
-  { context, gone }: Session,
+  { context, gone }: CommandSession,
   wanted: { count: number; timeoutMs: number },
 ): Promise<number> {
   const { cluster } = context.node;

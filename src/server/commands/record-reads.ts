@@ -6,7 +6,7 @@ import { type Call, integerOf } from "../call.ts";
 import { type CommandFacts, type ReadCommand, keysCount } from "../command.ts";
 import { findRecord } from "../record-read.ts";
 import { writeResponse } from "../resp/response-writer.ts";
-import { type Session, writeError } from "../resp/session.ts";
+import { type CommandSession, writeError } from "../resp/session.ts";
 import { renderOld } from "./record-writes.ts";
 
 type Facts = Pick<CommandFacts, "name" | "help"> & Partial<CommandFacts>;
@@ -42,14 +42,14 @@ function read(facts: Facts, render: ReadCommand["render"]): ReadCommand {
   return command;
 }
 
-function countRead({ context: { counters } }: Session, isHit: boolean): void {
+function countRead({ context: { counters } }: CommandSession, isHit: boolean): void {
   if (isHit) counters.keyHits++;
   else counters.keyMisses++;
 }
 
 function readOne(
   facts: Facts,
-  render: (record: ValueOutcome, session: Session, call: Call) => void,
+  render: (record: ValueOutcome, session: CommandSession, call: Call) => void,
 ): ReadCommand {
   return read(facts, ([record], call, session) => render(must(record), session, call));
 }
@@ -80,7 +80,11 @@ const get: ReadCommand = {
   },
 };
 
-function renderValues(records: readonly ValueOutcome[], _call: Call, { reply }: Session): void {
+function renderValues(
+  records: readonly ValueOutcome[],
+  _call: Call,
+  { reply }: CommandSession,
+): void {
   const bytes = records.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
   if (bytes > limits.answerMaxBytes) {
     const text = `the values are ${bytes} bytes; one answer may have ${limits.answerMaxBytes}`;
@@ -90,7 +94,7 @@ function renderValues(records: readonly ValueOutcome[], _call: Call, { reply }: 
   for (const record of records) renderOld(record, reply);
 }
 
-function renderRange({ value }: ValueOutcome, { reply }: Session, call: Call): void {
+function renderRange({ value }: ValueOutcome, { reply }: CommandSession, call: Call): void {
   const [first, last] = [integerOf(call, 2), integerOf(call, 3)];
   if (first === undefined || last === undefined)
     return writeError(reply, errorOutcome("ERR", "value is not an integer or out of range"));
@@ -99,7 +103,7 @@ function renderRange({ value }: ValueOutcome, { reply }: Session, call: Call): v
   reply.bulk(part, 0, part.length);
 }
 
-function renderRecord({ version, value }: ValueOutcome, { reply, context }: Session): void {
+function renderRecord({ version, value }: ValueOutcome, { reply, context }: CommandSession): void {
   const status = value === undefined ? "missing" : "found";
   const copies = value === undefined ? 0 : context.node.cluster.replicas;
   writeResponse({ status, copies, version, value: value ?? null }, reply);

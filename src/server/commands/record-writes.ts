@@ -10,10 +10,9 @@ import {
   plainSet,
 } from "../../machines/records/record-encoding.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
-import { type Call, isWord } from "../call.ts";
+import { type Call, isWord, syntaxError } from "../call.ts";
 import type { WriteCommand } from "../command.ts";
 import { type ExpiryUnit, expiryMsAt, expiryUnits, persistent } from "../record-operation.ts";
-import { syntaxError } from "../syntax-error.ts";
 
 const facts = {
   kind: "write",

@@ -10,23 +10,22 @@ import {
 import { plainSet } from "../../machines/records/record-encoding.ts";
 import { recordResponse } from "../../machines/records/record-request.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
-import type { Call } from "../call.ts";
+import { type Call, syntaxError } from "../call.ts";
 import { type Command, type ManyCommand, type WriteCommand, isRefused } from "../command.ts";
 import type { Operation } from "../../machines/operation.ts";
 import { writeResponse } from "../resp/response-writer.ts";
-import { type Session, writeError } from "../resp/session.ts";
-import { syntaxError } from "../syntax-error.ts";
+import { type CommandSession, writeError } from "../resp/session.ts";
 import { keyspaceCommands } from "./keyspace.ts";
 import { recordReads } from "./record-reads.ts";
 import { recordWrites, renderOld } from "./record-writes.ts";
 import { scanCommand } from "./scan.ts";
 
-function parseSet(call: Call, session: Session): Operation | ErrorOutcome {
+function parseSet(call: Call, session: CommandSession): Operation | ErrorOutcome {
   const operation = session.context.operation;
   return operation.parseSet(call) ?? operation;
 }
 
-function parseDelete(call: Call, session: Session): Operation | ErrorOutcome {
+function parseDelete(call: Call, session: CommandSession): Operation | ErrorOutcome {
   const operation = session.context.operation;
   return operation.parseDelete(call) ?? operation;
 }
@@ -37,7 +36,7 @@ function isWritten(outcome: RecordOutcome): boolean {
   );
 }
 
-function renderStatus(outcome: Outcome, reply: RespWriter, { context }: Session): void {
+function renderStatus(outcome: Outcome, reply: RespWriter, { context }: CommandSession): void {
   if (outcome.kind !== "record") return;
   reply.map(3);
   reply.bulkText("status");

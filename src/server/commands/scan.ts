@@ -1,9 +1,8 @@
 /** SCAN over all partitions: see record-scan.ts. */
 import { limits } from "../../base/limits.ts";
 import { type ErrorOutcome, errorOutcome } from "../../machines/outcome.ts";
-import { type Call, integerOf, isWord, quoted } from "../call.ts";
+import { type Call, integerOf, isWord, quoted, syntaxError } from "../call.ts";
 import type { PlainCommand } from "../command.ts";
-import { syntaxError } from "../syntax-error.ts";
 import { globMatches } from "../glob.ts";
 import { isCursor, scanRecords } from "../record-scan.ts";
 import type { ServerContext } from "../server-context.ts";

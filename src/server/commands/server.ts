@@ -6,7 +6,7 @@ import type { Call } from "../call.ts";
 import type { Command, PlainCommand, Subcommand } from "../command.ts";
 import { findRecord } from "../record-read.ts";
 import type { ServerContext } from "../server-context.ts";
-import { type Session, writeError } from "../resp/session.ts";
+import { type CommandSession, writeError } from "../resp/session.ts";
 import { container } from "../subcommands.ts";
 import { errorText } from "../../base/errors.ts";
 
@@ -35,7 +35,7 @@ async function saveAll(context: ServerContext): Promise<boolean> {
 }
 
 /** SAVE is answered when the checkpoint is durable; the connection waits, the node does not. */
-function save(_call: Call, session: Session): void {
+function save(_call: Call, session: CommandSession): void {
   if (session.transactions.isOpen) {
     session.refuse(errorOutcome("ERR", "SAVE is not allowed inside MULTI"));
     return;

@@ -7,7 +7,7 @@ import { verbs } from "../../protocol/verbs.ts";
 import { errorOutcome, outcomeOf } from "../../machines/outcome.ts";
 import type { Call } from "../call.ts";
 import type { Command, CommandFacts, ControlCommand } from "../command.ts";
-import { type Session, writeError } from "../resp/session.ts";
+import { type CommandSession, writeError } from "../resp/session.ts";
 import type { PushSink } from "../resp/subscriptions.ts";
 import { type ParsedRequest, VerbParser, numberIn, textIn } from "../verb-call.ts";
 import { argumentFacts, usageLine } from "../verb-usage.ts";
@@ -38,14 +38,19 @@ interface SubscribeParts {
   readonly help: string;
   readonly keys: CommandFacts["keys"];
   readonly pushes: "truba.tasks" | "truba.sessions" | "truba.events";
-  begin(parsed: ParsedRequest, credit: number, session: Session, sink: PushSink): TakeSubscription;
+  begin(
+    parsed: ParsedRequest,
+    credit: number,
+    session: CommandSession,
+    sink: PushSink,
+  ): TakeSubscription;
 }
 
 /** Opens in its turn; so nothing is pushed before its id is answered. */
 function subscribe(parts: SubscribeParts): Command {
   const { name, fields, help, keys, pushes } = parts;
   const parser = new VerbParser(name, fields);
-  const open = (call: Call, session: Session): number => {
+  const open = (call: Call, session: CommandSession): number => {
     if (!session.reply.resp3)
       throw new TrubaError(
         "NOTSUPPORTED",

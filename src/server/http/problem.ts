@@ -1,7 +1,7 @@
 /** Errors as HTTP has them: RFC 9457, application/problem+json, with the codes and statuses of the error table. */
 import { type ErrorCode, TrubaError, errorTable } from "../../base/errors.ts";
 import type { Rejection } from "../../documents/vocabulary.ts";
-import type { Json } from "../../patch/json.ts";
+import type { Json } from "../../base/json.ts";
 
 export const problemMediaType = "application/problem+json";
 

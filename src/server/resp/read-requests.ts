@@ -9,16 +9,16 @@ import { type PlainCommand, type ReadCommand, keysCount } from "../command.ts";
 import type { ConnectionFlow } from "../connection-flow.ts";
 import { findRecord } from "../record-read.ts";
 import type { ReadScope, RequestOrder } from "../request-order.ts";
-import { type Session, writeError } from "./session.ts";
+import { type CommandSession, writeError } from "./session.ts";
 
 type Read = PlainCommand | ReadCommand;
 
 export class ReadRequests {
-  readonly #session: Session;
+  readonly #session: CommandSession;
   readonly #flow: ConnectionFlow;
   readonly #order: RequestOrder;
 
-  constructor(session: Session, flow: ConnectionFlow, order: RequestOrder) {
+  constructor(session: CommandSession, flow: ConnectionFlow, order: RequestOrder) {
     this.#session = session;
     this.#flow = flow;
     this.#order = order;

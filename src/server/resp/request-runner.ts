@@ -22,19 +22,19 @@ import type { Render, ReplyQueue } from "../reply-queue.ts";
 import { checkRequestId } from "../request-id.ts";
 import { RequestOrder } from "../request-order.ts";
 import type { ServerContext } from "../server-context.ts";
-import { type Session, writeError } from "./session.ts";
+import { type CommandSession, writeError } from "./session.ts";
 import { Transactions } from "./transactions.ts";
 import { unknownCommand } from "./unknown-command.ts";
 
 interface RequestRunnerParts {
-  readonly session: Session;
+  readonly session: CommandSession;
   readonly commands: CommandIndex;
   readonly flow: ConnectionFlow;
 }
 
 export class RequestRunner {
   readonly transactions: Transactions;
-  readonly #session: Session;
+  readonly #session: CommandSession;
   readonly #context: ServerContext;
   readonly #commands: CommandIndex;
   readonly #queue: ReplyQueue;

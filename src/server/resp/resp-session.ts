@@ -15,11 +15,11 @@ import { ConnectionFlow } from "../connection-flow.ts";
 import { CountedWriter } from "./counted-writer.ts";
 import { RequestRunner } from "./request-runner.ts";
 import type { ServerContext } from "../server-context.ts";
-import { type Session, writeError } from "./session.ts";
+import { type CommandSession, writeError } from "./session.ts";
 import { Subscriptions } from "./subscriptions.ts";
 import type { Transactions } from "./transactions.ts";
 
-export class RespSession implements Session {
+export class RespSession implements CommandSession {
   readonly protocol = "resp";
   readonly id: number;
   readonly context: ServerContext;

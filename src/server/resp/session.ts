@@ -18,7 +18,7 @@ export interface TransactionControl {
   discard(): void;
 }
 
-export interface Session extends ListedSession {
+export interface CommandSession extends ListedSession {
   readonly context: ServerContext;
   /** Where commands that run in turn write their answer. */
   readonly reply: RespWriter;

@@ -17,7 +17,7 @@ import { partitionOfSlot, slotOf } from "../../placement/slots.ts";
 import { tagOfKey, tagOfRecordKey } from "../../placement/tags.ts";
 import { type Call, CopiedCall, textOf } from "../call.ts";
 import { type Command, type WriteContext, isRefused, keysCount } from "../command.ts";
-import { type Session, writeError } from "./session.ts";
+import { type CommandSession, writeError } from "./session.ts";
 
 export type Queueable = Exclude<Command, { kind: "control" | "log" }>;
 
@@ -47,14 +47,14 @@ export class Transaction implements OperationGroup {
   makesRoom = true;
   /** The first refusal while queueing: EXEC will not run. */
   failure: ErrorOutcome | undefined;
-  readonly #session: Session;
+  readonly #session: CommandSession;
   readonly #watches: readonly Watch[];
   readonly #queued: Queued[] = [];
   #slot: number | undefined;
   /** A tag of one of its keys, for operations that name no key. */
   #tag: string | undefined;
 
-  constructor(session: Session, watches: readonly Watch[] = []) {
+  constructor(session: CommandSession, watches: readonly Watch[] = []) {
     this.#session = session;
     this.#watches = watches;
     this.count = watches.length;

@@ -15,14 +15,14 @@ import type { Command, ManyCommand } from "../command.ts";
 import type { ConnectionFlow } from "../connection-flow.ts";
 import { checkRequestId } from "../request-id.ts";
 import type { RequestOrder } from "../request-order.ts";
-import type { Session, TransactionControl } from "./session.ts";
+import type { CommandSession, TransactionControl } from "./session.ts";
 import { type Queueable, Transaction, type Watch } from "./transaction.ts";
 
 /** Memory of one watch, about. */
 const watchBytes = 1_024;
 
 export class Transactions implements TransactionControl {
-  readonly #session: Session;
+  readonly #session: CommandSession;
   readonly #flow: ConnectionFlow;
   readonly #order: RequestOrder;
   /** By key, a character for each byte. */
@@ -31,7 +31,7 @@ export class Transactions implements TransactionControl {
   #watchFailure: ErrorOutcome | undefined;
   #open: Transaction | undefined;
 
-  constructor(session: Session, flow: ConnectionFlow, order: RequestOrder) {
+  constructor(session: CommandSession, flow: ConnectionFlow, order: RequestOrder) {
     this.#session = session;
     this.#flow = flow;
     this.#order = order;

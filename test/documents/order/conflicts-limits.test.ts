@@ -6,7 +6,7 @@ import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { findConflicts } from "../../../src/documents/order/conflicts.ts";
 import type { PlacedTransaction } from "../../../src/documents/vocabulary.ts";
-import type { Json } from "../../../src/patch/json.ts";
+import type { Json } from "../../../src/base/json.ts";
 import { brief, conflicts, placed, type Step } from "./conflicts-world.ts";
 
 suite("conflicts: limits (P8)", () => {

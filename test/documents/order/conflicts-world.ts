@@ -7,7 +7,7 @@ import type {
   PlacedTransaction,
   VectorClock,
 } from "../../../src/documents/vocabulary.ts";
-import type { Json } from "../../../src/patch/json.ts";
+import type { Json } from "../../../src/base/json.ts";
 import { decodePatch } from "../../../src/patch/patch.ts";
 import { Tree } from "../../../src/patch/tree.ts";
 

@@ -12,7 +12,7 @@ import {
   visibleOperations,
 } from "../../../src/documents/order/payload.ts";
 import { compareStamps, stampBefore } from "../../../src/documents/order/stamp.ts";
-import type { Json } from "../../../src/patch/json.ts";
+import type { Json } from "../../../src/base/json.ts";
 
 suite("the hybrid clock (Kulkarni et al. 2014, figure 5)", () => {
   test("is the wall clock while that goes forward, and counts where it does not", async () => {

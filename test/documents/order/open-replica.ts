@@ -6,7 +6,7 @@ import { HybridClock } from "../../../src/documents/order/hybrid-clock.ts";
 import { Replica } from "../../../src/documents/order/replica.ts";
 import type { ReplicaBase } from "../../../src/documents/order/replica-base.ts";
 import type { StoredTransaction } from "../../../src/documents/transaction.ts";
-import type { Json } from "../../../src/patch/json.ts";
+import type { Json } from "../../../src/base/json.ts";
 
 interface Settings {
   readonly wallMs?: number;

@@ -2,7 +2,7 @@
 import { chance, randomBelow } from "../../../src/base/random.ts";
 import type { Random } from "../../../src/base/random.ts";
 import { pointerText } from "../../../src/patch/pointer.ts";
-import type { Json } from "../../../src/patch/json.ts";
+import type { Json } from "../../../src/base/json.ts";
 
 const names = ["a", "b", "c", "d", "list", "0", "1", "__proto__", "constructor", "a/b", "m~n", ""];
 

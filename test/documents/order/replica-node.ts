@@ -9,7 +9,7 @@ import type { ReplicaBase } from "../../../src/documents/order/replica-base.ts";
 import type { StoredTransaction } from "../../../src/documents/transaction.ts";
 import type { Source } from "../../../src/documents/vocabulary.ts";
 import { canonicalText } from "../../../src/patch/canonical.ts";
-import type { Json } from "../../../src/patch/json.ts";
+import type { Json } from "../../../src/base/json.ts";
 import { decodePatch } from "../../../src/patch/patch.ts";
 import { Tree } from "../../../src/patch/tree.ts";
 import { Undo } from "../../../src/patch/undo.ts";

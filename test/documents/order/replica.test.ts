@@ -5,7 +5,7 @@ import { limits } from "../../../src/base/limits.ts";
 import type { WireTransaction } from "../../../src/documents/exchange.ts";
 import { payloadText } from "../../../src/documents/order/payload.ts";
 import type { ReplicaBase } from "../../../src/documents/order/replica-base.ts";
-import type { Json } from "../../../src/patch/json.ts";
+import type { Json } from "../../../src/base/json.ts";
 import { add, issue, open, plain, replace } from "./open-replica.ts";
 import { orderText, sameEverywhere } from "./replica-invariants.ts";
 

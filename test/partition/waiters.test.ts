@@ -9,7 +9,7 @@ import { queueOperation } from "../../src/machines/queues/queue-operation.ts";
 import { TermLog } from "./term-log.ts";
 import { PartitionWorld } from "./partition-world.ts";
 
-suite("takers of a node with a full disk (P8)", () => {
+suite("waiters of a node with a full disk (P8)", () => {
   test("a session that falls due rings once, not again and again, and comes when there is space", async () => {
     const world = await RequestsWorld.open();
     const session = await world.call("session.new", { kind: "job", detached: true }, detached);
@@ -44,7 +44,7 @@ suite("a partition without a leader", () => {
     assert.equal(world.partition.admit()?.code, "NOQUORUM");
     let asked = 0;
     const queue = "default";
-    world.partition.takers.enter(
+    world.partition.waiters.enter(
       { queue },
       {
         wanted: () => 1 - asked,

@@ -35,7 +35,7 @@ interface Batch {
 
 const acknowledge: Manner = { verb: "queue.ack" };
 
-export class TaskDesk {
+export class LeaseKeeper {
   readonly queue: string;
   readonly ends: TaskEnds;
   readonly #caller: Caller;

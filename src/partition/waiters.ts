@@ -2,9 +2,9 @@
  * Who waits for work of a partition: pops and takes that found nothing, and subscriptions. They wait here, in the memory of the node where their client is, and cost the log nothing;
  * when there is something for them, their pops are proposed, and those of one turn are one entry with one sync, however many wait (docs/ARCHITECTURE.md#whoever-waits-costs-the-log-nothing).
  *
- * Takers of one source stand in a line, first come first served. No more is asked for than there is: what was proposed and not applied yet counts as gone.
+ * Waiters of one source stand in a line, first come first served. No more is asked for than there is: what was proposed and not applied yet counts as gone.
  *
- * {@link Takers.enter} is the one way in, for pops, takes and subscriptions alike. Every copy asks for those who stand at it: whoever is slower gets nothing and goes on waiting.
+ * {@link Waiters.enter} is the one way in, for pops, takes and subscriptions alike. Every copy asks for those who stand at it: whoever is slower gets nothing and goes on waiting.
  */
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
@@ -17,7 +17,7 @@ import { LogAlarm } from "./log-alarm.ts";
 import type { Proposing } from "./proposing.ts";
 import { Watchers } from "./watchers.ts";
 
-export interface Taker {
+export interface Waiter {
   /** How many it would take now; 0 = none, it stays in the line. */
   wanted(): number;
   /** The pop or take of so many. */
@@ -30,33 +30,33 @@ export interface Taker {
   refused(outcome: ErrorOutcome): void;
 }
 
-/** What takers wait for. */
+/** What waiters wait for. */
 export type Source = { readonly queue: string } | { readonly kinds: readonly string[] };
 
-interface Line {
+interface WaitQueue {
   readonly source: Source;
   /** In the order of their turns. */
-  readonly takers: Set<Taker>;
+  readonly waiters: Set<Waiter>;
   /** Asked for and not settled. */
   claimed: number;
 }
 
 interface Asked {
-  readonly line: Line;
-  readonly taker: Taker;
+  readonly line: WaitQueue;
+  readonly waiter: Waiter;
   readonly count: number;
 }
 
-export class Takers implements OutcomeSink {
-  /** Reads that wait. Like takers, they outlast a state that is replaced. */
+export class Waiters implements OutcomeSink {
+  /** Reads that wait. Like waiters, they outlast a state that is replaced. */
   readonly watchers = new Watchers();
   #stack: MachineStack;
   #partition: Proposing;
   /** Rings when sessions are due that somebody waits for. */
   readonly #due: LogAlarm;
-  readonly #lines = new Map<string, Line>();
+  readonly #lines = new Map<string, WaitQueue>();
   /** Lines of queues in which something may have changed. */
-  readonly #noted = new Set<Line>();
+  readonly #noted = new Set<WaitQueue>();
   readonly #asked = new Map<number, Asked>();
   #nextTag = 1;
   #count = 0;
@@ -89,29 +89,29 @@ export class Takers implements OutcomeSink {
     return this.#lines.size > 0 || this.watchers.isStale;
   }
 
-  /** Takers that wait. */
+  /** Waiters that wait. */
   get count(): number {
     return this.#count;
   }
 
   /**
-   * A taker stands at the end of the line of `source`, and is asked for in its name until it leaves: at once if there is something for it. Throws TrubaError
+   * A waiter stands at the end of the line of `source`, and is asked for in its name until it leaves: at once if there is something for it. Throws TrubaError
    * NOTLEADER or STOPPED if nothing is taken here.
    */
-  enter(source: Source, taker: Taker): void {
+  enter(source: Source, waiter: Waiter): void {
     this.#partition.mustTake();
     const key = keyOf(source);
     let line = this.#lines.get(key);
     if (line === undefined) {
-      line = { source, takers: new Set(), claimed: 0 };
+      line = { source, waiters: new Set(), claimed: 0 };
       this.#lines.set(key, line);
     }
-    if (!line.takers.has(taker)) this.#count++;
-    line.takers.add(taker);
+    if (!line.waiters.has(waiter)) this.#count++;
+    line.waiters.add(waiter);
     this.ask(source);
   }
 
-  /** Asks now for the takers of this source, before another partition does. */
+  /** Asks now for the waiters of this source, before another partition does. */
   ask(source: Source): void {
     const line = this.#lines.get(keyOf(source));
     if (line !== undefined) this.#serve(line, this.#partition.time.now());
@@ -125,15 +125,15 @@ export class Takers implements OutcomeSink {
   }
 
   /** It waits no more. What was asked on its behalf is still settled. */
-  leave(source: Source, taker: Taker): void {
+  leave(source: Source, waiter: Waiter): void {
     const key = keyOf(source);
     const line = this.#lines.get(key);
     if (line === undefined) return;
-    this.#remove(line, taker);
+    this.#remove(line, waiter);
     this.#maybeForget(key, line);
   }
 
-  /** A taker of this source wants more than it did. */
+  /** A waiter of this source wants more than it did. */
   note(source: Source): void {
     const line = this.#lines.get(keyOf(source));
     if (line !== undefined) this.#noted.add(line);
@@ -171,10 +171,10 @@ export class Takers implements OutcomeSink {
   }
 
   settle(tag: number, outcome: Outcome): void {
-    const { line, taker, count } = must(this.#asked.get(tag));
+    const { line, waiter, count } = must(this.#asked.get(tag));
     this.#asked.delete(tag);
     line.claimed -= count;
-    if (!taker.settled(count, outcome)) this.#remove(line, taker);
+    if (!waiter.settled(count, outcome)) this.#remove(line, waiter);
     const key = keyOf(line.source);
     if (this.#lines.get(key) === line) {
       this.#noted.add(line);
@@ -183,30 +183,30 @@ export class Takers implements OutcomeSink {
   }
 
   /** Its queue was deleted. `default` would make itself. */
-  #isGone({ source }: Line): boolean {
+  #isGone({ source }: WaitQueue): boolean {
     return "queue" in source && source.queue !== "default" && !this.#stack.queues.has(source.queue);
   }
 
-  #refuse(line: Line): void {
+  #refuse(line: WaitQueue): void {
     const { source } = line;
     const name = "queue" in source ? source.queue : "";
     this.#lines.delete(keyOf(source));
     this.#refuseLine(line, errorOutcome("NOQUEUE", `queue ${JSON.stringify(name)} was deleted`));
   }
 
-  #refuseLine(line: Line, outcome: ErrorOutcome): void {
-    const takers = [...line.takers];
-    this.#count -= takers.length;
-    line.takers.clear();
-    for (const taker of takers) taker.refused(outcome);
+  #refuseLine(line: WaitQueue, outcome: ErrorOutcome): void {
+    const waiters = [...line.waiters];
+    this.#count -= waiters.length;
+    line.waiters.clear();
+    for (const waiter of waiters) waiter.refused(outcome);
   }
 
-  #remove(line: Line, taker: Taker): void {
-    if (line.takers.delete(taker)) this.#count--;
+  #remove(line: WaitQueue, waiter: Waiter): void {
+    if (line.waiters.delete(waiter)) this.#count--;
   }
 
-  #maybeForget(key: string, line: Line): void {
-    if (line.takers.size > 0 || line.claimed > 0) return;
+  #maybeForget(key: string, line: WaitQueue): void {
+    if (line.waiters.size > 0 || line.claimed > 0) return;
     this.#lines.delete(key);
     this.#noted.delete(line);
   }
@@ -216,43 +216,43 @@ export class Takers implements OutcomeSink {
     this.#due.set(this.#partition.mayPropose ? this.#nextDue() : Infinity);
   }
 
-  /** Log time at which there will be something for a taker of sessions, as far as is known now; Infinity = not by time alone. */
+  /** Log time at which there will be something for a waiter of sessions, as far as is known now; Infinity = not by time alone. */
   #nextDue(): number {
     let next = Infinity;
     for (const line of this.#lines.values()) {
       if (!("kinds" in line.source) || line.claimed > 0) continue;
-      if (![...line.takers].some((taker) => taker.wanted() > 0)) continue;
+      if (![...line.waiters].some((waiter) => waiter.wanted() > 0)) continue;
       next = Math.min(next, this.#stack.sessions.nextStored(line.source.kinds));
     }
     return next;
   }
 
-  #serve(line: Line, nowMs: number): void {
+  #serve(line: WaitQueue, nowMs: number): void {
     const partition = this.#partition;
     if (!partition.mayPropose) return;
     let available = this.#available(line, nowMs);
-    for (let turns = line.takers.size; turns > 0 && available > 0; turns--) {
+    for (let turns = line.waiters.size; turns > 0 && available > 0; turns--) {
       // To the end of the line, whatever becomes of its turn.
-      const taker = must(line.takers.values().next().value);
-      line.takers.delete(taker);
-      line.takers.add(taker);
-      const count = Math.min(taker.wanted(), available, limits.takeMaxCount);
+      const waiter = must(line.waiters.values().next().value);
+      line.waiters.delete(waiter);
+      line.waiters.add(waiter);
+      const count = Math.min(waiter.wanted(), available, limits.takeMaxCount);
       if (count <= 0) continue;
       available -= count;
       line.claimed += count;
       const tag = this.#nextTag++;
-      this.#asked.set(tag, { line, taker, count });
-      taker.asked(count);
-      const operation = taker.operation(count);
+      this.#asked.set(tag, { line, waiter, count });
+      waiter.asked(count);
+      const operation = waiter.operation(count);
       partition.open().write(operation, undefined);
       partition.enqueue(this, tag);
     }
   }
 
-  #available(line: Line, nowMs: number): number {
+  #available(line: WaitQueue, nowMs: number): number {
     const { source } = line;
     if ("queue" in source) return this.#stack.queues.readyCount(source.queue) - line.claimed;
-    // How many sessions are due is not counted: one take at a time, as large as its taker wants.
+    // How many sessions are due is not counted: one take at a time, as large as its waiter wants.
     if (line.claimed > 0) return 0;
     return this.#stack.sessions.nextStored(source.kinds) <= nowMs ? 1_024 : 0;
   }

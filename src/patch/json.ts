@@ -1,2 +1,0 @@
-/** JSON values, as the patch engine holds them. */
-export type { Json, JsonArray, JsonObject } from "../base/json.ts";
