@@ -117,7 +117,7 @@ export const elsewhere: Readonly<Record<"mpy6a" | "TaskFlux" | "Warehouse", read
       {
         what: "acceptance: quorum loss → bounded error; defect 10",
         file: "node/replicated.test.ts",
-        title: "what it had in hand when it was cut off waits, and is done once",
+        title: "what it had in hand when it was cut off is answered as undecided, and is done once",
       },
       {
         what: "2: one removal, logged once",
@@ -199,7 +199,7 @@ export const elsewhere: Readonly<Record<"mpy6a" | "TaskFlux" | "Warehouse", read
       {
         what: "§4.2 transcript with three processes and two kills",
         file: "processes/repl.test.ts",
-        title: "Warehouse's transcript with three nodes, of which two die at the prompt",
+        title: "Warehouse's transcript to the byte on three nodes, of which two die",
       },
       {
         what: "kill during SET at the prompt: one Created",
