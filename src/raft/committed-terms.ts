@@ -1,4 +1,6 @@
-/** The terms of all entries that were ever seen to be committed, for the invariants: what no copy may contradict any more. */
+/**
+ * The terms of all entries ever seen committed, for the invariants: no copy may contradict them.
+ */
 import { assert, must } from "../base/assert.ts";
 import type { Index, Term } from "./vocabulary.ts";
 
@@ -53,7 +55,10 @@ export class CommittedTerms {
     return term === unseen ? undefined : term;
   }
 
-  /** The first index above `from` and up to `to`, which is committed, where the log has another term or nothing; `undefined` if there is none. */
+  /**
+   * The first committed index in (`from`, `to`] where the log has another term or no entry;
+   * `undefined` if there is none.
+   */
   differs(log: TermsOfLog, from: Index, to: Index): Index | undefined {
     assert(to <= this.last, "only what is committed can be compared");
     if (to <= from) return undefined;
@@ -63,7 +68,7 @@ export class CommittedTerms {
       const start = Math.max(first, from + 1);
       const end = Math.min((this.#runs[at + 1]?.first ?? to + 1) - 1, to);
       if (term === unseen) continue;
-      // Terms never decrease along a log: when both ends are right, so is what lies between.
+      // Terms never decrease along a log: if both ends match, so do the entries between.
       if (log.termAt(start) !== term) return start;
       if (log.termAt(end) !== term) return end;
     }

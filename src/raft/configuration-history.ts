@@ -1,4 +1,7 @@
-/** All configurations that a group has had, for the invariants: the same after the same entry everywhere, and each one step from the one before (thesis chapter 4). */
+/**
+ * All configurations of a group, for the invariants. Every copy has the same configuration after
+ * the same entry, and each is one step from the previous one (thesis chapter 4).
+ */
 import type { Configuration, Index, ReplicaId } from "./vocabulary.ts";
 
 interface Noted {
@@ -16,7 +19,10 @@ export class ConfigurationHistory {
     this.#violated = violated;
   }
 
-  /** A copy has this configuration. Unless `complete`, others may have been between it and the last one. Throws what the constructor was given. */
+  /**
+   * Records a copy's configuration. Unless `complete`, configurations since the last one may have
+   * been missed. Throws the error made by the constructor's `violated`.
+   */
   note(
     copy: {
       readonly id: ReplicaId;
@@ -46,7 +52,7 @@ export class ConfigurationHistory {
   }
 }
 
-/** Whether a majority of the voters, and of those that go if there are such, answers yes. Without voters nobody does. */
+/** Whether a majority of the voters, and of any outgoing voters, holds. False without voters. */
 export function majorityHolds(
   { voters, outgoing }: Configuration,
   holds: (member: ReplicaId) => boolean,
@@ -56,7 +62,7 @@ export function majorityHolds(
   return isMajority(voters) && (outgoing.length === 0 || isMajority(outgoing));
 }
 
-/** Whether any majority of one shares a member with any majority of the other, by the ways that the thesis knows. */
+/** Whether the change is one of the thesis's steps, in which old and new majorities overlap. */
 function isOneStep(before: Configuration, after: Configuration): boolean {
   const wasJoint = before.outgoing.length > 0;
   const isJoint = after.outgoing.length > 0;

@@ -1,8 +1,8 @@
-/** One copy of a group as others may look at it, and where the terms of its log begin; for the invariants. */
+/** A read-only view of one copy, and where the terms of its log begin; for the invariants. */
 import { must } from "../base/assert.ts";
 import type { Configuration, Index, ReplicaId, Role, Term } from "./vocabulary.ts";
 
-/** One copy as it is now; what `Raft` shows of itself is one. */
+/** The current state of one copy; `Raft` fits this interface. */
 export interface CopyView {
   readonly id: ReplicaId;
   readonly term: Term;
@@ -24,7 +24,7 @@ export function termOf(view: CopyView, index: Index): Term {
   return must(view.termAt(index), `copy ${view.id} does not know the term of its entry ${index}`);
 }
 
-/** The first index known to the copy, its base included, from which on all entries up to `end` have the term. */
+/** The first index of the term's entries that end at `end`; at least the copy's base. */
 export function firstOfTerm(view: CopyView, end: Index, term: Term): Index {
   let low = view.baseIndex;
   let high = end;

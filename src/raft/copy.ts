@@ -1,6 +1,7 @@
 /**
- * One copy's state as the parts of the core share it, and the changes of role. The parts are functions over it: election.ts, replication.ts, following.ts,
- * reading.ts, membership.ts. Nothing outside src/raft/ sees it: raft.ts is the door.
+ * One copy's state, and its changes of role. The parts of the core are functions over it:
+ * election.ts, replication.ts, following.ts, reading.ts, membership.ts. Code outside src/raft/
+ * reaches it only through raft.ts.
  */
 import { assert } from "../base/assert.ts";
 import { randomBelow } from "../base/random.ts";
@@ -31,10 +32,10 @@ const noEntries: readonly Entry[] = [];
 const noMessages: readonly Message[] = [];
 const noReads: readonly ReadState[] = [];
 const noFetches: readonly Fetch[] = [];
-/** Into so many parts the election timeout is divided among the priorities. */
+/** The election timeout is divided into this many steps, one per priority. */
 const prioritySteps = 5;
 
-/** What differs from an empty message. */
+/** The fields that differ from an empty message. */
 export type MessageFields = Partial<Omit<Message, "type" | "to">>;
 
 export class Copy {
@@ -121,7 +122,7 @@ export class Copy {
     return this.log.termAt(this.log.committed) === this.term;
   }
 
-  // Most are empty most of the time: then nothing is made.
+  // These lists are usually empty; then nothing is allocated.
 
   takeMessages(): readonly Message[] {
     if (this.messages.length === 0) return noMessages;
@@ -155,7 +156,7 @@ export class Copy {
     this.messages.push(this.#message(type, to, fields));
   }
 
-  /** Answers that promise something go out only when what they promise is on disk (thesis 3.8). */
+  /** Sends an answer only once the state that it promises is on disk (thesis 3.8). */
   sendDurable(type: MessageType, to: ReplicaId, fields: MessageFields): void {
     this.afterAppend.push(this.#message(type, to, fields));
   }
@@ -204,7 +205,10 @@ export function becomePreCandidate(copy: Copy): void {
   copy.role = roles.preCandidate;
 }
 
-/** Whoever wins begins its term with an empty entry (thesis 6.4): only by committing one of its own it learns what is committed. */
+/**
+ * A new leader begins its term with an empty entry: it learns the commit index only by committing
+ * an entry of its own (thesis 6.4).
+ */
 export function becomeLeader(copy: Copy): void {
   assert(copy.role === roles.candidate, "only a candidate becomes leader");
   copy.electionFailed = false;
@@ -248,8 +252,8 @@ function reset(copy: Copy, term: Term): void {
 }
 
 /**
- * Between one and two election timeouts, at random, so that votes are not split (thesis 3.4). Who stands earlier in the group's order waits less, unless an
- * election has just failed.
+ * Picks between one and two election timeouts at random, to avoid split votes (thesis 3.4). A copy
+ * earlier in the group's order waits less, unless an election has just failed.
  */
 function chooseElectionTimeout(copy: Copy): void {
   const { electionTicks, random, priority } = copy.options;
@@ -262,7 +266,7 @@ function chooseElectionTimeout(copy: Copy): void {
   copy.electionTimeout = electionTicks + place * step + randomBelow(random, step);
 }
 
-/** All members hold the log up to here: one that lags needs a checkpoint if more is trimmed. */
+/** All members hold the log up to here; trimming more forces a checkpoint on a lagging member. */
 export function trimLimitOf(copy: Copy): Index {
   if (copy.members.ids.length <= 1) return unlimited;
   if (copy.role !== roles.leader) return copy.toldTrimLimit;

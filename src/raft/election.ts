@@ -1,4 +1,4 @@
-/** Elections (thesis 3.4, 9.6), the vote (3.6.1), and leadership transfer at the side of who takes over (3.10). */
+/** Elections (thesis 3.4, 9.6), voting (3.6.1), and the target's side of a transfer (3.10). */
 import {
   type Copy,
   becomeCandidate,
@@ -24,7 +24,7 @@ const emptyEntry = { kind: entryKinds.normal, data: Buffer.alloc(0) } as const;
 /** Campaigns, if it may. */
 export function campaign(copy: Copy, kind: CampaignKind): void {
   if (copy.role === roles.leader || !copy.isPromotable) return;
-  // A configuration that is committed may already be the one the others go by.
+  // The others may already use a committed configuration that is not applied here.
   if (copy.log.hasUnappliedConfiguration) return;
   start(copy, kind);
 }
@@ -53,7 +53,10 @@ function start(copy: Copy, kind: CampaignKind): void {
   }
 }
 
-/** A vote is asked for: of this term, or a pre-vote of any; one of an earlier term is told ours, or it might wait for ever (thesis 9.6). */
+/**
+ * Answers a vote request of this term, or a pre-vote request of any term. A candidate of an earlier
+ * term is told ours, or it might wait for ever (thesis 9.6).
+ */
 export function answerVote(copy: Copy, message: Message): void {
   const pre = message.type === messageTypes.preVote;
   const later = pre && message.term > copy.term;
@@ -61,12 +64,12 @@ export function answerVote(copy: Copy, message: Message): void {
     message.term >= copy.term &&
     (copy.vote === message.from || (copy.vote === nobody && copy.leader === nobody) || later);
   const type = pre ? messageTypes.preVoteResponse : messageTypes.voteResponse;
-  // A learner votes too: the candidate may know already that it is a voter, and may not win without it.
+  // A learner votes too: the candidate may already know of its promotion, and need its vote.
   if (!mayVote || !copy.log.isUpToDate(message.index, message.logTerm)) {
     copy.sendDurable(type, message.from, { reject: true, ...knownCommitted(copy) });
     return;
   }
-  // The term asked for: an answer to a pre-vote with our own would be dropped.
+  // Echo the requested term: a pre-vote response with our own term would be dropped.
   copy.sendDurable(type, message.from, { term: message.term });
   if (pre) return;
   copy.electionElapsed = 0;
@@ -82,16 +85,19 @@ function knownCommitted({ log, options }: Copy): {
 }
 
 /**
- * Who asks for a vote, and who refuses one, says what it knows to be committed. The other may not know it, or may have forgotten, and with it the configuration that is
- * in force. Of two copies the one with the longer log may not know that it has become a voter, and the other not win without it; or one may not know that it has become the
- * only voter, and ask in vain for the vote of a learner with a longer log.
+ * Vote requests and refusals carry the sender's commit index. The receiver may have missed or
+ * forgotten it, and with it the current configuration. Two elections would stall otherwise:
+ * - Of two copies, the one with the longer log does not know that it became a voter, and the other
+ *   cannot win without it.
+ * - A copy does not know that it became the only voter, and asks in vain for the vote of a learner
+ *   with a longer log.
  */
 export function learnCommitted(copy: Copy, { commit, commitTerm }: Message): void {
   // A leader finds out by counting.
   if (copy.role !== roles.leader && copy.log.matches(commit, commitTerm)) copy.log.commitTo(commit);
 }
 
-/** A candidate hears how one voted. */
+/** A candidate receives a vote or a refusal. */
 export function countVote(copy: Copy, message: Message): void {
   const expected =
     copy.role === roles.preCandidate ? messageTypes.preVoteResponse : messageTypes.voteResponse;
@@ -101,7 +107,8 @@ export function countVote(copy: Copy, message: Message): void {
   if (result === "won") {
     if (copy.role === roles.preCandidate) start(copy, "vote");
     else if (copy.votes.has(copy.id)) lead(copy);
-    // Else the others are enough for a majority, but the own term is not on disk yet: after a crash it could win the same term again and put other entries into it.
+    // Else the others form a majority, but this copy's term is not on disk yet. After a crash it
+    // could win the same term again and write different entries in it.
   } else if (result === "lost") becomeFollower(copy, copy.term, nobody);
 }
 

@@ -1,9 +1,9 @@
-/** The entries at the end of a log that are in memory: contiguous, added and cut at the back, let go at the front. */
+/** The contiguous tail of a log in memory: appended and cut at the back, evicted at the front. */
 import { assert, must } from "../base/assert.ts";
 import { Fifo } from "../base/fifo.ts";
 import type { Entry, Index } from "./vocabulary.ts";
 
-/** What an entry costs beside its data, in memory and on the wire; also bounds how many empty ones fit into a limit. */
+/** An entry's cost beyond its data, in memory and on the wire, so that empty entries count too. */
 const entryOverheadBytes = 32;
 
 export function bytesOf(entry: Entry): number {
@@ -70,7 +70,7 @@ export class EntryWindow {
     this.#bytes = 0;
   }
 
-  /** Lets entries up to `index` go, until what is held takes at most `bytes`. */
+  /** Evicts entries up to `index`, until the rest take at most `bytes`. */
   letGo(index: Index, bytes: number): void {
     while (this.#first <= index && this.#entries.length > 0 && this.#bytes > bytes) {
       this.#bytes -= bytesOf(must(this.#entries.shift()));
@@ -78,7 +78,7 @@ export class EntryWindow {
     }
   }
 
-  /** Entries `from` to below `to`, all of which are held: as many as `maxBytes` allow, at least one if there is one. */
+  /** Entries in [`from`, `to`), which must be held: up to `maxBytes`, but at least one, if any. */
   slice(from: Index, to: Index, maxBytes: number): Entry[] {
     const entries: Entry[] = [];
     let bytes = 0;

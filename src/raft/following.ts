@@ -57,7 +57,7 @@ function restore(copy: Copy, snapshot: SnapshotMeta): boolean {
     return false;
   }
   if (log.matches(snapshot.index, snapshot.term)) {
-    // The log holds it all: only what is committed was unknown.
+    // The log holds all these entries: only the commit index is new.
     log.commitTo(snapshot.index);
     return false;
   }
@@ -65,14 +65,15 @@ function restore(copy: Copy, snapshot: SnapshotMeta): boolean {
   try {
     members = Members.fromConfiguration(snapshot.configuration, () => copy.newProgress());
   } catch (error) {
-    // Nothing that a sound leader sends.
+    // A correct leader never sends such a configuration.
     if (error instanceof TrubaError) return false;
     throw error;
   }
   log.restore(snapshot);
   copy.members = members;
   copy.configurationIndex = snapshot.configurationIndex;
-  // What was fetched may be later than what was announced. No copy's log is ahead of its term; who leads that one it does not know.
+  // The fetched snapshot may be newer than the announced one. A copy's log is never ahead of its
+  // term, so it enters that term, with no known leader.
   if (snapshot.term > copy.term) becomeFollower(copy, snapshot.term, nobody);
   copy.self?.maybeUpdate(log.last);
   return true;

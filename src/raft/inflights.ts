@@ -1,8 +1,9 @@
 /**
- * The appends on their way to one follower, oldest first: a window with a limit in messages and one in bytes, so that a slow follower holds neither the
- * leader's memory nor the network (thesis 10.2.1, pipelining).
+ * The appends in flight to one follower, oldest first. The window is limited in messages and bytes,
+ * so a slow follower ties up neither the leader's memory nor the network (thesis 10.2.1,
+ * pipelining).
  *
- * A ring that grows as it is needed, because most followers of most groups never have more than a few appends in flight.
+ * The ring grows on demand, because most followers never have more than a few appends in flight.
  */
 import { assert, must } from "../base/assert.ts";
 import type { Index } from "./vocabulary.ts";
@@ -35,12 +36,15 @@ export class Inflights {
     return this.#bytes;
   }
 
-  /** No more may be sent. The limit in bytes is checked here only, so one message may go beyond it: whatever its size, it must be possible to send it. */
+  /**
+   * No more may be sent. The byte limit is checked only here, so one message may exceed it: a
+   * message of any size must be able to leave.
+   */
   get full(): boolean {
     return this.#count >= this.#maxMessages || this.#bytes >= this.#maxBytes;
   }
 
-  /** A message was sent whose last entry is `index`. Indexes never decrease, and the window must not be full. */
+  /** Records a message that ends at `index`. Indexes never fall; the window must not be full. */
   add(index: Index, bytes: number): void {
     assert(!this.full, "a full window takes no message");
     assert(

@@ -1,10 +1,10 @@
 /**
- * What must be so of all copies of one group at every moment, as one executable file: thesis figure 3.2, and what follows for configurations, durability and
- * order. It sees copies from outside, remembers what it saw, and is asked after every event of a test or a simulation; so each look costs little, and what
- * has not changed costs nothing.
+ * The invariants of one group's copies: thesis figure 3.2, and its consequences for configurations,
+ * durability and order. The checker observes copies from outside and remembers their history. It
+ * runs after every event of a test or simulation, so it checks only changes.
  *
- * By the Log Matching property all entries of one term stand in one row that begins at the same index in every log that holds its beginning. So a log is
- * known by the beginnings of its terms, and two logs agree when those do.
+ * By Log Matching, a term's entries are contiguous and begin at the same index in every log that
+ * holds their beginning. So two logs agree when the beginnings of their terms do.
  */
 import { CommittedTerms } from "./committed-terms.ts";
 import { ConfigurationHistory, majorityHolds } from "./configuration-history.ts";
@@ -13,22 +13,22 @@ import { type Seen, changed, isInstalling, seenOf, unchangedTo } from "./seen-co
 import { roles } from "./vocabulary.ts";
 import type { Index, ReplicaId, Term } from "./vocabulary.ts";
 
-/** Something that Raft promises is not so: the program is wrong. */
+/** A guarantee of Raft is violated: the program is wrong. */
 export class InvariantError extends Error {
   override readonly name = "InvariantError";
 }
 
-/** What a term's entries follow: the entry before the first of them. */
+/** A term's first index, and the term of the entry before it. */
 interface TermStart {
   readonly first: Index;
   readonly before: Term;
 }
 
-/** What is known beyond what the copies show. */
+/** Facts that the copies' views do not show. */
 export interface Witnessed {
   /**
-   * Whether an entry is on the disk of a copy that does not take it for durable yet: a core that has gone on to another term counts no acknowledgement of an earlier one, and the
-   * answer that was to leave with it leaves all the same.
+   * Whether an entry is on a copy's disk although the copy does not count it as durable yet. A core
+   * ignores disk acknowledgements of earlier terms, but their responses are still sent.
    */
   readonly onDisk?: (id: ReplicaId, index: Index, term: Term | undefined) => boolean;
   /** Every vote is seen: copies are looked at after each of their steps. */
@@ -38,7 +38,7 @@ export interface Witnessed {
 export class RaftInvariants {
   readonly #witnessed: Witnessed;
   readonly #seen = new Map<ReplicaId, Seen>();
-  /** Copies that are to be seen again as something that was read from disk. */
+  /** Copies whose next observed state comes from disk. */
   readonly #restarted = new Set<ReplicaId>();
   readonly #leaders = new Map<Term, ReplicaId>();
   /** The highest term that each copy has led. */
@@ -46,9 +46,9 @@ export class RaftInvariants {
   readonly #starts = new Map<Term, TermStart>();
   readonly #committed = new CommittedTerms();
   readonly #configurations = new ConfigurationHistory(violated);
-  /** Leaders that have committed more, and as they were before. */
+  /** Leaders whose commit index grew, with their previous state. */
   readonly #counted: { readonly view: CopyView; readonly before: Seen }[] = [];
-  /** Leaders that have just begun, and as they were before. */
+  /** Newly elected leaders, with their previous state. */
   readonly #elected: { readonly view: CopyView; readonly before: Seen }[] = [];
   #begun = false;
 
@@ -57,8 +57,9 @@ export class RaftInvariants {
   }
 
   /**
-   * Compares the copies with each other and with what was seen before. A copy that is down is left out, and counts as it was seen last: so look once more
-   * after its last step. Throws InvariantError, whose text names the invariant.
+   * Compares the copies with each other and with their history. A copy that is down is left out and
+   * keeps its last observed state, so observe once more after its last step. Throws InvariantError,
+   * whose text names the invariant.
    */
   observe(copies: readonly CopyView[]): void {
     for (const view of copies) {
@@ -77,7 +78,7 @@ export class RaftInvariants {
     return this.#committed.last;
   }
 
-  /** The copy's process has ended; when it is seen again, it is what its disk holds. */
+  /** The copy's process has ended; its next observed state comes from disk. */
   copyRestarted(id: ReplicaId): void {
     if (this.#seen.has(id)) this.#restarted.add(id);
   }
@@ -122,7 +123,7 @@ export class RaftInvariants {
       this.#configurations.note(view, true);
   }
 
-  /** What was durable is there again after a restart, and so are the term and the vote of a term that it led. */
+  /** Durable entries survive a restart, as do the term and vote of a term that the copy led. */
   #checkDurable(view: CopyView, { durable, durableTerm }: Seen): void {
     const { id, baseIndex, lastIndex, term, vote } = view;
     const led = this.#led.get(id) ?? 0;
@@ -161,7 +162,7 @@ export class RaftInvariants {
     }
   }
 
-  /** Log Matching, for what stands above `from`. */
+  /** Log Matching, for the entries above `from`. */
   #checkLog(view: CopyView, from: Index): void {
     let end = view.lastIndex;
     while (end > Math.max(from, view.baseIndex)) {
@@ -176,7 +177,7 @@ export class RaftInvariants {
     const { id, baseIndex } = view;
     const known = this.#starts.get(term);
     if (first <= baseIndex) {
-      // The beginning is trimmed away; what is left must lie behind it.
+      // The term's beginning is trimmed; its remaining entries must come after that.
       if (known === undefined || end >= known.first) return;
     } else {
       const before = termOf(view, first - 1);
@@ -216,7 +217,10 @@ export class RaftInvariants {
     );
   }
 
-  /** Who leads has the votes of a majority, of each half of a joint configuration (thesis 4.3). Who has gone on to a later term may have voted for it. */
+  /**
+   * A leader has a majority of votes, in both halves of a joint configuration (thesis 4.3). A copy
+   * that is in a later term by now may have voted for it.
+   */
   #checkElected(view: CopyView, before: Seen): void {
     const { id, term } = view;
     const voted = (member: ReplicaId): boolean => {
@@ -232,7 +236,7 @@ export class RaftInvariants {
     );
   }
 
-  /** A leader commits what a majority has on disk, and only entries of its own term by counting. */
+  /** A leader commits entries that a majority has on disk, and counts only for its own term. */
   #checkQuorum(view: CopyView, before: Seen): void {
     const { id, committed, term } = view;
     const entryTerm = view.termAt(committed);
@@ -243,7 +247,7 @@ export class RaftInvariants {
       );
     }
     const holds = (member: ReplicaId): boolean => this.#holds(member, committed, entryTerm);
-    // The configuration may have been applied in the same step, after counting under the one before.
+    // One step may count under the old configuration and then apply the new one.
     if (majorityHolds(view.configuration, holds)) return;
     if (majorityHolds(before.configuration, holds)) return;
     const { voters, outgoing } = view.configuration;
@@ -260,7 +264,7 @@ export class RaftInvariants {
     return seen.view.baseIndex >= index || seen.view.termAt(index) === term;
   }
 
-  /** State Machine Safety: what is committed at an index is so for ever and everywhere. */
+  /** State Machine Safety: the entry committed at an index is the same everywhere, for ever. */
   #checkCommitted({ view, committed, base, term }: Seen, from: Index): void {
     const known = this.#committed;
     if (!this.#begun) known.skipTo(base);

@@ -1,8 +1,8 @@
 /**
- * The log of one copy as the core sees it: the terms of all entries, the last entries themselves, and how far each entry has come.
+ * One copy's log in the core: the terms of all entries, the newest entries, and their progress.
  *
- *     base < … applied ≤ applying ≤ committed ≤ … last          what is known of the entries
- *                       durable ≤ writing ≤ last                 what the disk has
+ *     base < … applied ≤ applying ≤ committed ≤ … last          commit and apply
+ *                       durable ≤ writing ≤ last                 disk
  *
  * Entries above `durable` are always in memory; those below may have to be fetched.
  */
@@ -113,7 +113,7 @@ export class ReplicatedLog {
     return this.#terms.termAt(index) === term;
   }
 
-  /** Thesis 3.6.1: whether a log that ends so holds at least as much as this one. */
+  /** Thesis 3.6.1: whether a log with this last entry is at least as up to date as ours. */
   isUpToDate(lastIndex: Index, lastTerm: Term): boolean {
     return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.last);
   }
@@ -124,8 +124,8 @@ export class ReplicatedLog {
   }
 
   /**
-   * Entries of the leader behind `(index, term)`. Returns the last index that is now known to be the leader's, or `undefined` when the log does not hold the
-   * entry before them. What differs from them is dropped.
+   * Appends the leader's entries after `(index, term)` and drops conflicting ones. Returns the last
+   * index known to match the leader, or `undefined` if the log lacks the preceding entry.
    */
   appendBehind(index: Index, term: Term, entries: readonly Entry[]): Index | undefined {
     if (!this.matches(index, term)) return undefined;
@@ -147,13 +147,16 @@ export class ReplicatedLog {
     return true;
   }
 
-  /** Where two logs may agree at the latest, for an entry of `term` at `index` (thesis 3.5, back-off by terms). */
+  /** The last entry that may match a log with `term` at `index` (thesis 3.5, back-off by terms). */
   conflictBelow(index: Index, term: Term): { readonly index: Index; readonly term: Term } {
     const at = this.#terms.lastAtOrBelow(index, term);
     return at <= 0 ? { index: 0, term: 0 } : { index: at, term: this.#terms.termAt(at) ?? 0 };
   }
 
-  /** Whether a configuration entry is committed, or may be, that is not applied (thesis 4.1, with configurations that take effect when applied). */
+  /**
+   * Whether a configuration entry may be committed but not applied (thesis 4.1; here configurations
+   * take effect when applied).
+   */
   get hasUnappliedConfiguration(): boolean {
     if (this.applied < Math.min(this.committed, this.#unseen)) return true;
     const [first] = this.#configurations;
@@ -171,7 +174,7 @@ export class ReplicatedLog {
     return this.#window.slice(this.#writing + 1, this.last + 1, Infinity);
   }
 
-  /** What the entries given out until now, and a snapshot given out with them, will be known by; `undefined` when all is durable. */
+  /** The acknowledgement for the entries and snapshot given out; `undefined` if all is durable. */
   ackOf(term: Term, snapshot: SnapshotMeta | undefined): AppendAck | undefined {
     const entries = this.durable < this.last;
     if (!entries && snapshot === undefined) return undefined;
@@ -194,7 +197,7 @@ export class ReplicatedLog {
     if (this.snapshot !== undefined) this.#snapshotWriting = true;
   }
 
-  /** The log is on disk up to this entry; nothing happens if it is not the one that is in the log now (the ABA problem). */
+  /** Marks the log durable up to this entry, unless the entry was replaced (the ABA problem). */
   durableTo(index: Index, term: Term): void {
     if (index <= this.durable || !this.matches(index, term)) return;
     this.durable = index;
@@ -264,7 +267,7 @@ export class ReplicatedLog {
     return this.#window.slice(this.#applying + 1, this.#appliable + 1, maxBytes);
   }
 
-  /** What must be fetched before {@link toApply} can go on. Asked for once. */
+  /** The entries to fetch before {@link toApply} can go on. Returned once. */
   fetchToApply(): Fetch | undefined {
     const from = this.#applying + 1;
     if (this.#applyingPaused || this.snapshot !== undefined || this.#fetchingTo > 0)

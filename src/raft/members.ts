@@ -1,6 +1,7 @@
 /**
- * The configuration in force, and how far each member is (thesis chapter 4). A change makes new Members. The Progress objects of those who stay are shared, and
- * their learner marks follow the newest Members: who takes the new ones drops the old ones.
+ * The current configuration, and each member's progress (thesis chapter 4). A change makes new
+ * Members. Remaining members keep their Progress objects, whose learner marks follow the newest
+ * Members, so the caller must drop the old Members.
  *
  * Invariants, checked whenever Members are made:
  *   1. No learner is a voter, incoming or outgoing.
@@ -8,7 +9,7 @@
  *   3. Without outgoing voters there are no learnersNext, and autoLeave is false.
  *   4. The members are exactly those that have a Progress.
  *
- * All lists are sorted, and members are always gone through in rising order, so that equal inputs give equal messages.
+ * Lists are sorted and members are visited in rising order, so equal inputs give equal messages.
  */
 import { assert, must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -17,7 +18,7 @@ import type { Progress } from "./progress.ts";
 import { committedIndex, voteResult, type VoteResult } from "./quorum.ts";
 import { nobody, type Configuration, type Index, type ReplicaId } from "./vocabulary.ts";
 
-/** Makes the Progress of one who joins, as of now. */
+/** Makes the Progress of a member that joins now. */
 export type NewProgress = () => Progress;
 
 export class Members implements Configuration {
@@ -55,8 +56,8 @@ export class Members implements Configuration {
   }
 
   /**
-   * As a checkpoint or the bootstrap says; all empty for a copy that knows of nobody yet. Every member's progress begins anew. Throws TrubaError DATADAMAGED on a
-   * configuration that no change can make.
+   * From a checkpoint or the bootstrap; empty for a copy that knows no members yet. All progress
+   * begins anew. Throws TrubaError DATADAMAGED on a configuration that no change can make.
    */
   static fromConfiguration(configuration: Configuration, newProgress: NewProgress): Members {
     const draft = draftOf(configuration);
@@ -100,29 +101,36 @@ export class Members implements Configuration {
   }
 
   /**
-   * The members after a change as it stands in the log: an empty one leaves the joint configuration; one that asks for it or has several parts enters one; any other
-   * is simple. Throws TrubaError BADCHANGE when it is not possible now; nothing has changed then.
+   * The members after a logged change. An empty change leaves the joint configuration. A change
+   * with several parts, or a joint transition, enters one. Any other is simple. Throws TrubaError
+   * BADCHANGE, and changes nothing, if it is impossible now.
    */
   after(change: ConfigurationChange): Members {
     return new Members(this.#draftAfter(change), this.#newProgress);
   }
 
-  /** Throws what {@link after} would throw, and changes nothing, no mark of a Progress either. */
+  /** Throws as {@link after} would, but changes nothing, not even the mark of a Progress. */
   check(change: ConfigurationChange): void {
     this.#draftAfter(change);
   }
 
-  /** Changes that alter one voter at most take effect at once: any majorities before and after have a voter in common (thesis 4.1). Throws TrubaError BADCHANGE. */
+  /**
+   * Changes of at most one voter take effect at once, since old and new majorities overlap (thesis
+   * 4.1). Throws TrubaError BADCHANGE.
+   */
   simple(changes: readonly MemberChange[]): Members {
     return new Members(this.#simple(changes), this.#newProgress);
   }
 
-  /** Any changes: until the joint configuration is left, majorities of the voters before and after must both agree (thesis 4.3). Throws TrubaError BADCHANGE. */
+  /**
+   * Allows any changes: old and new majorities must both agree until the joint configuration is
+   * left (thesis 4.3). Throws TrubaError BADCHANGE.
+   */
   enterJoint(autoLeave: boolean, changes: readonly MemberChange[]): Members {
     return new Members(this.#enterJoint(autoLeave, changes), this.#newProgress);
   }
 
-  /** The outgoing voters go, those among learnersNext become learners. Throws TrubaError BADCHANGE. */
+  /** Drops outgoing voters; those in learnersNext become learners. Throws TrubaError BADCHANGE. */
   leaveJoint(): Members {
     return new Members(this.#leaveJoint(), this.#newProgress);
   }
@@ -207,7 +215,7 @@ function draftOf(configuration: Configuration): Draft {
   };
 }
 
-/** In their order; each may be repeated or have been true before. */
+/** Applies the changes in order; each is idempotent. */
 function applyAll(draft: Draft, changes: readonly MemberChange[], newProgress: NewProgress): void {
   for (const change of changes) {
     // A leader that withdraws a change puts nobody in its place.
@@ -240,7 +248,7 @@ function makeVoter(draft: Draft, id: ReplicaId, newProgress: NewProgress): void 
   if (!draft.progress.has(id)) draft.progress.set(id, newProgress());
 }
 
-/** One whose vote still counts in the outgoing set becomes a learner only when that is left. */
+/** An outgoing voter becomes a learner only when the joint configuration is left. */
 function makeLearner(draft: Draft, id: ReplicaId, newProgress: NewProgress): void {
   draft.voters.delete(id);
   if (draft.outgoing.has(id)) draft.learnersNext.add(id);
@@ -248,7 +256,7 @@ function makeLearner(draft: Draft, id: ReplicaId, newProgress: NewProgress): voi
   if (!draft.progress.has(id)) draft.progress.set(id, newProgress());
 }
 
-/** An outgoing voter is still sent to, and still what it was, until the joint configuration is left. */
+/** An outgoing voter keeps its role and gets messages until the joint configuration is left. */
 function remove(draft: Draft, id: ReplicaId): void {
   draft.voters.delete(id);
   draft.learners.delete(id);

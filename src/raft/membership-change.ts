@@ -1,10 +1,12 @@
 /**
- * Changes of the configuration as they are proposed, and as they stand in an entry (thesis chapter 4).
+ * Configuration changes, as proposed and as stored in an entry (thesis chapter 4). Little-endian.
  *
- *     u8 form: 1 = one change, 2 = several   u8 transition: 0 auto, 1 implicit, 2 explicit   u16 count
- *     count × { u8 kind, u8 zero ×3, u32 zero, u64 replica }                                  all little-endian
+ *     u8 form: 1 = one change, 2 = several
+ *     u8 transition: 0 auto, 1 implicit, 2 explicit
+ *     u16 count
+ *     count × { u8 kind, u8 zero ×3, u32 zero, u64 replica }
  *
- * Nothing at all (no change, transition auto) leaves a joint configuration.
+ * An empty change (count 0, transition auto) leaves a joint configuration.
  */
 import { readU64, writeU64 } from "../base/bytes.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -28,8 +30,9 @@ export interface MemberChange {
 }
 
 /**
- * `auto`: at once if one change is enough, else by a joint configuration that the leader leaves by itself. `implicit`: always joint, left by the leader.
- * `explicit`: always joint, left by an empty change.
+ * - `auto`: at once for a single change, else like `implicit`.
+ * - `implicit`: by a joint configuration that the leader leaves by itself.
+ * - `explicit`: by a joint configuration that an empty change leaves.
  */
 export type Transition = "auto" | "implicit" | "explicit";
 
@@ -43,10 +46,10 @@ export const leaveJoint: ConfigurationChange = { transition: "auto", changes: []
 const transitions: readonly Transition[] = ["auto", "implicit", "explicit"];
 const headerBytes = 4;
 const changeBytes = 16;
-/** More members than any group will have; bounds what a damaged count could ask for. */
+/** More members than any group will have; bounds a damaged count. */
 const changesMaxCount = 64;
 
-/** `form` 1 is for one change that must take effect at once; it is refused where a joint configuration would be needed. */
+/** `form` 1: one change that takes effect at once; refused if it needs a joint configuration. */
 export function encodeChange(change: ConfigurationChange, form: 1 | 2 = 2): Buffer {
   const { changes, transition } = change;
   const bytes = Buffer.alloc(headerBytes + changes.length * changeBytes);

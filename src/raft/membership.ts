@@ -28,7 +28,7 @@ export function changeRefusal(copy: Copy, change: ConfigurationChange): string |
   return undefined;
 }
 
-/** What of the proposals goes into the log: a change that may not be made now becomes an empty entry. */
+/** The proposals as they enter the log: a change that is not allowed now becomes an empty entry. */
 export function admitChanges(copy: Copy, proposals: readonly Proposal[]): readonly Proposal[] {
   if (proposals.every(({ kind }) => kind !== entryKinds.configuration)) return proposals;
   const admitted: Proposal[] = [];
@@ -47,7 +47,7 @@ export function admitChanges(copy: Copy, proposals: readonly Proposal[]): readon
   return admitted;
 }
 
-/** A configuration entry is applied. One that is impossible where it stands changes nothing, on every copy alike. */
+/** Applies a configuration entry. An impossible change has no effect, on every copy alike. */
 export function applyChange(copy: Copy, index: Index, change: ConfigurationChange): void {
   if (index <= copy.configurationIndex) return;
   copy.configurationIndex = index;
@@ -65,7 +65,7 @@ export function applyChange(copy: Copy, index: Index, change: ConfigurationChang
     if (copy.options.stepDownOnRemoval) becomeFollower(copy, copy.term, nobody);
     return;
   }
-  // The quorum may be smaller now, and who joined should hear from the leader.
+  // The quorum may be smaller now, and new members should hear from the leader.
   if (maybeCommit(copy)) broadcastAppend(copy);
   else for (const id of members.ids) if (id !== copy.id) sendAppend(copy, id, false);
   if (copy.transferee !== nobody && !members.isVoter(copy.transferee)) abortTransfer(copy);

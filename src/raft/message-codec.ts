@@ -1,13 +1,16 @@
 /**
  * One message between two copies of a group, as bytes. All little-endian.
  *
- *     0   u8  version (1)      1  u8  type      2  u8  flags: 1 rejected, 2 a snapshot follows      3  u8  zero
+ *     0   u8  version (1)      1  u8  type
+ *     2   u8  flags: 1 rejected, 2 a snapshot follows      3  u8  zero
  *     4   u32 number of entries
- *     8   u64 from    16 to    24 term    32 index    40 term at the index    48 commit    56 its term    64 reject hint    72 context    80 trim limit
+ *     8   u64 from    16 to    24 term    32 index    40 term at the index
+ *     48  u64 commit    56 its term    64 reject hint    72 context    80 trim limit
  *     88  entries: { u64 index, u64 term, u32 bytes, u8 kind, u8 zero ×3, data }
- *         snapshot: { u64 index, u64 term, u64 configuration's index, u8 auto leave, u8 zero, u16 × 4 numbers of members, u16 zero, u32 zero, u64 members … }
+ *         snapshot: { u64 index, u64 term, u64 configuration's index, u8 auto leave, u8 zero,
+ *                     u16 × 4 numbers of members, u16 zero, u32 zero, u64 members … }
  *
- * No checksum and no length: both are the frame's in which it goes.
+ * Checksum and length are left to the enclosing frame.
  */
 import { readU64, writeU64 } from "../base/bytes.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -77,7 +80,10 @@ export function writeMessage(message: Message, bytes: Buffer, start: number): vo
   if (snapshot !== undefined) writeSnapshot(bytes, snapshot, at);
 }
 
-/** The data of the entries are views into `bytes`. Throws TrubaError DATADAMAGED or DATAVERSION on anything that {@link encodeMessage} does not make. */
+/**
+ * The entries' data are views into `bytes`. Throws TrubaError DATADAMAGED or DATAVERSION on bytes
+ * that {@link encodeMessage} does not make.
+ */
 export function decodeMessage(bytes: Buffer): Message {
   if (bytes.length < headerBytes) throw damaged(bytes, "is too short");
   if (bytes[0] !== version) {

@@ -3,7 +3,7 @@ import type { ProgressView } from "./progress.ts";
 import type { TermRun } from "./term-runs.ts";
 import type { Configuration, HardState, Index, ReplicaId, SoftState } from "./vocabulary.ts";
 
-/** What a copy starts from: what its disk holds. */
+/** A copy's initial state, from its disk. */
 export interface RaftStart {
   readonly configuration: Configuration;
   /** The configuration is the one after this entry: `applied`, or later. */
@@ -14,20 +14,23 @@ export interface RaftStart {
   readonly base: Index;
   readonly runs: readonly TermRun[];
   readonly last: Index;
-  /** What the state holds; not below `base`. */
+  /** The last entry that the state holds; not below `base`. */
   readonly applied: Index;
 }
 
 export interface RaftOptions {
   readonly id: ReplicaId;
   readonly random: Random;
-  /** Ticks without a leader after which a copy campaigns, at least; each waits up to twice as long, at random (thesis 3.4). */
+  /** A leaderless copy campaigns after one to two times this many ticks, at random (thesis 3.4). */
   readonly electionTicks: number;
   /** Ticks between two heartbeats; below `electionTicks`. */
   readonly heartbeatTicks: number;
-  /** Ask whether an election could be won before disturbing the others with a new term (thesis 9.6). */
+  /** Ask whether an election could be won before raising the term (thesis 9.6). */
   readonly preVote: boolean;
-  /** A leader that hears from no majority within an election timeout steps down; a copy that hears from a leader grants no vote (thesis 6.2, 4.2.3). */
+  /**
+   * A leader that hears from no majority within an election timeout steps down. A copy that hears
+   * from a leader grants no vote (thesis 6.2, 4.2.3).
+   */
   readonly checkQuorum: boolean;
   /** Entries in one append; a larger one goes alone. */
   readonly maxMessageBytes: number;
@@ -38,9 +41,9 @@ export interface RaftOptions {
   readonly maxUncommittedBytes: number;
   /** Given out and not yet applied. */
   readonly maxApplyingBytes: number;
-  /** Entries kept in memory after they are durable and applied, for followers: none while there are none. `Infinity` keeps all, always. */
+  /** Durable, applied entries cached for followers, if there are any. `Infinity`: all, always. */
   readonly cacheBytes: number;
-  /** Place in the order in which copies campaign when the leader is lost: 0 first. The vote still decides who wins. */
+  /** Campaign order when the leader is lost: 0 first. The vote still decides the winner. */
   readonly priority: number;
   /** `lease`: reads are answered without a round, trusting clocks; for the published scenarios. */
   readonly readMode: "safe" | "lease";
@@ -48,13 +51,13 @@ export interface RaftOptions {
   readonly stepDownOnRemoval: boolean;
   /** A change that may not be made now becomes an empty entry. */
   readonly validateChanges: boolean;
-  /** Who asks for a vote, and who refuses one, says what it knows to be committed (docs/raft.md). */
+  /** Vote requests and refusals carry the sender's commit index (docs/raft.md). */
   readonly votesTellCommit: boolean;
   /** A new commit index goes out as a notice, not as an empty append that is answered. */
   readonly commitNotices?: boolean;
   /** A follower passes proposals on to the leader. */
   readonly forwardProposals: boolean;
-  /** Entries may be applied together with being made durable; for hosts that do one after the other. */
+  /** One Ready may ask to persist and apply the same entries; for hosts that do both in order. */
   readonly applyUnstable: boolean;
   readonly start: RaftStart;
 }
@@ -74,6 +77,6 @@ export interface RaftStatus {
   readonly applied: Index;
   readonly last: Index;
   readonly configuration: Configuration;
-  /** What a leader knows of the members; empty on others. */
+  /** The leader's view of the members; empty on other copies. */
   readonly progress: ReadonlyMap<ReplicaId, ProgressView>;
 }

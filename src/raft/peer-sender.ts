@@ -1,8 +1,9 @@
 import type { Message } from "./vocabulary.ts";
 
 /**
- * How a copy reaches the others; implemented by the transport. Messages may be lost, doubled or reordered, and `send` never calls back before it
- * returns. A `snapshot` message stands for a checkpoint that the receiver must fetch; the sender of it is told by `RaftGroup.snapshotSent` how that went.
+ * The transport between copies. Messages may be lost, duplicated or reordered, and `send` never
+ * calls back before it returns. A `snapshot` message announces a checkpoint that the receiver must
+ * fetch; `RaftGroup.snapshotSent` tells the sender the result.
  */
 export interface PeerSender {
   send(group: number, messages: readonly Message[]): void;

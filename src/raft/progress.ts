@@ -1,11 +1,12 @@
 /**
- * What the leader knows of one member's log, and how it sends to it. A copy that does not lead keeps the same objects and leaves them alone.
+ * The leader's view of one member's log, and its flow control. Other copies keep these objects
+ * without using them.
  *
- *   probe      where the logs agree is not known: one append at a time, then wait for the answer or a heartbeat's
- *   replicate  it is known: appends go out ahead of the answers, as far as the window allows
- *   snapshot   what the member needs is gone from the log: nothing goes out until the snapshot has arrived or failed
+ *   probe      the match is unknown: one append, then wait for an append or heartbeat response
+ *   replicate  the match is known: appends are pipelined, as far as the window allows
+ *   snapshot   the needed entries are trimmed: no appends until the snapshot arrives or fails
  *
- * Always match < next. Entries from match+1 to next-1 are on their way, or have been lost.
+ * Always match < next. Entries from match+1 to next-1 are in flight or lost.
  */
 import { assert } from "../base/assert.ts";
 import { Inflights } from "./inflights.ts";
@@ -20,7 +21,7 @@ export interface ProgressOptions {
   readonly maxInflightBytes: number;
 }
 
-/** Progress for those who only look. */
+/** A read-only view of Progress. */
 export interface ProgressView {
   readonly match: Index;
   readonly next: Index;
@@ -44,11 +45,12 @@ export class Progress implements ProgressView {
   #next: Index;
   #state: ProgressState = "probe";
   #pendingSnapshot: Index = 0;
-  /** Heard from within the current election timeout (CheckQuorum); who joins counts as heard from, so that it is not held against the quorum at once. */
-  recentActive = true;
   /**
-   * No append goes out until the member is heard from again. Set by an append that must be answered first: a probe, or one that filled the window.
+   * Heard from within the current election timeout (CheckQuorum). A new member starts as active, so
+   * that it does not count against the quorum at once.
    */
+  recentActive = true;
+  /** Appends pause until the member answers. Set by a probe, or when the window fills. */
   awaitsAnswer = false;
   /** The highest commit index sent to the member, 0 at first. */
   sentCommit: Index = 0;
@@ -82,12 +84,12 @@ export class Progress implements ProgressView {
     return this.#pendingSnapshot;
   }
 
-  /** Whether appends must wait. A probe or a full window is woken by a heartbeat's answer, a snapshot by its arrival. */
+  /** Whether appends wait: for a heartbeat response (probe, full window), or for the snapshot. */
   get isPaused(): boolean {
     return this.#state === "snapshot" || this.awaitsAnswer;
   }
 
-  /** As at the beginning of a term: what the member said to another leader does not count (thesis 3.5). */
+  /** Begins a term: the member's answers to another leader do not count (thesis 3.5). */
   reset(match: Index, next: Index): void {
     assert(match < next, "what the member holds is not sent again");
     this.#enter("probe");
@@ -98,7 +100,7 @@ export class Progress implements ProgressView {
     this.fetching = false;
   }
 
-  /** Looks anew where the logs agree; behind a snapshot, which may have arrived unheard of, from there. */
+  /** Probes for the match again; after a pending snapshot, which may have arrived unreported. */
   becomeProbe(): void {
     const snapshot = this.#pendingSnapshot;
     this.#enter("probe");
@@ -119,13 +121,13 @@ export class Progress implements ProgressView {
     this.sentCommit = index;
   }
 
-  /** The snapshot has arrived, so that the member goes on behind it, or has not. */
+  /** Ends the snapshot transfer. If it arrived, probing goes on after its index. */
   snapshotEnded(arrived: boolean): void {
     if (!arrived) this.#pendingSnapshot = 0;
     this.becomeProbe();
   }
 
-  /** The member holds everything up to `index`. Whether that is news; an answer that came late or twice is not. */
+  /** The member holds everything up to `index`. Returns false for a stale or duplicate answer. */
   maybeUpdate(index: Index): boolean {
     if (index <= this.#match) return false;
     this.#match = index;
@@ -135,13 +137,13 @@ export class Progress implements ProgressView {
   }
 
   /**
-   * The member refused an append that follows entry `rejected`; by its `hint` the logs may agree there. Whether that is news: one that answers another append
-   * than the last is not, messages may be late or doubled.
+   * The member refused the append after entry `rejected`; the logs may agree at `hint`. Returns
+   * false for a stale or duplicate refusal.
    */
   maybeDecrTo(rejected: Index, hint: Index): boolean {
     if (this.#state === "replicate") {
       if (rejected <= this.#match) return false;
-      // What was sent behind the lost one is refused too: back to what is sure.
+      // Appends after the lost one are refused too: go back to the match index.
       this.#moveNext(this.#match + 1);
       return true;
     }
@@ -158,7 +160,7 @@ export class Progress implements ProgressView {
         this.#next += count;
         this.inflights.add(this.#next - 1, bytes);
       }
-      // The append that fills the window, or finds it full, is a probe: were all of the window lost, only an answer to it could tell.
+      // With a full window this append is a probe: only its answer can reveal a lost window.
       this.awaitsAnswer = this.inflights.full;
     } else if (count > 0) {
       assert(this.#state === "probe", "no append goes to a member that waits for a snapshot");
@@ -167,8 +169,8 @@ export class Progress implements ProgressView {
   }
 
   /**
-   * Whether an append, empty perhaps, with commit index `index` would tell the member more than those sent before: it can use a commit index only up to the
-   * entries that it was sent.
+   * Whether an append, even an empty one, with commit index `index` would tell the member anything
+   * new. The member can commit only entries that it was sent.
    */
   canBumpCommit(index: Index): boolean {
     return index > this.sentCommit && this.sentCommit < this.#next - 1;
@@ -193,7 +195,7 @@ export class Progress implements ProgressView {
     this.inflights.reset();
   }
 
-  /** What is sent again is sent with its commit index. */
+  /** Resent entries carry their commit index again. */
   #moveNext(next: Index): void {
     this.#next = next;
     this.sentCommit = Math.min(this.sentCommit, next - 1);

@@ -1,16 +1,17 @@
 /**
- * What a majority has agreed to, for one set of voters and for the two sets of a joint configuration, where both must agree (thesis 4.3). Pure, and without
- * allocation: the leader asks after every answer to an append.
+ * Majorities of one set of voters, or of both sets of a joint configuration (thesis 4.3). Pure and
+ * free of allocation: the leader asks after every append response.
  *
- * The outgoing set is empty outside a joint configuration; an empty majority agrees to everything, so it does not count.
+ * Outside a joint configuration the outgoing set is empty, and an empty set agrees to everything.
  */
 import type { Index, ReplicaId } from "./vocabulary.ts";
 
 export type VoteResult = "won" | "lost" | "pending";
 
 /**
- * The largest index that a majority of each set has acknowledged; an unknown one counts as 0. `Infinity` when both sets are empty. (Thesis figure 3.1, rules
- * for leaders; the caller checks the term of the entry.)
+ * The largest index acknowledged by a majority of each set; an unknown match counts as 0.
+ * `Infinity` when both sets are empty. The caller checks the entry's term (thesis figure 3.1, rules
+ * for leaders).
  */
 export function committedIndex(
   voters: readonly ReplicaId[],
@@ -21,7 +22,7 @@ export function committedIndex(
   return outgoing.length === 0 ? committed : Math.min(committed, majorityIndex(outgoing, matchOf));
 }
 
-/** Where an election stands: lost as soon as either set can no longer agree, won only when both do. */
+/** An election is lost as soon as either set can no longer agree, and won only when both agree. */
 export function voteResult(
   voters: readonly ReplicaId[],
   outgoing: readonly ReplicaId[],
@@ -35,8 +36,8 @@ export function voteResult(
 }
 
 /**
- * Goes down the distinct indexes from the highest until a majority stands at or above one. There are at most `voters / 2 + 1` rounds, and one or two when the
- * voters keep up: cheaper than sorting, and needs no memory.
+ * Walks down the distinct indexes until a majority is at or above one. That takes at most `voters /
+ * 2 + 1` rounds, one or two when voters keep up: cheaper than sorting, with no memory.
  */
 function majorityIndex(
   voters: readonly ReplicaId[],

@@ -1,10 +1,15 @@
 /**
- * Raft (Ongaro's thesis), as a pure function over time: ticks, messages, proposals and completions go in; what is to be sent, made durable, applied and
- * fetched comes out by {@link Raft.ready}. No promise, timer, clock or disk inside; the only randomness is the generator that is passed in.
+ * Raft (Ongaro's thesis) as a pure state machine. Ticks, messages, proposals and completions go in;
+ * {@link Raft.ready} gives out the work to do. It has no promise, timer, clock or disk, and its
+ * only randomness is the given generator.
  *
- * The host takes a {@link Ready}, sends `messages`, makes `snapshot`, `hard` and `entries` durable, then steps the messages of `afterAppend` that are addressed to this
- * copy and sends the others, then calls {@link Raft.appendDone}; it may take the next one meanwhile. It applies `committed` in order and calls
- * {@link Raft.applyChange} for each configuration entry and then {@link Raft.applyDone}. docs/raft.md says where the thesis' sections are.
+ * The host does this with each {@link Ready}, and may take the next one meanwhile:
+ * 1. Send `messages`, and make `snapshot`, `hard` and `entries` durable.
+ * 2. Step the `afterAppend` messages addressed to this copy, and send the others.
+ * 3. Call {@link Raft.appendDone}.
+ *
+ * It applies `committed` in order, calls {@link Raft.applyChange} for each configuration entry, and
+ * then {@link Raft.applyDone}. docs/raft.md maps the thesis's sections to the code.
  */
 import { Copy, abortTransfer, becomeFollower, trimLimitOf } from "./copy.ts";
 import { campaign } from "./election.ts";
@@ -45,7 +50,7 @@ export class Raft {
     this.#ready = new ReadyMaker(this.#copy);
   }
 
-  // What goes in
+  // Input
 
   /** The only notion of time. */
   tick(): void {
@@ -58,17 +63,20 @@ export class Raft {
     }
   }
 
-  /** A message of another copy, or one of `afterAppend` to this one. Throws TrubaError DATADAMAGED when it shows that this copy has lost what it had promised. */
+  /**
+   * Handles a message from another copy, or from `afterAppend`. Throws TrubaError DATADAMAGED if it
+   * shows that this copy has lost acknowledged entries.
+   */
   step(message: Message): void {
     if (message.to === this.#copy.id) step(this.#copy, message);
   }
 
-  /** Puts proposals behind the log of the leader, all or none. Says why not. */
+  /** Appends proposals to the leader's log, all or none. Returns the reason for a refusal. */
   propose(proposals: readonly Proposal[]): Refusal | undefined {
     return propose(this.#copy, proposals);
   }
 
-  /** Why {@link propose} would make an empty entry of the change, or no change be made when it is applied; `undefined` if neither. */
+  /** Why {@link propose} would empty the change, or applying it do nothing; else `undefined`. */
   changeRefusal(change: ConfigurationChange): string | undefined {
     return changeRefusal(this.#copy, change);
   }
@@ -77,13 +85,13 @@ export class Raft {
     campaign(this.#copy, this.#copy.options.preVote ? "pre-vote" : "vote");
   }
 
-  /** A follower grants its vote although it has heard of its leader: an operator knows that it is gone. */
+  /** Lets a follower vote although it heard from its leader: the caller knows that it is gone. */
   forgetLeader(): void {
     const copy = this.#copy;
     if (copy.role === roles.follower && copy.options.readMode === "safe") copy.leader = nobody;
   }
 
-  /** The leader's process has ended: a follower campaigns after so many ticks, unless it hears of a leader. */
+  /** The leader's process has ended: a follower campaigns after `ticks`, unless a leader calls. */
   leaderEnded(ticks: number): void {
     const copy = this.#copy;
     if (copy.role !== roles.follower) return;
@@ -97,7 +105,10 @@ export class Raft {
     if (copy.role === roles.leader) becomeFollower(copy, copy.term, nobody);
   }
 
-  /** Asks for leadership to go to a voter; a follower passes that on. The transfer is given up after an election timeout (thesis 3.10). */
+  /**
+   * Asks to transfer leadership to a voter; a follower forwards the request. The transfer is given
+   * up after an election timeout (thesis 3.10).
+   */
   transferLeader(to: ReplicaId): void {
     const copy = this.#copy;
     if (copy.role === roles.leader) transferTo(copy, to);
@@ -105,7 +116,10 @@ export class Raft {
       copy.send(messageTypes.transferLeader, copy.leader, { from: to });
   }
 
-  /** The answer comes by `Ready.reads`, or never: whoever waits must give up when the leader changes. `token` must not be used again. */
+  /**
+   * The answer comes in `Ready.reads`, or never: the caller must give up when the leader changes.
+   * `token` must not be reused.
+   */
   readIndex(token: number): Refusal | undefined {
     const copy = this.#copy;
     if (copy.role === roles.leader) {
@@ -128,11 +142,11 @@ export class Raft {
     const progress = this.#progressOf(id);
     if (progress === undefined || progress.state !== "snapshot") return;
     progress.snapshotEnded(ok);
-    // It says by itself how far it is, or a heartbeat's answer does.
+    // Wait for the member's own report, or for a heartbeat response.
     progress.awaitsAnswer = true;
   }
 
-  /** The newest checkpoint, which is sent to who needs entries that are gone. */
+  /** Sets the newest checkpoint, which is sent to members that need trimmed entries. */
   snapshotAvailable(snapshot: SnapshotMeta): void {
     this.#copy.checkpoint = snapshot;
   }
@@ -148,10 +162,10 @@ export class Raft {
     return this.configuration;
   }
 
-  /** What {@link Ready} said with this acknowledgement is durable, and the messages that waited for it have been handled. */
+  /** The writes of this acknowledgement's {@link Ready} are durable, its `afterAppend` handled. */
   appendDone(ack: AppendAck): void {
     const { log, term } = this.#copy;
-    // Of an earlier term: the entries may have been replaced by others of the same place. What is durable is said again with the next one.
+    // Entries of an earlier term may have been replaced. The next acknowledgement covers the rest.
     if (ack.term === term && ack.index > 0) log.durableTo(ack.index, ack.logTerm);
     if (ack.snapshot > 0) log.snapshotDurable(ack.snapshot);
   }
@@ -162,24 +176,24 @@ export class Raft {
     maybeLeaveJoint(copy);
   }
 
-  /** What {@link Ready.fetches} asked for: contiguous from `asked.from`. */
+  /** Delivers the entries for {@link Ready.fetches}: contiguous from `asked.from`. */
   entriesFetched(asked: Fetch, entries: readonly Entry[]): void {
     this.#copy.log.fetched(asked, entries);
     entriesArrived(this.#copy, entries);
   }
 
-  // What comes out
+  // Output
 
   hasReady(): boolean {
     return this.#ready.has();
   }
 
-  /** What is to be done. It is under way from now on, and not given again. */
+  /** The work to do. It counts as under way from now on, and is not given again. */
   ready(): Ready {
     return this.#ready.take();
   }
 
-  // What can be seen
+  // Inspection
 
   get id(): ReplicaId {
     return this.#copy.id;
@@ -253,7 +267,7 @@ export class Raft {
     return !members.isJoint && members.voters.length === 1 && members.voters[0] === this.id;
   }
 
-  /** An entry of the own term is committed (thesis 6.4): from here on the leader knows what is. */
+  /** An entry of this term is committed, so the leader's commit index is current (thesis 6.4). */
   get hasCommittedInTerm(): boolean {
     return this.#copy.hasCommittedInTerm;
   }
@@ -263,7 +277,7 @@ export class Raft {
     return trimLimitOf(this.#copy);
   }
 
-  /** To whom leadership is being handed; 0 = nobody. */
+  /** The target of a leadership transfer; 0 = none. */
   get transferee(): ReplicaId {
     return this.#copy.transferee;
   }

@@ -5,7 +5,7 @@ import { committedIndex } from "./quorum.ts";
 import type { ConfirmedRead, Read } from "./reads.ts";
 import { messageTypes } from "./vocabulary.ts";
 
-/** The leader is asked. */
+/** Handles a read at the leader. */
 export function read(copy: Copy, asked: Read): void {
   const { members, log, options } = copy;
   const alone = members.voters.length === 1 && !members.isJoint && members.voters[0] === copy.id;
@@ -21,7 +21,7 @@ export function read(copy: Copy, asked: Read): void {
   broadcastHeartbeat(copy);
 }
 
-/** An entry of the own term is committed: now the leader knows what is. */
+/** Resumes reads once an entry of this term is committed, which makes the commit index current. */
 export function answerPostponedReads(copy: Copy): void {
   if (!copy.reads.hasPostponed || !copy.hasCommittedInTerm) return;
   for (const asked of copy.reads.takePostponed()) read(copy, asked);

@@ -1,19 +1,19 @@
 /**
- * Linearizable reads without the log (thesis 6.4): a read may be answered once a majority has confirmed, by an answer to a heartbeat sent after it was asked,
- * that this copy still leads. Every round has a number of its own that is never used again in the term, so that a late answer to an earlier round
- * confirms nothing.
+ * Linearizable reads without the log (thesis 6.4). A read may be answered once a majority has
+ * answered a heartbeat sent after it, confirming that this copy still leads. Round numbers are
+ * never reused within a term, so a late answer to an earlier round confirms nothing.
  */
 import type { Index, ReplicaId } from "./vocabulary.ts";
 
 export interface Read {
-  /** Who asked; the leader itself or a copy that passed the question on. */
+  /** The leader itself, or the copy that forwarded the read. */
   readonly from: ReplicaId;
   readonly token: number;
 }
 
 interface Round {
   readonly number: number;
-  /** What was committed when it was asked. */
+  /** The commit index when the read arrived. */
   readonly index: Index;
   readonly read: Read;
 }
@@ -35,7 +35,7 @@ export class Reads {
     return this.#rounds.length === 0 ? 0 : this.#lastRound;
   }
 
-  /** Until an entry of the own term is committed the leader does not know what is (thesis 6.4, step 1). */
+  /** The commit index may be stale until an entry of this term commits (thesis 6.4, step 1). */
   postpone(read: Read): void {
     this.#waiting.push(read);
   }

@@ -1,4 +1,4 @@
-/** Gathers what is to be done after steps: the differences to what was given out last. */
+/** Builds a Ready from the changes since the last one. */
 import type { Copy } from "./copy.ts";
 import type { HardState, Ready, SoftState } from "./vocabulary.ts";
 

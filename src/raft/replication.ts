@@ -1,4 +1,7 @@
-/** The leader's part: appends and their answers, commitment, heartbeats, snapshots, leadership transfer (thesis 3.5, 3.6, 3.10, 5.1, 10.2). */
+/**
+ * The leader's part: appends and their responses, commitment, heartbeats, snapshots, leadership
+ * transfer (thesis 3.5, 3.6, 3.10, 5.1, 10.2).
+ */
 import { must } from "../base/assert.ts";
 import { type Copy, abortTransfer, becomeFollower, trimLimitOf } from "./copy.ts";
 import { bytesOf, dataBytesOf } from "./entry-window.ts";
@@ -14,7 +17,7 @@ import {
   roles,
 } from "./vocabulary.ts";
 
-/** Puts entries of the own term behind the log. The leader itself answers when they are durable, like any follower. */
+/** Appends entries of this term. The leader acknowledges them when durable, like a follower. */
 export function appendOwn(copy: Copy, proposals: readonly Proposal[]): void {
   const { log, term } = copy;
   let index = log.last;
@@ -29,7 +32,10 @@ export function broadcastAppend(copy: Copy): void {
   for (const id of copy.members.ids) if (id !== copy.id) sendAppend(copy, id, true);
 }
 
-/** Sends what the member lacks, as far as it may now. An empty append goes out only if `evenEmpty`. Returns whether something was sent. */
+/**
+ * Sends the member its missing entries, as far as flow control allows; an empty append only if
+ * `evenEmpty`. Returns whether anything was sent.
+ */
 export function sendAppend(copy: Copy, to: ReplicaId, evenEmpty: boolean): boolean {
   const progress = copy.members.progress.get(to);
   if (progress === undefined || progress.isPaused) return false;
@@ -37,7 +43,7 @@ export function sendAppend(copy: Copy, to: ReplicaId, evenEmpty: boolean): boole
   const previous = progress.next - 1;
   const logTerm = log.termAt(previous);
   if (logTerm === undefined) return sendSnapshot(copy, to, progress);
-  // With a full window only an empty append goes out, so that something comes back even if all of the window was lost.
+  // A full window allows only an empty append, which gets an answer even if the window was lost.
   const full = progress.state === "replicate" && progress.inflights.full;
   const entries = full ? [] : entriesFor(copy, progress, options.maxMessageBytes);
   if (entries.length === 0 && (!evenEmpty || (progress.fetching && !full))) return false;
@@ -53,7 +59,7 @@ export function sendAppend(copy: Copy, to: ReplicaId, evenEmpty: boolean): boole
   return true;
 }
 
-/** From memory, from what was just read, or none: then they are asked for. */
+/** From memory or from the latest fetch. Otherwise requests a fetch and returns none. */
 function entriesFor(copy: Copy, progress: Progress, maxBytes: number): readonly Entry[] {
   const { log, fetched } = copy;
   const from = progress.next;
@@ -81,7 +87,7 @@ function within(entries: readonly Entry[], maxBytes: number): readonly Entry[] {
   return entries.slice(0, count);
 }
 
-/** Entries came from disk: to whoever waits for them. What has been replaced meanwhile is no longer wanted. */
+/** Sends entries read from disk to the waiting members, unless they were replaced meanwhile. */
 export function entriesArrived(copy: Copy, entries: readonly Entry[]): void {
   if (copy.role !== roles.leader) return;
   const valid = entries.every(({ index, term }) => copy.log.termAt(index) === term);
@@ -90,7 +96,7 @@ export function entriesArrived(copy: Copy, entries: readonly Entry[]): void {
     const progress = must(copy.members.progress.get(id));
     if (!progress.fetching) continue;
     progress.fetching = false;
-    // Whoever needs others now asks again.
+    // A member that needs other entries starts another fetch.
     while (sendAppend(copy, id, false));
   }
   copy.fetched = [];
@@ -106,7 +112,7 @@ function sendSnapshot(copy: Copy, to: ReplicaId, progress: Progress): boolean {
   return true;
 }
 
-/** The commit index follows what a quorum holds durably, counted only for entries of the own term (thesis 3.6.2). */
+/** Commits up to the quorum's durable index, if that entry is of this term (thesis 3.6.2). */
 export function maybeCommit(copy: Copy): boolean {
   const index = copy.members.committedIndex();
   if (index <= copy.log.committed || !copy.log.matches(index, copy.term)) return false;
@@ -122,7 +128,7 @@ export function handleAppendResponse(copy: Copy, message: Message): void {
 }
 
 function rejected(copy: Copy, progress: Progress, message: Message): void {
-  // The follower says the largest index at which it may agree, by its terms; we skip what our terms rule out.
+  // The follower names the last index at which it may match; our terms may rule out more.
   const hint =
     message.logTerm > 0
       ? copy.log.conflictBelow(message.rejectHint, message.logTerm).index
@@ -133,7 +139,7 @@ function rejected(copy: Copy, progress: Progress, message: Message): void {
 }
 
 function accepted(copy: Copy, progress: Progress, message: Message): void {
-  // More than we have is of another log: nothing to learn from it.
+  // An index beyond our end belongs to another log: ignore it.
   if (message.index > copy.log.last) return;
   const news = progress.maybeUpdate(message.index);
   if (!news && !(progress.match === message.index && progress.state === "probe")) return;
@@ -178,7 +184,7 @@ export function handleHeartbeatResponse(copy: Copy, message: Message): void {
   if (message.context > 0) confirmReads(copy, message.from, message.context);
 }
 
-/** CheckQuorum (thesis 6.2): a leader that a majority does not answer is none. */
+/** CheckQuorum (thesis 6.2): a leader steps down when no majority answers. */
 export function checkQuorum(copy: Copy): void {
   const { self } = copy;
   if (self !== undefined) self.recentActive = true;

@@ -1,4 +1,4 @@
-/** What the invariants remember of a copy between two looks, and what has become of it since. */
+/** A copy's last observed state, and its changes since; for the invariants. */
 import { type CopyView, termOf } from "./copy-view.ts";
 import type { Configuration, Index, ReplicaId, Role, Term } from "./vocabulary.ts";
 
@@ -60,7 +60,7 @@ export function changed(view: CopyView, seen: Seen): boolean {
   );
 }
 
-/** Up to here the log is what it was: entries that were only added have changed nothing below. */
+/** The log is unchanged up to here: plain appends change no earlier entry. */
 export function unchangedTo(view: CopyView, before: Seen): Index {
   if (view.lastIndex < before.last) return 0;
   return view.termAt(before.last) === before.lastTerm ? before.last : 0;

@@ -1,4 +1,4 @@
-/** What becomes of a message, by its term, its type, and the role of who receives it; and of a proposal. */
+/** Dispatches proposals, and messages by their term, their type and the receiver's role. */
 import { type Copy, becomeFollower, isVote } from "./copy.ts";
 import { answerVote, campaign, countVote, learnCommitted } from "./election.ts";
 import { dataBytesOf } from "./entry-window.ts";
@@ -24,7 +24,7 @@ import {
 
 export function step(copy: Copy, message: Message): void {
   const { term } = message;
-  // Of somebody who was removed, answering late: it ends no term any more.
+  // A late answer from a removed member must not end a term.
   if (isAnswer(message.type) && !copy.members.progress.has(message.from)) return;
   if (term > copy.term && !stepLater(copy, message)) return;
   if (term > 0 && term < copy.term && message.type !== messageTypes.preVote) {
@@ -37,13 +37,13 @@ export function step(copy: Copy, message: Message): void {
   else stepOther(copy, message);
 }
 
-/** Puts proposals behind the log of the leader, all or none. Says why not. */
+/** Appends proposals to the leader's log, all or none. Returns the reason for a refusal. */
 export function propose(copy: Copy, proposals: readonly Proposal[]): Refusal | undefined {
   if (copy.role !== roles.leader) return forward(copy, proposals);
   if (copy.self === undefined) return "not a member";
   if (copy.transferee !== nobody) return "transferring";
   const bytes = dataBytesOf(proposals);
-  // One that is larger than the limit by itself is taken when nothing else is under way.
+  // A proposal larger than the limit is accepted when nothing else is under way.
   if (
     copy.uncommittedBytes > 0 &&
     bytes > 0 &&
@@ -76,7 +76,7 @@ function isFromLeader(type: MessageType): boolean {
 function stepLater(copy: Copy, message: Message): boolean {
   const { type } = message;
   if (isVote(type)) {
-    // Who hears from a leader does not help to depose it (thesis 4.2.3), unless the leader asks.
+    // A copy with a live leader does not help to depose it (thesis 4.2.3), unless the leader asks.
     const heard =
       copy.options.checkQuorum &&
       copy.leader !== nobody &&
@@ -91,7 +91,8 @@ function stepLater(copy: Copy, message: Message): boolean {
 }
 
 /**
- * A leader that was cut off is told the new term: with PreVote it would never hear of it, and a follower with a later term would never catch up (thesis 9.6).
+ * Tells a stale leader the new term. With PreVote it would never learn it otherwise, and a follower
+ * with a later term would never catch up (thesis 9.6).
  */
 function answerEarlier(copy: Copy, { type, from }: Message): void {
   const { checkQuorum, preVote } = copy.options;

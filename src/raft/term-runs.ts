@@ -1,6 +1,6 @@
 /**
- * The terms of all entries of a log, as runs: (first index, term). Terms never decrease along a log, so there are few of them, and the term of any
- * entry is known without reading it.
+ * The terms of a log's entries, as runs: (first index, term). Terms never decrease along a log, so
+ * runs are few, and an entry's term is known without reading the entry.
  */
 import { assert, must } from "../base/assert.ts";
 import type { Index, Term } from "./vocabulary.ts";
@@ -97,7 +97,7 @@ export class TermRuns {
     this.#runs = [{ first: index, term }];
   }
 
-  /** The largest index at or below `index` whose term is at most `term`; what lies below the base counts as fitting. */
+  /** The largest index up to `index` with a term of at most `term`. Below the base, any fits. */
   lastAtOrBelow(index: Index, term: Term): Index {
     let at = Math.min(index, this.#last);
     for (let i = this.#runs.length - 1; i >= 0; i--) {

@@ -1,7 +1,7 @@
 /**
- * The words of the core: what stands in a log, what is persisted, and what goes between copies. Names from Ongaro's thesis where it has one.
+ * The core's types: entries, persistent state and messages, named as in Ongaro's thesis.
  *
- * Numbers are safe integers. 0 = none: no index, no term, nobody.
+ * Numbers are safe integers. 0 = none: no index, no term, no copy.
  */
 
 /** Position in the log of a group, from 1. */
@@ -18,7 +18,7 @@ export const unlimited: Index = Number.MAX_SAFE_INTEGER;
 export const entryKinds = { normal: 0, configuration: 1 } as const;
 export type EntryKind = (typeof entryKinds)[keyof typeof entryKinds];
 
-/** What a proposer gives; the leader gives it its place. */
+/** An entry before the leader assigns its index and term. */
 export interface Proposal {
   readonly kind: EntryKind;
   /** Belongs to the core from then on and is not changed by anyone. */
@@ -30,14 +30,14 @@ export interface Entry extends Proposal {
   readonly term: Term;
 }
 
-/** Persisted before any message that depends on it leaves (thesis figure 3.1, persistent state; the commit index is a hint). */
+/** Persisted before any dependent message leaves (thesis figure 3.1). `commit` is only a hint. */
 export interface HardState {
   readonly term: Term;
   readonly vote: ReplicaId;
   readonly commit: Index;
 }
 
-/** Who takes part, as it stands in a checkpoint (thesis chapter 4). Lists are sorted. */
+/** A group's members, as stored in a checkpoint (thesis chapter 4). Lists are sorted. */
 export interface Configuration {
   readonly voters: readonly ReplicaId[];
   /** The outgoing voters of a joint configuration; empty otherwise. */
@@ -78,27 +78,28 @@ export const messageTypes = {
 } as const;
 export type MessageType = (typeof messageTypes)[keyof typeof messageTypes];
 
-/** One message between two copies of a group; one shape for all types, so that the code that handles them stays monomorphic. */
+/** A message between two copies. All types share one shape, so that handlers stay monomorphic. */
 export interface Message {
   readonly type: MessageType;
   readonly from: ReplicaId;
   readonly to: ReplicaId;
   /** 0 = not bound to a term: `propose`, `readIndex`, `transferLeader`. */
   readonly term: Term;
-  /** append, snapshot: index and term of the entry before the first one; vote: of the last one; responses: what they answer. */
+  /** append, snapshot: the preceding entry; vote: the last entry; responses: the index answered. */
   readonly index: Index;
   readonly logTerm: Term;
-  /** append, heartbeat, and what has to do with votes: what is committed, as far as the sender knows. */
+  /** append, heartbeat and vote messages: the sender's commit index. */
   readonly commit: Index;
-  /** What has to do with votes: the term of the entry at `commit`. */
+  /** Vote messages and commitNotice: the term of the entry at `commit`. */
   readonly commitTerm: Term;
   readonly entries: readonly Entry[];
   readonly reject: boolean;
   /** appendResponse, rejected: where the leader should look next. */
   readonly rejectHint: Index;
   /**
-   * vote, preVote: 1 = asked by the leader itself, answer although it is live (thesis 3.10); heartbeat and its response: the newest read that waits, 0 = none;
-   * readIndex and its response: the asker's token.
+   * - vote, preVote: 1 = leadership transfer; answer although the leader is alive (thesis 3.10).
+   * - heartbeat and its response: the newest pending read round; 0 = none.
+   * - readIndex and its response: the reader's token.
    */
   readonly context: number;
   /** append, heartbeat: the log may be trimmed up to here, as far as other copies need it. */
@@ -109,13 +110,13 @@ export interface Message {
 export const roles = { follower: 0, candidate: 1, leader: 2, preCandidate: 3 } as const;
 export type Role = (typeof roles)[keyof typeof roles];
 
-/** Volatile: who this copy thinks it and the leader are. */
+/** Volatile: this copy's role, and the leader that it knows. */
 export interface SoftState {
   readonly role: Role;
   readonly leader: ReplicaId;
 }
 
-/** What is now being made durable; given back by {@link Ready.append} when it is. The term makes a late one harmless. */
+/** Names a write under way; see {@link Ready.ack}. The term makes a late one harmless. */
 export interface AppendAck {
   readonly term: Term;
   /** The last entry that is durable with it; 0 = no entry. */
@@ -125,24 +126,24 @@ export interface AppendAck {
   readonly snapshot: Index;
 }
 
-/** Entries that left memory and are needed: `from` to below `to`, as many as `maxBytes` of data allow, one at least. */
+/** Entries to read from disk: [`from`, `to`), up to `maxBytes` of data, but at least one. */
 export interface Fetch {
   readonly from: Index;
   readonly to: Index;
   readonly maxBytes: number;
 }
 
-/** A read of this copy may be answered from a state that has applied everything up to `index` (thesis 6.4). */
+/** A local read may be answered once the state is applied up to `index` (thesis 6.4). */
 export interface ReadState {
   readonly token: number;
   readonly index: Index;
 }
 
-/** What is to be done after a step. Taken once; `undefined` and empty lists are nothing. */
+/** The host's work after a step. Taken once; `undefined` and empty lists mean no work. */
 export interface Ready {
   /** Role or leader, when one changed. */
   readonly soft: SoftState | undefined;
-  /** The hard state, when it changed; only with `mustSync` it must be durable before `afterAppend` goes out. */
+  /** Set when it changed. It must be durable before `afterAppend` leaves only if `mustSync`. */
   readonly hard: HardState | undefined;
   /** To be installed, then reset the log behind it, before `entries` are appended. */
   readonly snapshot: SnapshotMeta | undefined;
@@ -152,11 +153,11 @@ export interface Ready {
   readonly mustSync: boolean;
   /** May go out at once. */
   readonly messages: readonly Message[];
-  /** Only after the above, and that of earlier ones, is durable. Those to this copy itself are stepped. */
+  /** Sent once this and all earlier Readies are durable. Messages to this copy are stepped. */
   readonly afterAppend: readonly Message[];
   /**
-   * Comes back by `Raft.appendDone` when all that this Ready and those before it asked to be made durable is, after `afterAppend` was handled; `undefined` when there
-   * is nothing to acknowledge.
+   * Passed to `Raft.appendDone` once this and all earlier Readies are durable and `afterAppend` is
+   * handled; `undefined` when there is nothing to acknowledge.
    */
   readonly ack: AppendAck | undefined;
   /** Committed, and durable here, in order: to be applied; comes back by `Raft.applyDone`. */
