@@ -1,6 +1,7 @@
 /**
- * The reader's side of a started copy: what is committed, in order, from wherever the reader is. What was taken before is read back from the WAL; what the core
- * has just given out comes from memory, and counts as applied when it is taken: a configuration is in force from then on.
+ * Gives a started copy's committed entries in order, from the reader's position. Entries taken
+ * before are read back from the WAL. New ones come from memory and count as applied when taken; a
+ * configuration takes effect then.
  */
 import { assert, must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -31,7 +32,7 @@ export interface CommittedReaderParts {
   readonly replica: ReplicaId;
   readonly points: ConfigurationPoints;
   readonly changes: PendingEntries<Configuration>;
-  /** What the reader's state holds. */
+  /** The last entry in the reader's state. */
   readonly applied: Position;
   readonly onRemoved: () => void;
 }
@@ -51,7 +52,7 @@ export class CommittedReader {
     this.#read = read;
   }
 
-  /** Up to here the reader is. */
+  /** The reader's position. */
   get read(): Position {
     return this.#read;
   }
@@ -103,7 +104,7 @@ export class CommittedReader {
     return entry;
   }
 
-  /** Returns what the reader sees of it. */
+  /** Returns the batch that the reader sees. */
   #apply({ index, term, kind, data }: RaftEntry): Buffer {
     const { raft, changes, points, replica, onRemoved } = this.#parts;
     const waiter = changes.count > 0 ? changes.confirmed(index, term) : undefined;

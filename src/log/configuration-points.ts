@@ -1,4 +1,4 @@
-/** The configurations of a group from its last checkpoint on: what a checkpoint of a later position must say of who takes part. */
+/** A group's configurations since its last checkpoint, so that a later one can name its members. */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { Members } from "../raft/members.ts";
@@ -25,7 +25,7 @@ export class ConfigurationPoints {
     return must(this.#points.at(-1));
   }
 
-  /** Returns whether it is one that was not known: a copy may have begun with a configuration later than its log. */
+  /** Returns whether it is new: a copy may begin with a configuration later than its log. */
   add(point: ConfigurationPoint): boolean {
     if (point.index <= this.newest.index) return false;
     this.#points.push(point);
@@ -49,11 +49,11 @@ export function pointsOf({ configuration, configurationIndex }: LogToken): Confi
   return new ConfigurationPoints({ index: configurationIndex, configuration });
 }
 
-/** Of members that nobody sends anything to. */
+/** A placeholder: nothing is sent to these members. */
 const noProgress = (): Progress =>
   new Progress({ next: 1, maxInflightMessages: 1, maxInflightBytes: 1 });
 
-/** What a change makes of a configuration when it is applied, as the core does it: one that is not possible where it stands changes nothing. */
+/** Applies a change as the core does: an impossible change has no effect. */
 export function configurationAfter(
   configuration: Configuration,
   change: ConfigurationChange,

@@ -1,4 +1,4 @@
-/** The side of a copy that membership sees; the data goes through `raft-log.ts`, which owns the core. */
+/** The membership side of a copy. Data goes through `raft-log.ts`, which owns the core. */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { type ConfigurationChange, encodeChange } from "../raft/membership-change.ts";
@@ -18,10 +18,10 @@ import type { PendingEntries } from "./pending-entries.ts";
 import type { CheckpointPoint, RaftGroup } from "./raft-group.ts";
 import { notLeading, refusedBy } from "./refusals.ts";
 
-/** A batch gets its place in the log, and with it the time; one of this node's own may have it already. */
+/** Sets a batch's time as it enters the log; this node's own batches may have it already. */
 export type Stamp = (batch: Buffer, isOwn: boolean) => void;
 
-/** What a copy offers to its membership side. */
+/** The parts of a copy that its membership side uses. */
 export interface GroupCopy {
   readonly replica: ReplicaId;
   /** The core, from the start on; also after a failure. */
@@ -29,7 +29,7 @@ export interface GroupCopy {
   /** Why nothing is done any more. */
   readonly stopped: TrubaError | undefined;
   readonly checkpoint: CheckpointPoint;
-  /** Who waits for a change of the configuration to be applied. */
+  /** Waiters for configuration changes to be applied. */
   readonly changes: PendingEntries<Configuration>;
   snapshotArrived(message: Message): void;
   /** The core has something to do: asks for a turn. */
@@ -115,7 +115,7 @@ export class CopyGroup implements RaftGroup {
     return this.#copy.checkpoint;
   }
 
-  /** Of a copy: whoever sent it may send it again. */
+  /** Stamps a clone of the bytes: the sender may send them again. */
   readonly #stamped = (entry: Entry): Entry => {
     const data = Buffer.from(entry.data);
     this.#stamp?.(data, false);
@@ -127,7 +127,7 @@ export class CopyGroup implements RaftGroup {
   }
 }
 
-/** The message as if the leader had announced this checkpoint, which is a later one of the same log, perhaps of a later term. */
+/** Rewrites the message to announce a later checkpoint of the same log, perhaps of a later term. */
 export function announcing(message: Message, { position, token }: CheckpointPoint): Message {
   const { term, configuration, configurationIndex } = decodeToken(token);
   return { ...message, snapshot: { index: position, term, configuration, configurationIndex } };

@@ -1,15 +1,15 @@
 /**
- * The core of a started copy, and what carries out what it says.
+ * Holds the core of a started copy, and carries out its Readies.
  *
  *     Ready: messages          at once, with the turn
  *            entries, hard     staged in the WAL; the next flush makes them durable
  *            afterAppend, ack  when that flush, and every one before it, has ended
- *            committed         to the reader, who applies what it takes
+ *            committed         to the reader, which applies the entries that it takes
  *
- * What is staged is always in the order in which the core gave it out, so a Ready is durable when the flush that carries it is. A Ready with nothing to be
- * staged waits for no disk, unless an earlier one of this copy does.
+ * Records are staged in the core's order, so a Ready is durable when its flush is. A Ready with
+ * nothing to stage waits for the disk only if an earlier one of this copy does.
  *
- * The host is called by `raft-log.ts` and calls nobody back, but when the copy is no member any more.
+ * `raft-log.ts` calls the host, which calls back only when the copy is no longer a member.
  */
 import { assert, must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -57,13 +57,13 @@ export interface CoreHostParts {
 
 /** A part of this copy that is not known to be durable. */
 interface Unsynced {
-  /** The number of the flush that carries it, or what it waits behind: see `Wal.flushes`. */
+  /** The number of the flush that it waits for: see `Wal.flushes`. */
   readonly flush: number;
-  /** What the core hears of it, if it knows of it. */
+  /** The Ready to acknowledge to the core, if any. */
   readonly ready: Ready | undefined;
 }
 
-/** Of all groups alike; the rest is for the published scenarios. */
+/** The same for all groups; other settings serve the published scenarios. */
 const coreOptions = () =>
   ({
     electionTicks: limits.raftElectionTicks,
@@ -95,10 +95,10 @@ export class CoreHost {
   #points: ConfigurationPoints;
   #outbox: Message[] = [];
   readonly #unsynced = new Fifo<Unsynced>();
-  /** The flush that carries what was staged last. */
+  /** The flush that carries the newest staged record. */
   #flush = 0;
 
-  /** Stages what must be durable before the copy says anything. An only voter campaigns at once. */
+  /** Stages the records needed before the copy's first message. A sole voter campaigns at once. */
   constructor(parts: CoreHostParts, recovered: RecoveredCopy) {
     const { wal, group } = parts;
     const { replica, points } = recovered;
@@ -131,12 +131,12 @@ export class CoreHost {
     return this.#trimming.checkpoint;
   }
 
-  /** Something of this copy is not known to be durable: {@link durable} is to be called after the next flush. */
+  /** Some writes may not be durable yet: call {@link durable} after the next flush. */
   get waits(): boolean {
     return this.#unsynced.length > 0;
   }
 
-  /** Does what the core asks for, but for {@link send} and {@link fetch}. */
+  /** Carries out a Ready, except for {@link send} and {@link fetch}. */
   carryOut(ready: Ready): void {
     assert(ready.snapshot === undefined, "a checkpoint is installed, not carried out");
     for (const message of ready.messages) this.#outbox.push(message);
@@ -160,7 +160,7 @@ export class CoreHost {
     this.#parts.sender?.send(this.#parts.group, messages);
   }
 
-  /** A flush has ended: the core hears of what is durable now. */
+  /** A flush has ended: acknowledges its Readies to the core. */
   durable(): void {
     const { flushes } = this.#parts.wal;
     for (;;) {
@@ -171,7 +171,7 @@ export class CoreHost {
     }
   }
 
-  /** A checkpoint is durable that holds everything up to `position`: other copies may get it, and the log below may go. */
+  /** A checkpoint up to `position` is durable: peers may fetch it, and the log may be trimmed. */
   checkpointed(position: Position): void {
     if (position > this.checkpoint.position)
       this.#trimming.checkpointed(this.#raft, position, this.#points);
@@ -184,7 +184,7 @@ export class CoreHost {
     this.#trimming.trim(this.#raft, this.#points, this.#parts.keepsLog());
   }
 
-  /** The core has taken a checkpoint, as `ready` says; the log follows it. Returns the flush that makes it durable. */
+  /** Resets the log to the checkpoint in `ready`. Returns the flush that makes this durable. */
   install(position: Position, ready: Ready): number {
     const { index, term, configuration, configurationIndex } = must(ready.snapshot);
     assert(position === index, "another checkpoint is installed than the one that was announced");
@@ -196,7 +196,10 @@ export class CoreHost {
     return this.#staged(ready);
   }
 
-  /** A checkpoint that no leader has sent: another core begins behind it, in no earlier term and with the same vote. As {@link install}. */
+  /**
+   * Like {@link install}, for a checkpoint that no leader sent. A new core begins after it, with
+   * the same term and vote unless the checkpoint's term is later.
+   */
   beginAnew(position: Position, token: Uint8Array): number {
     const found = { ...decodeToken(token), replica: this.#replica };
     const { term, vote } = this.#raft;
@@ -211,14 +214,14 @@ export class CoreHost {
     const range = { base: position, last: position, applied: position, runs };
     this.#raft = this.#newCore({ configuration, configurationIndex, hardState, ...range });
     this.#reader = this.#newReader(position, position);
-    // The core that was replaced has nothing to say.
+    // Drop the pending answers of the replaced core.
     this.#unsynced.clear();
     const flush = this.#staged();
     if (this.#raft.isAlone) this.#raft.campaign();
     return flush;
   }
 
-  /** After a failure: gives the reader what was confirmed and not given out yet, as far as it can be read. */
+  /** After a failure: gives the reader the remaining committed entries, as far as readable. */
   salvage(): void {
     const { reader, raft } = this;
     try {
@@ -249,7 +252,7 @@ export class CoreHost {
     this.#points = pointsOf(token);
   }
 
-  /** Something was staged, of which the core hears by `ready` when it is durable. Returns the flush that carries it. */
+  /** Notes a staged write, to acknowledge `ready` when it is durable. Returns its flush. */
   #staged(ready?: Ready): number {
     this.#flush = this.#parts.wal.flushes + 1;
     this.#unsynced.push({ flush: this.#flush, ready });

@@ -100,8 +100,8 @@ export interface LogStore {
    */
   open(founded: StoreCluster): Promise<StoreCluster & { readonly wallMs: number }>;
   /**
-   * Appends and reads in one round trip; one call at a time. Every entry of the answer is as durable
-   * as the store can make it. Rejects with TrubaError DATADAMAGED for an unreadable entry.
+   * Appends and reads in one round trip; one call at a time. Every entry of the answer is as
+   * durable as the store can make it. Rejects with TrubaError DATADAMAGED for an unreadable entry.
    */
   exchange(exchange: Exchange): Promise<ExchangeAnswer>;
   /** Told when another node may have appended. News can be late or missing. One listener. */
@@ -115,9 +115,9 @@ export interface LogStore {
   readPiece(place: PiecePlace): Promise<Buffer | undefined>;
   writePiece(place: PiecePlace, bytes: Buffer): Promise<void>;
   /**
-   * In one step: replaces the log's checkpoint, drops all other files, and deletes the entries below
-   * the replaced checkpoint. Resolves with `false`, and changes nothing, unless the checkpoint is
-   * newer, its entry is in the log, and its files are whole.
+   * In one step: replaces the log's checkpoint, drops all other files, and deletes the entries
+   * below the replaced checkpoint. Resolves with `false`, and changes nothing, unless the
+   * checkpoint is newer, its entry is in the log, and its files are whole.
    */
   commitCheckpoint(log: number, checkpoint: StoredCheckpoint): Promise<boolean>;
   /** Calls under way and later ones reject. */

@@ -1,14 +1,16 @@
 /**
- * What a checkpoint carries for the Raft engine, and what stands beside a reset in the WAL: who this copy is and who takes part, as of one position.
+ * The Raft engine's token: the copy's id and the members as of one position. Checkpoints and the
+ * WAL's reset records carry it. All little-endian.
  *
  *     0   u8   format (1)
  *     1   u8   1 = the leader leaves the joint configuration by itself
  *     2   u16  zero
- *     4   u16  voters   6 u16 outgoing   8 u16 learners   10 u16 learners next   12 u16 witnesses (written as 0)   14 u16 zero
+ *     4   u16  voters   6 u16 outgoing   8 u16 learners   10 u16 learners next
+ *     12  u16  witnesses of earlier versions (written as 0)   14 u16 zero
  *     16  u64  replica: the copy that made the token
  *     24  u64  term of the entry at the position
  *     32  u64  the configuration is the one after this entry
- *     40  u64  … the members, in the order of the counts                                             all little-endian
+ *     40  u64  … the members, in the order of the counts
  *
  * No checksum: a token stands in records and manifests that have their own.
  */
@@ -70,7 +72,7 @@ export function decodeToken(token: Uint8Array): LogToken {
     learnersNext: taken(3),
     autoLeave: bytes[1] === 1,
   };
-  // Witnesses stand among the voters too, and count as such.
+  // Witnesses of earlier versions are also listed as voters, and count as such.
   taken(4);
   if (at !== bytes.length) throw damaged(bytes);
   const replica = readU64(bytes, 16);

@@ -1,6 +1,4 @@
-/**
- * A log in memory, for tests and for nodes that keep nothing: an entry is confirmed one turn of the event loop after it was appended.
- */
+/** A log in memory, for tests and nodes that keep nothing. Entries commit one loop turn later. */
 import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import { TrubaError, errorText } from "../base/errors.ts";

@@ -1,8 +1,8 @@
 /**
- * Who waits for entries that this copy has put into its log as leader, by position and term.
+ * Waiters for entries that this copy appended as leader, by position and term.
  *
- * Terms never decrease along a log. So an entry of a later term that is confirmed at or below a waiting one's position proves that the waiting one is not in
- * the log that all copies will agree on, and never will be (thesis 3.6.2). Nothing else proves it.
+ * Terms never decrease along a log. So when an entry of a later term commits at or below a pending
+ * entry's position, the pending entry can never commit (thesis 3.6.2). Nothing else proves that.
  */
 import { TrubaError } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
@@ -30,8 +30,8 @@ export class PendingEntries<T> {
   }
 
   /**
-   * An entry is confirmed; entries come in order. Returns who waits for it. Those who waited for another one in its place, or behind it, are rejected with
-   * TrubaError NOTLEADER: theirs was not done.
+   * Called for committed entries, in order. Returns the entry's waiter. Waiters for replaced
+   * entries, here or later in the log, are rejected with TrubaError NOTLEADER (not done).
    */
   confirmed(position: Index, term: Term): PendingEntry<T> | undefined {
     const entries = this.#entries;

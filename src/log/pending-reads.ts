@@ -1,6 +1,7 @@
 /**
- * Who waits for a linearizable read (thesis 6.4). All who ask in one turn share one round. A question that has no answer is asked again, of whoever leads then, until its time is
- * over. Tokens count up from a random number, so that an answer can only be to the question that was asked, and by this run.
+ * Waiters for linearizable reads (thesis 6.4). All reads of one turn share a round. An unanswered
+ * read is retried with the current leader until it times out. Tokens count up from a random number,
+ * so an answer matches only its own request in this run.
  */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
@@ -13,7 +14,7 @@ interface Reader {
   reject(error: Error): void;
 }
 
-/** An answer takes one way there and back, and a round of heartbeats. */
+/** An answer takes a round trip and a round of heartbeats. */
 const askAgainTicks = 5;
 
 export class PendingReads {
@@ -37,7 +38,7 @@ export class PendingReads {
     });
   }
 
-  /** The token under which all who have asked since the last call are now asked for. */
+  /** Assigns one token to all reads since the last call. */
   takeAsking(): number {
     const token = ++this.#lastToken;
     this.#asked.set(token, this.#asking);
@@ -51,7 +52,7 @@ export class PendingReads {
     for (const reader of readers ?? []) reader.resolve(index);
   }
 
-  /** What was asked may never be answered. Returns whether there is something to ask. */
+  /** Requeues the unanswered reads. Returns whether any read is queued. */
   askAgain(): boolean {
     if (this.#asked.size > 0) {
       this.#asking = [...[...this.#asked.values()].flat(), ...this.#asking];

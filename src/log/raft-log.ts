@@ -1,12 +1,13 @@
 /**
- * The log of one copy of a Raft group over the node's WAL: the core decides (raft/), its host carries out (core-host.ts), and here is who waits for it.
+ * One copy's Raft log over the node's WAL. The core decides (raft/), its host carries out
+ * (core-host.ts), and this file keeps the waiters.
  *
  *     append    gives a batch to the core, which passes it on to the leader, and asks for a turn
- *     collect   the turn: the host carries out what the core says; readers hear of what that confirms
+ *     collect   the turn: the host carries out the Readies; readers hear of committed entries
  *     durable   a flush has ended: the core hears of it, and may confirm more in the next turn
  *
- * The life of a copy: recovered, which can only be read (recovered-copy.ts); started, from when on it has a core; stopped by a failure. While a checkpoint of a
- * peer is being installed the core is asked for nothing.
+ * A copy is first recovered (read-only, recovered-copy.ts), then started (it has a core), and
+ * stopped by a failure. While a peer's checkpoint is being installed, no Ready is taken.
  */
 import { assert, must } from "../base/assert.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
@@ -39,7 +40,7 @@ export interface RaftLogParts extends Pick<
 > {
   readonly bootstrap: CopyIdentity | undefined;
   readonly stamp: Stamp | undefined;
-  /** The log has something to do in the node's next turn. `soon`: which nobody may have asked for yet. */
+  /** The log has work for the node's next turn. `soon`: that turn may not be scheduled yet. */
   readonly onWork: (soon: boolean) => void;
 }
 
@@ -51,7 +52,7 @@ interface ResetWaiter {
   reject(error: Error): void;
 }
 
-/** Who leads, as the listener was told last. */
+/** The leadership last reported to the listener. */
 interface Leadership {
   readonly role: Role;
   readonly leader: ReplicaId;
@@ -63,7 +64,7 @@ const noEntries: readonly LogEntry[] = [];
 export class RaftLog implements SharedLog, GroupCopy {
   /** Has something to do in the node's next turn; kept by `RaftLogs`. */
   marked = false;
-  /** What membership sees. */
+  /** The membership interface. */
   readonly group: RaftGroup;
   readonly changes = new PendingEntries<Configuration>();
   readonly #parts: RaftLogParts;
@@ -85,7 +86,7 @@ export class RaftLog implements SharedLog, GroupCopy {
   #told: Leadership = { role: roles.follower, leader: nobody, term: 0 };
   #token: { term: Term; configurationIndex: Position; bytes: Buffer } | undefined;
 
-  /** Throws TrubaError BADCONFIG when the log belongs to another copy, DATADAMAGED or DATAVERSION when it does not say to whom. */
+  /** Throws TrubaError BADCONFIG for another copy's log; DATADAMAGED or DATAVERSION if unclear. */
   constructor(parts: RaftLogParts) {
     this.#parts = parts;
     this.#reads = new PendingReads(parts.random);
@@ -135,7 +136,7 @@ export class RaftLog implements SharedLog, GroupCopy {
   barrier(): Promise<Position> {
     if (this.#stopped !== undefined) return Promise.reject(this.#stopped);
     const raft = this.#host?.raft;
-    // Nobody else can lead while this copy alone decides who does.
+    // No other copy can lead while this one is the only voter.
     if (raft?.isAlone === true && raft.hasCommittedInTerm) return Promise.resolve(raft.committed);
     const answer = this.#reads.ask();
     this.touch();
@@ -211,16 +212,16 @@ export class RaftLog implements SharedLog, GroupCopy {
   // Installing a peer's checkpoint
 
   /**
-   * Told of a message that announces a checkpoint which this copy needs. Who is told fetches it, calls {@link installing}, puts it in the place of this copy's
-   * state, durably, and calls {@link resetTo}. One listener.
+   * Told when a needed checkpoint is announced. The one listener fetches it, calls
+   * {@link installing}, durably replaces this copy's state, and calls {@link resetTo}.
    */
   onSnapshot(listener: (message: Message) => void): void {
     this.#onSnapshot = listener;
   }
 
   /**
-   * A peer's checkpoint is here, which `message` announced; `checkpoint` says what it is, if it is a later one. Returns whether the copy needs it. If so it
-   * does nothing more before {@link resetTo}, which must follow: the core has taken it.
+   * The checkpoint that `message` announced has arrived, or the later `checkpoint`. Returns whether
+   * the core accepted it. If so the copy pauses until {@link resetTo}, which must follow.
    */
   installing(message: Message, checkpoint?: CheckpointPoint): boolean {
     const host = this.#host;
@@ -278,7 +279,7 @@ export class RaftLog implements SharedLog, GroupCopy {
     this.#host = new CoreHost(parts, this.#recovered);
   }
 
-  /** Does what the core asks for, sends what may go out, and tells the listener what is new. Returns whether something waits for {@link durable}. */
+  /** Carries out Readies, sends, tells the listener. Returns whether {@link durable} is awaited. */
   collect(): boolean {
     const host = this.#host;
     if (host === undefined || this.#stopped !== undefined) return false;
@@ -342,7 +343,7 @@ export class RaftLog implements SharedLog, GroupCopy {
     while (host.raft.hasReady()) this.#carryOut(host, host.raft.ready());
   }
 
-  /** Has it carried out, and tells those who wait for what it confirms. */
+  /** Has the host carry out a Ready, and answers its reads. */
   #carryOut(host: CoreHost, ready: Ready): void {
     host.carryOut(ready);
     if (ready.committed.length > 0) this.#news = true;
@@ -357,11 +358,11 @@ export class RaftLog implements SharedLog, GroupCopy {
   #askReads(raft: Raft): void {
     if (raft.leader === nobody) return;
     const token = this.#reads.takeAsking();
-    // Whoever leads now may not be able to say it: the next tick asks again.
+    // The read may be refused for now: the next tick retries.
     if (raft.readIndex(token) !== undefined) this.#reads.askAgain();
   }
 
-  /** The listener is told of a new role, leader or term; what was asked of another leader is asked again. */
+  /** On a new role, leader or term: tells the listener, and retries pending reads. */
   #noteLeadership(raft: Raft): void {
     const { role, leader, term } = raft;
     const told = this.#told;
@@ -379,7 +380,7 @@ export class RaftLog implements SharedLog, GroupCopy {
     this.changes.rejectAll(error);
   }
 
-  /** What a checkpoint of this position says; the same bytes while nothing of it changes. */
+  /** The token for a checkpoint at this position; cached while it stays the same. */
   #tokenAt(position: Position, term: Term = 0): Buffer {
     const { replica } = this;
     const { points } = this.#host ?? this.#recovered;

@@ -1,12 +1,16 @@
 /**
  * All Raft logs of a node, and the one write and sync that they share.
  *
- *     turn   take from each core that has something: stage what must be durable, queue what is committed, send what may go at once, one send per group
- *     flush  a turn, then one write for all, unless one is under way; when it has ended: what waited for it is acknowledged, and another turn
+ *     turn   for each core with work: stage its records, queue its committed entries, and send
+ *            the messages that need no sync (one send per group)
+ *     flush  a turn, then one write for all, unless one is under way; when the write ends,
+ *            acknowledge it and take another turn
  *
- * A turn never waits for the disk: messages, heartbeats and reads go on while a slow sync is under way, and what must be durable is staged for the next one.
+ * A turn never waits for the disk. Messages, heartbeats and reads go on during a slow sync, and new
+ * records are staged for the next one.
  *
- * Calls go down: from here to the log of a group (raft-log.ts), from there to the host of its core (core-host.ts). A log only says that it has something to do.
+ * Calls go down: to a group's log (raft-log.ts), then to its core's host (core-host.ts). A log only
+ * reports that it has work.
  */
 import { assert, must } from "../base/assert.ts";
 import { Fifo } from "../base/fifo.ts";
@@ -23,7 +27,7 @@ export interface RaftLogsOptions {
   readonly random: Random;
   /** Absent on a node that is alone. */
   readonly sender?: PeerSender | undefined;
-  /** Asks for a call of {@link RaftLogs.flush} soon: a flush has ended, a message has come, a reader has taken what held others back. */
+  /** Asks for {@link RaftLogs.flush} soon: a flush ended, a message came, or a reader made room. */
   readonly onFlushed?: (() => void) | undefined;
   /** A copy's place in the order in which those of its group campaign, from 0; absent: 0. */
   readonly priorityOf?: ((group: number) => number) | undefined;
@@ -41,7 +45,7 @@ export class RaftLogs {
   readonly #marked = new Fifo<RaftLog>();
   /** Logs that wait for the end of a flush. */
   readonly #waiting = new Set<RaftLog>();
-  /** Until the first flush that makes nothing more to flush: then every only voter leads. */
+  /** True until a flush ends with nothing more staged: by then every sole voter leads. */
   #starting = false;
   #failed = false;
   readonly #onDurable = (): void => this.#durable();
@@ -51,8 +55,9 @@ export class RaftLogs {
   }
 
   /**
-   * The log of a group, to be read. `bootstrap` says who the copy is as long as its log does not: absent, replica 1 and only voter. Throws TrubaError
-   * BADCONFIG when the log belongs to another copy, DATADAMAGED or DATAVERSION when it does not say to whom.
+   * Opens a group's log for reading. `bootstrap` is the copy's identity until its log records one;
+   * the default is replica 1, sole voter. Throws TrubaError BADCONFIG for another copy's log, and
+   * DATADAMAGED or DATAVERSION if its identity is unreadable.
    */
   open(group: number, bootstrap?: CopyIdentity): RaftLog {
     assert(!this.#logs.has(group), "a log is opened twice");
@@ -77,8 +82,8 @@ export class RaftLogs {
   }
 
   /**
-   * Every log opened since the last call, having been read, begins to take part. Nothing of it is written before. A group whose only voter is here leads when
-   * the next {@link flush} has ended; others elect.
+   * Starts the logs opened and read since the last call; they write nothing before. A sole voter
+   * leads once the next {@link flush} has ended; other groups elect.
    */
   start(): void {
     this.#starting = true;
@@ -89,7 +94,7 @@ export class RaftLogs {
     }
   }
 
-  /** The copy leaves this node: it does nothing any more, and the next flush says so for ever. Its group may be opened again, as another copy. */
+  /** Stops the copy; the next flush records its removal. The group may reopen as another copy. */
   remove(group: number): void {
     const log = must(this.#logs.get(group), "a log is removed that is not open");
     const { term = 0, vote = 0 } = log.core ?? {};
@@ -116,8 +121,8 @@ export class RaftLogs {
   }
 
   /**
-   * One turn of all logs, and a flush of what they stage, if none is under way: may be called at any time. Listeners are told of what it confirms, before this
-   * returns if the disk is fast.
+   * Runs one turn of all logs and flushes their records, unless a flush is under way. May be called
+   * at any time. With a fast disk, listeners hear of committed entries before this returns.
    */
   flush(): void {
     this.#turn();
@@ -125,7 +130,7 @@ export class RaftLogs {
     if (!wal.busy && wal.stagedRecords > 0) this.#write();
   }
 
-  /** The WAL cannot go on: what is under way may or may not be durable. */
+  /** The WAL cannot go on: writes under way may or may not be durable. */
   fail(error: Error): void {
     this.#failed = true;
     for (const log of this.#logs.values()) log.fail(error);
@@ -159,7 +164,7 @@ export class RaftLogs {
       this.#mark(log);
     }
     this.#waiting.clear();
-    // Who waits for the next flush says so again.
+    // Logs that wait for the next flush register again.
     this.#turn();
     if (this.#starting) {
       this.#starting = this.#options.wal.stagedRecords > 0;

@@ -1,9 +1,10 @@
 /**
- * A copy of a group as it is found at the start, before its core exists: who it is, what its log holds, and what of it is surely committed, so that the
- * state can be rebuilt before anything is written.
+ * A copy as found at the start, before its core exists: its identity, its log, and the entries
+ * known to be committed. The state is rebuilt from these before anything is written.
  *
- * Surely committed is what the hard state says; and for the only voter everything, because what is on its disk is on a majority of disks, until an entry
- * lets others decide too. So an only voter never campaigns on a configuration that its own log has already changed.
+ * The hard state gives the commit index. A sole voter's disk is a majority, so all its entries are
+ * committed, until an entry adds voters. So a sole voter never campaigns on a configuration that
+ * its own log has already changed.
  */
 import { assert } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -32,7 +33,7 @@ const emptyBatch = Buffer.alloc(0);
 /** How much is looked through at once. */
 const scanBytes = 1_048_576;
 
-/** Who a copy is whose log has never said anything else: so is every log of a node that has been alone from the first. */
+/** The replica id of a log that records none, as on a node that has always been alone. */
 const loneReplica: ReplicaId = 1;
 const loneConfiguration: Configuration = {
   voters: [loneReplica],
@@ -58,7 +59,7 @@ export class RecoveredCopy {
   #checkpoint: Position = 0;
   #read: Position = 0;
 
-  /** Throws TrubaError BADCONFIG when the log belongs to another copy, and DATADAMAGED or DATAVERSION when it does not say to whom. */
+  /** Throws TrubaError BADCONFIG for another copy's log; DATADAMAGED or DATAVERSION if unclear. */
   constructor(wal: Wal, group: number, bootstrap: CopyIdentity | undefined) {
     this.#wal = wal;
     this.#group = wal.group(group);
@@ -91,7 +92,7 @@ export class RecoveredCopy {
     const lacking =
       position > this.#group.lastIndex || (term !== undefined && term !== decoded.term);
     if (installed && lacking) {
-      // Entries behind another one in this place were never committed.
+      // Entries that follow a conflicting entry were never committed.
       this.#beginning = { index: position, term: decoded.term };
     } else if (term !== undefined && term !== decoded.term) {
       throw new TrubaError(
@@ -146,7 +147,7 @@ export class RecoveredCopy {
     return entries;
   }
 
-  /** What the core starts from. What must be durable before it says anything is staged; returns whether anything is. */
+  /** The core's initial state. `staged`: a reset must be durable before the first message. */
   start(): {
     readonly start: RaftStart;
     readonly staged: boolean;
@@ -204,7 +205,7 @@ export class RecoveredCopy {
     this.points.add({ index, configuration });
   }
 
-  /** An only voter that has not read its whole log may find there that it is no more. */
+  /** An unread entry could show that this copy is no longer the sole voter. */
   #mustHaveSeenChanges(applied: Position): void {
     let next = applied + 1;
     while (next <= this.last) {

@@ -1,4 +1,4 @@
-/** Puts into the WAL what the core wants to be durable. */
+/** Stages the core's entries and hard state in the WAL. */
 import {
   type HardState,
   type Index,
@@ -33,9 +33,10 @@ export class Staging {
   /**
    * Returns whether anything was staged.
    *
-   * A commit index alone is not worth a record: it is a hint, and the leader knows it. But it must be durable before an entry that changes the configuration is: with
-   * that entry the leader has said that the change before it is committed, and a copy that forgot this could campaign by a configuration two changes old, whose
-   * majority need not share a voter with the present one.
+   * A commit index alone is not worth a record: it is a hint, and the leader knows it. But it must
+   * be durable before a configuration entry, which implies that the previous change is committed. A
+   * copy that forgot this could campaign on a configuration two changes old, whose majority need
+   * not overlap the current one.
    */
   stage({ hard, entries }: Ready): boolean {
     let staged = false;
