@@ -1,4 +1,7 @@
-/** Collects a request that arrives in pieces: a buffer of its own that doubles as bytes arrive, so that each is copied a bounded number of times and memory follows what has arrived. */
+/**
+ * Collects a request that arrives in pieces. The buffer doubles as it fills, so each byte is copied
+ * a bounded number of times and memory is proportional to the bytes received.
+ */
 
 const nothing = Buffer.alloc(0);
 
@@ -6,7 +9,7 @@ const nothing = Buffer.alloc(0);
 const minBytes = 256;
 
 export class Collection {
-  /** What was collected, up to `length`; behind that it has no meaning. */
+  /** Only the first `length` bytes are valid. */
   buffer: Buffer = nothing;
   length = 0;
   /** Bytes copied since the start: a measure for tests, linear in the bytes added. */
@@ -31,7 +34,7 @@ export class Collection {
     this.length = needed;
   }
 
-  /** Lets go of the buffer, which may be kept by whoever has it. */
+  /** Releases the buffer without reusing it, so a caller may keep it. */
   clear(): void {
     this.buffer = nothing;
     this.length = 0;

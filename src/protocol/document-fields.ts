@@ -1,11 +1,12 @@
 /**
- * Answers about documents in RESP: maps and lists of maps, as those of all verbs; but what may be any JSON, or has a form of its own, is JSON text, so that it comes through exactly.
+ * Document responses in RESP are maps and lists of maps, as for all verbs. Arbitrary JSON and
+ * nested structures travel as JSON text, so that they arrive unchanged.
  *
- *     text         the document: a bulk, as it is
- *     names        a list of bulks
- *     lists below  arrays of maps
- *     JSON below   bulks of JSON text
- *     others       numbers, booleans, bulks, nil
+ *     text          the document: a bulk, as it is
+ *     names         a list of bulks
+ *     lists below   arrays of maps
+ *     JSON below    bulks of JSON text
+ *     others        numbers, booleans, bulks, nil
  */
 
 /** Fields that are JSON text. */
@@ -26,7 +27,7 @@ export const documentJsonFields: ReadonlySet<string> = new Set([
   "refused",
 ]);
 
-/** Fields whose elements are maps, where they are no numbers. */
+/** Fields that hold a list of maps, unless they hold a count. */
 export const documentListFields: ReadonlySet<string> = new Set([
   "transactions",
   "conflicts",

@@ -1,5 +1,6 @@
 /**
- * What a caller can ask of documents. They have no partition and take no request id: a request is done by the node that is asked, and takes no part in an atomic group.
+ * Document requests. They have no partition and no request id, run on the node that receives them,
+ * and cannot be part of an atomic group.
  */
 import type { documentVerbs } from "./document-verbs.ts";
 import type { TypesOf } from "./verb-facts.ts";

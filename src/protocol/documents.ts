@@ -1,15 +1,16 @@
-/**
- * What is told of documents: the document as of one moment, its transactions and what became of them, changes as they come, its members. Every surface speaks of them so.
- */
+/** Document types that all surfaces share: views, transactions, verdicts, events and members. */
 import type { Json } from "../base/json.ts";
 
-/** The name of a node as the author of transactions: 1 to 128 bytes of UTF-8 without control characters. */
+/** A node's name as a transaction author: 1 to 128 bytes of UTF-8, no control characters. */
 export type Source = string;
 
 /** How many transactions of each source are held, from its first on without a gap. */
 export type VectorClock = Readonly<Record<Source, number>>;
 
-/** A hybrid logical clock (Kulkarni et al. 2014): wall time as far as it goes forward, and a count within one millisecond. */
+/**
+ * A hybrid logical clock (Kulkarni et al. 2014): wall time that never goes back, and a counter
+ * within one millisecond.
+ */
 export interface Stamp {
   /** Milliseconds since 1970, whole, below 2^48. */
   readonly ms: number;
@@ -17,7 +18,7 @@ export interface Stamp {
   readonly counter: number;
 }
 
-/** What became of a transaction at its place in the order. */
+/** The outcome of a transaction at its place in the order. */
 export type Verdict = { readonly kind: "ok" } | Rejection;
 
 /** The transaction changed nothing: one of its operations could not be done at its place. */
@@ -31,7 +32,7 @@ export interface Rejection {
   readonly reason: string;
   /** For people. */
   readonly text: string;
-  /** What a `test` wanted and what it found; absent: nothing was there. */
+  /** The expected and actual values of a `test`; absent if there was no value. */
   readonly expected?: Json;
   readonly actual?: Json;
 }
@@ -49,22 +50,22 @@ export interface PlacedTransaction {
   readonly verdict: Verdict;
   /** Nothing can come before it any more: place and verdict stay. */
   readonly final: boolean;
-  /** `records`: what nodes tell each other (adoption, join, eviction); changes nothing in the document. */
+  /** `record`: an adoption, join or eviction; it does not change the document. */
   readonly kind: "patch" | "record";
-  /** When this node got it, wall clock, ms; of what it got before its last checkpoint it may be absent. */
+  /** Wall time of arrival at this node; may be absent if that was before the last checkpoint. */
   readonly arrivedMs?: number;
-  /** What its author had seen of other sources. */
+  /** The transactions of other sources that its author had seen. */
   readonly seen?: VectorClock;
 }
 
-/** An overwritten value or a shifted index, found on demand among transactions of which neither author knew the other's. */
+/** An overwritten value or a shifted index, found on demand among concurrent transactions. */
 export interface Conflict {
   readonly kind: "rejected" | "shadowed" | "drift";
   readonly path: string;
   readonly loser: { readonly source: Source; readonly id: number };
   /** Absent where the loser failed and no single transaction is to blame. */
   readonly winner?: { readonly source: Source; readonly id: number };
-  /** What the loser wrote, what stands there now. */
+  /** The loser's value and the current value. */
   readonly lost?: Json;
   readonly kept?: Json;
   readonly text: string;
@@ -73,7 +74,7 @@ export interface Conflict {
 /** A document as of one moment. */
 export interface DocumentView {
   readonly name: string;
-  /** The document, in canonical JSON: members sorted by name (by UTF-16 code units, RFC 8785 §3.2.3), no blanks. */
+  /** Canonical JSON: no blanks, members sorted by UTF-16 code units (RFC 8785 §3.2.3). */
   readonly text: string;
   /** SHA-256 of `text`, in hexadecimal. */
   readonly hash: string;
@@ -91,29 +92,35 @@ export interface Accepted {
   readonly id?: number;
   readonly verdict: Verdict;
   readonly final: boolean;
-  /** Of the document behind it; `hash` only of a document of at most `documentHashedMaxBytes`, since to hash a large one takes long. */
+  /**
+   * The document after the patch. `hash` is absent above `documentHashedMaxBytes`, because hashing
+   * a large document is slow.
+   */
   readonly vclock: VectorClock;
   readonly hash?: string;
   /** Of a dry run: the document as it would be, canonical. */
   readonly text?: string;
 }
 
-/** What a watcher is told, in this order of life: first a snapshot, then changes; a watcher that is slow gets a snapshot again instead of what it missed. */
+/**
+ * A watcher gets a snapshot, then changes. A slow watcher gets a new snapshot instead of the
+ * changes that it missed.
+ */
 export type DocumentEvent =
   | ({ readonly kind: "snapshot" } & DocumentView)
   | {
       readonly kind: "change";
-      /** A JSON Patch that leads from the document as told before to the one now; it never fails. */
+      /** A JSON Patch from the previously reported document to the current one; never fails. */
       readonly operations: readonly Json[];
       readonly vclock: VectorClock;
       readonly transactions: number;
       readonly final: number;
       readonly rejected: number;
-      /** Of new transactions, and of old ones whose verdict is another or has become final. */
+      /** For new transactions, and for old ones whose verdict changed or became final. */
       readonly verdicts: readonly VerdictOf[];
     };
 
-/** What became of one transaction. */
+/** The outcome of one transaction. */
 export interface VerdictOf {
   readonly source: Source;
   readonly id: number;
@@ -121,28 +128,28 @@ export interface VerdictOf {
   readonly final: boolean;
 }
 
-/** How a member stands, as this node knows it. */
+/** A member's status, as this node knows it. */
 export interface MemberStatus {
   readonly source: Source;
   readonly kind: "self" | "truba" | "plain" | "evicted";
-  /** What it holds, as it last said; `null`: it never did. */
+  /** Its last reported state; `null` if it has never reported. */
   readonly vclock: VectorClock | null;
   readonly hash: string | null;
   /** Its clock as last heard: it issues nothing at or before that. */
   readonly clock: Stamp | null;
   /** Wall-clock time when it was last heard of, ms. */
   readonly heardMs: number | null;
-  /** Of an evicted one: its transactions above this are refused everywhere; `null`: not yet agreed. */
+  /** An evicted member's transactions above this are refused everywhere; `null`: not agreed yet. */
   readonly cut?: number | null;
 }
 
 /**
- * Whether all members hold the same. `not heard`: those that have spoken do, and one has said nothing since this node started, so it may hold something else.
- * `converged` is said only when all have spoken.
+ * Whether all members hold the same state. `converged` needs a report from every member.
+ * `not heard`: the reports agree, but a member has been silent since this node started.
  */
 export type Agreement = "converged" | "not heard" | "catching up" | "DIVERGED";
 
-/** How a document stands on one node. */
+/** A document's status on one node. */
 export interface DocumentStatus {
   readonly name: string;
   /** The name under which this node writes it. */
@@ -159,7 +166,10 @@ export interface DocumentStatus {
   /** Transactions that were undone and done again since the start, and the longest such run. */
   readonly redone: number;
   readonly redoneLongest: number;
-  /** What was refused since the start: payloads forged for a known Id, Ids above an eviction's cut, messages that are no transactions. */
+  /**
+   * Refusals since the start: forged payloads for a known Id, Ids above an eviction's cut, and
+   * messages that are not transactions.
+   */
   readonly refused: {
     readonly forged: number;
     readonly evicted: number;

@@ -1,6 +1,6 @@
 /**
- * Tells by the first bytes of a connection which protocol its client speaks: one port serves them all. Patterns are data; the first that
- * the bytes start with decides, and while they could still become one nothing is decided.
+ * Detects a client's protocol from its first bytes, so that one port serves all protocols. The
+ * first matching pattern decides; the decision waits while a pattern could still match.
  */
 
 import { limits } from "../base/limits.ts";
@@ -22,8 +22,8 @@ interface Pattern {
 }
 
 /**
- * Methods of HTTP are in capitals (RFC 9110 §9.1). `GET`, `DELETE` and others may be verbs of the line protocol too, but no key starts
- * with a slash.
+ * HTTP methods are upper case (RFC 9110 §9.1). `GET` and `DELETE` are also verbs of the line
+ * protocol, but no key starts with a slash.
  */
 const httpStarts = [
   "GET /",
@@ -55,7 +55,7 @@ const blank = 0x20;
 const carriageReturn = 0x0d;
 const lineFeed = 0x0a;
 
-/** The protocol of a connection from all that it has sent so far. Never `more` after an LF or `firstBytesMaxBytes`. */
+/** Takes all bytes received so far. Never returns `more` after an LF or `firstBytesMaxBytes`. */
 export function protocolOf(bytes: Uint8Array): ClientProtocol {
   let mayBecome = false;
   for (const { start, protocol } of patterns) {

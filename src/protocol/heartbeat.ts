@@ -45,7 +45,7 @@ export interface KeyPlace {
   readonly nodes: readonly ListedNode[];
 }
 
-/** So long `Created (n replicas)` waits for copies beyond the majority that has the write. */
+/** How long `Created (n replicas)` waits for copies beyond the majority. */
 export const replicasWaitMs = 50;
 
 /** Warehouse's warning, if fewer nodes are up than the replication factor. */

@@ -1,6 +1,6 @@
 /**
- * Signed whole numbers of 64 bits, as numbers where those are exact and as bigints beyond. Every value has one form only, so `===` and the keys of a Map tell equal
- * ones alike: 5 is never 5n here.
+ * Signed 64-bit integers: numbers where those are exact, bigints beyond. Each value has one form (5
+ * is never 5n), so `===` and Map keys work.
  */
 import type { Int64 } from "./requests.ts";
 
@@ -14,9 +14,9 @@ export function canonicalInt64(value: Int64): Int64 {
   return Number.isSafeInteger(number) ? number : value;
 }
 
-/** Decimal digits, perhaps with a minus sign; `undefined` if it is something else, or does not go into 64 bits. */
+/** Parses a decimal with an optional minus; `undefined` if it is malformed or exceeds 64 bits. */
 export function parseInt64(text: string): Int64 | undefined {
-  // Zeros before it are no harm, but a number of a megabyte is.
+  // Leading zeros are allowed, but a megabyte of digits must not reach BigInt.
   if (!/^-?\d{1,64}$/.test(text)) return undefined;
   const value = BigInt(text);
   return value >= int64Min && value <= int64Max ? canonicalInt64(value) : undefined;

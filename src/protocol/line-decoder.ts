@@ -1,6 +1,6 @@
 /**
- * Decodes the line protocol: bytes in, lines out, each ended by LF or CRLF. As in resp-decoder.ts a line that lies whole in a pushed chunk
- * is read in place, and one that does not is collected in a buffer of its own that doubles as bytes arrive.
+ * Decodes the line protocol: bytes in, lines out, each ended by LF or CRLF. As in resp-decoder.ts,
+ * a line within one chunk is read in place; a split line is collected in a growing buffer.
  */
 
 import { asBuffer } from "../base/bytes.ts";
@@ -8,8 +8,9 @@ import { limits } from "../base/limits.ts";
 import { Collection } from "./collection.ts";
 
 /**
- * - `line`: one stands in `buffer` from `start` up to `end`, without its end of line, until the next call of `next` or `push`.
- * - `toolong`: a line over `lineMaxBytes` was passed over, its end included; told once.
+ * - `line`: `buffer` holds a line from `start` up to `end`, without its line ending, until the next
+ *   call of `next` or `push`.
+ * - `toolong`: a line over `lineMaxBytes` was skipped, its ending included; reported once.
  * - `none`: all bytes are used up; push more.
  */
 export type LineEvent = "line" | "toolong" | "none";
@@ -44,14 +45,14 @@ export class LineDecoder {
     return this.#collection.length > 0 || this.#skipping;
   }
 
-  /** Memory held for bytes that arrived: none between requests, at most about twice what has arrived of a cut one. */
+  /** Memory held: none between requests, at most about twice the received part of a split one. */
   get heldBytes(): number {
     return this.#chunk.length + this.#collection.heldBytes;
   }
 
   /**
-   * Takes bytes that arrived. They belong to the decoder until `next` says `none`. Meant to be called after that; what an earlier push
-   * left over is copied together with them.
+   * The decoder owns `chunk` until `next` returns `none`. Pushing before then costs a copy of the
+   * unread bytes and the new chunk.
    */
   push(chunk: Uint8Array): void {
     this.buffer = nothing;

@@ -3,19 +3,19 @@
  *
  *     [REQUEST id ]VERB[ key[ rest of the line]]
  *
- * Before the verb and the key any number of blanks (0x20) may stand. The rest starts after exactly one blank behind the key and is raw:
- * blanks, quotes and bytes that are no text belong to it.
+ * Any number of blanks (0x20) may precede the verb and the key. The rest starts after exactly one
+ * blank and is raw: it keeps blanks, quotes and binary bytes.
  */
 
-/** `request`: the fields hold one. `empty`: nothing but blanks. `malformed`: `REQUEST` without an id or without a verb. */
+/** `request`: the fields are set. `empty`: only blanks. `malformed`: `REQUEST` lacks id or verb. */
 export type LineShape = "request" | "empty" | "malformed";
 
 const blank = 0x20;
 
-/** No verb is longer; what is gets cut here and is then unknown. */
+/** No verb is longer; a longer word is truncated and then counts as unknown. */
 const verbMaxBytes = 64;
 
-/** The parts of a line, as offsets into the buffer that was split. Made once per connection and filled again for each line. */
+/** The parts of a line, as offsets into its buffer. A connection reuses one for all its lines. */
 export class LineRequest {
   /** In upper case. */
   verb = "";
@@ -25,7 +25,7 @@ export class LineRequest {
   keyStart = 0;
   /** Equals `keyStart` if there is no key. */
   keyEnd = 0;
-  /** Whether a blank follows the key: without one there is no value, with one and nothing behind it an empty one. */
+  /** Whether a blank follows the key: "SET k" has no value, "SET k " has an empty one. */
   hasRest = false;
   restStart = 0;
   restEnd = 0;

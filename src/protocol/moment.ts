@@ -1,18 +1,18 @@
 /**
- * Moments as people and programs write them: the one reader for all surfaces.
+ * The parser of moments for all surfaces.
  *
- *     2026-01-31T12:00:00.5+01:00   RFC 3339; a blank may stand for the T, and for a `+` that a URL has lost
+ *     2026-01-31T12:00:00.5+01:00   RFC 3339; a blank may replace the T, or a `+` lost in a URL
  *     2026-01-31                    the beginning of that day, UTC
  *     1769857200000                 milliseconds since 1970, from 12 digits on (March 1973)
  *
- * In the life of a document a shorter number is a place: `17` is behind 17 transactions of its order.
+ * In a document's history a shorter number is a position: `17` means after 17 transactions.
  */
 import { TrubaError } from "../base/errors.ts";
 
-/** Behind so many transactions of the order, or behind all whose stamp is at most this wall time, ms. */
+/** After `position` transactions, or after all transactions stamped at or before `timeMs`. */
 export type HistoryPoint = { readonly position: number } | { readonly timeMs: number };
 
-/** A document with so many transactions is beyond every limit, so a number from here on is a time. */
+/** No document can have this many transactions, so a number from here on is a time. */
 const leastTimeMs = 100_000_000_000;
 
 /** The end of the year 9999, the last that RFC 3339 can say. */
@@ -26,7 +26,10 @@ const written =
 const understood =
   "a time as 2026-01-31T12:00:00Z, or milliseconds since 1970 (12 digits or more, to the year 9999)";
 
-/** A time in ms since 1970. `field` names it in errors, `or` what else it may be. Throws TrubaError BADVALUE. */
+/**
+ * A time in ms since 1970. Throws TrubaError BADVALUE, whose text names `field` and the other
+ * accepted forms (`or`).
+ */
 export function timeMsOf(text: string, field: string, or = ""): number {
   const timeMs = wholeNumber.test(text) ? numberMs(text) : writtenMs(text);
   if (timeMs !== undefined) return timeMs;

@@ -191,7 +191,7 @@ const endDetails = {
   to: queue.with({ help: "the queue it was moved to" }).optional(),
 };
 
-/** A task that is there has the fields of a peeked one; one that has ended has the others. */
+/** A live task has the fields of a peeked task; an ended task has the others. */
 export const taskStatus = {
   task,
   state: choice(["waiting", "delayed", "leased", ...ends], "state of the task, or how it ended"),

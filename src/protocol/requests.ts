@@ -60,7 +60,7 @@ export type StoredResponse = ResponseOf<"session.store">;
 /** A kind of sessions, with its settings. */
 export type KindInfo = ResponseOf<"session.kinds">["kinds"][number];
 
-/** Of a queue of which nothing else was said. */
+/** The policies of a queue created without options. */
 export const policyDefaults: Required<QueuePolicies> = {
   maxSize: null,
   maxPayloadBytes: null,

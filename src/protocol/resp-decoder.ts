@@ -1,14 +1,13 @@
 /**
- * Decodes RESP *requests*: bytes in, commands out. It knows no socket and makes no string and no object per command: a command is a count
- * and pairs of offsets into a buffer.
+ * Decodes RESP *requests*: bytes in, commands out. It uses no socket and allocates no string or
+ * object per command: a command is a count and pairs of offsets into a buffer.
  *
- * A command that lies whole in a pushed chunk is read in place. The start of one that does not is moved to a buffer of its own, which
- * doubles as bytes arrive and takes only what belongs to that command; reading goes on where it stopped. So every byte is copied a
- * bounded number of times however the stream is cut, memory follows what has arrived, not what was announced, and between commands
- * nothing is held.
+ * A command within one chunk is read in place. A split command moves to its own doubling buffer,
+ * and parsing resumes where it stopped. So each byte is copied a bounded number of times. Memory
+ * follows the received bytes, not the announced length, and none is held between commands.
  *
- *     *3\r\n $3\r\n SET\r\n $2\r\n ab\r\n $5\r\n hello\r\n      an array of bulk strings
- *     SET ab "hello"\r\n                                        inline; see resp-inline.ts
+ *     *3\r\n  $3\r\n SET\r\n  $2\r\n ab\r\n  $5\r\n hello\r\n     an array of bulk strings
+ *     SET ab "hello"\r\n                                          inline; see resp-inline.ts
  */
 
 import { assert, must } from "../base/assert.ts";
@@ -20,14 +19,14 @@ import { splitInline } from "./resp-inline.ts";
 import { RespSkipper } from "./resp-skipper.ts";
 
 /**
- * - `command`: `count`, `buffer`, `start(i)` and `end(i)` hold one, until the next call of `next` or `push`.
- * - `toolarge`: a command over its limit was passed over; `tooLargeName`, `tooLargeBytes`, `tooLargeLimitBytes` say which and how.
+ * - `command`: `count`, `buffer`, `start(i)` and `end(i)` are valid until `next` or `push`.
+ * - `toolarge`: an oversized command was skipped; the `tooLarge…` fields describe it.
  * - `none`: all bytes are used up; push more.
- * - `error`: the protocol was broken; `errorText` says how. The decoder stays so.
+ * - `error`: a protocol violation, described by `errorText`. The decoder stays in this state.
  */
 export type RespEvent = "command" | "toolarge" | "none" | "error";
 
-/** How a try to read one command ended. `empty`: there was one without arguments, which is passed over. */
+/** The result of one read attempt. `empty`: a command without arguments, which is skipped. */
 type Step = "command" | "empty" | "toolarge" | "incomplete" | "error";
 
 const nothing = Buffer.alloc(0);
@@ -64,11 +63,11 @@ export class RespDecoder {
   errorText = "";
   /** The first argument of the command that was too large; empty if it was not read. */
   tooLargeName = "";
-  /** What was too large: an argument's length, or the command's bytes up to and with the argument that was too much. */
+  /** An oversized argument's length, or the command's bytes through the offending argument. */
   tooLargeBytes = 0;
   /** The limit that it broke. */
   tooLargeLimitBytes = 0;
-  /** Its arguments, which may be too many instead. */
+  /** Its argument count, which may have broken a limit instead. */
   tooLargeCount = 0;
   #chunk: Buffer = nothing;
   /** Bytes of the chunk that were used. */
@@ -81,7 +80,7 @@ export class RespDecoder {
 
   // The command being read, in the chunk or in the collection.
   #begin = 0;
-  /** What comes next stands here; of an inline command, where to look on for its end. */
+  /** The next offset to read; for an inline command, where the search for its end resumes. */
   #at = 0;
   /** Arguments announced; -1 before the announcement was read. */
   #expected = -1;
@@ -91,7 +90,7 @@ export class RespDecoder {
   #starts: number[] = [];
   #ends: number[] = [];
 
-  /** Bytes copied or searched for a line's end since the start: a measure for tests, linear in the bytes pushed. */
+  /** Bytes copied or scanned so far. Tests check that it is linear in the bytes pushed. */
   get workBytes(): number {
     return this.#workBytes + this.#collection.workBytes;
   }
@@ -113,14 +112,14 @@ export class RespDecoder {
     return this.#collecting || this.#skipper !== undefined;
   }
 
-  /** Memory held for bytes that arrived: none between requests, at most about twice what has arrived of a cut one. */
+  /** Memory held: none between requests, at most about twice the received part of a split one. */
   get heldBytes(): number {
     return this.#chunk.length + this.#collection.heldBytes;
   }
 
   /**
-   * Takes bytes that arrived. They belong to the decoder until `next` says `none`. Meant to be called after that; what an earlier push
-   * left over is copied together with them.
+   * The decoder owns `chunk` until `next` returns `none`. Pushing before then costs a copy of the
+   * unread bytes and the new chunk.
    */
   push(chunk: Uint8Array): void {
     if (this.errorText !== "") return;
@@ -165,7 +164,7 @@ export class RespDecoder {
     return this.#readInPlace();
   }
 
-  /** Reads a command that starts in the chunk. If it does not end there, its start moves to the collection. */
+  /** Reads a command that starts in the chunk. An incomplete command moves to the collection. */
   #readInPlace(): Step {
     this.#begin = this.#position;
     this.#at = this.#position;
@@ -177,7 +176,7 @@ export class RespDecoder {
     return step;
   }
 
-  /** Takes from the chunk what the collected command still lacks, piece by piece. */
+  /** Completes the collected command from the chunk, piece by piece. */
   #readCollected(): Step {
     while (this.#position < this.#chunk.length) {
       this.#collect(Math.min(this.#wanted(), this.#chunk.length - this.#position));
@@ -264,8 +263,8 @@ export class RespDecoder {
   }
 
   /**
-   * Reads a decimal number and its CRLF, strictly: no sign but one minus, no zeros before it. The offset after it goes to `#lengthEnd`.
-   * Any negative number is `negative`.
+   * Reads a decimal and its CRLF strictly: an optional minus, no leading zeros. Sets `#lengthEnd`
+   * to the following offset. Returns `negative` for any negative number.
    */
   #readLength(bytes: Buffer, from: number, limit: number): number {
     let at = from;
@@ -341,7 +340,7 @@ export class RespDecoder {
     this.#begin = 0;
   }
 
-  /** How much of the chunk is the collected command's for sure: never a byte of the one after it. */
+  /** How many bytes of the chunk certainly belong to the collected command, not to the next. */
   #wanted(): number {
     if (this.#bodyBytes >= 0) return this.#at + this.#bodyBytes + 2 - this.#collection.length;
     const isInline = this.#expected < 0 && this.#collection.buffer[0] !== star;

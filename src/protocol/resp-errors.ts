@@ -1,6 +1,6 @@
 /**
- * What breaks the RESP protocol, in the words of Redis where it has some: clients and people recognise them. After one of these the place
- * of the next command is not known, so the connection is closed once the error was sent.
+ * RESP protocol errors, in Redis' familiar wording where it exists. After such an error the start
+ * of the next command is unknown, so the server sends the error and closes the connection.
  */
 export const respErrors = {
   invalidArgumentsCount: "Protocol error: invalid multibulk length",

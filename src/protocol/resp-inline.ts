@@ -1,6 +1,7 @@
 /**
- * Splits an inline RESP command, which people type and health checks send, into arguments: at blanks, with the quoting rules of Redis
- * (`sdssplitargs`): "…" knows \n \r \t \b \a \xHH and a backslash before any other character stands for that one; '…' knows only \'.
+ * Splits an inline RESP command, as people and health checks send it, at blanks. Quoting follows
+ * Redis (`sdssplitargs`): "…" accepts \n \r \t \b \a \xHH, and any other escaped character stands
+ * for itself; '…' accepts only \'.
  */
 
 /** Arguments of a command: `count` pieces of `buffer`, each from `starts[i]` up to `ends[i]`. */
@@ -24,8 +25,8 @@ const escapes: ReadonlyMap<number, number> = new Map([
 ]);
 
 /**
- * The arguments of the line that stands in `line` without its end. Undefined if a quote is not closed or is closed before anything but a
- * blank. The result shares no memory with `line`.
+ * Splits a line given without its ending. Returns `undefined` if a quote is unclosed or a non-blank
+ * follows a closing quote. The result shares no memory with `line`.
  */
 export function splitInline(line: Uint8Array): InlineArguments | undefined {
   // Quotes and escapes only ever shorten.
@@ -78,7 +79,7 @@ function readDoubleQuoted(line: Uint8Array, target: Buffer, cursor: Cursor): boo
   return false;
 }
 
-/** The byte that is written as an escape whose backslash has been read. */
+/** Decodes an escape whose backslash has been read. */
 function readEscape(line: Uint8Array, cursor: Cursor): number {
   const escaped = line[cursor.at++] ?? 0;
   if (escaped === lowerX) {

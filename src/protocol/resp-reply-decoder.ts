@@ -1,7 +1,7 @@
 /**
- * Decodes RESP2 and RESP3 *replies*: for our client, the commands that talk to a server, and tests. Elements are read from what has
- * arrived, one at a time; the aggregates that are open stand on a stack, so that no element is read twice however the stream is cut.
- * A reply may have `respSkipMaxBytes` and nest `respReplyMaxDepth` deep.
+ * Decodes RESP2 and RESP3 *replies* for the client, the command line and tests. Open aggregates are
+ * kept on a stack, so no element is read twice however the stream is split. A reply is limited to
+ * `respSkipMaxBytes` and a depth of `respReplyMaxDepth`.
  */
 
 import { asBuffer } from "../base/bytes.ts";
@@ -29,7 +29,7 @@ export class RespReplyDecoder {
   value: RespReply = null;
   /** Why the bytes are no reply; empty while they are. */
   errorText = "";
-  /** Bytes copied or searched for a line's end since the start: a measure for tests, linear in the bytes pushed. */
+  /** Bytes copied or scanned so far. Tests check that it is linear in the bytes pushed. */
   workBytes = 0;
 
   #buffer: Buffer = nothing;
@@ -74,7 +74,7 @@ export class RespReplyDecoder {
     }
   }
 
-  /** Hands the value to the aggregate it belongs to, and that, if complete, to its own. True if `value` is then a whole reply. */
+  /** Adds `value` to its aggregate and closes the complete ones. True if the reply is complete. */
   #close(): boolean {
     for (;;) {
       const aggregate = this.#open.at(-1);
@@ -215,7 +215,10 @@ export class RespReplyDecoder {
     return "value";
   }
 
-  /** Puts the chunk behind what has not been read; a pushed chunk has no room behind it, a buffer of ours may. Doubling makes moving that rest cost no more than its arrival. */
+  /**
+   * Appends the chunk to the unread bytes. Only our own buffers have spare room; pushed chunks have
+   * none. Doubling keeps the cost of copying linear.
+   */
   #append(chunk: Uint8Array): void {
     if (this.#limit + chunk.length > this.#buffer.length) {
       const rest = this.#limit - this.#at;

@@ -1,6 +1,6 @@
 /**
- * Replies of RESP2 and RESP3 as plain values of JavaScript. Bulk strings are buffers and all other text is a string; big numbers are
- * bigints, as are integers beyond 2^53 - 1; sets are arrays.
+ * Replies of RESP2 and RESP3 as plain values of JavaScript. Bulk strings are buffers and all other
+ * text is a string; big numbers are bigints, as are integers beyond 2^53 - 1; sets are arrays.
  */
 export type RespReply =
   | string
@@ -18,7 +18,7 @@ export type RespReply =
 export class RespError {
   /** The first word: `NOQUORUM`, `ERR`, … */
   readonly code: string;
-  /** What follows it. */
+  /** The text after the code. */
   readonly text: string;
 
   constructor(line: string) {
@@ -28,7 +28,7 @@ export class RespError {
   }
 }
 
-/** What a server sends unasked; it answers no request. */
+/** An unsolicited message from the server; it answers no request. */
 export class RespPush {
   readonly items: readonly RespReply[];
 

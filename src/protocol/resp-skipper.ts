@@ -1,6 +1,6 @@
 /**
- * Passes over what is left of a RESP command that is too large to be kept: bodies are counted, not stored, and only the header of the next
- * argument (`$length`) is held, a few bytes. So the command can be refused in its turn and the connection goes on.
+ * Skips the rest of an oversized RESP command, so that it can be refused in order and the
+ * connection survives. Bodies are only counted; just the next header (`$length`) is buffered.
  */
 
 import { limits } from "../base/limits.ts";
@@ -10,7 +10,7 @@ const carriageReturn = 0x0d;
 const lineFeed = 0x0a;
 const dollar = 0x24;
 
-/** A whole `$length\r\n` has no more characters than this if the length is one that can be. */
+/** No valid `$length\r\n` is longer. */
 const headerMaxBytes = 24;
 
 const headerPattern = /^\$(0|[1-9]\d*)\r\n$/;
@@ -24,7 +24,7 @@ export class RespSkipper {
   #argumentsLeft: number;
   #header = "";
 
-  /** Starts inside an argument whose body of `bodyBytes` comes next; `argumentsAfter` more follow it. */
+  /** Starts just before an argument body of `bodyBytes`; `argumentsAfter` arguments follow. */
   constructor(bodyBytes: number, argumentsAfter: number) {
     this.#bodyLeft = bodyBytes + 2;
     this.#argumentsLeft = argumentsAfter;
@@ -35,7 +35,7 @@ export class RespSkipper {
     return this.#bodyLeft === 0 && this.#argumentsLeft === 0;
   }
 
-  /** Passes over bytes from `start` on until the command or the bytes end or are wrong; the place of the first byte not passed over. */
+  /** Skips until the command ends, the bytes end or an error occurs. Returns the next offset. */
   skip(bytes: Uint8Array, start: number): number {
     let at = start;
     while (at < bytes.length && !this.done && this.errorText === "") {

@@ -1,8 +1,8 @@
 /**
- * Builds the answers of one connection, in RESP2 or RESP3, until they are sent: all answers of a turn leave in one write.
+ * Buffers a connection's RESP2 or RESP3 answers, so that those of one turn leave in one write.
  *
- * Small answers are one growing text whose characters are bytes (latin1): adding to a string is the cheapest way that V8 has, cheaper than
- * a buffer per answer. Values of `respAnswerTextMaxBytes` or more are copied once, as bytes, and stand between the texts.
+ * Small answers are appended to one latin1 string, which in V8 is cheaper than a buffer per answer.
+ * Values of `respAnswerTextMaxBytes` or more are copied once, into buffers between the strings.
  */
 
 import { assert } from "../base/assert.ts";
@@ -107,7 +107,7 @@ export class RespWriter {
     this.#text += `*${count}\r\n`;
   }
 
-  /** A map: the next `count` pairs of answers are its keys and values; in RESP2 an array of both in turn. */
+  /** A map: the next `count` pairs of answers are its keys and values; in RESP2 a flat array. */
   map(count: number): void {
     this.#text += this.resp3 ? `%${count}\r\n` : `*${count * 2}\r\n`;
   }
@@ -117,12 +117,12 @@ export class RespWriter {
     this.#text += this.resp3 ? `~${count}\r\n` : `*${count}\r\n`;
   }
 
-  /** What the client did not ask for, of `count` elements; in RESP2 an array. */
+  /** An unsolicited message of `count` elements; in RESP2 an array. */
   push(count: number): void {
     this.#text += this.resp3 ? `>${count}\r\n` : `*${count}\r\n`;
   }
 
-  /** The answers, in order, as texts of bytes (latin1) and buffers; the writer is empty afterwards. */
+  /** Removes and returns the answers, in order, as latin1 strings and buffers. */
   takeParts(): (string | Buffer)[] {
     this.#endText();
     const parts = this.#parts;
@@ -168,7 +168,7 @@ export function byteText(text: string): string {
   return text;
 }
 
-/** A text that cannot end its line, so that what a client sent and we quote cannot forge an answer. */
+/** Replaces line breaks, so that quoted client input cannot forge an answer. */
 function oneLine(text: string): string {
   const line = text.includes("\r") || text.includes("\n") ? text.replace(/[\r\n]/g, " ") : text;
   return byteText(line);
