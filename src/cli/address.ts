@@ -6,7 +6,7 @@ const hostName =
   /^(?=.{1,253}$)[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?)*$/i;
 const port = /^(0|[1-9]\d{0,4})$/;
 
-/** The address in `HOST:PORT`, or `undefined` when the text is none. IPv6 stands in brackets. Port 0 means any free one. */
+/** Parses `HOST:PORT`, IPv6 in brackets; `undefined` if invalid. Port 0 means any free port. */
 export function parseAddress(text: string): Address | undefined {
   const parts = /^(?:\[([^[\]]+)\]|([^:[\]]+)):([^:]+)$/.exec(text);
   if (parts === null) return undefined;
@@ -14,18 +14,18 @@ export function parseAddress(text: string): Address | undefined {
   const host = bracketed ?? plain;
   if (!port.test(digits) || Number(digits) > 65_535) return undefined;
   if (bracketed !== undefined) return isIPv6(host) ? { host, port: Number(digits) } : undefined;
-  // What looks like an IPv4 address must be one: `127.0.0.300` would pass as a name.
+  // A host of digits and dots must be valid IPv4: `127.0.0.300` would pass as a name.
   const valid = /^[\d.]+$/.test(host) ? isIPv4(host) : hostName.test(host);
   return valid ? { host, port: Number(digits) } : undefined;
 }
 
-/** `HOST:PORT`, IPv6 in brackets: what {@link parseAddress} reads. */
+/** `HOST:PORT`, IPv6 in brackets: the inverse of {@link parseAddress}. */
 export function addressText(address: Address): string {
   const host = address.host.includes(":") ? `[${address.host}]` : address.host;
   return `${host}:${address.port}`;
 }
 
-/** Whether only programs on this machine can reach what listens there. */
+/** Whether the host is reachable only from this machine. */
 export function isLoopback(host: string): boolean {
   if (isIPv4(host)) return host.startsWith("127.");
   if (!isIPv6(host)) return host.toLowerCase() === "localhost";

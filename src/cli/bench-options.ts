@@ -1,4 +1,4 @@
-/** What `truba bench` may be asked for; all that is wrong with it is told at once. */
+/** The options of `truba bench`. All problems are reported at once. */
 import { limits } from "../base/limits.ts";
 import type { Address } from "../base/network.ts";
 import { parseAddress } from "./address.ts";
@@ -32,7 +32,7 @@ export interface BenchOptions {
   readonly json: boolean;
 }
 
-/** What all connections may have in flight, so that the measuring process stays small. */
+/** The limit for all connections together, so that the measuring process stays small. */
 const inFlightMaxBytes = 268_435_456;
 
 /** Throws CommandFailure with every problem. */

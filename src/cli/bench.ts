@@ -41,7 +41,10 @@ interface BenchResult {
   readonly errors: Readonly<Record<string, number>>;
 }
 
-/** Exit code 1 when the node answered with errors. Throws CommandFailure for bad options, and when the node cannot be reached or goes away. */
+/**
+ * Sets exit code 1 if the node answered with errors. Throws CommandFailure for bad options, an
+ * unreachable node or a lost connection.
+ */
 export async function runBench(texts: BenchTexts & ReachFlags): Promise<void> {
   const options = parseBenchOptions(texts);
   const reach: Reach = { network: networkOf(texts), token: tokenOf(texts) };
@@ -57,7 +60,7 @@ export async function runBench(texts: BenchTexts & ReachFlags): Promise<void> {
   process.stdout.write(jsonLine({ address, connections, pipeline, valueBytes, keys, results }));
 }
 
-/** One test: all its connections, each with up to `pipeline` requests in flight, until all requests are answered. */
+/** One test: each connection keeps up to `pipeline` requests in flight until all are answered. */
 class Load {
   readonly #options: BenchOptions;
   readonly #reach: Reach;
@@ -170,7 +173,7 @@ class Load {
   }
 }
 
-/** One connection. Keeps when each request in flight was sent: they are answered in their order. */
+/** One connection. Replies come in order, so a queue of send times gives the latencies. */
 class Lane {
   readonly #load: Load;
   readonly #end: (reason: string) => void;
@@ -240,7 +243,7 @@ class Lane {
 const keyStart = "00000000-0000-4000-8000-";
 const keyDigits = 12;
 
-/** Requests from templates in which only the key changes. Keys and the mix follow from a fixed seed, so that runs are alike. */
+/** Fills keys into request templates. A fixed seed makes the keys and the mix repeatable. */
 class RequestMaker {
   readonly #random = new SeededRandom(1);
   readonly #test: BenchTest;

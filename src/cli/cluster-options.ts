@@ -30,12 +30,12 @@ export function clusterOptions(
   };
 }
 
-/** The secret of the cluster alone makes no client need a token. */
+/** A cluster secret alone does not make tokens mandatory for clients. */
 export function clientAccess(loaded: LoadedConfiguration): Access {
   return new Access(loaded.sections.tokens.length === 0 ? [] : allTokens(loaded));
 }
 
-/** The node's own certificate is shown to peers too; authorities of its clients are trusted as theirs. */
+/** The node shows peers its own certificate, and trusts its client authorities for peers too. */
 export function peerTrust({ certificate, key, clientAuthorities }: TlsFiles): TlsTrust {
   const authorities = clientAuthorities && [...knownAuthorities(), clientAuthorities].join("\n");
   return { authorities, certificate, key };

@@ -1,4 +1,4 @@
-/** How a command ends that cannot do what it was asked for: one line for a person on standard error, and an exit code for programs. */
+/** A failed command: one line on standard error for people, and an exit code for programs. */
 
 /** The exit code of a command that was called in the wrong way. */
 export const badUsageExitCode = 2;

@@ -1,4 +1,7 @@
-/** `truba config check`: the problems of a configuration, or `ok` and what holds, with the source of each value. Exit code 2 if there are problems. Secrets are in no configuration. */
+/**
+ * `truba config check`: prints the problems (exit code 2), or `ok` and each effective value with
+ * its source. The configuration holds no secrets.
+ */
 import type { KindSettings } from "../machines/sessions/kinds.ts";
 import { addressText } from "./address.ts";
 import { systemConfigurationFiles } from "./configuration-file.ts";
@@ -43,7 +46,7 @@ interface Effective {
   readonly handlers: readonly ReturnType<typeof shownHandler>[];
 }
 
-/** What holds; without values, when there are problems, nothing does. */
+/** The effective configuration; empty if there are problems. */
 function effective({ values, sources, sections }: LoadedConfiguration): Effective {
   if (values === undefined) return { settings: [], tokens: [], sessions: [], handlers: [] };
   const settings = optionNames.map((name) => ({

@@ -1,4 +1,7 @@
-/** The configuration file: YAML whose top level maps names of options to plain values, and names of sections to lists and maps. Each part is known by its line. */
+/**
+ * The YAML configuration file. Its top level maps options to plain values, and sections to lists
+ * and maps. Each part keeps its line number.
+ */
 import { readFileSync } from "node:fs";
 import { isMap, isNode, isScalar, isSeq, Lexer, LineCounter, parseDocument } from "yaml";
 import type { YAMLMap } from "yaml";
@@ -9,7 +12,7 @@ import type { ConfigurationProblem } from "./configuration-problem.ts";
 
 /** Reads configuration files. Tests bring their own. */
 export interface ConfigurationFiles {
-  /** The content, or `undefined` if there is no such file. Throws the operating system's error for anything else. */
+  /** Returns `undefined` for a missing file. Throws any other error of the operating system. */
   read(path: string): Uint8Array | undefined;
 }
 
@@ -35,7 +38,7 @@ export type FileNode =
     }
   | { readonly kind: "list"; readonly items: readonly FileNode[]; readonly source: string }
   | { readonly kind: "map"; readonly settings: readonly FileSetting[]; readonly source: string }
-  /** An alias: one line would say many things. */
+  /** An alias: its line would not identify a single setting. */
   | { readonly kind: "other"; readonly source: string };
 
 /** A name of the file with its value. */
@@ -82,10 +85,9 @@ export function readConfigurationFile(
 }
 
 /**
- * Whether lists and maps may be nested so deep that the parser, which recurses, would come near the end of its stack. There
- * the process dies, and no exception can be caught: V8 ends it when a regular expression must be compiled. Brackets nest at
- * one byte each, so few are taken in each other; what nests by indentation costs ever more bytes, of which the file has few,
- * unless much of it stands on one line.
+ * Whether nesting could exhaust the stack of the recursive parser. That cannot be caught: V8 aborts
+ * if it must compile a regular expression near the end of the stack. Brackets and markers on one
+ * line (`- - -`) nest cheaply, so both are limited. The file size limits nesting by indentation.
  */
 function isDeep(text: string): boolean {
   let depth = 0;
@@ -140,7 +142,7 @@ function lineAt(text: string, offset: number): string {
   return text.slice(start, end === -1 ? text.length : end).slice(0, 1_000);
 }
 
-/** What begins with a sign of YAML and is meant as text: `listen: [::1]:8765`. */
+/** A hint for text that starts with a YAML indicator: `listen: [::1]:8765`. */
 function quotesWanted(line: string): string {
   const value = /^\s*(?:- +|[\w-]+: +)([[{*&!%@`].*)$/.exec(line)?.[1];
   return value === undefined
@@ -170,7 +172,7 @@ class NodeReader {
     return settings;
   }
 
-  /** `source` is where it stands if it is nothing that stands anywhere. */
+  /** `source` is the location to report, even for an empty value. */
   #node(value: unknown, source: string): FileNode {
     if (value === null) return { kind: "plain", text: "", source };
     const text = plainText(value);
@@ -183,7 +185,7 @@ class NodeReader {
   }
 }
 
-/** A scalar as it is written: `1e3` stays `1e3`, so that numbers are judged by one rule from every source. */
+/** A scalar as written: `1e3` stays `1e3`, so that one rule checks numbers from every source. */
 function plainText(node: unknown): string | undefined {
   if (!isScalar(node)) return undefined;
   if (node.value === null) return "";

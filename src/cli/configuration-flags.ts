@@ -4,7 +4,7 @@ import { meantOption, type ConfigurationProblem } from "./configuration-problem.
 import { environmentNameOf, keyOf, optionNames, options } from "./options.ts";
 import type { OptionName } from "./options.ts";
 
-/** A flag for commander per option. Defaults are told in the help only: they are the lowest source, not a flag. */
+/** One commander flag per option. Defaults are only in the help, so they override no source. */
 export function configurationFlags(): Flag[] {
   return optionNames.map((name) => {
     const { argument, default: standard, help, advanced } = options[name];
@@ -16,10 +16,7 @@ export function configurationFlags(): Flag[] {
   });
 }
 
-/**
- * What commander gives for the flags (`opts()`), as text by option. Names that are not of the table belong to others
- * (`--json`) and are passed over.
- */
+/** Commander's `opts()` as text by option. Flags outside the table (`--json`) are ignored. */
 export function flagTexts(given: Readonly<Record<string, unknown>>): Map<OptionName, string> {
   const texts = new Map<OptionName, string>();
   for (const name of optionNames) {
@@ -31,7 +28,7 @@ export function flagTexts(given: Readonly<Record<string, unknown>>): Map<OptionN
   return texts;
 }
 
-/** A problem for each argument that commander could not place, so that they are told together with all others. */
+/** Turns arguments unknown to commander into problems, to be reported with all the others. */
 export function unplacedProblems(unplaced: readonly string[]): ConfigurationProblem[] {
   const known = optionNames.map((name) => `--${keyOf(name)}`);
   const problems: ConfigurationProblem[] = [];
@@ -40,7 +37,7 @@ export function unplacedProblems(unplaced: readonly string[]): ConfigurationProb
     const flag = argument.startsWith("-") && argument !== "-";
     const name = argument.replace(/=.*/s, "");
     if (flag) problems.push({ source: name, text: `is not an option${meantOption(name, known)}` });
-    // What follows an unknown option is most likely its value.
+    // The argument after an unknown option is most likely its value.
     else if (!afterUnknown) problems.push({ source: argument, text: "is not expected here" });
     afterUnknown = flag && name === argument;
   }

@@ -1,4 +1,4 @@
-/** What is wrong with a configuration: where it stands, and what to change. */
+/** A configuration problem, with its location and remedy. */
 import { suggestion } from "../base/suggestion.ts";
 
 export interface ConfigurationProblem {
@@ -16,7 +16,7 @@ export function problemsText(problems: readonly ConfigurationProblem[]): string 
   return [head, ...problems.map(({ source, text }) => `  ${source}: ${text}`)].join("\n");
 }
 
-/** As {@link suggestion}, for options: those for a port or a host alone are parts of an address here. */
+/** Like {@link suggestion}, but a name such as `port` or `host` suggests an address option. */
 export function meantOption(given: string, known: readonly string[]): string {
   if (/(^|[-_])(port|host|bind|address)$/i.test(given)) {
     const wanted = /http/i.test(given) ? "http" : "listen";

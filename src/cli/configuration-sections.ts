@@ -1,4 +1,7 @@
-/** The sections of truba.yaml, which no flag and no variable can give: tokens, kinds of sessions, handlers of queues. Every problem is told with its line; a value that may be a secret is not. */
+/**
+ * The sections of truba.yaml, which have no flags or variables: tokens, session kinds and queue
+ * handlers. Problems name their line and never show a value that may be a secret.
+ */
 import { errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { checkedQueueName } from "../machines/queues/queue-request-check.ts";
@@ -16,7 +19,7 @@ import type { ValueKind } from "./value-kinds.ts";
 
 export interface Sections {
   readonly tokens: readonly TokenSettings[];
-  /** `undefined`: the file does not speak of them, and the kinds that the cluster knows stay as they are. */
+  /** `undefined`: the section is absent, and the cluster's kinds stay unchanged. */
   readonly sessions: readonly KindSettings[] | undefined;
   /** Of kinds and of queues. */
   readonly handlers: readonly ConfiguredHandler[];
@@ -25,7 +28,7 @@ export interface Sections {
 /** The names of the sections in the file. */
 export const sectionNames = ["tokens", "sessions", "queues"] as const;
 
-/** A part of one entry: what it may be, and what it is if it is not there. */
+/** One setting of an entry: its allowed values and its default. */
 interface Part<Value> extends ValueKind<Value> {
   /** `undefined`: it must be there. */
   readonly default?: Value;
@@ -35,7 +38,7 @@ interface Part<Value> extends ValueKind<Value> {
 
 type Parts = Readonly<Record<string, Part<unknown>>>;
 
-/** What the parts of an entry are once they are read. */
+/** The parsed values of an entry. */
 type SectionValues<P extends Parts> = {
   readonly [Name in keyof P]: P[Name] extends Part<infer Value> ? Value : never;
 };
@@ -43,7 +46,7 @@ type SectionValues<P extends Parts> = {
 const tokenParts = {
   name: listedName({ maxBytes: limits.nameMaxBytes }),
   role: choice(roles, (role) => role),
-  // Who pastes the secret where its hash belongs must not find it in a log.
+  // A secret pasted in place of its hash must not reach a log.
   sha256: { ...sha256(), hidden: true },
 } as const;
 
@@ -73,7 +76,7 @@ const kindParts = {
 /** A queue's other settings belong to the program that creates it. */
 const queueParts = { ...handlerParts, delay: { ...delayKind, default: 1_000 } } as const;
 
-/** Reads the sections among the settings of the file; `problems` gets what is wrong with them. */
+/** Reads the file's sections and appends their problems to `problems`. */
 export function readSections(
   settings: readonly FileSetting[],
   files: ConfigurationFiles,
@@ -142,7 +145,7 @@ class SectionReader {
     const places = new Places(this.#problems);
     for (const { key, value, source } of section.settings) {
       const title = `the kind ${shown(key)}`;
-      // What clings to a value is taken off; a name stands as it is written.
+      // The schema trims values, but a name must be valid exactly as written.
       if (kindName.schema.safeParse(key).data !== key) {
         this.#problems.push({ source, text: `${title} must have a name of ${kindName.range}` });
       }
@@ -211,7 +214,7 @@ class SectionReader {
       const result = value.kind === "plain" ? part.schema.safeParse(value.text) : undefined;
       if (result?.success === true) values.set(key, result.data);
       else this.#refuse(value, `${key} of ${title} ${whatIs(value, part)}`);
-      // What is there and wrong is not missing as well.
+      // Do not also report an invalid setting as missing.
       if (!values.has(key)) values.set(key, undefined);
     }
     for (const [name, part] of Object.entries(parts)) {
@@ -237,7 +240,7 @@ class SectionReader {
   }
 }
 
-/** What must be there once. */
+/** Reports duplicates among values that must be unique. */
 class Places {
   readonly #problems: ConfigurationProblem[];
   readonly #claimed = new Map<string, string>();

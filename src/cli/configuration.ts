@@ -1,6 +1,7 @@
 /**
- * The configuration of a node: defaults, file, environment and flags, in rising order, checked by the one table of
- * options. All problems are found in one go, each with the place where it stands; nothing here throws on what it is given.
+ * A node's configuration: defaults, file, environment and flags, in rising precedence, checked
+ * against the option table. One pass finds all problems and their locations; bad input never
+ * throws.
  */
 import type { TlsFiles } from "../base/node-tls.ts";
 import { readPostgresAddress } from "../postgres/address.ts";
@@ -29,20 +30,20 @@ export const badConfigurationExitCode = 2;
 const defaultFile = "truba.yaml";
 
 /**
- * Kubernetes and Docker describe a service named `truba`, or `truba-…`, to every container by variables of these forms,
- * which nobody asked for and which are no options.
+ * Kubernetes and Docker set these variables in every container for a service named `truba` or
+ * `truba-…`. They are not options.
  */
 const serviceVariable =
   /^TRUBA_(\w+_)?(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?)$/;
 
 function isOfService(variable: string, text: string): boolean {
   const isLink = variable.endsWith("PORT") && !/_(SERVICE|TCP|UDP|SCTP)_PORT$/.test(variable);
-  // Who sets TRUBA_PORT himself writes a number.
+  // A TRUBA_PORT set by hand is a number, not a URL.
   return serviceVariable.test(variable) && (!isLink || text.includes("://"));
 }
 
 export interface ConfigurationSources {
-  /** What commander gives for the flags: `opts()`. */
+  /** Commander's `opts()`. */
   readonly flags: Readonly<Record<string, unknown>>;
   /** Arguments that commander did not know. */
   readonly unplaced?: readonly string[];
@@ -53,23 +54,23 @@ export interface ConfigurationSources {
 export interface LoadedConfiguration {
   /** Only if there is no problem. */
   readonly values: Configuration | undefined;
-  /** What only the file can say. */
+  /** Settings that only the file can hold. */
   readonly sections: Sections;
   /** `undefined`: no TLS. */
   readonly tls: TlsFiles | undefined;
-  /** What peers of documents are shown; `undefined`: nothing. */
+  /** The secret shown to document peers, if any. */
   readonly peerToken: string | undefined;
   /** The secret of `--peer-token-file`. */
   readonly clusterSecret: string | undefined;
   /** `undefined`: the own log. */
   readonly postgres: PostgresOptions | undefined;
-  /** In the order file, environment, flags, and what does not fit together last. */
+  /** Ordered by source (file, environment, flags); conflicts between options come last. */
   readonly problems: readonly ConfigurationProblem[];
-  /** Where each value comes from: `default`, `truba.yaml:12`, `TRUBA_PARTITIONS`, `--partitions`. */
+  /** Each value's source: `default`, `truba.yaml:12`, `TRUBA_PARTITIONS`, `--partitions`. */
   readonly sources: ReadonlyMap<OptionName, string>;
 }
 
-/** Reads all sources. Never throws on what they hold. */
+/** Reads all sources. Bad input never throws. */
 export function loadConfiguration(given: ConfigurationSources): LoadedConfiguration {
   const layers = new Layers();
   const flags = flagTexts(given.flags);
@@ -109,14 +110,14 @@ type FileOption =
   | "peerTokenFile"
   | "logPasswordFile";
 
-/** The values gathered so far, each source over those before it. */
+/** The values gathered so far; a later source overrides an earlier one. */
 class Layers {
   readonly problems: ConfigurationProblem[] = [];
   readonly sources = new Map<OptionName, string>();
   readonly #values = new Map<OptionName, unknown>();
   readonly #refused = new Set<OptionName>();
 
-  /** Takes the text of one source for an option, or notes the problem with it. `key` is its name there. */
+  /** Sets an option from one source, or records a problem. `key` is its name in that source. */
   set(name: OptionName, text: string, source: string, key = keyOf(name)): void {
     const result = options[name].schema.safeParse(text);
     if (!result.success) {
@@ -142,7 +143,7 @@ class Layers {
     return path === undefined ? undefined : { path, source: this.sources.get(name) ?? keyOf(name) };
   }
 
-  /** Every option of the table; each value is what its schema made. */
+  /** Every option of the table, as parsed by its schema. */
   all(): Configuration {
     const values = optionNames.map((name) => [name, this.#values.get(name)]);
     return Object.fromEntries(values) as Configuration;
@@ -155,7 +156,7 @@ function readFile(
   files: ConfigurationFiles,
   configured: string | undefined,
 ): Sections {
-  // A path that its own check refuses is a problem of that check.
+  // The option's own check reports an invalid path.
   if (configured !== undefined && !options.config.schema.safeParse(configured).success) {
     return readSections([], files, layers.problems);
   }
@@ -224,7 +225,7 @@ class FileReader {
     if (value.kind === "plain") return this.#layers.set(name, value.text, source, key);
     if (value.kind === "list" && item !== undefined) {
       const texts = this.#texts(value.items, key, item);
-      // A list without anything says nothing.
+      // An empty list sets nothing.
       if (texts !== undefined && texts.length > 0)
         this.#layers.set(name, texts.join(","), source, key);
       return undefined;
@@ -266,7 +267,7 @@ function readEnvironment(layers: Layers, environment: ConfigurationSources["envi
   }
 }
 
-/** What other machines can reach must be protected. */
+/** A port that other machines can reach must be protected. */
 function checkReach(layers: Layers, { tokens }: Sections): void {
   const all = layers.all();
   if (!layers.isSound("insecure") || all.insecure || tokens.length > 0) return;
@@ -302,7 +303,7 @@ function loadPostgres(layers: Layers, files: ConfigurationFiles): PostgresOption
   return { address, schema, password };
 }
 
-/** Reads what TLS needs, if it is asked for. */
+/** Reads the TLS files, if TLS is configured. */
 function loadTls(layers: Layers, files: ConfigurationFiles): TlsFiles | undefined {
   const certificate = layers.file("tlsCert");
   const key = layers.file("tlsKey");
@@ -311,7 +312,7 @@ function loadTls(layers: Layers, files: ConfigurationFiles): TlsFiles | undefine
     if (given !== undefined) layers.problems.push({ source: given.source, text });
   };
   if (certificate === undefined || key === undefined) {
-    // One that was given and refused is told already.
+    // An invalid path has been reported already.
     if (!layers.isSound("tlsCert") || !layers.isSound("tlsKey")) return undefined;
     needs(certificate, "tls-cert needs tls-key, the private key of the certificate");
     needs(key, "tls-key needs tls-cert, the certificate of the key");

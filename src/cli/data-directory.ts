@@ -24,8 +24,8 @@ export interface DataDirectory {
 }
 
 /**
- * Opens the directory and warns when a node is using it: what is being written then looks unfinished. Throws CommandFailure when there is none or
- * it holds no node.
+ * Opens the directory. Warns if a node is using it, since writes in progress look incomplete.
+ * Throws CommandFailure if it is missing or holds no node.
  */
 export async function openDataDirectory(given: string): Promise<DataDirectory> {
   const path = pathArgument("--data", given);
@@ -53,7 +53,7 @@ export async function openDataDirectory(given: string): Promise<DataDirectory> {
 
 function readIdentity(files: FileSystem, path: string): StoredIdentity | TrubaError {
   const file = `${path}/node.json`;
-  // It would be made.
+  // `readOrMakeIdentity` would create it.
   if (!files.existsSync(file)) return new TrubaError("DATADAMAGED", `${file} is missing`);
   const environment: Environment = {
     clock: new SystemClock(),

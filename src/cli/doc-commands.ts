@@ -1,4 +1,4 @@
-/** What `truba doc …` does: each command is a client of one node for as long as it runs. */
+/** The `truba doc` commands. Each is a client of one node while it runs. */
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { buffer as bytesOfStream } from "node:stream/consumers";
@@ -29,7 +29,7 @@ import { networkOf, tokenOf } from "./reach.ts";
 import type { ReachFlags } from "./reach-flags.ts";
 import { refusalHint, silenceHint } from "./reach-hint.ts";
 
-/** No node answered, or it did not want us. */
+/** No node answered, or access was refused. */
 const noConnectionExitCode = 3;
 
 interface DocFlags extends ReachFlags {
@@ -68,7 +68,7 @@ export async function runList(flags: DocFlags): Promise<void> {
   });
 }
 
-/** Throws CommandFailure when there is no JSON, or it is none. */
+/** Throws CommandFailure if the JSON is missing or invalid. */
 export async function runChange(
   kind: "patch" | "put",
   { name, text }: { readonly name: string; readonly text: string | undefined },
@@ -249,14 +249,14 @@ async function jsonGiven(
   return textOf("standard input", await bytesOfStream(process.stdin));
 }
 
-/** Throws CommandFailure for what is not UTF-8. */
+/** Throws CommandFailure for invalid UTF-8. */
 function textOf(what: string, bytes: Uint8Array): string {
   const reading = readText(bytes);
   if ("text" in reading) return reading.text;
   throw new CommandFailure(`${what} ${reading.problem}`, badUsageExitCode);
 }
 
-/** Throws CommandFailure for what is not JSON, or not as it is written. */
+/** Throws CommandFailure for JSON that is invalid or cannot be parsed without loss. */
 function exactValue(text: string): Json {
   try {
     return checkedJson(text, "the document");
@@ -265,7 +265,7 @@ function exactValue(text: string): Json {
   }
 }
 
-/** Whether a person reads what is printed. */
+/** Whether the output goes to a terminal. */
 function isWatched(): boolean {
   return process.stdout.isTTY;
 }

@@ -110,7 +110,7 @@ export function documentStatusText(status: DocumentStatus): string {
   return `${pairs}\n${table}`;
 }
 
-/** One line: counts, verdicts of what is new, and what it did. */
+/** One line: counts, new verdicts and operations. */
 export function updateText(update: DocumentUpdate<Json>): string {
   const { kind, transactions, final, rejected, operations, verdicts, value } = update;
   const counts = `${transactions} transactions, ${final} final, ${rejected} rejected`;

@@ -1,4 +1,4 @@
-/** `truba doc` as commands: their flags, and what they mean. What they do is in doc-commands.ts, which is loaded when one runs. */
+/** The flags and help of `truba doc`. The commands are in doc-commands.ts, loaded on demand. */
 import type { Command } from "@commander-js/extra-typings";
 import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { withReachFlags } from "./reach-flags.ts";

@@ -1,4 +1,4 @@
-/** The links of a node that serves: its peers by the configuration, the members of its cluster, and whoever connects to its HTTP port. */
+/** A server's document links: configured peers, cluster members and incoming connections. */
 import type { Environment } from "../base/environment.ts";
 import type { TlsFiles } from "../base/node-tls.ts";
 import { defaultDocument } from "../documents/document-name.ts";

@@ -1,4 +1,4 @@
-/** The settings of a handler in truba.yaml, and the files that they name. No secret is ever shown. */
+/** A handler's settings in truba.yaml, and the files that they name. Secrets are never shown. */
 import { errorText } from "../base/errors.ts";
 import { readText } from "../base/given-text.ts";
 import { limits } from "../base/limits.ts";

@@ -1,11 +1,14 @@
-/** The authorities that Node trusts by itself: those that it comes with, and those of `NODE_EXTRA_CA_CERTS`. Where others are named, it trusts only these; so all must be named. */
+/**
+ * Node's default certificate authorities: the bundled ones and `NODE_EXTRA_CA_CERTS`. An explicit
+ * list replaces the defaults, so a list that extends them must include them.
+ */
 import { readFileSync } from "node:fs";
 import * as tls from "node:tls";
 import { readCertificates } from "../base/pem.ts";
 
 /** In PEM. */
 export function knownAuthorities(): readonly string[] {
-  // From Node 22.15 on it tells them itself, those of `--use-system-ca` among them.
+  // Node 22.15 and later list them, including those of `--use-system-ca`.
   const { getCACertificates } = tls as { getCACertificates?: () => readonly string[] };
   return getCACertificates?.() ?? [...tls.rootCertificates, ...extraAuthorities()];
 }

@@ -1,6 +1,6 @@
 /**
- * Latencies in a fixed amount of memory, however many are recorded. Microseconds in buckets that grow with the value: 1 µs wide up to 2 ms, and never
- * wider than a thousandth of what they hold.
+ * A latency histogram of fixed size. Buckets are 1 µs wide up to 2 ms; above that, at most a
+ * thousandth of their value.
  */
 import { assert } from "../base/assert.ts";
 
@@ -30,7 +30,7 @@ export class LatencyHistogram {
     if (us > this.#maxUs) this.#maxUs = us;
   }
 
-  /** The least latency that `fraction` (above 0, at most 1) of all do not exceed, in ms; 0 when none was recorded. */
+  /** The latency at `fraction` (above 0, at most 1), by nearest rank; 0 without samples. */
   percentileMs(fraction: number): number {
     assert(fraction > 0, "a percentile is above 0");
     assert(fraction <= 1, "a percentile is at most 1");

@@ -1,4 +1,4 @@
-/** `truba log dump` and `truba log verify`: the data directory of a node that is not running, looked at and never changed. */
+/** `truba log dump` and `truba log verify`: read-only views of a stopped node's data directory. */
 import { once } from "node:events";
 import { TrubaError, errorText } from "../base/errors.ts";
 import type { ScannedRecord } from "../wal/batch-reader.ts";
@@ -134,7 +134,7 @@ function recordTexts(record: ScannedRecord): string[] {
   ];
 }
 
-/** What an entry holds, or why it cannot be read; nothing for other kinds and for empty entries. */
+/** An entry's content, or why it is unreadable; `undefined` for other kinds and empty entries. */
 function contentOf({
   kind,
   body,

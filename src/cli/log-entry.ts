@@ -1,4 +1,4 @@
-/** The operations of a log entry, named for people: what `truba log dump` shows of a batch. */
+/** The operations of a log entry, as `truba log dump` shows them. */
 import { OperationReader, operationCodes } from "../machines/operation.ts";
 import { changeKinds, decodeChange } from "../raft/membership-change.ts";
 import { batchHeaderBytes, readBatchHeader } from "../partition/batch.ts";
@@ -40,7 +40,7 @@ const withKey: readonly number[] = [
   operationCodes.recordExpire,
 ];
 
-/** What the entry holds; `undefined` for the empty entry with which a term begins. Throws when the bytes make no sense to this version. */
+/** `undefined` for the empty entry that begins a term. Throws if this version cannot decode it. */
 export function entryContent(body: Buffer): EntryContent | undefined {
   if (body.length === 0) return undefined;
   const header = readBatchHeader(body);

@@ -1,11 +1,11 @@
 /**
- * Where the lines of the log go. A line that cannot be written is lost and nothing else happens: the device may be full, the pipe closed, or its
- * reader stopped. How many were lost is told by the first line that can be written again.
+ * The destination of log lines. A line that cannot be written (full device, closed pipe, stalled
+ * reader) is dropped. The next successful write reports how many were lost.
  */
 import { closeSync, constants, fstatSync, openSync, writeSync } from "node:fs";
 import { systemErrorCode } from "../base/errors.ts";
 
-/** What a slow reader of a pipe gets to make room, once; after that lines are lost until it reads again. */
+/** A slow pipe reader gets this long, once; then lines are dropped until it reads again. */
 const patienceMs = 20;
 
 export class LogOutput {
@@ -57,8 +57,8 @@ function lostLine(lost: number): string {
 }
 
 /**
- * The same pipe, opened anew so that a write never waits for its reader: a pager that is left open would stop the node. Linux only; files and
- * terminals stay as they are.
+ * Reopens a pipe as non-blocking, since an idle pager would otherwise stall the node. Linux only;
+ * files and terminals are unchanged.
  */
 function unblocked(descriptor: number): number {
   try {

@@ -6,8 +6,9 @@ import { LogOutput } from "./log-output.ts";
 import type { LogLevel } from "./options.ts";
 
 /**
- * A logger that prints lines of `level` and above. A field `error` that holds an Error is written with its message, code,
- * stack and causes. Lines are written before the call returns, so that the last one before an end is not lost. No call throws.
+ * Logs lines of `level` and above, and never throws. An Error in the field `error` is written with
+ * its message, code, stack and causes. Writes are synchronous, so an exit does not lose the last
+ * line.
  */
 export function createLogger(
   level: LogLevel,

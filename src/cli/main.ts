@@ -1,7 +1,5 @@
 #!/usr/bin/env node
-/**
- * The command line. Each command is loaded when it is asked for, so that `truba status` does not wait for the server's parts.
- */
+/** The command line. Commands load on demand, so `truba status` need not load the server. */
 import { Command, CommanderError } from "@commander-js/extra-typings";
 import { systemErrorCode } from "../base/errors.ts";
 import { packageVersion } from "../server/package-root.ts";
@@ -16,7 +14,7 @@ const version = packageVersion();
 const program = new Command("truba")
   .description("A durable log for Node.js with the state machines people put on top of one.")
   .version(version)
-  // Before the commands are made: they take it over.
+  // Must precede the commands, which inherit it.
   .exitOverride()
   .showHelpAfterError("(add --help for help)");
 
@@ -159,10 +157,10 @@ withReachFlags(bench).action(async (options) => {
   await runBench(options);
 });
 
-// What goes to standard error is for a person, and is lost if it cannot be written.
+// Standard error is only for people, so failed writes are ignored.
 process.stderr.on("error", () => {});
 process.stdout.on("error", (error) => {
-  // Whoever reads may stop early: `truba log dump | head`.
+  // The reader may stop early: `truba log dump | head`.
   if (systemErrorCode(error) === "EPIPE") process.exit();
   process.stderr.write(`truba: standard output: ${error.message}\n`);
   process.exit(1);
@@ -172,7 +170,7 @@ try {
   await program.parseAsync();
 } catch (error) {
   if (error instanceof CommanderError) {
-    // It has printed what there is to say; help and version are no errors.
+    // Commander has printed its message. Help and version are not errors.
     process.exitCode = error.exitCode === 0 ? 0 : badUsageExitCode;
   } else if (error instanceof CommandFailure) {
     process.stderr.write(`truba: ${error.message}\n`);

@@ -1,9 +1,9 @@
 /**
- * The options of `truba serve`, as data. Flags, environment names, keys of the file, defaults, help and the checks of
- * values all come from this one table, so that an option is added in one place.
+ * The options of `truba serve`. Flags, environment names, file keys, defaults, help and validation
+ * all come from this table, so an option is added in one place.
  *
- * The name `replicationFactor` is `--replication-factor` as a flag, `TRUBA_REPLICATION_FACTOR` in the environment and
- * `replication-factor` in the file. Every source gives text, and one schema per option turns text into the value.
+ * `replicationFactor` is the flag `--replication-factor`, the variable `TRUBA_REPLICATION_FACTOR`
+ * and the file key `replication-factor`. Every source gives text, which the option's schema parses.
  */
 import type * as z from "zod";
 import { unitsMs } from "../base/duration.ts";
@@ -27,7 +27,7 @@ import {
 import type { ValueKind } from "./value-kinds.ts";
 
 export interface Option extends ValueKind {
-  /** What stands for the value in the help; `undefined` for a switch, which is `true` when given. */
+  /** The value's placeholder in the help; `undefined` for a switch, which is `true` when given. */
   readonly argument: string | undefined;
   /** As text, like any other source; `undefined`: the option may be absent. */
   readonly default: string | undefined;
@@ -281,12 +281,12 @@ export type Configuration = {
 
 export type LogLevel = Configuration["logLevel"];
 
-/** `replicationFactor` → `replication-factor`: the key in the file, and the flag behind two dashes. */
+/** `replicationFactor` → `replication-factor`: the file key, and the flag without its dashes. */
 export function keyOf(name: OptionName): string {
   return name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 }
 
-/** `documentPeers` → `peers`: its name in the section `documents` of the file; `undefined` for what is none of documents. */
+/** `documentPeers` → `peers`: the key in the section `documents`; `undefined` for other options. */
 export function documentKeyOf(name: OptionName): string | undefined {
   return /^document-(.+)$/.exec(keyOf(name))?.[1];
 }

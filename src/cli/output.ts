@@ -1,6 +1,6 @@
 /**
- * What commands print: results on standard output, as aligned tables for people or as JSON for programs; progress on
- * standard error, and only if a person watches.
+ * Command output. Results go to standard output, as tables for people or JSON for programs.
+ * Progress goes to standard error, if that is a terminal.
  */
 
 /** Where text goes; `process.stdout` and `process.stderr` are such. */
@@ -16,7 +16,7 @@ export interface Column {
   readonly align?: "left" | "right";
 }
 
-/** Rows under titles, columns two spaces apart. Control characters are shown as escapes: the texts may be of the world. */
+/** Titled columns, two spaces apart. Control characters are escaped, since cells are untrusted. */
 export function tableText(
   columns: readonly Column[],
   rows: readonly (readonly (string | number | bigint)[])[],
@@ -45,7 +45,7 @@ export function pairsText(pairs: readonly (readonly [string, string | number | b
     .join("");
 }
 
-/** One value as JSON on one line. Whole numbers beyond 2^53 and bytes become text: decimal and base64. */
+/** One line of JSON. Bigints become decimal strings, and bytes become base64. */
 export function jsonLine(value: unknown): string {
   return `${JSON.stringify(value, jsonValue)}\n`;
 }
@@ -55,7 +55,7 @@ function jsonValue(this: unknown, key: string, value: unknown): unknown {
   if (value instanceof Map) return Object.fromEntries(value);
   if (value instanceof Set) return [...value];
   if (value instanceof Uint8Array) return base64(value);
-  // A Buffer has turned itself into an object before it is asked for here.
+  // A Buffer's `toJSON` runs before this replacer.
   const original: unknown = Object(this)[key];
   return original instanceof Uint8Array ? base64(original) : value;
 }
@@ -81,7 +81,7 @@ function width(text: string): number {
 
 const progressEveryMs = 100;
 
-/** One line on standard error that is rewritten as long work goes on. Prints nothing unless a person watches. */
+/** A progress line on standard error, redrawn in place. Prints only to a terminal. */
 export class Progress {
   readonly #sink: TextSink;
   readonly #label: string;
@@ -95,7 +95,7 @@ export class Progress {
     this.#nowMs = nowMs;
   }
 
-  /** Tells how far the work is; `total` 0 means that nobody knows. Cheap: at most ten lines a second are drawn. */
+  /** `total` 0 means unknown. Cheap to call: draws at most ten times a second. */
   update(done: number, total: number): void {
     if (this.#sink.isTTY !== true) return;
     const now = this.#nowMs();

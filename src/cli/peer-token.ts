@@ -1,4 +1,4 @@
-/** The secret that this node shows to its peers: from a file of its own, because the configuration holds no secrets. */
+/** The secret shown to peers. It has its own file, because the configuration holds no secrets. */
 import { errorText } from "../base/errors.ts";
 import { readText } from "../base/given-text.ts";
 import type { ConfigurationFiles } from "./configuration-file.ts";
@@ -6,7 +6,7 @@ import type { ConfigurationProblem } from "./configuration-problem.ts";
 import { readSecret } from "./secret.ts";
 import type { NamedFile } from "./tls-files.ts";
 
-/** Reads the file; `undefined` if `problems` got something. Never throws, and never shows what is in it. */
+/** Returns `undefined` after adding a problem. Never throws, and never shows the file's content. */
 export function readPeerToken(
   files: ConfigurationFiles,
   { path, source }: NamedFile,

@@ -1,4 +1,4 @@
-/** The flags by which commands reach a running node; the same for all of them. What they do is in reach.ts, which is loaded when a command runs. */
+/** The connection flags that commands share. reach.ts, loaded on demand, applies them. */
 import type { Command, OptionValues } from "@commander-js/extra-typings";
 
 /** The flags as commander gives them. */

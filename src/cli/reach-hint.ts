@@ -1,8 +1,8 @@
-/** What to change when a node does not answer, or does not want who asks: the options of reach-flags.ts. */
+/** Hints that name the flags of reach-flags.ts when a node is unreachable or refuses access. */
 
 const started = "Is a node running there? Start one with: truba serve";
 
-/** OpenSSL's words, and what they mean here. */
+/** OpenSSL's messages, each with a hint. */
 const tlsHints: readonly (readonly [RegExp, string])[] = [
   [
     /self.signed certificate|unable to (?:verify|get)|certificate.*(?:issuer|authority)/i,

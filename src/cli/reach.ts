@@ -11,10 +11,10 @@ import { pathArgument } from "./path-argument.ts";
 import type { ReachFlags } from "./reach-flags.ts";
 import { readSecret } from "./secret.ts";
 
-/** Names a token for every command; what stands on a command line can be seen by other users of the machine. */
+/** The token for every command. Unlike a flag, it is hidden from other users of the machine. */
 export const tokenVariable = "TRUBA_TOKEN";
 
-/** Throws CommandFailure for what is no secret, without showing it. */
+/** Throws CommandFailure for a malformed secret, without showing it. */
 export function tokenOf({ token }: ReachFlags): string | undefined {
   const given = token ?? (process.env[tokenVariable] || undefined);
   if (given === undefined) return undefined;
@@ -24,7 +24,7 @@ export function tokenOf({ token }: ReachFlags): string | undefined {
   throw new CommandFailure(`${source} ${reading.problem}`, badUsageExitCode);
 }
 
-/** TLS if it is asked for, by its flag or by one that has no other meaning. Throws CommandFailure for files that cannot be read. */
+/** Uses TLS with `--tls`, `--ca` or `--cert`. Throws CommandFailure for unreadable files. */
 export function networkOf({ tls, ca, cert, key }: ReachFlags): Network {
   if ((cert === undefined) !== (key === undefined))
     throw new CommandFailure("--cert and --key go together", badUsageExitCode);

@@ -1,4 +1,4 @@
-/** `truba repl` as a command: its flags, and what they mean. */
+/** The flags and help of `truba repl`. */
 import type { Command } from "@commander-js/extra-typings";
 import { shown } from "../base/shown-value.ts";
 import { addressText, parseAddress } from "./address.ts";

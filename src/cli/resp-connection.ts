@@ -1,4 +1,4 @@
-/** A client's connection over RESP, for the commands that talk to a running node: requests out, replies in, in their order. */
+/** The command line's RESP connection to a running node: requests out, replies in, in order. */
 import { errorText } from "../base/errors.ts";
 import type { Address, Connection, Network } from "../base/network.ts";
 import { RespReplyDecoder } from "../protocol/resp-reply-decoder.ts";
@@ -10,7 +10,7 @@ import { addressText } from "./address.ts";
 export interface ReplyReceiver {
   /** The next reply, an error reply perhaps. */
   reply(value: RespReply): void;
-  /** All replies of what has just arrived were given: the time to send what follows from them. */
+  /** All replies of the latest chunk were delivered; follow-up requests can be sent now. */
   arrived(): void;
   /** The connection is over; told once, and not after {@link RespConnection.close}. */
   closed(reason: string): void;
@@ -78,8 +78,8 @@ export class RespConnection {
 }
 
 /**
- * Sends commands over a connection of their own and resolves with one reply for each. Rejects with an Error whose text names the address, also when the
- * replies are not there after `timeoutMs`.
+ * Sends commands over a new connection and resolves with one reply each. On failure or after
+ * `timeoutMs`, rejects with an Error that names the address.
  */
 export function ask(
   network: Network,

@@ -1,4 +1,4 @@
-/** Secrets of tokens as people keep them: in a file, in a variable, on a command line. None is shown in a problem. */
+/** Reads a token's secret from a file, variable or flag. Problems never show the secret. */
 
 const secretMaxBytes = 1_024;
 

@@ -82,8 +82,8 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
   process.stdout.removeAllListeners("error").on("error", () => {});
   stopOnBugs(logger);
   const signals = new StopSignals(logger, values.shutdownSeconds * 1_000);
-  // The clock's timers do not keep a process. While one of them is all that is waited for, in a stop for instance, this does: every way out
-  // ends in an exit with its own code, none by running out of work with code 0.
+  // The clock's timers do not keep the process alive, for example during a stop. This timer does,
+  // so the process always exits with an explicit code, never with 0 for lack of work.
   setInterval(() => {}, 2 ** 30);
   const environment: Environment = {
     clock: new SystemClock(),
@@ -119,7 +119,7 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
     const code = error instanceof TrubaError ? `${error.code}: ` : "";
     process.stderr.write(`truba: ${code}${errorText(error)}${optionHint(error)}\n`);
     const badConfiguration = error instanceof TrubaError && error.code === "BADCONFIG";
-    // What was begun and not ended, a log that was opened perhaps, must not keep the process.
+    // A partial start, such as an open log, must not keep the process alive.
     process.exit(badConfiguration ? badConfigurationExitCode : startFailedExitCode);
   }
 }
@@ -199,7 +199,7 @@ async function serve(parts: {
   node.onFatal((error) => {
     running.failed = true;
     process.stderr.write(`truba: emergency stop: ${errorText(error)}\n`);
-    // What HTTP is about to answer are refusals; they are not worth waiting for.
+    // Pending HTTP answers are only refusals, so they are not awaited.
     void port.stop().finally(() => process.exit(emergencyExitCode));
   });
   const url =
@@ -234,7 +234,7 @@ function withAddressHint(option: string): (error: unknown) => never {
   };
 }
 
-/** Names of the folder's facts as the library has them lead to their options. */
+/** Names the option behind an error about the folder's stored identity. */
 function optionHint(error: unknown): string {
   const fact = /^(clusterName|name|partitions) is /.exec(errorText(error))?.[1];
   const option = optionNames.find((name) => name === fact);
@@ -242,7 +242,7 @@ function optionHint(error: unknown): string {
   return `\nLeave --${keyOf(option)} out (${environmentNameOf(option)}, ${keyOf(option)} in truba.yaml), or name another folder by --data`;
 }
 
-/** What to do with a node that runs: commands to paste into another terminal, and the page. */
+/** Next steps for a running node: commands to paste into another terminal, and the page. */
 function hints(parts: {
   address: Address;
   url: string | undefined;
@@ -265,7 +265,7 @@ function hints(parts: {
   ].join("\n");
 }
 
-/** Earlier versions took quotes, `~` and the like for part of the name; a folder that they made so goes on being used. */
+/** Earlier versions took quotes, `~` and the like literally. A folder named so stays in use. */
 function warnOfPlace(logger: Logger, data: string): void {
   const meant = meantPath(data);
   if ("path" in meant && meant.path === data) return;
@@ -274,7 +274,7 @@ function warnOfPlace(logger: Logger, data: string): void {
   logger.warn({ data }, text);
 }
 
-/** What is allowed and ought to be known. */
+/** Warns of settings that are allowed but risky. */
 function warnOfExposure(
   logger: Logger,
   values: Configuration,
@@ -294,7 +294,7 @@ function warnOfExposure(
   if (daysLeft < 30) logger.warn({ ends, daysLeft }, "the certificate ends soon, or has ended");
 }
 
-/** Accepts nothing more, answers what is in hand, and makes it durable. */
+/** Stops accepting requests, answers those in flight, and makes their writes durable. */
 async function stopInOrder(
   running: Running,
   logger: Logger,
@@ -307,7 +307,7 @@ async function stopInOrder(
     await running.deliveries.stop(running.graceMs);
     links.stop();
     await port.close();
-    // HTTP too accepts no more from now on; its last answers are waited for beside the node's drain.
+    // HTTP stops accepting too; its last answers finish while the node drains.
     waitFor("requests in hand");
     await Promise.all([http?.close(), node.drain()]);
     waitFor("clients that have not taken their answers");

@@ -1,4 +1,4 @@
-/** `truba status`: what a running node says of itself, as a short table for people or as JSON. */
+/** `truba status`: a running node's status, as a short table or as JSON. */
 import { errorText } from "../base/errors.ts";
 import type { MemberStatus } from "../protocol/heartbeat.ts";
 import { RespError } from "../protocol/resp-reply.ts";
@@ -20,7 +20,7 @@ interface StatusOptions extends ReachFlags {
   readonly json: boolean;
 }
 
-/** What the node says, in the form of `--json`. */
+/** The output of `--json`. */
 interface Status {
   readonly address: string;
   readonly info: Readonly<Record<string, string | number>>;
@@ -37,7 +37,7 @@ interface PartitionStatus {
   readonly digest: string;
 }
 
-/** Throws CommandFailure when nothing answers, or what answers is no Truba. */
+/** Throws CommandFailure if no server answers, or if the server is not Truba. */
 export async function runStatus(options: StatusOptions): Promise<void> {
   const status = await readStatus(options);
   process.stdout.write(options.json ? jsonLine(status) : statusText(status));

@@ -1,8 +1,8 @@
 /**
- * The end of a node by signals: what is in hand is answered and made durable, and the exit code is 0.
+ * Graceful shutdown on a signal: requests in flight are answered and made durable; exit code 0.
  *
- * One press of Ctrl-C can arrive twice: the terminal signals all of its processes, and npm passes the signal on. systemd does the like. So a signal within a
- * second of the first says nothing new; a later one comes from somebody who does not want to wait.
+ * One Ctrl-C can arrive twice: the terminal signals all its processes, and npm forwards the signal.
+ * systemd is similar. So a repeat within a second is ignored; a later signal forces an exit.
  */
 import type { Logger } from "../base/logger.ts";
 
@@ -10,7 +10,7 @@ const sameSignalMs = 1_000;
 const tellAgainMs = 1_000;
 const endedEarlyExitCode = 1;
 
-/** Ends the node and gives the exit code; says beforehand what each step waits for. */
+/** Stops the node and returns the exit code. Announces each wait through `waitFor`. */
 export type OrderlyStop = (waitFor: (text: string) => void) => Promise<number>;
 
 export class StopSignals {
@@ -24,7 +24,7 @@ export class StopSignals {
   constructor(logger: Logger, timeoutMs: number) {
     this.#logger = logger;
     this.#timeoutMs = timeoutMs;
-    // Without a listener the first process of a container gets no signal at all. A terminal that is closed sends SIGHUP.
+    // A container's first process gets signals only if it listens. A closed terminal sends SIGHUP.
     for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const)
       process.on(signal, () => void this.#signalled(signal));
   }

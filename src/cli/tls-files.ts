@@ -1,4 +1,4 @@
-/** The certificates and keys that the configuration names: read, and tried, so that what is wrong with them is told with all other problems before anything starts. */
+/** Reads and tests certificates and keys, to report their problems with all others at startup. */
 import { X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
 import { errorText } from "../base/errors.ts";

@@ -1,4 +1,4 @@
-/** `truba token`: makes a secret, prints it once, and prints what truba.yaml is to hold of it. */
+/** `truba token`: makes a secret and prints it once, with its entry for truba.yaml. */
 import { randomBytes } from "node:crypto";
 import { stringify } from "yaml";
 import { limits } from "../base/limits.ts";
@@ -16,7 +16,7 @@ interface TokenOptions {
   readonly json: boolean;
 }
 
-/** What secrets begin with, so that programs that look for secrets in texts find ours. */
+/** A prefix that lets secret scanners recognise our secrets. */
 const secretStart = "truba_";
 
 /** 256 bits: no one guesses them, so that a plain hash is enough to keep. */

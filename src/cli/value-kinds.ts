@@ -1,4 +1,4 @@
-/** Kinds of values that options and the sections of the file have: how each is read from text, and how it is described to a person. */
+/** The value kinds of options and file sections: how each is parsed and described. */
 import * as z from "zod";
 import {
   type DurationUnit,
@@ -19,17 +19,17 @@ import { parseAddress } from "./address.ts";
 import { parsePeerAddress } from "./peer-addresses.ts";
 
 export interface ValueKind<Value = unknown> {
-  /** Text to value; refuses what is not in range. */
+  /** Parses text; refuses values out of range. */
   readonly schema: z.ZodType<Value, string>;
-  /** What the schema takes, to finish "it must be …". */
+  /** The accepted values, to finish "it must be …". */
   readonly range: string;
-  /** Of a list, which text writes with commas: what each of its parts may be. */
+  /** For a comma-separated list: the kind of its items. */
   readonly item?: ValueKind;
-  /** Something is named that must be there: an empty variable, as files of Docker Compose leave them, does not count as none. */
+  /** Names a required resource: an empty variable (as from Docker Compose) is not "unset". */
   readonly named?: boolean;
   /** A refused value may hold a secret, and is not shown. */
   readonly hidden?: boolean;
-  /** What was probably meant, to end the sentence with: `; did you mean 30s?`, or nothing. */
+  /** A suggestion to end the sentence with: `; did you mean 30s?`, or nothing. */
   readonly meant?: (given: string) => string;
 }
 
@@ -43,7 +43,7 @@ export function refusalOf({ schema, range, meant }: ValueKind, given: string): s
 
 const outOfRange = "not in range";
 
-/** A schema from a function that gives the value, or `undefined` for what it refuses. What clings to a text is taken off before. */
+/** A schema from a parser that returns `undefined` for bad text. Applies `bareText` first. */
 function fromText<Value>(parse: (given: string) => Value | undefined): z.ZodType<Value, string> {
   return z.string().transform((given, context): Value => {
     const value = parse(bareText(given));
@@ -208,7 +208,7 @@ const unitNames = {
   d: "days",
 } as const;
 
-/** A duration as a whole number of `unit`, milliseconds without it; a number that is written without a unit is one of `plain`. */
+/** A duration as a whole number of `unit` (default ms). A bare number is read in `plain` units. */
 export function duration({
   minMs,
   maxMs,
@@ -239,7 +239,7 @@ export function sha256() {
   };
 }
 
-/** A word that lists of words separated by blanks or commas can hold. */
+/** A name that is safe in lists separated by blanks or commas. */
 export function listedName({ maxBytes }: { maxBytes: number }) {
   return {
     range: `1 to ${maxBytes} printable ASCII characters without spaces and commas`,

@@ -1,6 +1,7 @@
 /**
- * Documents in a data directory, checked as a start and their use would: what the log says must be there, the files of each document to their last record, and whether files and log meet. What would be
- * mended is a note.
+ * Checks the documents of a data directory as startup and use would. Checkpoints named by the log
+ * must exist, every record must be readable, and files and log must leave no gap. Repairable faults
+ * become notes.
  */
 import { TrubaError } from "../base/errors.ts";
 import { type Logger, silentLogger } from "../base/logger.ts";
@@ -15,11 +16,11 @@ import type { ScannedRecord } from "../wal/batch-reader.ts";
 import { kinds } from "../wal/format.ts";
 import type { DataDirectory } from "./data-directory.ts";
 
-/** What a verification says; that of documents is a part of it. */
+/** The part of a verification report that documents add to. */
 export interface DocumentsReport {
   /** `history`: transactions in their files. */
   readonly documents: { count: number; history: number; bytes: number };
-  /** What the next start mends by itself. */
+  /** Faults that the next start repairs by itself. */
   readonly notes: string[];
   readonly damage: { readonly code: string; readonly text: string; readonly lost: string }[];
 }
@@ -38,7 +39,7 @@ export class DocumentsVerification {
   readonly #directory: string;
   readonly #documents = new Map<string, Found>();
   readonly #stores = new Map<string, DocumentStore>();
-  /** What is said of history that is not there. */
+  /** Errors for missing history, by document. */
   readonly #missing = new Map<string, TrubaError>();
   /** Of each document the newest checkpoint, as the log has it. */
   readonly #checkpoints = new Map<string, number>();

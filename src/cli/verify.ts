@@ -1,6 +1,7 @@
 /**
- * The whole of a data directory, checked: identity, log by the recovery table, manifests and runs, and whether log and checkpoints meet. What a start would
- * refuse is damage; what it would mend is a note. Nothing is changed.
+ * Checks a data directory without changing it: identity, log (by the recovery table), manifests,
+ * runs, and gaps between log and checkpoints. A fault that prevents a start is damage; a fault that
+ * a start repairs is a note.
  */
 import { TrubaError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
@@ -25,13 +26,13 @@ export interface Verification extends DocumentsReport {
     records: number;
     /** Of the last whole batch. */
     sequence: number;
-    /** What ended the log, in words. */
+    /** Why the log ends, in words. */
     ending: string;
   };
   readonly checkpoints: { partitions: number; runs: number; rows: number; bytes: number };
 }
 
-/** Throws what the file system throws. Progress goes to `watcher`, if a person watches it. */
+/** Throws file system errors. Progress goes to `watcher`, if that is a terminal. */
 export async function verifyData(
   directory: DataDirectory,
   watcher: TextSink,
@@ -154,7 +155,7 @@ async function verifyCheckpoints(
   return positions;
 }
 
-/** Bytes of the files with such names: what is going to be read. */
+/** The total size of the files with this ending, for the progress bar. */
 function bytesIn(files: FileSystem, directory: string, ending: string): number {
   let bytes = 0;
   for (const name of files.existsSync(directory) ? files.listSync(directory) : []) {
@@ -183,7 +184,7 @@ function verifyMeeting(
     // Documents have files of their own.
     if (id === documentsGroup) continue;
     const position = positions.get(id) ?? 0;
-    // As the node asks before it applies anything.
+    // The node makes the same check before it applies anything.
     if (firstIndex <= position + 1 && lastIndex >= position) continue;
     const text = `the log of partition ${id} holds entries ${firstIndex} to ${lastIndex}, its checkpoint ends at ${position}`;
     const lost = `entries ${Math.min(position, lastIndex) + 1} to ${Math.max(firstIndex - 1, position)}`;

@@ -1,6 +1,7 @@
 /**
- * Answers as people read them: Warehouse's words for records, aligned names and values for one thing, a table for several. Payloads are text where they are
- * UTF-8 and hexadecimal where not; numbers stand as they must be typed again.
+ * Formats answers for people: Warehouse's wording for records, name-value pairs for one item, a
+ * table for several. Payloads are text if valid UTF-8, else hexadecimal. Numbers appear as they
+ * must be typed.
  */
 import { isUtf8 } from "node:buffer";
 import { RespError } from "../../protocol/resp-reply.ts";
@@ -13,12 +14,12 @@ import type { TypedRequest } from "./typed-line.ts";
 export interface Answer {
   /** Without the last line break. Bytes where they must reach a pipe as they are. */
   readonly text: string | Buffer;
-  /** Not an error. That there is no record is an answer, too. */
+  /** A missing record also counts as success. */
   readonly succeeded: boolean;
 }
 
 export interface Screen {
-  /** A terminal: bytes that would command it are shown, not sent. */
+  /** On a terminal, control characters are escaped. */
   readonly isTerminal: boolean;
   readonly hasColors: boolean;
 }
@@ -27,7 +28,7 @@ export function errorAnswer(text: string): Answer {
   return { text: `Error: ${cellText(text)}`, succeeded: false };
 }
 
-/** What the node answered to the request. */
+/** Formats the node's reply to a request. */
 export function answerOf(request: TypedRequest, reply: RespReply, screen: Screen): Answer {
   if (reply instanceof RespError) return errorAnswer(reply.text === "" ? reply.code : reply.text);
   if (request.verb === "WHERE") return { text: placeText(reply), succeeded: true };
@@ -85,7 +86,7 @@ function verbText(fields: Fields, screen: Screen): string {
   return listText(rows, listColumns[name], screen);
 }
 
-/** What is one thing as pairs, and below them a table of each list. */
+/** Single values as pairs, followed by a table for each list. */
 function detailsAndTables(fields: Fields, screen: Screen): string {
   const parts: string[] = [];
   const single = [...fields].filter(([, value]) => !isList(value));
@@ -100,7 +101,7 @@ function isList(value: RespReply): value is RespReply[] {
   return Array.isArray(value) && value.some((item) => item instanceof Map);
 }
 
-/** What a list shows of each; the rest is what `queue stats` tells. Without an entry: all. */
+/** The columns of each list (default: all). `queue stats` shows a queue's other fields. */
 const listColumns: Readonly<Partial<Record<string, readonly string[]>>> = {
   queues: [
     "queue",
@@ -122,7 +123,7 @@ function listText(
   chosen: readonly string[] | undefined,
   screen: Screen,
 ): string {
-  // Of a lease its end is enough.
+  // A lease's end makes its length redundant.
   const all = new Set(rows.flatMap((row) => [...row.keys()]));
   if (all.has("leaseEndsAtMs")) all.delete("leaseMs");
   const names = chosen ?? [...all];

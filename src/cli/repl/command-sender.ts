@@ -43,7 +43,7 @@ export class Unanswered extends Error {
   }
 }
 
-/** Refusals that pass soon. NOQUORUM is none: the node has waited for a majority already. */
+/** Transient refusals. Not NOQUORUM: the node has already waited for a majority. */
 const passingCodes = new Set(["NOTLEADER", "LOADING", "OVERLOADED", "SHUTTINGDOWN"]);
 /** Errors that leave open whether a write was done. */
 const openCodes = new Set(["UNKNOWNOUTCOME", "STOPPED"]);

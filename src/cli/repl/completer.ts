@@ -1,4 +1,7 @@
-/** What Tab offers: commands, words and choices from the tables, and names of queues, kinds and documents from the node, which are asked for at most every few seconds. */
+/**
+ * Tab completion. Commands, options and choices come from the tables. Names of queues, kinds and
+ * documents come from the node and are cached for a few seconds.
+ */
 import type { VerbField } from "../../protocol/verb-facts.ts";
 import type { WordVerb } from "../../protocol/verbs.ts";
 import { wordVerbNames } from "../../protocol/verbs.ts";
@@ -48,7 +51,7 @@ export class Completer {
     };
   }
 
-  /** What may stand behind these words. */
+  /** The candidates that may follow these words. */
   async #offer(before: readonly string[], begun: string): Promise<readonly string[]> {
     const [first = "", second = ""] = before.map((word) => word.toLowerCase());
     if (before.length === 0) return firstWords(begun);
@@ -83,7 +86,7 @@ export class Completer {
   }
 }
 
-/** Names in dots only for those who type them so. */
+/** Offers dotted names only after a dot was typed. */
 function firstWords(begun: string): readonly string[] {
   if (begun.includes(".")) return wordVerbNames.map((verb) => verb.toUpperCase());
   return [...recordVerbs.map(({ name }) => name), ...verbGroups, ...ownWords];
@@ -110,7 +113,7 @@ class NameList {
     this.#field = field;
   }
 
-  /** What is known; without an answer in time, what was known before. */
+  /** Falls back to the cached names if the node does not answer in time. */
   async names(): Promise<readonly string[]> {
     if (performance.now() - this.#askedMs < namesFreshMs) return this.#names;
     const asked = this.#ask(this.#question).then((reply) => {

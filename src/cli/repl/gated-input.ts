@@ -1,9 +1,9 @@
 /**
- * What a person types, let through to the line editor only while it shows a prompt. Keys that come while a command runs, the lines of a paste among them, are
- * kept and typed after it, each at a prompt of its own; Ctrl-C is told at once.
+ * Passes input to the line editor only while it shows a prompt. Keys and pasted lines that arrive
+ * during a command are buffered, and each line gets its own prompt. Ctrl-C is reported at once.
  *
- * Text that comes in one piece is inserted as text. As keys, Node's editor would add it to the end of the line wherever the cursor is, and lose count of the
- * rows that the line takes.
+ * A chunk of text is inserted as text. Given as keys, Node's editor would append it regardless of
+ * the cursor and miscount the line's rows.
  */
 import { Readable } from "node:stream";
 import { StringDecoder } from "node:string_decoder";
@@ -17,11 +17,11 @@ export interface GatedInputParts {
   readonly source: KeySource;
   /** Inserts text where the cursor is. */
   readonly insert: (text: string) => void;
-  /** Ctrl-C while the gate is held; what was typed before it is dropped. */
+  /** Ctrl-C while the gate is held; earlier buffered input is dropped. */
   readonly onInterrupt: () => void;
 }
 
-/** Characters kept while a command runs, at most: what comes then is dropped. */
+/** The most characters buffered during a command; further input is dropped. */
 const keptMaxLength = 4_194_304;
 
 const interrupt = "\u0003";
@@ -33,7 +33,7 @@ export class GatedInput extends Readable {
   readonly #parts: GatedInputParts;
   readonly #decoder = new StringDecoder("utf8");
   #kept = "";
-  /** A sequence that was cut by its way here. */
+  /** The start of an escape sequence that was split between chunks. */
   #escape = "";
   #held = true;
   #ended = false;
@@ -53,12 +53,12 @@ export class GatedInput extends Readable {
     return this;
   }
 
-  /** Keeps what comes from now on. */
+  /** Buffers input from now on. */
   hold(): void {
     this.#held = true;
   }
 
-  /** Lets through what was kept, and what comes, up to the next {@link hold}. */
+  /** Passes on buffered and new input until the next {@link hold}. */
   release(): void {
     this.#held = false;
     void this.#pump();
@@ -92,7 +92,7 @@ export class GatedInput extends Readable {
     void this.#pump();
   }
 
-  /** Passes on one piece at a time, so that the line editor can say at the end of a line whether it wants more. */
+  /** Passes on one piece at a time, so that the editor can hold the gate after each line. */
   async #pump(): Promise<void> {
     if (this.#pumping) return;
     this.#pumping = true;
@@ -109,13 +109,13 @@ export class GatedInput extends Readable {
   }
 }
 
-/** Text, Tabs in it included; an end of line; a key, which may be a sequence after an escape (ECMA-48 §5.4). */
+/** Matches text (tabs included), a line ending, a key or an escape sequence (ECMA-48 §5.4). */
 const pieces = new RegExp(
   String.raw`^(?:\r\n|${escape}(?:\[\[?[0-9;?]*[@-~]?|O[^\p{Cc}]?|[^\p{Cc}])?|[^\p{Cc}](?:\t*[^\p{Cc}])*|.)`,
   "su",
 );
 
-/** An escape whose sequence may go on: what comes next belongs to it. */
+/** An incomplete escape sequence, which the next input continues. */
 const cutEscape = new RegExp(String.raw`^${escape}(?:\[\[?[0-9;?]*|O)?$`);
 
 /** More than one character, and no key. */

@@ -1,4 +1,4 @@
-/** What `help` prints, from the tables of verbs. */
+/** The output of `help`, built from the tables of verbs. */
 import { pairsText } from "../output.ts";
 import { shown } from "../../base/shown-value.ts";
 import { suggestion } from "../../base/suggestion.ts";
@@ -65,7 +65,7 @@ function groupText(group: string, screen: Screen): string {
   return `${heading(`${title[0]?.toUpperCase()}${title.slice(1)}`, screen)}\n${indented(pairs)}`;
 }
 
-/** The verb with what it must have. */
+/** The verb with its required fields. */
 function shortUsage(verb: WordVerb): string {
   const fields = factsOf(verb).fields;
   const placed = fields

@@ -1,6 +1,6 @@
 /**
- * The lines that were typed, in a file of the user's own, newest last. Lines with a token never get there, nor do lines that begin with a blank: what should
- * not be remembered can be typed so. A file that cannot be read or written is no reason not to work.
+ * Typed lines in a private file, newest last. Lines with a token are never saved; a leading blank
+ * keeps any other line out. File errors are ignored.
  */
 import * as fs from "node:fs";
 import { homedir } from "node:os";
@@ -13,7 +13,7 @@ const fileMaxBytes = 1_048_576;
 
 const ownerOnly = 0o600;
 
-/** `$XDG_STATE_HOME/truba/repl_history`, by default below `~/.local/state` (XDG Base Directory Specification). */
+/** `$XDG_STATE_HOME/truba/repl_history`, by default in `~/.local/state` (XDG Base Directory). */
 export function historyPath(environment: Readonly<Record<string, string | undefined>>): string {
   const given = environment["XDG_STATE_HOME"] ?? "";
   // The specification: a path that is not absolute is to be ignored.

@@ -1,4 +1,4 @@
-/** Does one typed line and gives its answer: what the terminal, the pipe and `-c` have in common. */
+/** Runs one typed line and returns its answer. Shared by the terminal, the pipe and `-c`. */
 import { unreachable } from "../../base/assert.ts";
 import { RespError } from "../../protocol/resp-reply.ts";
 import { type Answer, answerOf, errorAnswer, type Screen } from "./answer-text.ts";
@@ -79,10 +79,10 @@ export class LineRunner {
   }
 }
 
-/** What Redis takes behind a value. */
+/** The options that Redis accepts after a value. */
 const setOptions = / (?:(?:EX|PX|EXAT|PXAT|IFVERSION) +\d+|NX|XX|GET|KEEPTTL)$/i;
 
-/** For who knows `SET` from Redis: here the value is the whole rest of the line. */
+/** Warns Redis users that the value of `SET` is the whole rest of the line here. */
 function noteOf({ verb, words }: TypedRequest): string | undefined {
   const value = verb === "SET" ? words[2] : undefined;
   const options = value && setOptions.exec(Buffer.from(value).subarray(-64).toString("latin1"));

@@ -1,4 +1,4 @@
-/** The verbs of records as people type them here. Their words are those of Warehouse, and the value of SET is the raw rest of the line. */
+/** The REPL's record verbs, in Warehouse's syntax. The value of SET is the raw rest of the line. */
 
 export interface RecordVerb {
   /** As typed. */

@@ -1,6 +1,7 @@
 /**
- * `truba repl`: a client of a cluster for people. At a terminal it greets, prompts and tells when it has changed nodes; from a pipe and with `-c` it prints
- * answers only, one per command, and its exit code says how they went.
+ * `truba repl`: an interactive cluster client. At a terminal it greets, prompts and reports
+ * failovers. From a pipe or with `-c` it prints only one answer per command, and the exit code
+ * reports failures.
  */
 import { once } from "node:events";
 import { TrubaError } from "../../base/errors.ts";
@@ -22,7 +23,7 @@ import { Terminal } from "./terminal.ts";
 
 /** A command failed. */
 const failedExitCode = 1;
-/** No node answered, at the start or to a command; or it did not want us. */
+/** No node answered, at the start or to a command; or access was refused. */
 const noConnectionExitCode = 3;
 
 export interface ReplRun {
@@ -35,7 +36,10 @@ export interface ReplRun {
   readonly command: string | undefined;
 }
 
-/** Runs until the person leaves or the input ends; sets the exit code. Throws CommandFailure when the first node does not answer. */
+/**
+ * Runs until the user leaves or the input ends, and sets the exit code. Throws CommandFailure if
+ * the first node does not answer.
+ */
 export async function runRepl(run: ReplRun): Promise<void> {
   const isTerminal = run.command === undefined && process.stdin.isTTY && process.stdout.isTTY;
   const news = new ClusterNews();
@@ -122,7 +126,10 @@ async function print(text: string | Buffer): Promise<void> {
   if (!process.stdout.write(bytes)) await once(process.stdout, "drain");
 }
 
-/** The lines of standard input, the last one also without its end. Editors put a byte-order mark before the first. Throws CommandFailure for UTF-16. */
+/**
+ * The lines of standard input, including an unterminated last line. Strips the byte-order mark that
+ * editors add. Throws CommandFailure for UTF-16.
+ */
 async function* inputLines(): AsyncGenerator<Buffer | "toolong"> {
   let isFirst = true;
   for await (const line of rawLines()) {

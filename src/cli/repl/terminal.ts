@@ -1,7 +1,4 @@
-/**
- * The line editor of a person at a terminal: a prompt, history, completion, and text that appears above the line being typed, which is drawn again with its
- * cursor.
- */
+/** The line editor: prompt, history, completion, and messages above the line being typed. */
 import * as readline from "node:readline";
 import type { Completer } from "./completer.ts";
 import { GatedInput, type KeySource } from "./gated-input.ts";
@@ -98,7 +95,7 @@ export class Terminal {
     readline.moveCursor(this.#output, 0, -rows);
     readline.cursorTo(this.#output, 0);
     readline.clearScreenDown(this.#output);
-    // The editor draws the line again from where it believes that it began: so many rows above the cursor.
+    // The editor redraws the line starting `rows` rows above the cursor.
     this.#output.write(`${text}\n${"\n".repeat(rows)}`);
     this.#editor.prompt(true);
   }

@@ -1,6 +1,7 @@
 /**
- * What a typed line asks for. Records are written as in Warehouse, `SET key rest of the line`; queues, sessions and documents as in the table of verbs, with words quoted
- * as in a shell: `queue push emails "hello world" PRIORITY 3` or `QUEUE.PUSH emails …`.
+ * Parses a typed line. Records use Warehouse's syntax: `SET key rest of the line`. Other commands
+ * follow the table of verbs, with shell quoting: `queue push emails "hello world" PRIORITY
+ * 3` or `QUEUE.PUSH emails …`.
  */
 import { RecordKeyParser } from "../../machines/records/record-key.ts";
 import { LineRequest } from "../../protocol/line-request.ts";
@@ -30,7 +31,7 @@ export interface TypedRequest {
   readonly writes: boolean;
   /** Whether a request id of ours may follow the words. */
   readonly takesRequestId: boolean;
-  /** A second time it could take effect a second time: it has no request id, and cannot have one. */
+  /** It cannot have a request id, so a retry could apply it twice. */
   readonly onlyOnce: boolean;
 }
 
@@ -59,13 +60,16 @@ export function readTypedLine(given: Buffer): TypedLine {
   return wordsRequest(words);
 }
 
-/** In which the first words of a line stand. */
+/** How far into a line its first words are sought. */
 const headMaxBytes = 4_096;
 
-/** All before a value, with the one blank that parts them. */
+/** Everything before a value, including the separating blank. */
 const head = /^[ \t]*(?:request[ \t]+[^ \t]+[ \t]+)?[^ \t]+(?:[ \t]+[^ \t]+[ \t]?)?/i;
 
-/** The line with blanks for the tabs between its first words, which the line protocol would take for parts of them. A value keeps its tabs. */
+/**
+ * Replaces tabs between the first words with blanks, the line protocol's only separator. A value
+ * keeps its tabs.
+ */
 function withBlanks(line: Buffer): Buffer {
   const [first = ""] = head.exec(line.toString("latin1", 0, headMaxBytes)) ?? [];
   if (!first.includes("\t")) return line;
@@ -129,7 +133,7 @@ function wordsRequest(words: readonly Buffer[]): TypedLine {
   return refused(`unknown command ${shown(text(0))}${guess}`);
 }
 
-/** Places the words by the table, so that a missing or unknown one is named here; what values may be is the node's to say. */
+/** Checks the words against the table to report missing or unknown ones. The node checks values. */
 function verbRequest(verb: WordVerb, given: readonly Buffer[]): TypedLine {
   const facts = factsOf(verb);
   const sent: (string | Uint8Array)[] = [verb.toUpperCase()];

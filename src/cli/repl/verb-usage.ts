@@ -1,4 +1,4 @@
-/** How the verbs of queues, sessions and documents are written here, from their table: names, usage lines, and which word may stand where. */
+/** The REPL's syntax, derived from the table of verbs: names, usage lines and word positions. */
 import type { FieldType } from "../../protocol/field.ts";
 import type { VerbFacts, VerbField } from "../../protocol/verb-facts.ts";
 import { type WordVerb, wordVerbNames, wordVerbs } from "../../protocol/verbs.ts";
@@ -7,7 +7,7 @@ export function factsOf(verb: WordVerb): VerbFacts {
   return wordVerbs[verb];
 }
 
-/** `queue.push` or `queue push`, in letters of any size; `undefined` if there is no such verb. */
+/** `queue.push` or `queue push`, ignoring case; `undefined` if there is no such verb. */
 export function findVerb(name: string): WordVerb | undefined {
   const wanted = name.toLowerCase().replace(" ", ".");
   return wordVerbNames.find((verb) => verb === wanted);
@@ -28,7 +28,7 @@ export function placedFields(facts: VerbFacts): readonly VerbField[] {
   return facts.fields.filter((field) => field.word === undefined);
 }
 
-/** The field that a word stands for, in letters of any size. */
+/** The field of an option word, ignoring case. */
 export function wordField(facts: VerbFacts, word: string): VerbField | undefined {
   return facts.fields.find((field) => field.word === word.toUpperCase());
 }
@@ -69,7 +69,7 @@ export function wordUsage(field: VerbField): string {
   return `${field.word ?? ""} ${value}${orNone}`.trimEnd();
 }
 
-/** What stands for a field without a word: its name says more than its type, unless the type has a form. */
+/** A positional field's placeholder: its name, unless its type has a list syntax. */
 export function placeOf(field: VerbField): string {
   return (field.item && placeholders[field.type]) ?? field.name;
 }

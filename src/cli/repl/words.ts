@@ -1,13 +1,13 @@
 /**
- * Splits a line into words as a shell does, on bytes, so that what is no text survives:
+ * Splits a line into words like a shell. Works on bytes, so that binary data survives:
  *
- *     blanks            part words
- *     'a "b" c'         as it stands
+ *     blanks            separate words
+ *     'a "b" c'         literal
  *     "a \"b\" \x00"    with \\ \" \n \r \t and \xHH
- *     a\ b              a blank, a quote or a backslash behind a backslash as it stands
+ *     a\ b              a backslash escapes a blank, a quote or a backslash
  *
- * A shell also takes off quotes in the middle of a word and backslashes before letters: of {"a":1} and C:\temp it would leave {a:1} and C:temp. Such words are refused, for
- * whoever types them means them as they stand.
+ * A shell would also turn {"a":1} into {a:1} and C:\temp into C:temp. Such words are refused,
+ * because the user means them literally.
  */
 
 /** The words, or why there are none. */
@@ -20,7 +20,7 @@ const doubleQuote = 0x22;
 const backslash = 0x5c;
 const letterX = 0x78;
 
-/** What a letter behind a backslash means in double quotes. Others, the quote and the backslash among them, mean themselves. */
+/** Escapes in double quotes. Other characters, quote and backslash included, mean themselves. */
 const escapes: ReadonlyMap<number, number> = new Map([
   [0x6e, 0x0a],
   [0x72, 0x0d],
