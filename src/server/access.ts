@@ -1,6 +1,7 @@
 /**
- * Who may do what: tokens, each with a name and a role. Of a token's secret only the SHA-256 is kept. Secrets are 256 random bits, so that a
- * plain hash cannot be turned around by guessing; a hash that takes its time would only help those who flood the node with attempts.
+ * Access control by tokens, each with a name and a role. Only the SHA-256 of a secret is kept.
+ * Secrets are 256 random bits, so a plain hash resists guessing; a slow hash would only make a
+ * flood of attempts more harmful.
  */
 import { createHash, timingSafeEqual } from "node:crypto";
 import { assert } from "../base/assert.ts";
@@ -18,7 +19,7 @@ export const roles = ["read", "write", "admin", "peer"] as const;
 /** The least role that a request takes. */
 export type NeededRole = "read" | "write" | "admin";
 
-/** What whoever showed a token may do. */
+/** The rights of a token's holder. */
 export interface Grant {
   /** The token's name. */
   readonly name: string;
@@ -33,10 +34,10 @@ export interface TokenSettings {
   readonly sha256: string;
 }
 
-/** The name under which every token's secret is taken: what clients of Redis send when they were given a password only. */
+/** The user name that matches every token. Redis clients send it when given only a password. */
 export const anyName = "default";
 
-/** Higher ranks may do what lower ones may. */
+/** A higher rank includes the rights of the lower ones. */
 const ranks: Readonly<Record<Role, number>> = { peer: 0, read: 1, write: 2, admin: 3 };
 
 /** Whether the grant reaches as far as the request. */
@@ -72,14 +73,14 @@ export class Access {
     return this.#tokens.length > 0;
   }
 
-  /** What those may do who have shown nothing; `undefined`: nothing. */
+  /** The grant of a client without a token; `undefined`: no access. */
   get unasked(): Grant | undefined {
     return this.required ? undefined : { name: anyName, role: "admin" };
   }
 
   /**
-   * What the secret allows, or `undefined` if it is not known. With a `name` it must also be the one of that token. Takes as long whichever token
-   * it is, or none: hashes are compared, all of them, each in constant time.
+   * The secret's grant, or `undefined` if it is unknown. A `name` must match the token too. All
+   * hashes are compared, each in constant time, so timing does not reveal a match.
    */
   authenticate(secret: Uint8Array, name: string = anyName): Grant | undefined {
     if (!this.required) return this.unasked;

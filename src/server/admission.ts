@@ -1,4 +1,4 @@
-/** One connection at the door: what it has shown, what it may do, and how long it is listened to while it has shown nothing. Errors are in Redis' words. */
+/** One connection's authentication state, and its limits until then. Errors use Redis' wording. */
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Address } from "../base/network.ts";
@@ -45,14 +45,14 @@ export class Admission {
     return this.grant === undefined && this.#requests >= limits.unauthenticatedMaxRequests;
   }
 
-  /** What the connection may hold of a request that has not arrived whole, in bytes. */
+  /** The most bytes of an incomplete request that the connection may hold. */
   get heldMaxBytes(): number {
     return this.grant === undefined ? limits.unauthenticatedHeldMaxBytes : Infinity;
   }
 
   /**
-   * Why a request is refused, or `undefined`. `needed` is `none` for those that stand before the door: AUTH, HELLO, QUIT. Called for every request,
-   * also for one that is not known, which needs `read`.
+   * Why a request is refused, or `undefined`. Called for every request. AUTH, HELLO and QUIT need
+   * `none`; an unknown command needs `read`.
    */
   refusalOf(needed: NeededRole | "none", name: string): ErrorOutcome | undefined {
     const { grant } = this;
@@ -64,7 +64,7 @@ export class Admission {
     return noPermission(grant, needed, name);
   }
 
-  /** Takes what was shown. A failed attempt leaves things as they were. */
+  /** Tries a token. A failed attempt leaves the grant unchanged. */
   attempt(secret: Uint8Array, name?: string): Attempt {
     if (!this.#access.required) return { failure: noTokens, afterMs: 0 };
     const grant = this.#access.authenticate(secret, name);

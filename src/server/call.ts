@@ -1,6 +1,4 @@
-/**
- * A command's arguments, where they lie: in a decoder's buffer while it is being handled, or in a copy when it has to wait.
- */
+/** A command's arguments: in the decoder's buffer, or in a copy if the command must wait. */
 import { must } from "../base/assert.ts";
 import { shown } from "../base/shown-value.ts";
 import { errorOutcome } from "../machines/outcome.ts";
@@ -43,14 +41,14 @@ export class CopiedCall implements Call {
   }
 }
 
-/** Another call's arguments with some at the start replaced by one name: FCALL, and commands with their options cut off. */
+/** A view of some of a call's arguments, for FCALL and for cutting off trailing options. */
 export class CallView implements Call {
   readonly #call: Call;
   readonly #nameIndex: number;
   readonly #skip: number;
   readonly count: number;
 
-  /** Argument 0 is the call's argument `nameIndex`, argument 1 its argument `firstIndex`, and so on up to `end`. */
+  /** Argument 0 maps to `nameIndex`, argument 1 to `firstIndex`, and so on up to `end`. */
   constructor(call: Call, view: { nameIndex: number; firstIndex: number; end: number }) {
     this.#call = call;
     this.#nameIndex = view.nameIndex;
@@ -76,7 +74,7 @@ export function textOf(call: Call, index: number): string {
   return call.buffer.toString("utf8", call.start(index), call.end(index));
 }
 
-/** Whether an argument is this word, in any case. `word` is in capitals, of ASCII letters and digits. */
+/** Compares an argument with `word` (ASCII capitals and digits), ignoring case. */
 export function isWord(call: Call, index: number, word: string): boolean {
   const start = call.start(index);
   if (call.end(index) - start !== word.length) return false;
@@ -88,7 +86,7 @@ export function isWord(call: Call, index: number, word: string): boolean {
   return true;
 }
 
-/** An argument as a whole number of decimal digits, perhaps with a sign, within ±2^53; `undefined` if it is none. */
+/** An argument as a decimal integer within ±2^53, optionally signed; otherwise `undefined`. */
 export function integerOf(call: Call, index: number): number | undefined {
   const text = call.buffer.toString("latin1", call.start(index), call.end(index));
   if (!/^[+-]?\d{1,16}$/.test(text)) return undefined;

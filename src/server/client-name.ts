@@ -1,9 +1,9 @@
-/** What connections say of themselves: names in which no blank or line break could forge a line of CLIENT LIST. */
+/** Client names exclude blanks and line breaks, which could forge a line of CLIENT LIST. */
 import { limits } from "../base/limits.ts";
 import { type ErrorOutcome, errorOutcome } from "../machines/outcome.ts";
 import { type Call, textOf } from "./call.ts";
 
-/** Why an argument is not such a name; `what` names it. Empty is one. */
+/** The error for an invalid name, labelled `what`. An empty name is valid. */
 export function checkClientName(call: Call, index: number, what: string): ErrorOutcome | undefined {
   const bytes = call.end(index) - call.start(index);
   if (bytes > limits.clientNameMaxBytes) {

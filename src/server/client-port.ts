@@ -1,5 +1,6 @@
 /**
- * The client port: accepts connections, finds out from their first bytes which protocol they speak, and flushes answers at the end of each turn.
+ * The client port: accepts connections, detects their protocol from the first bytes, and flushes
+ * answers at the end of each turn.
  */
 import { type Clock, type Timer, delay, standstillMs } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
@@ -22,9 +23,9 @@ type ClientSession = RespSession | LineSession;
 
 /** A connection from its first byte to its last. */
 interface Client {
-  /** Another one from the moment on in which the client begins to speak TLS. */
+  /** Replaced when the client starts TLS. */
   connection: Connection;
-  /** What it says has come through TLS. */
+  /** Whether its bytes come through TLS. */
   encrypted: boolean;
   /** When it was accepted (monotonic ms). */
   readonly acceptedMs: number;
@@ -43,10 +44,13 @@ interface Client {
 
 const sweepEveryMs = 5_000;
 
-/** What a stop leaves clients to take their last answers and close. */
+/** How long clients get at a stop to read their last answers and close. */
 const lastAnswersMs = 1_000;
 
-/** Refused connections that are open at one time, by the connections that there may be; beyond them the reason may be lost on its way. */
+/**
+ * The cap on open refused connections, as a share of the connection limit. Further ones are
+ * destroyed at once and may miss the reason.
+ */
 const refusedMaxRatio = 1 / 12;
 
 export class ClientPort {
@@ -54,7 +58,7 @@ export class ClientPort {
   readonly #commands: CommandIndex;
   readonly #encryption: Encryption | undefined;
   readonly #clients = new Set<Client>();
-  /** Told why and ended; what they send is dropped, and the next sweep closes those that do not close themselves. */
+  /** Refused and half-closed. Their input is dropped, and the next sweep closes any still open. */
   readonly #refused = new Set<Connection>();
   /** Over the limit, and perhaps nodes. The next sweep refuses those that have said nothing. */
   readonly #surplus = new Set<Client>();
@@ -69,7 +73,7 @@ export class ClientPort {
     this.#answered.push(session);
   };
 
-  /** With `encryption`, TLS is taken too, and from other machines nothing else. */
+  /** With `encryption`, TLS is accepted, and required of other machines. */
   constructor(context: ServerContext, commands: CommandIndex, encryption?: Encryption) {
     this.#context = context;
     this.#commands = commands;
@@ -96,7 +100,7 @@ export class ClientPort {
     await this.#listener?.close();
   }
 
-  /** Sends what is answered and closes every connection. The node must be drained. */
+  /** Flushes answers and closes every connection. The node must be drained. */
   async stop(): Promise<void> {
     this.#flush();
     for (const client of this.#clients) client.connection.end();
@@ -224,7 +228,7 @@ export class ClientPort {
         this.#serve(client, protocol, first);
         return;
       case "http":
-        // A browser can be made to send such a request to any port: nothing of it must be taken for a command.
+        // A page can make a browser send HTTP to any port, so none of it may run as a command.
         connection.destroy();
         return;
       case "peer":
@@ -271,7 +275,7 @@ export class ClientPort {
     client.peer.data(first);
   }
 
-  /** The protocol is then told from what the client says inside TLS, once. */
+  /** Starts TLS, at most once. The protocol is then detected from the decrypted bytes. */
   #encrypt(client: Client, first: Buffer): void {
     if (this.#encryption === undefined || client.encrypted) {
       client.connection.destroy();
@@ -282,7 +286,7 @@ export class ClientPort {
     this.#bind(client);
   }
 
-  /** Gives a session its bytes; closes it when requests that began to arrive hold too much memory in all. */
+  /** Feeds a session, and closes it if incomplete requests hold too much memory. */
   #feed(client: Client, session: ClientSession, chunk: Uint8Array): void {
     session.data(chunk);
     this.#account(client, session);
@@ -343,7 +347,7 @@ export class ClientPort {
     }
   }
 
-  /** Closes connections whose request began to arrive, first bytes included, or which ought to have closed, at `oldestMs` or before. */
+  /** Closes connections whose request (first bytes too) or close is pending since `oldestMs`. */
   #closeSlow(oldestMs: number): void {
     for (const client of this.#clients) {
       const { session, connection } = client;

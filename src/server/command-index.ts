@@ -1,4 +1,4 @@
-/** Finds commands by their name as it lies in a request, in any case, without making a string of it. */
+/** Looks commands up by the bytes of their name, ignoring case and allocating no string. */
 import { assert } from "../base/assert.ts";
 import { type Call, isWord } from "./call.ts";
 import type { Command } from "./command.ts";
@@ -26,7 +26,7 @@ export class CommandIndex {
     );
   }
 
-  /** The command that argument 0 names. A client mostly repeats the command it sent last, so that one is tried first. */
+  /** The command named by argument 0. Clients mostly repeat, so the last match is tried first. */
   find(call: Call): Command | undefined {
     if (isWord(call, 0, this.#last.name)) return this.#last;
     const same = this.#byHash.get(nameHash(call.buffer, call.start(0), call.end(0)));

@@ -18,7 +18,7 @@ import { verbCommand } from "./verb-command.ts";
 
 const verbCommands = tableVerbs.map(verbCommand);
 
-/** COMMAND among them tells of the whole table. */
+/** COMMAND is part of the table and also describes it. */
 export function commandTable(): readonly Command[] {
   const dotted = [
     ...recordCommands.filter(({ name }) => name.includes(".")),

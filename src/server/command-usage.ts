@@ -1,12 +1,12 @@
 /**
- * Reads the usage line of a command, `key value [NX | XX] [EX seconds | PX milliseconds] [REQUEST id]`, into the argument tree that COMMAND DOCS has, from
- * which redis-cli makes its hints:
+ * Parses a usage line, such as `key value [NX | XX] [REQUEST id]`, into the argument tree of
+ * COMMAND DOCS. redis-cli builds its hints from that tree.
  *
- *     CAPITALS         a word to type as it is; small words behind it belong to it
- *     small            an argument
- *     [ … ]            optional
- *     a | b            one of them
- *     [a b ...]        again and again
+ *     CAPITALS   a literal word; the lower-case words after it belong to it
+ *     small      an argument
+ *     [ … ]      optional
+ *     a | b      one of them
+ *     [a b ...]  repeated
  */
 
 export interface UsageArgument {
@@ -115,7 +115,7 @@ function oneOf(sequence: readonly UsageArgument[]): UsageArgument {
     : plain("block", "block", { arguments: sequence });
 }
 
-/** `[name ...]` and `[task lease ...]`: what stands in the bracket, again and again. */
+/** `[name ...]` and `[task lease ...]`: the bracket's content repeats. */
 function repeat(found: UsageArgument[]): void {
   const all = oneOf([...found]);
   found.splice(0, found.length, { ...all, multiple: true });

@@ -1,6 +1,4 @@
-/**
- * What a command is, as data: dispatch, help, COMMAND, INFO and the reference page all read it.
- */
+/** Commands as data, read by dispatch, help, COMMAND, INFO and the reference page. */
 import type { ErrorOutcome, Outcome, ValueOutcome } from "../machines/outcome.ts";
 import type { RespWriter } from "../protocol/resp-writer.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
@@ -30,7 +28,7 @@ export interface CommandFacts {
   readonly arity: number;
   /** As in Redis' COMMAND: readonly, write, fast, loading, stale, noscript, … */
   readonly flags: readonly string[];
-  /** What a connection must be allowed to, to use it; `none`: it stands before the door. */
+  /** The required role; `none`: allowed before authentication. */
   readonly role: NeededRole | "none";
   readonly group: CommandGroup;
   /** Version of Truba that brought it. */
@@ -38,13 +36,13 @@ export interface CommandFacts {
   /** Its arguments, as help shows them. */
   readonly usage: string;
   readonly help: string;
-  /** Where its keys stand, as in Redis' COMMAND: first, last (negative = from the end), step; 0 0 0 = none. */
+  /** Key positions as in Redis' COMMAND. A negative `last` counts from the end; 0 0 0 = no keys. */
   readonly keys: readonly [first: number, last: number, step: number];
-  /** The argument that says how many keys there are, for those whose keys stand behind it. */
+  /** The index of the argument that counts the keys after it, if there is one. */
   readonly keyCountAt?: number;
-  /** What it answers, for people, if `help` does not say it. */
+  /** Describes the answer, if `help` does not. */
   readonly answer?: string;
-  /** What its arguments mean, for people. */
+  /** Describes the arguments. */
   readonly arguments?: readonly ArgumentFacts[];
   /** If argument 1 names one of these. */
   readonly subcommands?: readonly Subcommand[];
@@ -71,7 +69,7 @@ export interface Subcommand {
   run(call: Call, session: CommandSession, reply: RespWriter): void;
 }
 
-/** Answers by itself, from what the node knows now. */
+/** Answers directly from the node's current state. */
 export interface PlainCommand extends CommandFacts {
   readonly kind: "plain";
   /** For READONLY: whether this copy has the thing to read. By default the keys name records. */
@@ -79,7 +77,7 @@ export interface PlainCommand extends CommandFacts {
   run(call: Call, session: CommandSession, reply: RespWriter): void;
 }
 
-/** What a write is to know that does not stand in its call. */
+/** The inputs of a write besides its arguments. */
 export interface WriteContext {
   readonly requestId?: string | undefined;
   /** Decides the slot of a write that names no key. */
@@ -91,7 +89,7 @@ export interface WriteCommand extends CommandFacts {
   readonly kind: "write";
   /** Parses the call into an operation that is good until the next parse. */
   parse(call: Call, session: CommandSession, context?: WriteContext): Operation | ErrorOutcome;
-  /** Of a write that may name no key, and then goes wherever a group goes: the tag that this call names all the same. */
+  /** The call's tag, if any, for a write that needs no key and otherwise follows its group. */
   tagOf?(call: Call): string | undefined;
   render(outcome: Outcome, reply: RespWriter, session: CommandSession): void;
 }
@@ -105,7 +103,7 @@ export interface ManyCommand extends CommandFacts {
   render(outcomes: readonly Outcome[], reply: RespWriter): void;
 }
 
-/** A request that the log does in its own time, with one operation or several: takes, and what administers queues. Not in MULTI. */
+/** A take or queue administration: asynchronous, with one or more operations. Not in MULTI. */
 export interface LogCommand extends CommandFacts {
   readonly kind: "log";
   readonly takesRequestId: boolean;
@@ -128,7 +126,7 @@ export interface PreparedRequest {
   begin(requestId: string | undefined, sink: OutcomeSink, tag: number): (() => void) | undefined;
 }
 
-/** A read of records that may also stand in MULTI, where it sees what the group did before it. */
+/** A read of records. Inside MULTI it sees the group's earlier writes. */
 export interface ReadCommand extends CommandFacts {
   readonly kind: "read";
   run(call: Call, session: CommandSession, reply: RespWriter): void;
@@ -136,7 +134,10 @@ export interface ReadCommand extends CommandFacts {
   render(records: readonly ValueOutcome[], call: Call, session: CommandSession): void;
 }
 
-/** Changes how the next commands are taken: MULTI, EXEC, DISCARD, REQUEST, FCALL, QUIT, RESET. Runs at once; its answer keeps its place. */
+/**
+ * Changes how later commands are handled: MULTI, EXEC, DISCARD, REQUEST, FCALL, QUIT, RESET. Runs
+ * at once, but is answered in order.
+ */
 export interface ControlCommand extends CommandFacts {
   readonly kind: "control";
   control(call: Call, session: CommandSession): void;
@@ -156,14 +157,14 @@ export function keysCount({ keys: [first, last, step] }: CommandFacts, call: Cal
   return first === 0 ? 0 : Math.floor(((last > 0 ? last : call.count + last) - first) / step) + 1;
 }
 
-/** Narrows what a parse gave. */
+/** Narrows a parse result. */
 export function isRefused(
   parsed: Operation | PreparedRequest | ErrorOutcome,
 ): parsed is ErrorOutcome {
   return "text" in parsed;
 }
 
-/** What a call takes; one that is not known is told so to those who may read. */
+/** The role that a call needs. Learning that a command is unknown needs `read`. */
 export function neededRole(command: Command | undefined, call: Call): NeededRole | "none" {
   if (command === undefined) return "read";
   if (command.subcommands === undefined || call.count < 2) return command.role;
@@ -171,5 +172,5 @@ export function neededRole(command: Command | undefined, call: Call): NeededRole
   return subcommand?.role ?? command.role;
 }
 
-/** The version of Redis whose clients can be sure of what they find here: libraries branch on it. */
+/** The Redis version reported to clients, whose libraries branch on it. */
 export const redisVersion = "7.2.4";

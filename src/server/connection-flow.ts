@@ -1,9 +1,11 @@
 /**
- * The flow of one connection, whatever protocol it speaks: requests are taken while there is room, answers leave in one write per turn, and a client that sends faster
- * than it reads is not read for a while.
+ * Flow control of one connection, for any protocol. Requests are taken while there is room, and
+ * answers leave in one write per turn. A client that sends faster than it reads is paused.
  *
- *     reading ──too much waits, or a request is held, or the node has no room for a write──► paused ──half of it answered, nothing held──► reading
- *        └──────────────QUIT, end of input, broken protocol──────────────► ending ──all answered──► ended
+ *     reading ──► paused    too much is pending, a request is held, or a write finds no room
+ *     paused  ──► reading   the backlog is down to half its limit, and a held request is ready
+ *     reading ──► ending    QUIT, end of input, or a protocol error
+ *     ending  ──► ended     everything is answered
  */
 import type { Clock } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
@@ -34,7 +36,7 @@ interface FlowParts {
   takeNext(): boolean;
   /** Answers wait for {@link ConnectionFlow.flush} at the end of the turn. Told once until then. */
   answered(): void;
-  /** Told whenever what was written has been sent, as far as the client takes it. */
+  /** Called after a flush that leaves the connection open, even if some output is unread. */
   flushed?(): void;
 }
 
@@ -47,7 +49,7 @@ interface Held {
 export class ConnectionFlow implements Reader {
   /** The answers, in their order. */
   readonly queue: ReplyQueue;
-  /** When the request that is arriving began, or when the client should have closed (monotonic ms); `undefined` between requests. */
+  /** When a partial request or the wait for the client's close began (monotonic), if any. */
   arrivingSinceMs: number | undefined;
   readonly #parts: FlowParts;
   readonly #connection: Connection;
@@ -83,7 +85,7 @@ export class ConnectionFlow implements Reader {
     return this.#closed;
   }
 
-  /** Whether so much waits to be taken by the client that nothing should be sent that was not asked for. */
+  /** Whether so much output is unread that pushes should wait. */
   get full(): boolean {
     return this.unreadBytes > limits.connectionOutputPauseBytes || !this.admitsAnswer();
   }
@@ -111,12 +113,12 @@ export class ConnectionFlow implements Reader {
     return this.#parts.room.isTight || this.#parts.unread.isTight;
   }
 
-  /** Whether the node has room for a write. If not, this is looked at again when it has. */
+  /** Whether the node has room for a write. If not, the flow retries when it has. */
   admits(): boolean {
     return this.#parts.room.admits(this.#goOn);
   }
 
-  /** Whether the node has room for an answer of any size. If not, this is looked at again when it has. */
+  /** Whether the node has room for an answer of any size. If not, the flow retries when it has. */
   admitsAnswer(): boolean {
     const { unread } = this.#parts;
     return !unread.isTight || unread.admits(this.#takes && this.unreadBytes === 0, this.#goOn);
@@ -180,7 +182,7 @@ export class ConnectionFlow implements Reader {
     this.#parts.answered();
   }
 
-  /** Sends what has been answered. */
+  /** Sends the buffered answers. */
   flush(): void {
     this.#marked = false;
     if (this.#closed) return;
@@ -206,13 +208,13 @@ export class ConnectionFlow implements Reader {
     }
   }
 
-  /** Closes once what was answered and what is still to be answered is sent; takes no more requests. */
+  /** Takes no more requests, and closes once all buffered and pending answers are sent. */
   closeAfterAnswers(): void {
     this.#ending = true;
     this.mark();
   }
 
-  /** The client will send no more: what it asked is answered, then the connection is closed. */
+  /** The client will send no more: its requests are answered, then the connection is closed. */
   inputEnded(): void {
     this.#inputEnded = true;
     // Requests that have arrived behind a held one are still to be taken.

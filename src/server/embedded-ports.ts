@@ -1,6 +1,6 @@
 /**
- * The ports of a node that runs inside its user's program: HTTP with its pages, and the client port if it is asked for, as `truba serve` has them. The library loads this file
- * when a program opens a port, so that others do not carry it.
+ * The ports of an embedded node, as in `truba serve`: HTTP with its pages, and optionally the
+ * client port. The library loads this file only when a program opens a port.
  */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
@@ -24,7 +24,7 @@ import { packageVersion } from "./package-root.ts";
 import { processFacts } from "./process-facts.ts";
 import { ServerContext } from "./server-context.ts";
 
-/** The metrics of the database, without those of ports and of the process, in Prometheus' format. */
+/** The database's metrics in Prometheus' format, without those of the ports and the process. */
 export function metricsText({
   node,
   freeBytes,
@@ -32,7 +32,7 @@ export function metricsText({
   return new MetricsRegistry(databaseMetrics(node, freeBytes), false).text();
 }
 
-/** What a program asks for; it is checked here. */
+/** The program's options, which are validated here. */
 export interface EmbeddedPortsParts {
   readonly node: Node;
   readonly logger: Logger;
@@ -88,7 +88,7 @@ export class EmbeddedPorts {
       advertised,
       access,
       processFacts,
-      // Whoever is at the other end lives in real time, whatever clock the node has.
+      // Clients live in real time, whichever clock the node has.
       clock: new SystemClock(),
       version: packageVersion(),
       connectionsMaxCount: bounds.clients,
@@ -119,7 +119,7 @@ export class EmbeddedPorts {
     await this.#http.close();
   }
 
-  /** Sends clients what is answered, and closes their connections. A node that is to stop must be drained before. */
+  /** Flushes answers and closes client connections. A stopping node must be drained first. */
   async stop(): Promise<void> {
     await this.#client?.stop();
   }
@@ -163,7 +163,7 @@ function checkedTokens(given: readonly TokenSettings[]): readonly TokenSettings[
   return given;
 }
 
-/** Nothing of a token is shown but its name and role: the secret may stand where its hash belongs. */
+/** Shows only a token's name and role, since the secret may be in place of its hash. */
 function tokenProblem(token: unknown): string | undefined {
   const { name, role, sha256 } = (token ?? {}) as Partial<Record<keyof TokenSettings, unknown>>;
   if (typeof name !== "string" || !/^[!-+\--~]+$/.test(name) || name.length > limits.nameMaxBytes)

@@ -1,4 +1,4 @@
-/** How late the event loop comes to what is due, measured by a timer of libuv: INFO shows it, and that no checkpoint holds the loop. */
+/** Event loop delay, measured by a libuv timer. In INFO it shows whether checkpoints block. */
 import { monitorEventLoopDelay } from "node:perf_hooks";
 
 const resolutionMs = 10;

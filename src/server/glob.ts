@@ -1,5 +1,6 @@
 /**
- * Redis' glob patterns: `*`, `?`, `[abc]`, `[^a-z]`, `\x`. Takes time in proportion to pattern × text at worst: it remembers one star only.
+ * Redis' glob patterns: `*`, `?`, `[abc]`, `[^a-z]`, `\x`. Backtracks only to the last star, so the
+ * worst case is O(pattern × text).
  */
 export function globMatches(pattern: string, text: string): boolean {
   let p = 0;

@@ -37,7 +37,7 @@ export class HttpEndpoint implements Endpoint {
     return new Promise((resolve, reject) => {
       const headers = { ...this.#headers, ...post.headers, "content-length": post.body.length };
       const request = http.request({ ...this.#options, headers, signal }, (response) => {
-        // HTTP/1.1 matches answers by their order alone, so one too many would meet another session.
+        // HTTP/1.1 matches answers by order alone, so a surplus answer would go to another session.
         const echoed = response.headers["webhook-id"];
         if (echoed !== undefined && echoed !== post.headers["webhook-id"]) {
           reject(new Error("the answer has the webhook-id of another request"));

@@ -1,12 +1,13 @@
 /**
- * One connection of the line protocol: `VERB key rest-of-line` in, one line out. The value of SET is the raw rest of its line.
+ * One connection of the line protocol: `VERB key rest-of-line` in, one line out. The value of SET
+ * is the raw rest of its line.
  *
- *     SET key value     Created (n replicas) | Updated (n replicas)
- *     GET key           the value | Not found
- *     DELETE key        Deleted (n replicas) | Not found
- *     HEARTBEAT         one line of JSON
- *     PING              PONG
- *     AUTH token        OK
+ *     SET key value    Created (n replicas) | Updated (n replicas)
+ *     GET key          the value | Not found
+ *     DELETE key       Deleted (n replicas) | Not found
+ *     HEARTBEAT        one line of JSON
+ *     PING             PONG
+ *     AUTH token       OK
  *
  * A verb that writes may follow `REQUEST id `. Errors are `Error: text`.
  */
@@ -204,7 +205,7 @@ export class LineSession implements ListedSession {
       const tag = this.#flow.queue.expect(() => this.#reply.error(failed));
       this.#context.clock.after(afterMs, () => {
         this.#flow.queue.settle(tag, done);
-        // No turn of the node may be coming that would send it.
+        // The node may have no further turn to flush it.
         this.flush();
       });
       if (admission.exhausted) this.#flow.closeAfterAnswers();
@@ -340,7 +341,7 @@ export class LineSession implements ListedSession {
   }
 }
 
-/** What each verb takes; one that is not known is told so to those who may read. */
+/** The role that a verb needs. Learning that a verb is unknown needs `read`. */
 function neededBy(verb: string): NeededRole | "none" {
   if (verb === "AUTH" || verb === "QUIT") return "none";
   return verb === "SET" || verb === "DELETE" ? "write" : "read";

@@ -1,4 +1,4 @@
-/** Builds the answers of one connection of the line protocol until they are sent: one text whose characters are bytes. */
+/** Buffers the answers of one line-protocol connection in a latin1 string. */
 import type { Connection } from "../base/network.ts";
 import type { ErrorOutcome } from "../machines/outcome.ts";
 import { byteText } from "../protocol/resp-writer.ts";

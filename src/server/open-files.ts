@@ -1,4 +1,4 @@
-/** How many connections there may be where the process may open few files: the node needs some for itself. */
+/** Connection limits under a low open-file limit, leaving the node some files for itself. */
 import { readFileSync } from "node:fs";
 import { limits } from "../base/limits.ts";
 
@@ -21,7 +21,7 @@ export function connectionBounds(filesMax: number): ConnectionBounds {
   };
 }
 
-/** What `ulimit -n` says. Infinity where that is not told: only Linux does. */
+/** The value of `ulimit -n` on Linux; Infinity elsewhere. */
 export function openFilesMax(): number {
   try {
     const told = /^Max open files\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "latin1"));

@@ -1,6 +1,4 @@
-/**
- * The folder with package.json, web/ and docs/. This file lies as deep in the repository as the parts of the command line lie in the package, dist/cli/: two folders down.
- */
+/** The folder with package.json, web/ and docs/: two levels above src/server/ and dist/cli/. */
 import { readFileSync } from "node:fs";
 
 export const packageRoot = new URL("../../", import.meta.url);

@@ -1,4 +1,4 @@
-/** What INFO tells of the process and the machine it runs on. */
+/** Facts about the process and its machine, for INFO. */
 import { arch, platform, release } from "node:os";
 import type { ProcessFacts } from "./server-context.ts";
 

@@ -1,6 +1,8 @@
 /**
- * Writes to records, parsed from a call: SET key value [NX | XX | IFVERSION n] [EX seconds | PX milliseconds], DELETE key [IFVERSION n], CHECK key IFVERSION n, and GET
- * inside a group. One object is used again for each request.
+ * A record operation parsed from a call. One object is reused for all requests.
+ *
+ *     SET key value [NX | XX | IFVERSION n] [EX seconds | PX milliseconds]
+ *     DELETE key [IFVERSION n], CHECK key IFVERSION n, and GET inside a group
  */
 import { must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";

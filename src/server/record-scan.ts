@@ -1,6 +1,7 @@
 /**
- * Keys of records over all partitions, some at a time. The cursor is partition × 2^32 + a hash within it (state/row-index.ts): a record that is there from the first call to
- * the last is visited exactly once, whatever happens to others meanwhile. Cursors do not outlive a restart.
+ * Scans record keys over all partitions. The cursor is partition × 2^32 + a hash within it
+ * (state/row-index.ts). A record present from the first call to the last is visited exactly once,
+ * despite other changes. Cursors do not outlive a restart.
  */
 import type { Partition } from "../partition/partition.ts";
 
@@ -11,7 +12,7 @@ export function isCursor(cursor: number, partitions: readonly Partition[]): bool
   return Number.isSafeInteger(cursor) && cursor >= 0 && cursor < partitions.length * hashes;
 }
 
-/** Visits about `count` keys from the cursor on, each good until the state changes; returns the next cursor, 0 at the end. */
+/** Visits about `count` keys, valid until the state changes. Returns the next cursor; 0 = done. */
 export function scanRecords(
   partitions: readonly Partition[],
   from: { readonly cursor: number; readonly count: number },

@@ -1,6 +1,6 @@
 /**
- * Answers of one connection, in the order of its requests. A request whose answer is not known yet holds a place; answers behind it wait for it.
- * Requests that only read wait unexecuted, so that they see the writes sent before them on the same connection.
+ * One connection's answers, in request order. A pending request holds a place, and later answers
+ * wait for it. Reads run only in their turn, so that they see the connection's earlier writes.
  */
 import { must } from "../base/assert.ts";
 import type { Outcome } from "../machines/outcome.ts";
@@ -13,7 +13,7 @@ interface Place {
   /** Set when the outcome is there. */
   outcome: Outcome | undefined;
   readonly render: Render | undefined;
-  /** Runs when everything before it is answered. If the place has a `render`, it then waits for its outcome. */
+  /** Runs when all earlier places are answered. A place with `render` then awaits its outcome. */
   run: (() => void) | undefined;
 }
 
@@ -27,8 +27,8 @@ export class ReplyQueue implements OutcomeSink {
   readonly #hasRoom: () => boolean;
 
   /**
-   * `progress` is told whenever answers were written. Without room, as `hasRoom` says, tasks do not run, so that one turn does not write the answers of
-   * thousands of reads: {@link advance} must be called when there is room again.
+   * `progress` is called after answers are written. Tasks run only while `hasRoom`, so that one
+   * turn does not answer thousands of reads. Call {@link advance} when there is room again.
    */
   constructor(progress: () => void, hasRoom: () => boolean) {
     this.#progress = progress;
@@ -45,13 +45,13 @@ export class ReplyQueue implements OutcomeSink {
     return this.#base + this.#places.length - 1;
   }
 
-  /** Runs `task`, which writes an answer, when everything before it is answered: now, if nothing waits. */
+  /** Runs `task`, which writes an answer, after all earlier answers; at once if none is pending. */
   inTurn(task: () => void): void {
     if (this.length === 0) task();
     else this.#places.push({ outcome: undefined, render: undefined, run: task });
   }
 
-  /** Runs `begin` when everything before it is answered: now, if nothing waits. Its place then waits for the outcome of the tag that `begin` is given. */
+  /** As {@link inTurn}, but the place then awaits the outcome of the tag given to `begin`. */
   expectInTurn(begin: (tag: number) => void, render: Render): void {
     const isNext = this.length === 0;
     const tag = this.expect(render);

@@ -1,17 +1,19 @@
 /**
- * Keeps the requests of one connection in their order, as Redis does, although several partitions work on them. A read that comes behind writes waits for
- * their answers and then runs on the state as it is. If all of those writes are on the read's own partition, that is the right moment: a partition applies
- * and answers in order. But partitions apply one after the other, so behind a write to another partition a read could come too late, and see what the
- * same connection wrote after it. Therefore a write to the slot of such a read is held until the read has run.
+ * Keeps one connection's requests in order across partitions, as Redis does. A read waits for the
+ * answers to earlier writes, then runs on the current state. That suffices if those writes are all
+ * on the read's partition, which applies and answers in order.
+ *
+ * But partitions apply one after another. In `SET a`, `GET b`, `SET b`, the GET may wait for a's
+ * partition until `SET b` is applied. So a write to such a read's slot is held until it has run.
  */
 import { partitionOfSlot } from "../placement/slots.ts";
 
-/** What is read: a slot, or more than one. */
+/** The slot of a read, or `all` for several. */
 export type ReadScope = number | "all";
 
 export class RequestOrder {
   readonly #partitions: number;
-  /** Partition of the writes that wait for their answers, since there was none. */
+  /** The partition of all writes sent since the reply queue was last empty. */
   #writesOn: number | "several" = "several";
   readonly #waiting = new Map<ReadScope, number>();
 
@@ -27,7 +29,7 @@ export class RequestOrder {
     else if (this.#writesOn !== partition) this.#writesOn = "several";
   }
 
-  /** Something goes out of which no one knows on which partitions it is. */
+  /** Records a request whose partitions are unknown. */
   writeAnywhere(): void {
     this.#writesOn = "several";
   }
@@ -42,7 +44,7 @@ export class RequestOrder {
     return true;
   }
 
-  /** Something else will begin in its turn, behind which no write to its slot may go out before. {@link readDone} must be called when it has begun. */
+  /** Holds writes to `scope` for another queued request. Call {@link readDone} once it begins. */
   beginWaits(scope: ReadScope): void {
     this.#waiting.set(scope, (this.#waiting.get(scope) ?? 0) + 1);
   }
@@ -53,7 +55,7 @@ export class RequestOrder {
     else this.#waiting.delete(scope);
   }
 
-  /** Whether a write must be held, because a read waits that must not see it: a write to a slot, or to any number of them. */
+  /** Whether a write to `scope` must be held, because a waiting read must not see it. */
   holds(scope: ReadScope): boolean {
     if (this.#waiting.size === 0) return false;
     return scope === "all" || this.#waiting.has(scope) || this.#waiting.has("all");

@@ -1,4 +1,4 @@
-/** What all sessions of a client port share. */
+/** The state shared by all sessions of a client port. */
 import type { Clock } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
@@ -27,7 +27,7 @@ export interface ServerCounters {
   keyMisses: number;
 }
 
-/** What is known of the process; asked whenever a client asks. */
+/** Facts about the process, read anew for each request. */
 export interface ProcessFacts {
   readonly id: number;
   /** Operating system and architecture. */
@@ -114,7 +114,7 @@ export class ServerContext {
   }
 }
 
-/** What CLIENT LIST shows of a session. */
+/** A session as CLIENT LIST shows it. */
 export interface ListedSession {
   readonly id: number;
   readonly protocol: "resp" | "line";
@@ -124,7 +124,7 @@ export interface ListedSession {
   /** The client port as this client reaches it. */
   readonly local: Address;
   readonly connectedMs: number;
-  /** What it has shown of itself, and what it may do. */
+  /** Its authentication state and rights. */
   readonly admission: Admission;
   /** CLIENT SETNAME; empty = none. */
   name: string;

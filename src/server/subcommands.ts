@@ -1,4 +1,4 @@
-/** Commands such as CLIENT and CONFIG, whose first argument names what is meant: each a small table of its own, with a HELP that is made from it. */
+/** Commands such as CLIENT and CONFIG: each is a table of subcommands, with a generated HELP. */
 import type { RespWriter } from "../protocol/resp-writer.ts";
 import { errorOutcome } from "../machines/outcome.ts";
 import { type Call, isWord, quoted } from "./call.ts";
@@ -10,7 +10,7 @@ interface ContainerFacts {
   readonly group: CommandGroup;
   readonly help: string;
   readonly flags: readonly string[];
-  /** What the name alone does; without it a subcommand must follow. */
+  /** Handles the name alone; without this a subcommand must follow. */
   readonly alone?: (call: Call, session: CommandSession, reply: RespWriter) => void;
 }
 

@@ -1,6 +1,7 @@
 /**
- * Answers that clients have not taken, of all connections and streams, with one bound for the node. Over it nothing more is read for clients that have answers to take. While others wait for
- * room, those that hold the most and take nothing for long are closed. Clients that take their answers are served on.
+ * One node-wide limit on the unread answers of all connections and streams. Above it, reads pause
+ * for clients with unread answers. While others wait for room, long-stalled clients are closed,
+ * largest backlog first. Clients that keep reading are still served.
  */
 import type { Clock, Timer } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
@@ -10,7 +11,7 @@ import type { Logger } from "../base/logger.ts";
 export interface Reader {
   /** Bytes that its client has not taken. */
   readonly unreadBytes: number;
-  /** Closes it; what was not taken is lost. */
+  /** Closes it; unread bytes are lost. */
   destroy(): void;
 }
 
@@ -22,7 +23,7 @@ interface Counted {
 
 /** Less is not counted. */
 const countedMinBytes = 16_384;
-/** The rest is for clients that have taken what they got so far. */
+/** The rest is reserved for clients that have read all their answers. */
 const othersRatio = 3 / 4;
 const lookEveryMs = 250;
 
@@ -80,7 +81,10 @@ export class UnreadAnswers {
     this.#bytes -= counted.bytes;
   }
 
-  /** Whether something may be read for a client now; `takes`: it has taken all that it was sent. If not, `goOn` is called when it may be tried again. */
+  /**
+   * Whether a read may run now; if not, `goOn` is called for a retry. `takes`: the client has read
+   * all its answers.
+   */
   admits(takes: boolean, goOn: () => void): boolean {
     if (this.#bytes <= (takes ? this.maxBytes : this.#tightBytes)) return true;
     this.#waiting.add(goOn);

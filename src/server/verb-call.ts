@@ -1,7 +1,7 @@
 /**
- * Turns the words of a call into the request of a verb, by the table of verbs (protocol/verbs.ts): first the fields that have their place, then those behind a word, in any
- * order. What the words mean for a queue or a session is checked by its machine; here it is seen that they are numbers, durations, names, and that none is missing or
- * given twice.
+ * Parses a call into a request by the table of verbs (protocol/verbs.ts): positional fields, then
+ * options in any order. It checks types and missing or repeated fields; the state machine checks
+ * their meaning.
  */
 import { assert } from "../base/assert.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
@@ -39,7 +39,7 @@ interface Plan {
   readonly least: number;
   readonly choices: readonly string[];
   readonly capitals: readonly string[];
-  /** Of what it is refused with. */
+  /** The error code for an invalid value. */
   readonly code: ErrorCode;
   readonly repeated: RepeatedText;
 }
@@ -57,7 +57,7 @@ export class VerbParser {
     this.#options = fields.filter(({ word }) => word !== undefined).map(planOf);
   }
 
-  /** Parses arguments 1 and on. Payloads are views of the call's buffer. Throws TrubaError ERR or BADVALUE. */
+  /** Parses from argument 1. Payloads share the call's buffer. Throws TrubaError ERR, BADVALUE. */
   parse(call: Call): ParsedRequest {
     const request: ParsedRequest = {};
     const places = this.#places;
@@ -73,7 +73,7 @@ export class VerbParser {
     return request;
   }
 
-  /** Reads a word and what belongs to it; returns where the next one stands. */
+  /** Reads an option and its value; returns the next index. */
   #option(call: Call, at: number, request: ParsedRequest): number {
     const plan = this.#optionAt(call, at);
     if (plan === undefined) throw this.#unknown(call, at);

@@ -1,4 +1,7 @@
-/** Makes a command of each verb of queues, sessions and schedules, from the table of verbs (protocol/verbs.ts): `queue.push` is QUEUE.PUSH. */
+/**
+ * Makes a command of each queue, session and schedule verb in protocol/verbs.ts: `queue.push` is
+ * QUEUE.PUSH.
+ */
 import { limits } from "../base/limits.ts";
 import { type ErrorOutcome, type Outcome, outcomeOf } from "../machines/outcome.ts";
 import { detached } from "../machines/owner.ts";
@@ -104,7 +107,7 @@ function writeCommand(verb: TableVerb, facts: CommandFacts, parser: VerbParser):
   };
 }
 
-/** `session.new`: what it opens belongs to the connection, and where it goes is not said by a key. */
+/** `session.new`: the connection owns the session, and no key decides its partition. */
 function openingCommand(facts: CommandFacts, parser: VerbParser): WriteCommand {
   const verb = "session.new";
   return {
@@ -146,7 +149,7 @@ function logCommand(
       const count = numberIn(request, "count") ?? 1;
       return {
         scope: requests.slot(verb, request),
-        // Whoever takes sessions stands in a line even when he does not wait.
+        // A take of sessions joins the wait queue even without WAIT.
         waits: isTake && (verb === "session.take" || (request["waitMs"] ?? 0) !== 0),
         answerMaxBytes: isTake ? answerMaxBytes(count) : 0,
         begin: (requestId, sink, tag) =>
@@ -165,7 +168,7 @@ function logCommand(
   return { ...facts, kind: "log", takesRequestId: !isTake, prepare, render: render(verb) };
 }
 
-/** What so many tasks may come to. */
+/** The largest possible answer for `count` tasks. */
 function answerMaxBytes(count: number): number {
   return Math.min(count * limits.valueMaxBytes, limits.takeMaxBytes + limits.valueMaxBytes);
 }

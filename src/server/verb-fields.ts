@@ -1,11 +1,11 @@
-/** Reads single arguments by the field types of verb-facts.ts. Each error names the field, the value and the limit. */
+/** Parses arguments by the types of protocol/field.ts. Errors name the field, value and limit. */
 import { durationExamples, meantDuration, readDuration } from "../base/duration.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { int64Max, int64Min, parseInt64 } from "../protocol/int64.ts";
 import type { Int64 } from "../protocol/requests.ts";
 import { type Call, isWord, quoted, textOf } from "./call.ts";
 
-/** Text of an argument that clients mostly repeat: the last one is kept, so that no string is made of the same bytes. */
+/** Caches the last text of an often repeated argument, to avoid decoding the same bytes again. */
 export class RepeatedText {
   readonly #bytes = Buffer.alloc(64);
   #length = -1;
@@ -37,7 +37,7 @@ const minus = 0x2d;
 /** Digits that a number can have and be exact for sure. */
 const exactDigits = 15;
 
-/** Largest number of whole seconds that an argument may have: beyond every limit of a duration, and exact in ms. */
+/** The most seconds in an argument: above every duration limit, and still exact in ms. */
 const secondsMax = 9_999_999_999;
 
 /** Whether an argument begins with a digit. */
@@ -82,7 +82,7 @@ export function int64Of(call: Call, index: number, label: string): Int64 {
   );
 }
 
-/** A duration as milliseconds; a plain number is seconds. What is finer than a millisecond is rounded up: never early. */
+/** A duration in ms; a plain number is seconds. Fractions of a ms round up: never early. */
 export function millisecondsOf(call: Call, index: number, label: string): number {
   // Most are whole seconds, of which no string is made.
   const whole = digitsOf(call.buffer, call.start(index), call.end(index));
@@ -129,7 +129,7 @@ export function utf8Of(call: Call, index: number, label: string): string {
   throw new TrubaError("BADVALUE", `${label} is ${quoted(call, index)}; it must be UTF-8`);
 }
 
-/** Decimal digits as a number, inexact beyond 2^53; -1 if there are none or something else is among them. */
+/** Decimal digits as a number, inexact beyond 2^53; -1 if empty or not all digits. */
 function digitsOf(buffer: Buffer, start: number, end: number): number {
   if (start >= end) return -1;
   let value = 0;

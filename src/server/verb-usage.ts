@@ -1,4 +1,4 @@
-/** The usage line of a verb, and what its arguments mean, from the table of verbs: what COMMAND DOCS, help and docs/commands.md show. */
+/** A verb's usage line and argument help, for COMMAND DOCS, help and docs/commands.md. */
 import type { FieldType } from "../protocol/field.ts";
 import type { VerbField } from "../protocol/verb-facts.ts";
 import type { ArgumentFacts } from "./command.ts";
@@ -19,7 +19,7 @@ function usageOf(field: VerbField): string {
   return `[${word} ${values[type] ?? type}${nullable ? "-or-none" : ""}]`;
 }
 
-/** As `usage` of a command has it, without what it may end in. */
+/** A command's `usage`, without the trailing `[REQUEST id]`. */
 export function usageLine(fields: readonly VerbField[]): string {
   return fields.map(usageOf).join(" ");
 }

@@ -1,4 +1,4 @@
-/** CLIENT: the connections of this node, and what each says of itself. */
+/** CLIENT: this node's connections and their self-reported details. */
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { type ErrorOutcome, errorOutcome } from "../../machines/outcome.ts";
 import { type Call, integerOf, isWord, quoted, textOf, syntaxError } from "../call.ts";
@@ -9,7 +9,7 @@ import type { ListedSession, ServerContext } from "../server-context.ts";
 import { type CommandSession, writeError } from "../resp/session.ts";
 import { container } from "../subcommands.ts";
 
-/** One line of CLIENT LIST. What is not measured is not there. */
+/** One line of CLIENT LIST. Fields that are not measured are omitted. */
 function sessionLine(session: ListedSession, context: ServerContext): string {
   const ageSeconds = Math.max(
     0,
@@ -137,7 +137,7 @@ function setInfo(call: Call, session: CommandSession, reply: RespWriter): void {
   reply.ok();
 }
 
-/** A switch that is accepted in some positions, because they ask for what is so anyway, and refused in the others. */
+/** A switch that accepts only the values that match the node's fixed behaviour. */
 function fixedSwitch(parts: {
   name: string;
   usage: string;

@@ -87,7 +87,7 @@ function info(_call: Call, { context, local }: CommandSession, reply: RespWriter
   reply.verbatim("txt", `${lines.join("\r\n")}\r\n`);
 }
 
-/** Slot of a record's key as the node places it (capitals in a UUID count as small letters), or of any other key as Redis does. */
+/** The slot of a record key (a UUID is lower-cased first), or of any other key as in Redis. */
 function keySlot(call: Call, session: CommandSession, reply: RespWriter): void {
   const { key } = session.context;
   const isRecord = key.parse(call.buffer, call.start(2), call.end(2)) === undefined;

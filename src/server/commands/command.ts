@@ -1,4 +1,4 @@
-/** COMMAND: the command table, told to clients. Cluster clients take from it where keys stand, redis-cli its help. */
+/** COMMAND: the command table. Cluster clients read key positions from it, redis-cli its help. */
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { errorOutcome } from "../../machines/outcome.ts";
 import { type Call, CallView, integerOf, isWord, textOf, syntaxError } from "../call.ts";
@@ -9,7 +9,7 @@ import { writeResponse } from "../resp/response-writer.ts";
 import { writeError } from "../resp/session.ts";
 import { container } from "../subcommands.ts";
 
-/** The command over a table, which may be one that holds it. */
+/** `table` is a function because the table may contain this command. */
 export function commandCommand(table: () => readonly Command[]): PlainCommand {
   const found = (call: Call, index: number): Command | undefined =>
     table().find(({ name }) => isWord(call, index, name));
@@ -174,7 +174,7 @@ function writeInfoFacts(
   reply.bulkText("index");
   reply.integer(keyCountAt ?? first);
   reply.bulkText("find_keys");
-  // Here places count from the one that was told before.
+  // These positions are relative to the index in `begin_search`.
   if (keyCountAt === undefined) {
     const lastkey = last < 0 ? last : last - first;
     writeSpec("range", { lastkey, keystep: step, limit: 0 }, reply);

@@ -1,4 +1,7 @@
-/** CONFIG: the settings of Redis that mean something here, with the values that hold, and the replication factor, which can be changed while the node runs. */
+/**
+ * CONFIG: the Redis settings that apply here, with their effective values, and the replication
+ * factor, which can change at run time.
+ */
 import { limits } from "../../base/limits.ts";
 import { readReplicationFactor } from "../../node/replication-factor.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";

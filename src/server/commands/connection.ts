@@ -1,4 +1,4 @@
-/** Commands about the connection itself: what stock clients of Redis send before their first request. */
+/** Connection commands, which stock Redis clients send before their first request. */
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { type ErrorOutcome, errorOutcome } from "../../machines/outcome.ts";
 import { type Call, integerOf, isWord, textOf, syntaxError } from "../call.ts";
@@ -33,7 +33,7 @@ interface Greeting {
   readonly authAt: number;
 }
 
-/** HELLO [version [AUTH user password] [SETNAME name]]: all of it holds, or nothing of it is done. */
+/** HELLO [version [AUTH user password] [SETNAME name]]: applied entirely or not at all. */
 function parseHello(call: Call): Greeting | ErrorOutcome {
   if (call.count === 1) return { resp3: undefined, name: undefined, authAt: 0 };
   const version = integerOf(call, 1);
@@ -56,7 +56,10 @@ function parseHello(call: Call): Greeting | ErrorOutcome {
   return { resp3: version === 3, name, authAt };
 }
 
-/** Takes effect at once, so that what stands behind it is judged by the new token; the answer, from which on RESP3 may be spoken, has its turn. */
+/**
+ * The token takes effect at once, for the requests that follow. The answer, and with it the switch
+ * to RESP3, waits for its turn.
+ */
 function hello(call: Call, session: CommandSession): void {
   if (call.count > 1 && ![2, 3, undefined].includes(integerOf(call, 1))) {
     // Redis' clients look for its own word.
@@ -97,7 +100,7 @@ function auth(call: Call, session: CommandSession): void {
   }
 }
 
-/** Whether the token was taken; if it was not, says so, later each time, and in the end closes. */
+/** Whether the token is accepted. Failures get ever later answers, then close the connection. */
 function tryToken(
   call: Call,
   session: CommandSession,

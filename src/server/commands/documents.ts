@@ -1,6 +1,7 @@
 /**
- * DOC.*: the verbs of documents, and DOC.WATCH. Documents are on no partition: a request goes to the node's documents by itself. Changes begin as they come, so those of one turn share a
- * sync; what only reads begins when everything before it on the connection is answered, and so do changes behind it.
+ * DOC.*: the verbs of documents, and DOC.WATCH. Documents are on no partition, so requests go
+ * straight to the document registry. Changes start on arrival, so those of one turn share a sync. A
+ * read waits until the connection's earlier requests are answered, and so do the changes after it.
  */
 import { TrubaError } from "../../base/errors.ts";
 import { callDocument } from "../../node/document-call.ts";
@@ -36,7 +37,7 @@ function documentCommand(verb: DocumentVerb): ControlCommand {
         session.refuse(outcomeOf(error));
         return;
       }
-      // A read must not see what the same connection wrote after it.
+      // A read must not see later writes of the same connection.
       if (facts.kind === "read" || session.hasTurns)
         session.answerInTurn((answer) => void run(asked, session, answer));
       else void run(asked, session, session.answerLater());
@@ -73,7 +74,7 @@ async function run(
   }
 }
 
-/** Of a patch that fails, what programs ask for stands before the text: `operation op reason "path"`. */
+/** For a failed patch, machine-readable fields precede the text: `operation op reason "path"`. */
 function documentFailure(error: unknown): ErrorOutcome {
   const failed = outcomeOf(error);
   const cause: unknown = error instanceof TrubaError ? error.cause : undefined;

@@ -1,4 +1,4 @@
-/** INFO: what the node is and does, in the lines that tools for Redis read, and a section of our own. Nothing stands here that is not measured or true. */
+/** INFO: the sections that Redis tools read, plus our own. No value is made up. */
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { type Call, textOf } from "../call.ts";
 import { clusterIdText } from "../cluster-id.ts";
@@ -172,7 +172,7 @@ function truba(context: ServerContext): readonly Line[] {
   ];
 }
 
-/** A line for each kind with due sessions and for each handler. Names come last: they may hold commas. */
+/** A line per kind with due sessions, and per handler. Names come last: they may hold commas. */
 function delivery({ node, deliveries }: ServerContext): readonly Line[] {
   const kinds = kindStatuses(node).filter(({ due }) => due > 0);
   return [

@@ -18,7 +18,7 @@ const facts = {
   keys: [0, 0, 0],
 } as const;
 
-/** So often WAIT looks whether its client and the awaited nodes are still there. */
+/** How often WAIT checks that its client and the awaited nodes are still there. */
 const waitSliceMs = 500;
 
 function wait(call: Call, session: CommandSession): void {

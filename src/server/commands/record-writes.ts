@@ -1,4 +1,4 @@
-/** Writes to records by the names that Redis has for them: with an expiry, for the value that was there, or only if the record has a value. */
+/** Redis' other record writes: with an expiry, returning the old value, or comparing the value. */
 import { operationCodes } from "../../machines/operation.ts";
 import type { Outcome } from "../../machines/outcome.ts";
 import {
@@ -23,7 +23,7 @@ const facts = {
   keys: [1, 1, 1],
 } as const;
 
-/** What was there, or nil. */
+/** The old value, or nil. */
 export function renderOld(outcome: Outcome, reply: RespWriter): void {
   if (outcome.kind !== "value" || outcome.value === undefined) reply.nullBulk();
   else reply.bulk(outcome.value, 0, outcome.value.length);
@@ -110,7 +110,7 @@ const getWithExpiry: WriteCommand = {
   render: renderOld,
 };
 
-/** A lock is given back by who knows its value. */
+/** Only a client that knows a lock's value can release it. */
 function deleteIfEqual(name: string, word: "IFEQ" | undefined): WriteCommand {
   const at = word === undefined ? 2 : 3;
   return {

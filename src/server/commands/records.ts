@@ -1,4 +1,4 @@
-/** Commands on records: those of Redis, answered as Redis does, and RECORD.*, which tell status, copies and version. */
+/** Record commands: Redis' own, with its replies, and RECORD.*, with status, copies and version. */
 import { operationCodes } from "../../machines/operation.ts";
 import {
   type ErrorOutcome,

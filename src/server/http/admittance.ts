@@ -1,12 +1,12 @@
 /**
- * Who may ask: the browser's rules first, then the token.
+ * Access checks: the browser's rules first, then the token.
  *
- * - A page of another origin may use this node only if the configuration names its origin. Browsers tell the origin of a page in `Origin`; where they leave it out, for
- *   what a page embeds, they tell in `Sec-Fetch-Site` whether it is another one.
- * - A page can make its own name point at this machine (DNS rebinding), and is then of the same origin as the node. So a node that listens on loopback answers only to
- *   names that nobody else can have: loopback names, addresses, and those that the configuration names.
- * - The course exercise wants its addresses open to pages of any origin, files on disk among them. They are where the node listens on loopback and has no tokens, and
- *   nowhere else: who can reach such a node runs on this machine.
+ * - A page of another origin is allowed only if the configuration names that origin. Browsers send
+ *   `Origin`; for embedded resources, `Sec-Fetch-Site` tells whether the origin differs.
+ * - By DNS rebinding, a page can point its own name at this machine and so share the node's origin.
+ *   A node on loopback therefore accepts only loopback names, IP addresses and configured hosts.
+ * - The course exercise needs its routes open to any origin, local files included. They are open
+ *   only if the node listens on loopback and has no tokens, so every client is on this machine.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
@@ -18,7 +18,7 @@ export interface AdmittanceParts {
   readonly access: Access;
   /** Of other pages, as browsers write them. */
   readonly origins: readonly string[];
-  /** Hosts that are this node's by configuration: what it listens on, what it advertises, and those of the origins. */
+  /** The configured hosts: the listening host, the advertised host, and those of the origins. */
   readonly hosts: readonly string[];
   readonly listensOnLoopback: boolean;
 }
@@ -49,7 +49,7 @@ export class Admittance {
     return this.#parts.listensOnLoopback && !this.#parts.access.required;
   }
 
-  /** Throws Refusal BADORIGIN if a page of an origin that is neither the node's nor allowed asks; `exercise`: for one of the exercise's addresses. */
+  /** Throws Refusal BADORIGIN for a disallowed foreign origin. `exercise`: an exercise route. */
   checkOrigin(headers: IncomingHttpHeaders, secure: boolean, exercise = false): void {
     if (exercise && this.openToPages) return;
     const { origin, "sec-fetch-site": site } = headers;
@@ -67,12 +67,12 @@ export class Admittance {
     );
   }
 
-  /** Whether the configuration names the origin, or the address is one of the exercise's and open to all. */
+  /** Whether the origin is configured, or the route is an exercise route open to all. */
   allowsOrigin(origin: string, exercise = false): boolean {
     return (exercise && this.openToPages) || this.#origins.has(origin.toLowerCase());
   }
 
-  /** What the request may do. Throws Refusal NOAUTH, WRONGPASS or NOPERM. */
+  /** The request's grant. Throws Refusal NOAUTH, WRONGPASS or NOPERM. */
   grant(headers: IncomingHttpHeaders, role: RouteRole): Grant {
     const { access } = this.#parts;
     const given = role === "public" ? publicGrant : this.#tokenGrant(headers);
@@ -86,7 +86,7 @@ export class Admittance {
     );
   }
 
-  /** What a node may do that wants to link itself to this one. Throws Refusal NOAUTH, WRONGPASS or NOPERM. */
+  /** The grant of a node that opens a link. Throws Refusal NOAUTH, WRONGPASS or NOPERM. */
   peerGrant(headers: IncomingHttpHeaders): Grant {
     const given = this.#tokenGrant(headers);
     if (given.role === "peer" || allows(given, "admin")) return given;
@@ -118,7 +118,7 @@ export class Admittance {
     return origin.toLowerCase() === `${secure ? "https" : "http"}://${host.toLowerCase()}`;
   }
 
-  /** A name that cannot be made to point here by whoever owns it, because nobody does, or we. */
+  /** Whether the name is safe from DNS rebinding, because it has no owner or is ours. */
   #isOwnHost(host: string): boolean {
     const name = hostName(host);
     return (
@@ -132,8 +132,8 @@ export class Admittance {
 const publicGrant: Grant = { name: "default", role: "read" };
 
 /**
- * A page can send no header with a WebSocket, but names of subprotocols. It offers `truba`, which is the one that is taken, and after it `truba.bearer.` with the token in base64url. Unlike
- * in the address, it does not get into logs there.
+ * A page cannot set WebSocket headers, but it can offer subprotocols. It offers `truba`, which is
+ * selected, then `truba.bearer.` plus the token in base64url. A token in the URL would reach logs.
  */
 function offeredToken(headers: IncomingHttpHeaders): string | undefined {
   const offered = headers["sec-websocket-protocol"]?.split(",").map((name) => name.trim()) ?? [];

@@ -1,4 +1,4 @@
-/** The OpenAPI document as a page for people: what there is, how it is asked for, how it answers. Without any script. */
+/** The OpenAPI document as an HTML page without scripts: routes, requests and answers. */
 import { errorCodes, errorTable } from "../../base/errors.ts";
 import { type OpenApiDocument, type OpenApiOperation } from "./openapi.ts";
 import type { JsonSchema } from "./json-schema.ts";
@@ -74,7 +74,7 @@ function operationHtml({
   return `<details id="${text(operation.operationId)}"><summary><b class="method ${method.toLowerCase()}">${method}</b> <code>${text(path)}</code> <span>${text(summary)}</span></summary>${parts.join("")}</details>`;
 }
 
-/** A line to paste into a shell: what must be given, with examples. */
+/** A command to paste into a shell, with examples for the required inputs. */
 function curlOf(path: string, method: string, operation: OpenApiOperation): string {
   const { parameters = [], requestBody, responses } = operation;
   const required = parameters.filter((each) => each.required);

@@ -1,8 +1,8 @@
 /**
- * Bodies of requests, read with a bound on each and on all together, and JSON out of them.
+ * Reads request bodies within individual and total limits, and parses their JSON.
  *
- * A content type is JSON if it is exactly `application/json`, or that with `charset=utf-8`: whoever reads it more freely can be made to take for JSON what a page of
- * another origin may send without being asked. The same goes for JSON Patch.
+ * JSON needs exactly `application/json`, optionally with `charset=utf-8`. A looser check could
+ * accept a body that a foreign page may send without a preflight. The same holds for JSON Patch.
  */
 import type { IncomingMessage } from "node:http";
 import { TrubaError, errorText } from "../../base/errors.ts";
@@ -17,7 +17,7 @@ import type { RouteBody } from "./route.ts";
 /** RFC 6902 §6. */
 export const patchMediaType = "application/json-patch+json";
 
-/** What PATCH takes is told where it was something else, and with the document (RFC 5789 §3.1). */
+/** Sent with a document, and when a PATCH has the wrong media type (RFC 5789 §3.1). */
 export const acceptPatch = { "accept-patch": patchMediaType } as const;
 
 const mediaTypeForm = /^([\w.+-]+\/[\w.+-]+)(?: *; *charset=(?:utf-8|"utf-8"))? *$/i;
@@ -30,7 +30,7 @@ function isMediaType(contentType: string | undefined, wanted: string): boolean {
   return mediaTypeForm.exec(contentType ?? "")?.[1]?.toLowerCase() === wanted;
 }
 
-/** Refuses a body by its headers, before any of it is read. Throws TrubaError BADCONTENTTYPE or TOOLARGE. */
+/** Checks the headers before the body is read. Throws TrubaError BADCONTENTTYPE or TOOLARGE. */
 export function checkBodyHeaders(request: IncomingMessage, route: RouteBody | undefined): void {
   if (!hasBody(request)) return;
   const {
@@ -59,7 +59,7 @@ export function checkBodyHeaders(request: IncomingMessage, route: RouteBody | un
   if (Number(length) > route.maxBytes) throw tooLarge(length, route.maxBytes);
 }
 
-/** Where bytes are taken under any content type, one that is none (RFC 9110 §8.3.1) is no reason for Fastify to refuse them. */
+/** Keeps Fastify from refusing a malformed content type (RFC 9110 §8.3.1) where any is allowed. */
 export function forgetMediaType({ headers }: IncomingMessage, route: RouteBody | undefined): void {
   if (route?.raw === undefined || route.json !== undefined || route.mediaType !== undefined) return;
   if (headers["content-type"] !== undefined) headers["content-type"] = "application/octet-stream";
@@ -72,8 +72,9 @@ export function hasBody({ headers }: IncomingMessage): boolean {
 }
 
 /**
- * Reads a whole body. It counts as held until the answer is sent. Rejects with TrubaError TOOLARGE; OVERLOADED when all bodies and unfinished requests of the node
- * together are too large; ERR when the client went in the middle.
+ * Reads a whole body, which counts as held until the answer is sent. Rejects with TrubaError
+ * TOOLARGE, OVERLOADED (the node's bodies and partial requests together are too large) or ERR (the
+ * client disconnected).
  */
 export function readBody(
   request: IncomingMessage,
@@ -86,7 +87,7 @@ export function readBody(
     let length = 0;
     const refuse = (error: TrubaError): void => {
       request.off("data", take);
-      // What still comes is dropped until the connection is closed, which follows the answer.
+      // Discard the rest; the connection closes after the answer.
       request.resume();
       reject(error);
     };

@@ -1,8 +1,9 @@
 /**
- * Conditions of requests, by entity tags (RFC 9110 §13). The tag of a document is its hash in quotes, that of a record its version, and both are strong ones: equal tag, equal bytes.
+ * Conditional requests by entity tag (RFC 9110 §13). A document's tag is its hash in quotes, a
+ * record's its version. Both are strong: equal tag, equal bytes.
  *
- *     If-Match       strong comparison: a weak tag never matches; `*`: there is such a thing. Otherwise 412.
- *     If-None-Match  weak comparison; `*`: there is none. Otherwise 304 for GET and HEAD, 412 for what changes.
+ *     If-Match        strong comparison: a weak tag never matches; `*`: it exists. Otherwise 412.
+ *     If-None-Match   weak comparison; `*`: it does not exist. Otherwise 412, or 304 for GET, HEAD.
  *
  * If-Match comes first where both are given (§13.2.2).
  */
@@ -30,10 +31,13 @@ interface EntityTag {
 
 type Tags = "*" | readonly EntityTag[];
 
-/** One element of a list and the comma behind it. Elements may be empty (§5.6.1.2), and commas may stand within quotes. */
+/** A list element and its comma. Elements may be empty (§5.6.1.2), and quotes may hold commas. */
 const element = /[ \t]*(?:(W\/)?"([\x21\x23-\x7e\x80-\xff]*)"[ \t]*)?(,|$)/y;
 
-/** The refusal where a condition does not hold for what has this tag; without one there is nothing. `isWeak`: the tag is named, as a weak one. */
+/**
+ * The refusal for a failed condition. `tag` is the resource's current tag, `undefined` if it is
+ * missing. `isWeak`: the condition names that tag, but as a weak one.
+ */
 export type Refuse = (
   header: "If-Match" | "If-None-Match",
   tag: string | undefined,
@@ -45,14 +49,14 @@ export class Conditions {
   readonly #noneMatch: Tags | undefined;
   readonly #refuse: Refuse;
 
-  /** Throws TrubaError BADVALUE: what looks like a condition and is none must not be passed over. */
+  /** Throws TrubaError BADVALUE: a malformed condition must not be ignored. */
   constructor(headers: IncomingHttpHeaders, refuse: Refuse = hashConflict) {
     this.#match = tagsOf("If-Match", headers["if-match"]);
     this.#noneMatch = tagsOf("If-None-Match", headers["if-none-match"]);
     this.#refuse = refuse;
   }
 
-  /** The condition as one that the documents themselves know; `undefined`: it must be compared with the document. */
+  /** The condition in a form that documents check themselves; `undefined`: compare the tags. */
   get simple(): "any" | "*" | "none" | undefined {
     if (this.#match === undefined)
       return this.#noneMatch === undefined ? "any" : this.#noneMatch === "*" ? "none" : undefined;
@@ -66,13 +70,13 @@ export class Conditions {
     return second === undefined && first?.weak === false ? first.opaque : undefined;
   }
 
-  /** For a change of what has this tag; `undefined`: there is nothing. Throws what the constructor was given. */
+  /** Checks a write against the current tag (`undefined`: no resource). Throws via `refuse`. */
   checkWrite(tag: string | undefined): void {
     this.#checkMatch(tag);
     if (!this.#isNoneMatched(tag)) throw this.#refuse("If-None-Match", tag, false);
   }
 
-  /** For GET and HEAD: whether the client has it already. Throws what the constructor was given. */
+  /** For GET and HEAD: whether the client has this version already. Throws via `refuse`. */
   isKnown(tag: string): boolean {
     this.#checkMatch(tag);
     return !this.#isNoneMatched(tag);
@@ -97,7 +101,7 @@ export function tagOf(hash: string): string {
   return `"${hash}"`;
 }
 
-/** Proxies that compress what they pass on make tags weak. */
+/** Compressing proxies make tags weak. */
 export const weakNeverMatches =
   "and the condition names it as a weak tag, which never matches here";
 

@@ -1,4 +1,4 @@
-/** Documents between HTTP and `DocumentService`: moments out of queries, views as answers, and changes under conditions. */
+/** Maps HTTP to `DocumentService`: query options, views as answers, and conditional changes. */
 import { TrubaError } from "../../base/errors.ts";
 import type {
   Accepted,
@@ -10,17 +10,17 @@ import { acceptPatch } from "./bodies.ts";
 import { type Conditions, tagOf } from "./document-conditions.ts";
 import { type Answer, type HttpCall, jsonAnswer } from "./route.ts";
 
-/** A document that others change all the time may be compared with in vain so often; then the condition counts as failed. */
+/** Compare-and-set attempts on a contended document before the condition counts as failed. */
 const conditionTriesMaxCount = 8;
 
-/** Longer ones are left out of headers, of which many clients take 16 KiB in all; the status of the document has them. */
+/** Longer clocks are omitted, as many clients allow 16 KiB of headers. The status has them. */
 const vclockHeaderMaxLength = 4_096;
 
 /** The document itself, or 304. Throws Refusal HASHCONFLICT. */
 export function viewAnswer(view: DocumentView, conditions: Conditions): Answer {
   const headers = {
     etag: tagOf(view.hash),
-    // Kept by browsers, and asked for again each time; not by what stands in between, for tokens decide who reads it.
+    // Browsers may cache and must revalidate. Proxies may not cache, since tokens control access.
     "cache-control": "private, no-cache",
     "truba-transactions": String(view.transactions),
     "truba-final": String(view.final),
@@ -46,20 +46,20 @@ function vclockHeader({ vclock }: DocumentView): Readonly<Record<string, string>
   return text.length <= vclockHeaderMaxLength ? { "truba-vclock": text } : {};
 }
 
-/** What a change gave. */
+/** The answer to an accepted change. */
 export function acceptedAnswer(accepted: Accepted, status = 200): Answer {
   const { hash, text } = accepted;
   const headers = text === undefined && hash !== undefined ? { etag: tagOf(hash) } : {};
   return { ...jsonAnswer(accepted, status), headers };
 }
 
-/** What became of a change under conditions, and whether it made the document. */
+/** The result of a conditional change, and whether it created the document. */
 export interface Changed {
   readonly accepted: Accepted;
   readonly made: boolean;
 }
 
-/** Changes the document if the conditions hold at that moment. Throws TrubaError HASHCONFLICT, and what `change` throws. */
+/** Applies `change` if the conditions hold then. Throws its errors, or TrubaError HASHCONFLICT. */
 export async function changeIf(
   documents: DocumentService,
   name: string,
@@ -77,7 +77,7 @@ export async function changeIf(
       const accepted = await change({ ifHash: hash ?? "none" });
       return { accepted, made: hash === undefined };
     } catch (error) {
-      // Somebody else was faster: what they made may fit the conditions as well.
+      // Another writer was faster, but the new version may meet the conditions too.
       if (!isConflict(error) || tries >= conditionTriesMaxCount) throw error;
     }
   }
@@ -96,7 +96,7 @@ export function isConflict(error: unknown): boolean {
   return error instanceof TrubaError && error.code === "HASHCONFLICT";
 }
 
-/** What the query of a change says of it. */
+/** The options of a change, from the query. */
 export function changeOptionsOf({ query, signal }: HttpCall): ChangeOptions {
   const { wait, "dry-run": dryRun } = query as { wait?: "durable" | "stable"; "dry-run"?: boolean };
   return {

@@ -9,7 +9,7 @@ import type {
 /** Of a page, as JSON; its first transaction is told however long it is. */
 const pageMaxLength = 4_194_304;
 
-/** What `history` gives, as far as it fits into one answer. Throws TrubaError as `history`. */
+/** The result of `history`, cut to fit one answer. Throws TrubaError as `history`. */
 export async function historyPage(
   documents: DocumentService,
   name: string,

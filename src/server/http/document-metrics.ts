@@ -1,4 +1,4 @@
-/** What /metrics tells of documents and of the links that carry them. */
+/** Metrics of documents and their links. */
 import type { DocumentCounters } from "../../documents/document-counters.ts";
 import type { Documents } from "../../documents/documents.ts";
 import type { LinkStatus } from "../../documents/vocabulary.ts";

@@ -1,4 +1,4 @@
-/** Documents, their transactions and what stands around them, as JSON: the forms of src/documents/vocabulary.ts. */
+/** JSON schemas of documents, transactions and related types: see src/protocol/documents.ts. */
 import * as z from "zod";
 import { limits } from "../../base/limits.ts";
 import { documentVerbs } from "../../protocol/document-verbs.ts";
@@ -64,7 +64,7 @@ const hashOfSmall = hash
   .optional()
   .meta({ description: `absent: the document is over ${limits.documentHashedMaxBytes} bytes` });
 
-/** What became of a patch that was accepted. */
+/** The result of an accepted patch. */
 export const acceptedSchema = object({
   source: source
     .optional()

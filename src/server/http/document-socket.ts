@@ -1,6 +1,6 @@
 /**
- * A document as it changes, by WebSocket at the address of its server-sent events: each message is one event as JSON text, with the name of the event as its `kind`. What the
- * client sends is passed over.
+ * A document's events by WebSocket, at the address of its server-sent events. Each message is one
+ * event in JSON, with the event's name as its `kind`. Client messages are ignored.
  */
 import { type Clock, type Timer, afterSilence } from "../../base/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -15,7 +15,7 @@ import type { EventOutput } from "./event-output.ts";
 import { problemOf } from "./problem.ts";
 import { documentEventsPath } from "./routes/document-event-routes.ts";
 
-/** Sent and not yet taken; over it the client counts as slow. About what a stream of server-sent events holds. */
+/** A client with more unread bytes counts as slow. Server-sent events buffer about as much. */
 const fullAtBytes = 65_536;
 
 /** Of a client that has nothing to say. */
@@ -52,7 +52,7 @@ export class SocketEvents implements EventOutput, Reader {
   readonly #clock: Clock;
   readonly #unread: UnreadAnswers;
   #timer: Timer | undefined;
-  /** When the client stopped taking what is sent (monotonic ms). */
+  /** When the client stopped reading (monotonic ms). */
   #fullSinceMs: number | undefined;
   #over = false;
   #drained: () => void = () => {};
@@ -96,7 +96,7 @@ export class SocketEvents implements EventOutput, Reader {
     this.sendText(event, JSON.stringify(data));
   }
 
-  /** What has no `kind` of its own gets the event's. */
+  /** Adds the event's name as `kind` unless the JSON has it. */
   sendText(event: string, json: string): void {
     const kind = `{"kind":${JSON.stringify(event)}`;
     const members = json.slice(1);

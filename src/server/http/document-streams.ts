@@ -1,11 +1,12 @@
 /**
- * Watched documents: each stream tells one client of one document, by server-sent events or by WebSocket.
+ * Each stream sends one document to one client, by server-sent events or WebSocket.
  *
- *     snapshot   the document as it is; at first, and again when the client was too slow for what changed
- *     change     a JSON Patch that leads from what was told before to what is now, and verdicts
+ *     snapshot   the whole document: first, and again after the client fell behind
+ *     change     a JSON Patch from the last reported state to the current one, and verdicts
  *     ended      a problem; nothing follows
  *
- * Nothing is kept for a client that takes nothing: the document's service is told that the stream is not ready, gathers, and tells a snapshot when it is (P8).
+ * Nothing is buffered for a stalled client. Its stream reports that it is not ready, and the
+ * document service sends a snapshot once it is (P8).
  */
 import { TrubaError } from "../../base/errors.ts";
 import type { DocumentEvent, DocumentService } from "../../documents/vocabulary.ts";
@@ -15,7 +16,7 @@ import { bugProblem, problemOf } from "./problem.ts";
 export class DocumentStreams {
   readonly #documents: DocumentService;
   readonly #open = new Set<DocumentStream>();
-  /** All that watch a document are told the same event: it becomes text once. */
+  /** All watchers of a document get the same event, so it is serialised once. */
   readonly #texts = new WeakMap<DocumentEvent, string>();
 
   constructor(documents: DocumentService) {

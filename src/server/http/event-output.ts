@@ -5,7 +5,7 @@
  *     data: JSON, which has no line ends LF
  *     LF
  *
- * Between them `: LF LF` comments, so that whoever stands in between keeps the connection.
+ * Comments (`: LF LF`) between events keep proxies from closing the connection.
  */
 import type { ServerResponse } from "node:http";
 import { type Clock, type Timer, afterSilence } from "../../base/clock.ts";
@@ -13,10 +13,10 @@ import { limits } from "../../base/limits.ts";
 import type { Reader, UnreadAnswers } from "../unread-answers.ts";
 
 export interface EventOutput {
-  /** Whether so much waits to be taken by the client that it should be sent no more until `drained`. */
+  /** Whether so much output is unread that sending should wait for `drained`. */
   readonly full: boolean;
   send(event: string, data: unknown): void;
-  /** As `send`, of what is JSON already. */
+  /** As `send`, for JSON text. */
   sendText(event: string, json: string): void;
   end(): void;
   /** Told whenever all that waited is taken. */
@@ -30,7 +30,7 @@ export class ResponseEvents implements EventOutput, Reader {
   readonly #clock: Clock;
   readonly #unread: UnreadAnswers;
   #timer: Timer | undefined;
-  /** When the client stopped taking what is sent (monotonic ms). */
+  /** When the client stopped reading (monotonic ms). */
   #fullSinceMs: number | undefined;
   #drained: () => void = () => {};
   #begin: (() => void) | undefined;
@@ -102,7 +102,7 @@ export class ResponseEvents implements EventOutput, Reader {
     this.#unread.count(this);
   }
 
-  /** A client that takes nothing for long is as good as gone, and holds what somebody else could do. */
+  /** Also drops a long-stalled client, since it holds work that others could do. */
   #keepAlive(): void {
     this.#timer = afterSilence(this.#clock, limits.eventKeepAliveMs, () => {
       const since = this.#fullSinceMs;

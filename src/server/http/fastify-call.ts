@@ -1,4 +1,4 @@
-/** One request as routes see it, out of Fastify's: read, checked, and watched for its client going away. */
+/** Adapts a Fastify request for the routes: reads it, validates it and watches for a disconnect. */
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type * as z from "zod";
 import { TrubaError } from "../../base/errors.ts";
@@ -12,7 +12,7 @@ import type { HttpCall, Route } from "./route.ts";
 
 /** A request under way. */
 export interface RunningCall {
-  /** Ends what it waits for. */
+  /** Aborts its wait. */
   end(reason: TrubaError): void;
 }
 
@@ -129,7 +129,7 @@ export class FastifyCall implements HttpCall, RunningCall {
   }
 }
 
-/** What else takes no `Idempotency-Key` does nothing twice when it is repeated: what a lost answer brought goes back. */
+/** Other routes without `Idempotency-Key` are safe to repeat: a lost answer's items go back. */
 function changesDocument({ group, role }: Route): boolean {
   return (group === "documents" || group === "exercise") && role !== "read";
 }
@@ -142,7 +142,10 @@ function notOnce({ method, path }: Route): TrubaError {
   );
 }
 
-/** A client that makes a change depend on something relies on it, too. Reads and addresses without tags may pass conditions over (RFC 9110 §13.1). */
+/**
+ * A client relies on a write's conditions too, so unsupported ones are refused. Reads and addresses
+ * without tags may ignore conditions (RFC 9110 §13.1).
+ */
 function refuseUnknownConditions(
   { method, path, headers = [] }: Route,
   given: HttpCall["headers"],
@@ -155,7 +158,7 @@ function refuseUnknownConditions(
   }
 }
 
-/** Checked as RESP's. Bare, or a string of a structured field (RFC 9651 §3.3.3), whose parameters say nothing here. */
+/** Checked as in RESP. Bare, or a structured-field string (RFC 9651 §3.3.3), parameters ignored. */
 function requestIdOf(header: string | readonly string[] | undefined): string | undefined {
   if (header === undefined) return undefined;
   const text = String(header).trim();

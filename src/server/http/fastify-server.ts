@@ -1,8 +1,9 @@
 /**
- * The table of routes, served by Fastify. Of Fastify there is its router, its hooks and its Ajv; forms of bodies, errors and headers are ours, and the same for all routes.
+ * Serves the route table with Fastify's router, hooks and Ajv. The handling of bodies, errors and
+ * headers is ours, and the same for all routes.
  *
- *     onRequest   security headers, host, origin, token, form of the body by its headers
- *     handler     body, query and JSON against their schemas, the route's own work, the answer
+ *     onRequest    security headers, host, origin, token, form of the body by its headers
+ *     handler      body, query and JSON against their schemas, the route's own work, the answer
  */
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from "fastify";
 import { type RequestListener, createServer } from "node:http";
@@ -95,7 +96,7 @@ export function serverOf(parts: FastifyParts): FastifyInstance {
     },
   });
   app.removeAllContentTypeParsers();
-  // Bodies are read by the handler, when the request is known to be one that may be made.
+  // The handler reads the body, once the request is authorised.
   app.addContentTypeParser("*", (_request, _payload, done) => done(null, undefined));
   const pipelines = new Pipelines();
   app.addHook("onRequest", async (request, reply) => {
@@ -222,7 +223,7 @@ async function send(
   }
 }
 
-/** CORS (Fetch standard §3.3): pages of origins that the configuration names may read answers, and those of all origins where admittance says so. */
+/** CORS (Fetch standard §3.3): allows configured origins, or all where admittance says so. */
 function allowOrigin(
   admittance: Admittance,
   request: FastifyRequest,
@@ -253,7 +254,7 @@ const exposedHeaders = [
   "Truba-Error",
 ].join(", ");
 
-/** Nothing is there; or it takes other methods; or a browser asks in advance what it may do. */
+/** Handles an unknown path, an unsupported method, or a CORS preflight. */
 function missing(
   parts: FastifyParts,
   request: FastifyRequest,
@@ -312,7 +313,7 @@ function asTrubaError(error: unknown): TrubaError | Error {
   return error instanceof Error ? error : new Error(String(error));
 }
 
-/** Answers with a problem; without one, that there is nothing to say. */
+/** Answers with a problem, or with 204 if there is no error. */
 function refuse(parts: FastifyParts, reply: FastifyReply, error: Error | undefined): FastifyReply {
   if (error === undefined) return reply.status(204).send();
   const { context, counters } = parts;
@@ -341,13 +342,13 @@ function refuse(parts: FastifyParts, reply: FastifyReply, error: Error | undefin
     .send(jsonBytes(bugProblem));
 }
 
-/** Whoever uses the exercise's addresses reads text, unless it says that it wants JSON. */
+/** Exercise routes report problems as text, unless the client asks for JSON. */
 function isToldAsText({ routes }: FastifyParts, { url, headers }: FastifyRequest): boolean {
   const [path = ""] = url.split("?");
   return !wantsJson(headers.accept) && routesAt(routes, path).some(({ exercise }) => exercise);
 }
 
-/** As bytes, for to text Fastify adds a charset, which the media types of JSON do not have (RFC 8259 §11). */
+/** Bytes, because Fastify adds a charset to text and JSON media types have none (RFC 8259 §11). */
 function jsonBytes(value: unknown): Buffer {
   return Buffer.from(JSON.stringify(value), "utf8");
 }

@@ -1,10 +1,10 @@
-/** What is wrong with a field, in words that name it, its value and the limit; and query strings, whose values are text. */
+/** Validation errors that name field, value and limit; and typed values from query strings. */
 import { durationExamples, meantDuration, readDuration } from "../../base/duration.ts";
 import { type ErrorCode, TrubaError } from "../../base/errors.ts";
 import { suggestion } from "../../base/suggestion.ts";
 import { type JsonSchema, isDuration } from "./json-schema.ts";
 
-/** What a compiled JSON Schema says of a value, as Ajv does. */
+/** A validation error in Ajv's form. */
 export interface FieldError {
   readonly keyword: string;
   /** JSON Pointer of the value. */
@@ -45,7 +45,10 @@ function meantField(given: string, { properties = {} }: JsonSchema): string {
   return suggestion(given, fields) || `; its fields are ${fields.join(", ")}`;
 }
 
-/** Of alternatives none of which fits the last error is the one of all of them; where `null` is the only other one, that of the real one says more. */
+/**
+ * The most useful error. For a failed `anyOf` that is the last, which covers all alternatives. For
+ * "X or null" it is the error of X.
+ */
 function tellingError(errors: readonly FieldError[]): FieldError | undefined {
   const last = errors.at(-1);
   const { anyOf } = (last?.parentSchema ?? {}) as JsonSchema;
@@ -91,7 +94,10 @@ function shown(value: unknown): string {
   return text.length <= 80 ? text : `${text.slice(0, 77)}…`;
 }
 
-/** Puts milliseconds in the place of durations that are written with units, so that the schema's limits hold for them as well. Throws as {@link fieldRefusal} has it. */
+/**
+ * Replaces durations with units by milliseconds, so that the schema's limits apply to them too.
+ * Throws the error of {@link fieldRefusal}.
+ */
 export function takeDurations(
   value: unknown,
   { properties = {} }: JsonSchema,
@@ -110,7 +116,10 @@ export function takeDurations(
   }
 }
 
-/** Numbers, truth and lists out of a query string, where the schema has them; what is none stays text, and is refused by the schema. */
+/**
+ * Converts query values to the schema's numbers, booleans and lists. An invalid value stays text,
+ * which the schema then refuses.
+ */
 export function queryValues(
   query: Readonly<Record<string, unknown>>,
   schema: JsonSchema,

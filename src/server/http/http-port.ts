@@ -1,7 +1,6 @@
 /**
- * The HTTP port: `/v1`, streams of events, health, metrics, and the page.
- *
- * Life: `listen`; `close` accepts no more, ends streams and whatever waits, and closes connections once their answers are sent.
+ * The HTTP port: `/v1`, event streams, health, metrics, and the page. It serves from `listen` until
+ * `close`.
  */
 import type { Server, ServerResponse } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
@@ -52,9 +51,9 @@ export interface HttpPortParts {
   readonly access: Access;
   /** Without it the port speaks plain HTTP. */
   readonly tls?: TlsFiles | undefined;
-  /** Origins of other pages that may use the node, as browsers write them: `https://example.com`. */
+  /** Allowed foreign origins, as browsers write them: `https://example.com`. */
   readonly origins: readonly string[];
-  /** What connections may become WebSockets for, beside the port's own streams of documents. */
+  /** WebSocket routes besides the port's own document streams. */
   readonly upgrades?: Upgrades | undefined;
   /** Free space of the disk that holds the data, in bytes, for metrics. */
   readonly freeBytes?: () => number;
@@ -64,7 +63,7 @@ export interface HttpPortParts {
   readonly bounds?: Partial<HttpBounds>;
 }
 
-/** What a close leaves answers to be sent. */
+/** How long a close waits for the last answers. */
 const lastAnswersMs = 1_000;
 
 export class HttpPort {
@@ -98,7 +97,7 @@ export class HttpPort {
     return { host, port };
   }
 
-  /** Accepts no more; ends streams and what waits; closes every connection when its answer is sent, or after a second. */
+  /** Stops accepting and ends streams and waits. Connections close once answered, or after 1 s. */
   async close(): Promise<void> {
     const app = this.#app;
     if (app === undefined) return;
@@ -118,7 +117,7 @@ export class HttpPort {
     await closed;
   }
 
-  /** The server for an address, not listening yet: `listen` makes one, and so do tests that inject requests. */
+  /** A server that does not listen yet, for `listen` and for tests that inject requests. */
   #serverFor(address: Address): FastifyInstance {
     const { context, access, tls, origins } = this.#parts;
     const admittance = new Admittance({
@@ -186,10 +185,10 @@ export class HttpPort {
     return [...all, ...descriptionRoutes(all, context.version)];
   }
 
-  /** Connections over the limit, and what is not HTTP. */
+  /** Refuses connections over the limit, and malformed HTTP. */
   #guard(server: Server): void {
     const { counters } = this;
-    // One that asks for another protocol comes back to the server with each of its requests.
+    // A socket returns to the server after each ignored upgrade request.
     const known = new WeakSet<Socket>();
     server.on("connection", (socket: Socket) => {
       if (known.has(socket)) return;
@@ -210,7 +209,7 @@ export class HttpPort {
         ),
       );
     });
-    // A connection that could not be accepted (no file descriptors left) is the peer's loss, not the end of the process.
+    // A failed accept (no file descriptors left) must not end the process.
     server.on("error", () => {});
     server.removeAllListeners("clientError");
     server.on("clientError", (error: Error, socket: Socket) => {
@@ -245,7 +244,7 @@ function descriptionRoutes(routes: readonly Route[], version: string): readonly 
 /** Parts of pages. */
 const unlisted: ReadonlySet<string> = new Set(["/page.css", "/page.js", "/icon.svg"]);
 
-/** What Node says of a request that did not become one. */
+/** Translates Node's error for a malformed or incomplete request. */
 function clientError(error: Error): TrubaError {
   const code = systemErrorCode(error);
   if (code === "HPE_HEADER_OVERFLOW")

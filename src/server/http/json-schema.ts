@@ -1,8 +1,8 @@
-/** JSON Schema from zod, in the form that both the validator and OpenAPI 3.1 take, and an example of what a schema describes. */
+/** JSON Schema from zod, in a form for both the validator and OpenAPI 3.1; and sample values. */
 import * as z from "zod";
 import { must } from "../../base/assert.ts";
 
-/** What of JSON Schema is made and read here. */
+/** The subset of JSON Schema used here. */
 export interface JsonSchema {
   /** Several for a duration, which is a number or text. */
   readonly type?: string | readonly string[];
@@ -25,7 +25,7 @@ export interface JsonSchema {
 
 const made = new WeakMap<z.ZodType, JsonSchema>();
 
-/** The same object for the same schema: the validator knows by it what it has compiled. */
+/** Returns the same object for the same schema, since the validator caches by identity. */
 export function jsonSchemaOf(schema: z.ZodType): JsonSchema {
   const known = made.get(schema);
   if (known !== undefined) return known;

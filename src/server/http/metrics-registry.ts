@@ -1,4 +1,7 @@
-/** Prometheus' text format, by prom-client: the only file that knows the library. Nothing is counted in it; it asks for the numbers when somebody looks. */
+/**
+ * Prometheus' text format. Only this file uses prom-client. It counts nothing itself and reads the
+ * values at each scrape.
+ */
 import { Counter, Gauge, Registry, collectDefaultMetrics } from "prom-client";
 import { must } from "../../base/assert.ts";
 import type { Histogram } from "../../base/histogram.ts";
@@ -21,7 +24,7 @@ export type Metric = {
   | { readonly kind: "histogram"; read(): Histogram }
 );
 
-/** Of the library's own metrics of the process, those that break Prometheus' conventions: gauges whose names end as counters do. */
+/** Default process metrics that break Prometheus' conventions: gauges named like counters. */
 const unconventional = [
   "nodejs_active_handles_total",
   "nodejs_active_requests_total",
@@ -31,7 +34,7 @@ const unconventional = [
 export class MetricsRegistry {
   readonly #registry = new Registry();
 
-  /** `ofProcess`: also what the library knows of the process. It watches the garbage collector from then on, so that is for processes, not for tests. */
+  /** `ofProcess` adds process metrics. Not for tests: they watch the garbage collector for good. */
   constructor(metrics: readonly Metric[], ofProcess: boolean) {
     if (ofProcess) {
       collectDefaultMetrics({ register: this.#registry });
@@ -77,7 +80,7 @@ export class MetricsRegistry {
   }
 }
 
-/** The library's histogram counts by itself and cannot be set; this one shows the cells of ours in its form. */
+/** Presents our histogram in the library's form, since the library's own cannot be set. */
 class CellHistogram {
   readonly name: string;
   readonly help: string;

@@ -1,4 +1,4 @@
-/** What /metrics tells: of the node, its log, its partitions, and what it keeps. Every number is read from where it is kept when somebody asks. */
+/** Metrics of the node, its log, partitions and data. Each scrape reads them from their source. */
 import { Histogram } from "../../base/histogram.ts";
 import { limits } from "../../base/limits.ts";
 import { must } from "../../base/assert.ts";

@@ -1,4 +1,4 @@
-/** What the node says of itself to people and pages: `/v1/status`. Answered locally. */
+/** `/v1/status`: the node's status for people and pages. Answered locally. */
 import * as z from "zod";
 import { limits } from "../../base/limits.ts";
 import type { Node } from "../../node/node.ts";
@@ -100,7 +100,7 @@ export const statusSchema = object({
   ),
 });
 
-/** What status and metrics tell of single queues. */
+/** The queues that status and metrics show individually. */
 export function firstQueues(node: Node): readonly QueueStats[] {
   const { queues } = node.requests.read("queue.list", { count: limits.queuesShownMaxCount }) as {
     queues: readonly QueueStats[];

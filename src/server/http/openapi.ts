@@ -1,13 +1,13 @@
 /**
- * OpenAPI 3.1 out of the table of routes. Made here and not by Fastify's plugin, which takes every body for required, drops `contentEncoding`, and repeats each problem
- * at each route.
+ * OpenAPI 3.1 from the route table. Fastify's plugin is not used: it marks every body as required,
+ * drops `contentEncoding`, and repeats each problem at each route.
  */
 import { type ErrorCode, errorTable } from "../../base/errors.ts";
 import { type JsonSchema, exampleOf, jsonSchemaOf } from "./json-schema.ts";
 import { problemMediaType, titleOf } from "./problem.ts";
 import { type Route, type RouteAnswer, groups } from "./route.ts";
 
-/** What any request may be answered with. */
+/** Errors that any request may get. */
 const anyErrors: readonly ErrorCode[] = ["ERR", "BADORIGIN", "OVERLOADED", "SLOWREQUEST"];
 const inputErrors: readonly ErrorCode[] = ["BADVALUE"];
 const bodyErrors: readonly ErrorCode[] = ["BADJSON", "BADCONTENTTYPE", "TOOLARGE"];
@@ -168,7 +168,7 @@ function goodAnswers(route: Route): Readonly<Record<string, Response>> {
   );
 }
 
-/** `isNew`: something was made; who is told that is told so in the example, too. */
+/** `isNew`: the answer reports a creation, so its example does too. */
 function goodAnswer(
   { description, json, mediaType, headers }: RouteAnswer,
   isNew: boolean,
@@ -228,7 +228,7 @@ function problemsOf(route: Route): Readonly<Record<string, Response>> {
     const own = route.errors.includes(code) ? route.problemStatus : undefined;
     const status = own ?? errorTable[code].status;
     const statuses = conditional.has(code) && route.headers !== undefined ? [412] : [status];
-    // A delete or read of what is not there is 404, whatever a condition would be.
+    // Deleting or reading a missing resource gives 404, regardless of conditions.
     if (code === "NOTFOUND" && statuses[0] === 412) statuses.push(404);
     for (const each of statuses) byStatus.set(each, [...(byStatus.get(each) ?? []), code]);
   }

@@ -1,6 +1,6 @@
 /** Origins of pages, as people write them. */
 
-/** Scheme, host, and port unless it is the scheme's own, as browsers send an origin (RFC 6454 §6.1); `undefined` for what is none. */
+/** Scheme, host and non-default port, as browsers send them (RFC 6454 §6.1); else `undefined`. */
 export function originOf(given: string): string | undefined {
   if (!/^https?:\/\//i.test(given) || !URL.canParse(given)) return undefined;
   const { origin, username, password, pathname, search, hash } = new URL(given);

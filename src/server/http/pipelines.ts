@@ -1,6 +1,7 @@
 /**
- * Requests that a client sends on one connection before the ones before are answered. Node hands them out at once and puts their answers in order; done one after the other, as
- * RFC 9112 §9.3.2 has it, a write is seen by the read behind it. A client that sends many is read later.
+ * Runs a connection's pipelined requests one at a time (RFC 9112 §9.3.2), so a read sees the write
+ * before it. Node would run them concurrently and only order the answers. A long pipeline pauses
+ * the socket.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";

@@ -1,4 +1,4 @@
-/** Errors as HTTP has them: RFC 9457, application/problem+json, with the codes and statuses of the error table. */
+/** Errors as application/problem+json (RFC 9457), with the error table's codes and statuses. */
 import { type ErrorCode, TrubaError, errorTable } from "../../base/errors.ts";
 import type { Rejection } from "../../documents/vocabulary.ts";
 import type { Json } from "../../base/json.ts";
@@ -22,7 +22,7 @@ export interface Problem {
   /** The pointer that failed: the operation's path, or its from. */
   readonly path?: string;
   readonly reason?: string;
-  /** Of PATCHFAILED, where a `test` failed: what it wanted, and what it found; absent: nothing was there, or it is too long to be told. */
+  /** Of PATCHFAILED: the values of a failed `test`; absent if missing or too long. */
   readonly expected?: Json;
   readonly actual?: Json;
 }
@@ -35,7 +35,7 @@ export function wantsJson(accept: string | undefined): boolean {
   return accept !== undefined && /\bapplication\/(?:problem\+)?json\b/i.test(accept);
 }
 
-/** An error that HTTP says more of than its code. */
+/** An error with its own HTTP status or headers. */
 export class Refusal extends TrubaError {
   /** Instead of the error table's, where HTTP has a status of its own for the case. */
   readonly status: number | undefined;
@@ -79,7 +79,7 @@ export function problemHeaders(error: TrubaError): Readonly<Record<string, strin
   return { ...own, "retry-after": String(Math.max(1, Math.ceil(retryAfterMs / 1_000))) };
 }
 
-/** What a bug of ours looks like from outside: nothing of it is told. */
+/** The answer to an internal bug; it reveals no details. */
 export const bugProblem: Problem = {
   type: "about:blank",
   title: "Internal Server Error",
@@ -88,7 +88,7 @@ export const bugProblem: Problem = {
   code: "ERR",
 };
 
-/** The first sentence. A sign with a blank before it, as in `0-9 . _`, is named and ends none. */
+/** The first sentence. Punctuation after a blank, as in `0-9 . _`, does not end it. */
 export function titleOf(meaning: string): string {
   return /^.*?\S(?=[.;:](\s|$))/s.exec(meaning)?.[0] ?? meaning;
 }

@@ -1,8 +1,10 @@
 /**
- * Conditions of requests for records: `If-Match` and `If-None-Match`, as document-conditions.ts reads them. The tag of a record is its version in quotes.
+ * `If-Match` and `If-None-Match` for records, parsed by document-conditions.ts. A record's tag is
+ * its version in quotes.
  *
- * What a record's own conditions can say (there is one, there is none, it has this version) is checked as the write is applied, so that a repeat by its `Idempotency-Key`
- * gets the first answer. All else is compared with the version that is there, and written only if that still stands.
+ * Native conditions (exists, is absent, has this version) are checked as the write is applied, so a
+ * retry with its `Idempotency-Key` gets the first answer. Other conditions use compare-and-set on
+ * the current version.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { TrubaError } from "../../base/errors.ts";
@@ -15,15 +17,15 @@ import type { HttpCall } from "./route.ts";
 
 export type RecordCondition = Pick<RequestOf<"record.set">, "ifAbsent" | "ifPresent" | "ifVersion">;
 
-/** A record that others write all the time may be compared with in vain so often; then the condition counts as failed. */
+/** Compare-and-set attempts on a contended record before the condition counts as failed. */
 const triesMaxCount = 8;
 
-/** Throws TrubaError BADVALUE for a condition that is none. */
+/** Throws TrubaError BADVALUE for a malformed condition. */
 export function recordConditions(headers: IncomingHttpHeaders, key: string): Conditions {
   return new Conditions(headers, recordConflict(key));
 }
 
-/** Writes the record if the conditions of the request hold at that moment. Throws Refusal with status 412 if they do not, and what `write` throws. */
+/** Calls `write` if the conditions hold then. Throws its errors, or Refusal with status 412. */
 export async function writeRecordIf(
   requests: Requests,
   { key, call }: { readonly key: string; readonly call: HttpCall },
@@ -46,7 +48,7 @@ export async function writeRecordIf(
   }
 }
 
-/** The condition as one that records themselves know. */
+/** The condition as a native record condition, if there is one. */
 function ownCondition({ simple, only }: Conditions): RecordCondition | undefined {
   if (simple === "any") return {};
   if (simple === "*") return { ifPresent: true };

@@ -1,6 +1,6 @@
 /**
- * Routes as data, free of any framework: what is asked for at which address, in what form, by whom, and what is done. `fastify-server.ts` serves the table,
- * `openapi.ts` describes it.
+ * Routes as data, free of any framework: path, input, role and handler. `fastify-server.ts` serves
+ * the table, and `openapi.ts` describes it.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import type * as z from "zod";
@@ -28,7 +28,7 @@ export const groups = {
 
 export type RouteGroup = keyof typeof groups;
 
-/** What a request's body may be. */
+/** The accepted forms of a request body. */
 export interface RouteBody {
   readonly json?: z.ZodType;
   /** Whether a request without a body counts as `{}`. */
@@ -52,7 +52,7 @@ export interface RouteHeader {
 export interface RouteAnswer {
   readonly description: string;
   readonly json?: z.ZodType;
-  /** Of what is not JSON: its media type. */
+  /** The media type of an answer that is not JSON. */
   readonly mediaType?: string;
   readonly headers?: Readonly<Record<string, string>>;
 }
@@ -79,7 +79,10 @@ export interface Route {
   readonly problemStatus?: number;
   /** Codes beside those that any route may answer. */
   readonly errors: readonly ErrorCode[];
-  /** An address of the course exercise: it answers problems as text unless JSON is asked for, and admittance.ts says which pages may use it. */
+  /**
+   * A route of the course exercise. Problems are text unless the client asks for JSON;
+   * admittance.ts decides which pages may use it.
+   */
   readonly exercise?: boolean;
   handle(call: HttpCall): Answer | Promise<Answer>;
 }
@@ -99,7 +102,7 @@ export interface HttpCall {
   readonly grant: Grant;
   /** Aborted when the client is gone, or the port closes: then the reason is a TrubaError. */
   readonly signal: AbortSignal;
-  /** Throws TrubaError unless the value is what the schema says; `where` stands before the field's name. */
+  /** Throws TrubaError unless the value fits the schema; `where` prefixes the field's name. */
   check(schema: z.ZodType, value: unknown, where: string): void;
 }
 
@@ -107,7 +110,7 @@ export interface Answer {
   readonly status: number;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body: AnswerBody;
-  /** The client went before it had all of it. */
+  /** Called if the client disconnects before it has the whole answer. */
   lost?(): void;
 }
 

@@ -1,7 +1,9 @@
 /**
- * Several streams of events on one connection: browsers open no more than six to one host, over all tabs, and a stream that has one of its own takes it for good.
+ * Multiplexes event streams on one connection. Browsers allow six connections per host across all
+ * tabs, and an unshared stream occupies one permanently.
  *
- * The connection is a stream of events itself. Each stream on it has a number that its client chose, and each of its events the name `NUMBER NAME`; `NUMBER closed` is the last.
+ * The connection is itself an event stream. The client numbers each inner stream, whose events are
+ * named `NUMBER NAME`; `NUMBER closed` is the last.
  */
 import { randomUUID } from "node:crypto";
 import { TrubaError } from "../../base/errors.ts";
@@ -29,7 +31,7 @@ export class SharedStreams {
     throw new TrubaError("NOSUBSCRIPTION", `there is no connection ${JSON.stringify(id)}`);
   }
 
-  /** Ends all connections; what is on them has ended by itself. */
+  /** Ends all connections; their streams have ended already. */
   end(): void {
     for (const connection of this.#open.values()) connection.end();
   }
@@ -46,7 +48,7 @@ export class SharedConnection {
     });
   }
 
-  /** Begins a stream. Throws TrubaError BADVALUE, TOOLARGE, and what `open` throws: then there is none. */
+  /** Starts a stream, or throws: TrubaError BADVALUE, TOOLARGE, or the error of `open`. */
   add(number: number, open: (output: EventOutput) => void): void {
     if (this.#streams.has(number))
       throw new TrubaError("BADVALUE", `there is a stream ${number} on this connection already`);
@@ -63,7 +65,7 @@ export class SharedConnection {
     }
   }
 
-  /** Ends a stream, as if its client had gone. One that has ended already is none. */
+  /** Ends a stream as if its client had gone. Does nothing if it has ended already. */
   remove(number: number): void {
     this.#streams.get(number)?.closed();
   }

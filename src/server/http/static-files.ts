@@ -1,4 +1,4 @@
-/** Files that are served from memory: the page, and the errors' page that problems point at. Read once, when the port is made. */
+/** The pages, and the error reference that problems link to. Read into memory once per port. */
 import { createHash } from "node:crypto";
 import { readFileSync, readdirSync } from "node:fs";
 import { must } from "../../base/assert.ts";
@@ -65,7 +65,7 @@ export function staticRoutes(): readonly Route[] {
   ];
 }
 
-/** It finds the document that it speaks of beside itself. */
+/** The page finds its document by a relative URL. */
 function testPage(path: string): Route {
   const route = staticRoute({
     path,

@@ -1,8 +1,9 @@
 /**
- * Streams of server-sent events: tasks or sessions as they come. Each stream has an owner of its own, so what it has brought goes back as soon as its client is gone.
+ * Streams tasks or sessions as server-sent events. Each stream has its own owner, so its deliveries
+ * go back as soon as the client is gone.
  *
- * A client gives credit; a part of it, `window`, is given on to the node at one time, and only while the client takes what is sent, so that one stream never keeps more
- * than that many payloads in memory.
+ * The client's credit passes to the node one window at a time, and only while the client reads. So
+ * a stream keeps at most one window of payloads in memory.
  */
 import { randomUUID } from "node:crypto";
 import { TrubaError } from "../../base/errors.ts";
@@ -14,7 +15,7 @@ import type { EventOutput } from "./event-output.ts";
 import { problemOf } from "./problem.ts";
 import { toWire } from "./wire.ts";
 
-/** What a stream brings. */
+/** The source of a stream's items. */
 export interface Subscribed {
   readonly event: "tasks" | "sessions";
   readonly credit: number;
@@ -46,12 +47,12 @@ export class Subscriptions {
     output.send("subscription", { id });
   }
 
-  /** The stream may bring so many more; returns its credit. Throws TrubaError NOSUBSCRIPTION or BADVALUE. */
+  /** Adds credit and returns the total. Throws TrubaError NOSUBSCRIPTION or BADVALUE. */
   credit(id: string, count: number): number {
     return this.#must(id).credit(count);
   }
 
-  /** The stream brings nothing more. What it brought stays held until its client goes. Throws TrubaError NOSUBSCRIPTION. */
+  /** Stops deliveries. Items stay held until the client goes. Throws TrubaError NOSUBSCRIPTION. */
   stop(id: string): void {
     this.#must(id).stop();
   }
@@ -77,9 +78,9 @@ class EventSubscription {
   readonly #output: EventOutput;
   readonly #event: string;
   readonly #subscription: TakeSubscription;
-  /** What the client allows and the node does not know yet. */
+  /** The client's credit not yet passed to the node. */
   #balance: number;
-  /** What the node may bring. */
+  /** The credit that the node holds. */
   #lent = 0;
   #stopped = false;
 

@@ -1,4 +1,4 @@
-/** What /metrics tells of the surfaces: connections, requests, answers. */
+/** Metrics of the surfaces: connections, requests, answers. */
 import type { ServerContext } from "../server-context.ts";
 import type { HttpCounters } from "./http-counters.ts";
 import type { Metric, Sample } from "./metrics-registry.ts";

@@ -1,4 +1,4 @@
-/** Answers of the HTTP port that their clients have not taken, among those of the node. */
+/** Counts unread HTTP answers towards the node's limit. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Reader, UnreadAnswers } from "../unread-answers.ts";

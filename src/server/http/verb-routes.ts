@@ -1,6 +1,6 @@
 /**
- * Routes that do one request of the vocabulary. Where each field comes from follows from its name: those in braces come from the path, those of GET and DELETE from the
- * query, all others from the JSON body.
+ * Routes that run one verb. Fields named in braces come from the path. The others come from the
+ * query for GET and DELETE, and from the JSON body otherwise.
  */
 import { offAbort, onAbort } from "../../base/abort.ts";
 import * as z from "zod";
@@ -26,7 +26,7 @@ import {
 import { jsonRequestOf, verbSchemas } from "./verb-schemas.ts";
 import { fromWire } from "./wire.ts";
 
-/** What a resource form says beside its verb. */
+/** The resource-style route of a verb. */
 export interface VerbRoute<V extends Verb> {
   readonly verb: V;
   readonly method: Method;
@@ -40,7 +40,7 @@ export interface VerbRoute<V extends Verb> {
   readonly statusOf?: (response: ResponseOf<V>) => number;
   /** Those that `statusOf` may give. */
   readonly statuses?: readonly number[];
-  /** Refuses what the vocabulary answers without an error. */
+  /** Turns a regular response of the verb into an HTTP error. */
   readonly refuse?: (response: ResponseOf<V>, request: RequestOf<V>) => TrubaError | undefined;
   readonly errors?: readonly ErrorCode[];
 }
@@ -110,7 +110,7 @@ export function plainRoutes(requests: Requests): readonly Route[] {
   }));
 }
 
-/** Does a request and answers with its response. What is handed out to a client that is gone goes back at once. */
+/** Runs a request and answers it. Items handed to a disconnected client go back at once. */
 export async function doRequest(
   requests: Requests,
   asked: AnyRequest,
@@ -140,7 +140,7 @@ function take(requests: Requests, asked: AnyRequest, signal: AbortSignal): Promi
     const context = { owner: detached };
     let giveUp: (() => void) | undefined;
     const abort = (): void => {
-      // What does not wait is answered anyway, and given back then.
+      // A take that does not wait completes anyway, and its items are then given back.
       if (giveUp === undefined) return;
       giveUp();
       reject(signal.reason as Error);
@@ -161,7 +161,7 @@ function take(requests: Requests, asked: AnyRequest, signal: AbortSignal): Promi
 
 const forget = (): void => {};
 
-/** As if it had never been handed out. Whether that succeeds matters to nobody: the lease ends by itself. */
+/** Returns items as if never delivered. A failure is harmless, since the lease expires. */
 function giveBack(requests: Requests, asked: AnyRequest, response: object): void {
   const context = { owner: detached };
   if (asked.verb === "queue.pop") {

@@ -30,7 +30,7 @@ export const queueName = verbSchemas["queue.stats"].request.shape.queue;
 export const kindName = verbSchemas["session.get"].response.shape.kind;
 export const recordKeyText = verbSchemas["record.get"].request.shape.key;
 
-/** What JSON may say of a request: where it carries bytes, they may be given as `text`. */
+/** The JSON schema of a request, in which bytes may also be given as `text`. */
 export function jsonRequestOf(verb: Verb): z.ZodObject {
   const { request }: { request: z.ZodObject } = verbSchemas[verb];
   const field = textFieldOf(verb);

@@ -1,6 +1,7 @@
 /**
- * Fields as JSON has them, for the schemas of requests and answers. A schema says what a field is and its range; `x-code` is the error code that a wrong value is
- * answered with, BADVALUE without one. What a schema cannot say, the machine checks: no refinements, transforms or coercions, which JSON Schema would lose.
+ * Field schemas for JSON requests and answers: type, range, and `x-code`, the error code for a
+ * wrong value (default BADVALUE). The state machines check the rest. Use no refinements, transforms
+ * or coercions: JSON Schema would lose them.
  */
 import * as z from "zod";
 import type { ErrorCode } from "../../base/errors.ts";

@@ -1,5 +1,6 @@
 /**
- * Between JSON and the vocabulary: bytes are base64 text, 64-bit numbers beyond 2^53 - 1 decimal text. In requests bytes that are text may come as they are, in the field `text` instead.
+ * Converts between JSON and the request vocabulary. Bytes are base64, and 64-bit numbers beyond
+ * 2^53 - 1 are decimal strings. A request may give textual bytes in the field `text` instead.
  */
 import { TrubaError } from "../../base/errors.ts";
 import { int64Max, int64Min } from "../../protocol/int64.ts";
@@ -13,7 +14,7 @@ export function textFieldOf(verb: Verb): VerbField | undefined {
   return verbs[verb].fields.find(({ type }) => type === "bytes" || type === "payloads");
 }
 
-/** The request that JSON describes, whose form was checked against the verb's schema. Throws TrubaError BADVALUE. */
+/** Builds a request from JSON that has passed the verb's schema. Throws TrubaError BADVALUE. */
 export function fromWire<V extends AnyRequest["verb"]>(
   verb: V,
   fields: Readonly<Record<string, unknown>>,
@@ -58,7 +59,7 @@ export function toWire(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, toWire(each)]));
 }
 
-/** Nothing is skipped: Node's own decoder drops what is not base64 in silence. */
+/** Strict, because Node's decoder silently drops invalid characters. */
 function bytesFrom(name: string, text: string, textName = "text"): Buffer {
   const bytes = Buffer.from(text, "base64");
   if (text.length % 4 === 0 && bytes.toString("base64") === text) return bytes;
@@ -68,7 +69,7 @@ function bytesFrom(name: string, text: string, textName = "text"): Buffer {
   );
 }
 
-/** JSON can say halves of characters, which UTF-8 cannot. */
+/** JSON can express lone surrogates, which UTF-8 cannot. */
 function bytesOfText(text: string): Buffer {
   const bytes = Buffer.from(text, "utf8");
   if (bytes.toString("utf8") === text) return bytes;

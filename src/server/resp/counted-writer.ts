@@ -1,4 +1,4 @@
-/** A writer of answers that counts the errors among them, whoever writes them. */
+/** A RESP writer that counts all error answers. */
 import { RespWriter } from "../../protocol/resp-writer.ts";
 import type { ServerCounters } from "../server-context.ts";
 

@@ -1,4 +1,4 @@
-/** Writes answers about documents, and what watchers are told, as RESP: see protocol/document-fields.ts. */
+/** Writes document answers and events as RESP: see protocol/document-fields.ts. */
 import { documentJsonFields, documentListFields } from "../../protocol/document-fields.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { writeResponse } from "./response-writer.ts";

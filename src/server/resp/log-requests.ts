@@ -1,8 +1,10 @@
 /**
- * Requests of one connection that the log does in its own time: takes, which may wait, and what administers queues. Each holds its place among the answers.
+ * One connection's asynchronous log requests: takes, which may wait, and queue administration. Each
+ * holds its place among the answers.
  *
- * A take that waits begins when everything before it is answered, so there is one at a time; what is sent behind it is done meanwhile if it writes, and has its turn if it
- * reads. Takes that do not wait are bounded by what their answers may come to.
+ * A waiting take begins when all earlier requests are answered, so there is one at a time. Later
+ * writes run meanwhile; later reads wait for their turn. Takes that do not wait are bounded by the
+ * possible size of their answers.
  */
 import { limits } from "../../base/limits.ts";
 import { type Outcome, errorOutcome, outcomeOf } from "../../machines/outcome.ts";
@@ -16,7 +18,7 @@ import type { RequestOrder } from "../request-order.ts";
 export class LogRequests {
   readonly #flow: ConnectionFlow;
   readonly #order: RequestOrder;
-  /** What the answers that are not written yet may come to. */
+  /** The largest possible size of the pending answers. */
   #answersBytes = 0;
   /** The take that waits. */
   #waiting:
@@ -31,7 +33,7 @@ export class LogRequests {
   readonly #waitingSink: OutcomeSink = {
     settle: (tag, outcome) => {
       this.#flow.queue.settle(tag, outcome);
-      // Nothing came, so perhaps no turn of the node is coming that would send it.
+      // Nothing was delivered, so the node may have no turn to flush the answer.
       if (itemsCount(outcome) === 0) this.#flow.flush();
     },
   };
@@ -72,14 +74,14 @@ export class LogRequests {
     this.#waiting = undefined;
   }
 
-  /** The client will send no more, not even what would settle a task: a take that waits is refused, and so are those behind it. */
+  /** The client can no longer settle tasks, so the waiting take and later ones are refused. */
   inputEnded(): void {
     this.#inputEnded = true;
     const waiting = this.#waiting;
     if (waiting === undefined || waiting.request.onlyReads === true) return;
     this.giveUp();
     this.#flow.queue.settle(waiting.tag, clientEnded);
-    // No turn of the node may be coming that would send it.
+    // The node may have no further turn to flush it.
     this.#flow.flush();
   }
 

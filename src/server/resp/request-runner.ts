@@ -1,6 +1,4 @@
-/**
- * Does the requests of one RESP connection: finds the command, gives writes to their partitions, lets reads run in their turn.
- */
+/** Dispatches one RESP connection's requests: writes go to their partitions, reads run in turn. */
 import { type ErrorOutcome, type Outcome, errorOutcome } from "../../machines/outcome.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
 import { type Call, CopiedCall, isWord, withoutRequestId } from "../call.ts";
@@ -105,13 +103,13 @@ export class RequestRunner {
     else this.#reads.take(command, call);
   }
 
-  /** Whether the node has room for a write, or for what is read. */
+  /** Whether the node has room for a write, or for a read's answer. */
   #hasRoomFor({ kind, flags }: Command): boolean {
     if (kind === "write" || kind === "many" || kind === "log") return this.#flow.admits();
     return !flags.includes("readonly") || this.#flow.admitsAnswer();
   }
 
-  /** The connection is gone: nothing is waited for, and a group that was not executed is forgotten. */
+  /** The connection is gone: cancels its wait and discards an open group. */
   close(): void {
     this.transactions.forget();
     this.#log.giveUp();
@@ -122,12 +120,12 @@ export class RequestRunner {
     this.#log.inputEnded();
   }
 
-  /** Something is under way of which no one knows which partitions it needs. */
+  /** Records a request whose partitions are unknown. */
   beginElsewhere(): void {
     this.#order.writeAnywhere();
   }
 
-  /** The one place where it is seen what a connection may do. */
+  /** The only check of a connection's permissions. */
   #isAllowed(command: Command | undefined, call: Call): boolean {
     const { admission } = this.#session;
     const failed = admission.refusalOf(neededRole(command, call), command?.name ?? "");
@@ -145,7 +143,7 @@ export class RequestRunner {
     else this.#log.take(prepared, requestId?.toString("latin1"), this.#renderOf(command));
   }
 
-  /** Takes a request when no read waits any more that it must not overtake. */
+  /** Holds a request until the reads that it must not overtake have run. */
   #hold(take: () => void): void {
     this.#flow.hold({ ready: () => !this.#order.holds("all") && this.#flow.admits(), take });
   }
@@ -174,7 +172,7 @@ export class RequestRunner {
     return command.parse(withoutRequestId(call), this.#session, context);
   }
 
-  /** The id of what is written now. */
+  /** The request id of the current write. */
   #idToRemember(command: Command, call: Call): Buffer | undefined {
     if (!this.transactions.isOpen) return this.#requestIdOf(call, command);
     return command.name === "EXEC" ? this.transactions.requestId : undefined;
@@ -239,7 +237,7 @@ export class RequestRunner {
     }
   }
 
-  /** Clients mostly repeat a command, so what renders the last one is kept: no closure for each write. */
+  /** Clients mostly repeat a command, so caching the last renderer saves a closure per write. */
   #renderOf(command: WriteCommand | LogCommand): Render {
     if (this.#rendered !== command) {
       this.#rendered = command;

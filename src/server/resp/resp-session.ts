@@ -1,6 +1,4 @@
-/**
- * One RESP connection: requests in, answers out in their order, one write for all answers of a turn.
- */
+/** One RESP connection: requests in, answers out in order, with one write per turn. */
 import { unreachable } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { Address, Connection } from "../../base/network.ts";
@@ -93,7 +91,7 @@ export class RespSession implements CommandSession {
     return this.#gone.signal;
   }
 
-  /** Whether it holds a part of something; one that waits with all that came at once, and is not read, does not count. */
+  /** Whether it holds a partial request or transaction. A paused connection's input is exempt. */
   get holds(): boolean {
     return this.#flow.arrivingSinceMs !== undefined || this.transactions.heldBytes > 0;
   }
@@ -106,7 +104,7 @@ export class RespSession implements CommandSession {
     return this.#decoder.heldBytes + this.transactions.heldBytes;
   }
 
-  /** When the request that is arriving began, or when the client should have closed (monotonic ms); `undefined` between requests. */
+  /** When a partial request or the wait for the client's close began (monotonic), if any. */
   get arrivingSinceMs(): number | undefined {
     return this.#flow.arrivingSinceMs;
   }
@@ -118,7 +116,7 @@ export class RespSession implements CommandSession {
     this.#flow.read();
   }
 
-  /** The client will send no more: answer what it asked, then close. */
+  /** The client will send no more: answer its requests, then close. */
   ended(): void {
     this.subscriptions.closeAll();
     this.#flow.inputEnded();
@@ -141,7 +139,7 @@ export class RespSession implements CommandSession {
     this.#connection.destroy();
   }
 
-  /** Sends what has been answered. */
+  /** Sends the buffered answers. */
   flush(): void {
     this.#flow.flush();
   }

@@ -1,4 +1,4 @@
-/** Writes responses of verbs (protocol/requests.ts) as RESP: maps in the order of their fields, bytes as bulks, null as nil. */
+/** Writes responses (protocol/requests.ts): maps in field order, bytes as bulks, null as nil. */
 import { assert } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";

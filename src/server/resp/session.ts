@@ -22,13 +22,13 @@ export interface CommandSession extends ListedSession {
   readonly context: ServerContext;
   /** Where commands that run in turn write their answer. */
   readonly reply: RespWriter;
-  /** To whom belongs what this connection takes; made when first asked for, gone with the connection. */
+  /** Owns the items that this connection takes. Created on first use; ends with the connection. */
   readonly owner: Owner;
   readonly subscriptions: Subscriptions;
   /** READONLY: reads take no barrier unless they find nothing. */
   readsLocally: boolean;
   readonly transactions: TransactionControl;
-  /** Takes a call as if it had come by itself: what FCALL stands for. */
+  /** Runs a call as if the client had sent it; used by FCALL. */
   dispatch(call: Call): void;
   /** Answers an error at its place. */
   refuse(failed: ErrorOutcome): void;
@@ -36,9 +36,9 @@ export interface CommandSession extends ListedSession {
   reject(failed: ErrorOutcome): void;
   /** Answers at its place. */
   answer(write: (reply: RespWriter) => void): void;
-  /** Holds a place for an answer that is known later; the function that it returns must be called once, with what writes it. */
+  /** Reserves a place for a later answer. Call the returned function once, with its writer. */
   answerLater(): (write: (reply: RespWriter) => void) => void;
-  /** Something that {@link answerInTurn} began, or is to begin, is not answered. */
+  /** Whether a request given to {@link answerInTurn} is still unanswered. */
   readonly hasTurns: boolean;
   /** As {@link answerLater}, but begins when everything before it is answered. */
   answerInTurn(begin: (answer: (write: (reply: RespWriter) => void) => void) => void): void;
@@ -51,7 +51,7 @@ export interface CommandSession extends ListedSession {
   readonly gone: AbortSignal;
   /** Answers +OK at its place, then closes. */
   quit(): void;
-  /** Closes once what was answered and what is still to be answered is sent; takes no more requests. */
+  /** Takes no more requests, and closes once all buffered and pending answers are sent. */
   closeAfterAnswers(): void;
   /** As a new connection, but for its id. */
   reset(): void;

@@ -1,15 +1,15 @@
 /**
- * Subscriptions of one connection: what they bring is pushed between answers (RESP3), as far as the client gave credit.
+ * One connection's subscriptions. Items are pushed between answers (RESP3), up to the credit.
  *
- *     >3 truba.tasks <id> <array of tasks>
+ *     >3 truba.tasks    <id> <array of tasks>
  *     >3 truba.sessions <id> <array of sessions>
- *     >3 truba.events <id> <array of answers of QUEUE.EVENTS>
- *     >3 truba.document <id> <event>          a map: see protocol/document-fields.ts
- *     >4 truba.ended <id> <code> <text>      it brings nothing more
+ *     >3 truba.events   <id> <array of answers of QUEUE.EVENTS>
+ *     >3 truba.document <id> <event>            a map: see protocol/document-fields.ts
+ *     >4 truba.ended    <id> <code> <text>      it brings nothing more
  *
- * Documents take no credit: while a client does not take what is sent, changes are gathered by their document, and told as one snapshot when there is room again (P8).
+ * Documents need no credit: a slow client gets one snapshot when there is room again (P8).
  *
- * A client that does not take what is pushed loses its connection by the limits of answers, and what it was brought goes back.
+ * A client whose unread pushes exceed the answer limits is disconnected, and its items go back.
  */
 import { errorText, TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -20,7 +20,7 @@ import type { ConnectionFlow } from "../connection-flow.ts";
 import { writeDocumentAnswer } from "./document-writer.ts";
 import { writeResponse } from "./response-writer.ts";
 
-/** What a subscription tells. */
+/** Receives a subscription's items and its end. */
 export interface PushSink {
   items(items: readonly object[]): void;
   ended(error: TrubaError): void;
@@ -36,7 +36,7 @@ export class Subscriptions {
   readonly #flushSoon: () => void;
   #nextId = 1;
 
-  /** `flushSoon`: has what was pushed sent, when no turn of the node does. */
+  /** `flushSoon` sends pushes that were written outside a turn of the node. */
   constructor(reply: RespWriter, flow: ConnectionFlow, flushSoon: () => void) {
     this.#reply = reply;
     this.#flow = flow;
@@ -47,7 +47,7 @@ export class Subscriptions {
     return this.#open.size;
   }
 
-  /** Opens one; `kind` names its pushes. Returns its id, before anything is pushed. Throws TrubaError. */
+  /** `kind` names the pushes. Returns the id before anything is pushed. Throws TrubaError. */
   open(
     kind: "truba.tasks" | "truba.sessions" | "truba.events",
     begin: (sink: PushSink) => TakeSubscription,
@@ -66,7 +66,7 @@ export class Subscriptions {
         this.#push(4, "truba.ended", id);
         this.#reply.bulkText(code);
         this.#reply.bulkText(message);
-        // No turn of the node may be coming that would send it.
+        // The node may have no further turn to flush it.
         this.#flow.flush();
       },
     });

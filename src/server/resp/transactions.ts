@@ -1,6 +1,6 @@
 /**
- * WATCH, MULTI and EXEC of one connection. WATCH notes the versions of records, and the group begins
- * with a check of each. So the log decides a conflict, whichever node the other writer used.
+ * WATCH, MULTI and EXEC of one connection. WATCH notes the versions of records, and the group
+ * begins with a check of each. So the log decides a conflict, whichever node the other writer used.
  */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";

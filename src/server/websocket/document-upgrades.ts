@@ -1,9 +1,9 @@
 /**
  * Where other nodes, plain peers and pages get the transactions of documents:
  *
- *     /ws              the document `default`; /d/NAME/ws another one: whole log, then live
- *     ?since={"a":3}   URL-encoded: what is behind that only
- *     ?truba=1         the asker is a Truba node: both directions, all documents
+ *     /ws             the document `default`; /d/NAME/ws another one: whole log, then live
+ *     ?since={"a":3}  URL-encoded: only the transactions after this vector clock
+ *     ?truba=1        the client is a Truba node: both directions, all documents
  */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";

@@ -1,9 +1,9 @@
 /**
- * Connections of the HTTP port that become WebSockets: a table of paths, and before a connection is taken the same checks as for requests: host, origin, token. What is
- * refused is answered with a problem, as HTTP, before the connection has become anything else.
+ * WebSocket upgrades on the HTTP port, by a table of paths. Host, origin and token are checked as
+ * for any request. A refusal is an HTTP problem, sent before the upgrade.
  *
- * A request may ask for another protocol that this port does not speak; clients of Java ask for HTTP/2 with every request. Such a request is served as if it had not asked
- * (RFC 9110 §7.8).
+ * An upgrade to another protocol is ignored, and the request is served normally (RFC 9110 §7.8).
+ * Java clients ask for HTTP/2 with every request.
  */
 import {
   type IncomingHttpHeaders,
@@ -55,7 +55,7 @@ export interface AcceptOptions {
 export interface UpgradeRoute {
   /** As in the table of routes: `/d/{name}/ws`. */
   readonly path: string;
-  /** What a token must have; `peer`: that role, and no page may ask. */
+  /** The required role; `peer` also excludes pages. */
   role(query: URLSearchParams): "read" | "peer";
   /** An address of the exercise: see admittance.ts. */
   readonly exercise: boolean;
@@ -69,7 +69,7 @@ export interface UpgradesParts {
   readonly logger: Logger;
 }
 
-/** What a close leaves the other sides to answer. */
+/** How long a close waits for the other sides to answer. */
 const lastCloseMs = 1_000;
 
 export class Upgrades {
@@ -95,7 +95,7 @@ export class Upgrades {
     return this.#open.size;
   }
 
-  /** Takes what `server` is asked to upgrade. */
+  /** Handles the upgrade requests of `server`. */
   attach(server: Server, admittance: Admittance): void {
     server.on("upgrade", (request, socket, head) => {
       if (request.headers.upgrade?.toLowerCase() === "websocket")
@@ -174,7 +174,7 @@ export class Upgrades {
         clientTracking: false,
         maxPayload: maxMessageBytes,
         perMessageDeflate: compress ? compression : false,
-        // Others than ours are not spoken; a browser closes a connection whose answer names none that it offered.
+        // Only ours is supported. A browser disconnects unless one of its offers is selected.
         handleProtocols: (offered: ReadonlySet<string>) =>
           offered.has(pageProtocol) ? pageProtocol : (false as const),
       };
@@ -206,7 +206,7 @@ export class Upgrades {
   }
 }
 
-/** What came. */
+/** An upgrade request. */
 interface Asked {
   readonly request: IncomingMessage;
   readonly socket: Duplex;
@@ -232,11 +232,11 @@ function grantOf(
   return admittance.grant({ ...headers, ...pageAuthorization(headers) }, role);
 }
 
-/** What a page offers as a subprotocol, and beside it its token: pages cannot send `Authorization` with a WebSocket. */
+/** The subprotocol that a page offers beside its token, since it cannot send `Authorization`. */
 const pageProtocol = "truba";
 const pageToken = /^truba\.bearer\.([A-Za-z0-9_-]{1,2048})$/;
 
-/** The token that a page offers as the subprotocol `truba.bearer.BASE64URL`, as the header that it could not send. */
+/** Turns a page's subprotocol `truba.bearer.BASE64URL` into an `Authorization` header. */
 function pageAuthorization(headers: IncomingHttpHeaders): { readonly authorization?: string } {
   const { authorization, "sec-websocket-protocol": offered = "" } = headers;
   if (authorization !== undefined) return {};

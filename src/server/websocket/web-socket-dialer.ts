@@ -1,4 +1,7 @@
-/** Dials peers over WebSocket. A Truba node says in its answer that it is one, by the header `Truba-Documents`; a plain peer passes over what it is asked. */
+/**
+ * Dials peers over WebSocket. A Truba node identifies itself by the response header
+ * `Truba-Documents`; a plain peer ignores the query.
+ */
 import { offAbort, onAbort } from "../../base/abort.ts";
 import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
@@ -19,7 +22,7 @@ export interface DialerParts {
 /** The header of a Truba node's answer: the version of the protocol that is to be spoken. */
 export const versionHeader = "truba-documents";
 
-/** Of an answer that is none of a WebSocket, what is read and shown. */
+/** How much of a refusal's body is read and shown. */
 const refusalMaxBytes = 4_096;
 
 export class WebSocketDialer implements LinkDialer {
@@ -72,7 +75,7 @@ export class WebSocketDialer implements LinkDialer {
   }
 }
 
-/** What a peer is dialed at. */
+/** The URL at which a peer is dialed. */
 export function urlOf(peer: PeerAddress, query: ReadonlyMap<string, string>): string {
   const { host, port, tls, document } = peer;
   const authority = `${isIP(host) === 6 ? `[${host}]` : host}:${port}`;
@@ -95,7 +98,7 @@ function tlsOptionsOf({ authorities, certificate, key }: TlsTrust): ClientOption
   };
 }
 
-/** What a peer says that does not make a WebSocket of the connection. */
+/** Describes a peer's refusal to upgrade. */
 async function refusalOf(response: IncomingMessage): Promise<string> {
   const status = `the peer answered ${response.statusCode ?? 0}`;
   let body = "";

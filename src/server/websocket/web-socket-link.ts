@@ -1,4 +1,4 @@
-/** A WebSocket as a `MessageLink`, over `ws`. Bounds are those of P8: size and fragments of what comes, and how long a close may take. */
+/** A `MessageLink` over `ws`. Incoming size, fragments and closing time are bounded (P8). */
 import type { Socket } from "node:net";
 import { WebSocket } from "ws";
 import { assert } from "../../base/assert.ts";
@@ -7,14 +7,14 @@ import type { MessageLink, MessageLinkEvents } from "../../documents/links/messa
 import { compressFromBytes } from "../../documents/links/link-pump.ts";
 
 /**
- * TCP asks a silent other side so often whether it is still there, and a ping (RFC 6455 §5.5.2) keeps proxies in between from closing what is silent. Whether it is answered does not
- * matter: not all plain peers do.
+ * The interval of TCP keep-alive probes, and of pings (RFC 6455 §5.5.2) that keep proxies from
+ * closing an idle link. Pongs are not required, because not all plain peers send them.
  */
 const keepAliveMs = 15_000;
 
 /**
- * What every WebSocket is made with. Peers that read nothing never answer a close, so that is not waited for as long as `ws` would. Fragments and chunks are what a message
- * of the largest size may sensibly come in.
+ * Options of every WebSocket. A peer that does not read never answers a close, so the timeout is
+ * below the default of `ws`. The fragment and chunk limits suit the largest message.
  */
 export const socketBounds = {
   closeTimeout: 2_000,
@@ -24,7 +24,8 @@ export const socketBounds = {
 } as const;
 
 /**
- * Compression (RFC 7692) without memory of earlier messages: such memory costs hundreds of kilobytes per connection, and `ws` keeps to the threshold only without it.
+ * Compression (RFC 7692) without context takeover. The context costs hundreds of kilobytes per
+ * connection, and `ws` honours the threshold only without it.
  */
 export const compression = {
   threshold: compressFromBytes,
@@ -55,7 +56,7 @@ export class WebSocketLink implements MessageLink {
     this.remote = `${remoteAddress.includes(":") ? `[${remoteAddress}]` : remoteAddress}:${remotePort}`;
     raw.setKeepAlive(true, keepAliveMs);
     const pings = setInterval(() => {
-      // What the other side does not take need not be more.
+      // Do not add to an unread backlog.
       if (socket.readyState === WebSocket.OPEN && socket.bufferedAmount === 0) socket.ping();
     }, keepAliveMs).unref();
     socket.once("close", () => clearInterval(pings));
@@ -108,7 +109,7 @@ export class WebSocketLink implements MessageLink {
   }
 
   close(code: number, reason: string): void {
-    // The other side's answer can only be read by one who reads.
+    // A paused socket would never see the answering close frame.
     this.#socket.resume();
     this.#socket.close(code, shortened(reason));
   }
@@ -125,7 +126,7 @@ export class WebSocketLink implements MessageLink {
 
   #closeText(code: number, reason: Buffer): string {
     if (this.#error !== "") return `the connection failed: ${this.#error}`;
-    // What no close frame said (RFC 6455 §7.1.5).
+    // No close frame was received (RFC 6455 §7.1.5).
     if (code === 1006) return "the connection was lost";
     const words = reason.toString("utf8");
     const meaning =
@@ -136,7 +137,7 @@ export class WebSocketLink implements MessageLink {
   }
 }
 
-/** As long as a close frame takes it, and whole characters only. */
+/** Cuts a reason to fit a close frame, keeping whole characters. */
 function shortened(reason: string): string {
   let text = reason;
   while (Buffer.byteLength(text) > reasonMaxBytes) text = Array.from(text).slice(0, -1).join("");

@@ -13,7 +13,7 @@ import { jsonRequestOf } from "../verb-schemas.ts";
 import { object } from "../wire-fields.ts";
 import { fromWire } from "../wire.ts";
 
-/** What may stand in a group. */
+/** The verbs allowed in a group. */
 const groupVerbs = verbNames.filter((verb) => kindOf(verb) === "write" || verb === "record.get");
 
 const anyObject = z.record(z.string(), z.unknown());
@@ -40,7 +40,7 @@ const body = object({
     }),
 });
 
-/** A request of a wrong form is refused by itself; what is refused when it is applied is the cause of EXECABORT. */
+/** A malformed request gets its own error; a refusal on apply becomes the cause of EXECABORT. */
 const formErrors = [...new Set(groupVerbs.flatMap((verb) => verbs[verb].errors))].filter(
   (code) => errorTable[code].status === 400,
 );
@@ -76,7 +76,7 @@ export function batchRoute(requests: Requests): Route {
   };
 }
 
-/** The same object for the same verb: the validator knows by it what it has compiled. */
+/** One object per verb, since the validator caches by identity. */
 const jsonRequests = new Map(groupVerbs.map((verb) => [verb, jsonRequestOf(verb)]));
 
 function requestsOf(call: HttpCall): readonly AnyRequest[] {

@@ -1,4 +1,4 @@
-/** `/v1/documents/NAME/…`: what happened to a document, how its members stand, and the links that carry it. */
+/** `/v1/documents/NAME/…`: a document's history, members and links. */
 import { must } from "../../../base/assert.ts";
 import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";

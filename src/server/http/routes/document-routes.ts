@@ -27,7 +27,7 @@ import {
 } from "../document-schemas.ts";
 import { type Route, jsonAnswer } from "../route.ts";
 
-/** What the routes ask for. */
+/** The services that the routes need. */
 export type Documents = DocumentService & Pick<DocumentExchange, "head">;
 
 const path = "/v1/documents/{name}";
@@ -167,7 +167,7 @@ function putRoute(documents: Documents, keys: DocumentKeys): Route {
   };
 }
 
-/** Of those who put a new document at one time one has made it. */
+/** Of concurrent PUTs of a new document, exactly one reports its creation. */
 async function putOrMake(put: (more: ChangeOptions) => Promise<Accepted>): Promise<Changed> {
   try {
     return { accepted: await put({ ifHash: "none" }), made: true };

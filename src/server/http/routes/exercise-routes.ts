@@ -1,12 +1,13 @@
 /**
- * The addresses of the course exercise, for its document `default` and, below /d/NAME, for another one:
+ * The course exercise's routes, for the document `default` or, below /d/NAME, for another:
  *
- *     /vclock         Ids by source, {"a":3}
- *     /get            the document
- *     /replace /post  the body is a JSON Patch, under any content type or none, by POST or PUT
+ *     /vclock          Ids by source, {"a":3}
+ *     /get             the document
+ *     /replace /post   the body is a JSON Patch, under any content type or none, by POST or PUT
  *
- * Users of the exercise read what is answered, so problems are text here, unless `Accept` names JSON; the code stands in `Truba-Error`. Patches are taken as the exercise's
- * examples need it: a `replace` of a member that is not there adds it, before the transaction is made. Who may come from where is said in admittance.ts.
+ * People read these answers, so problems are text unless `Accept` names JSON; the code is in
+ * `Truba-Error`. For the exercise's examples, a `replace` of a missing member becomes an add before
+ * the transaction is made. See admittance.ts for access rules.
  */
 import { must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
@@ -30,7 +31,7 @@ export function exerciseRoutes(documents: DocumentService): readonly Route[] {
   ]);
 }
 
-/** What is the same of all of them; codes that addresses below /v1 have without saying so are said here. */
+/** The fields shared by these routes, including error codes that routes below /v1 imply. */
 function common(base: string, word: string, method: Method) {
   const inPath = base === "" ? {} : { parameters: { name: documentName } };
   return {

@@ -1,4 +1,4 @@
-/** The node itself: whether it lives and is ready, what it does, and its metrics. */
+/** The node's liveness, readiness, status and metrics. */
 import * as z from "zod";
 import { recordKey } from "../../../machines/records/record-request.ts";
 import { placeOfSlot } from "../../../node/key-place.ts";

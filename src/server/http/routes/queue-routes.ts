@@ -102,7 +102,7 @@ const taskRoutes = [
   ["queue.events", "GET", "events"],
 ] as const;
 
-/** A PUT may be sent again (RFC 9110 §9.2.2): who makes his queues at each start finds them as he wants them. */
+/** PUT is idempotent (RFC 9110 §9.2.2), so a program can create its queues at each start. */
 function createRoute(requests: Requests, route: Route): Route {
   return {
     ...route,

@@ -1,6 +1,6 @@
 /**
- * `/v1/records`: values as they are, with the conditions of HTTP (RFC 9110 §13). The ETag of a record is its version; a condition that does not hold is answered with 412,
- * as HTTP has it, and the code of the error table.
+ * `/v1/records`: raw values with HTTP conditions (RFC 9110 §13). A record's ETag is its version. A
+ * failed condition gives 412 with the error table's code.
  */
 import * as z from "zod";
 import { must } from "../../../base/assert.ts";
@@ -151,7 +151,7 @@ const listed = object({
   keys: z.array(recordKeyText).meta({ description: "in no order" }),
 });
 
-/** As SCAN: a cursor is good while the node runs, and what is there all the time is told exactly once. */
+/** As SCAN: a cursor lasts until a restart, and a record present throughout is listed once. */
 function listRoute(node: Node): Route {
   return {
     method: "GET",

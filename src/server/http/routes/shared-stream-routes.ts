@@ -93,7 +93,7 @@ export function sharedStreamRoutes(
   ];
 }
 
-/** What the address answers to who may ask it. Throws TrubaError. */
+/** The answer of the route at `given`, if the caller has its role. Throws TrubaError. */
 function answerAt(routes: readonly Route[], given: string, call: HttpCall) {
   const url = URL.canParse(given, "http://node") ? new URL(given, "http://node") : undefined;
   const [route] = url?.host === "node" ? routesAt(routes, url.pathname) : [];

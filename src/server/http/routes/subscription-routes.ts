@@ -152,7 +152,10 @@ function controlRoutes(subscriptions: Subscriptions): readonly Route[] {
   ];
 }
 
-/** What a page embeds, an image or a script, is no stream: browsers tell it by `Sec-Fetch-Dest`, and older ones by an `Accept` that names images. */
+/**
+ * Refuses a request for an embedded image or script. Browsers mark it by `Sec-Fetch-Dest`, older
+ * ones by an `Accept` that names images.
+ */
 export function mustAcceptEvents({ headers }: HttpCall): void {
   const { accept, "sec-fetch-dest": use = "empty" } = headers;
   const takes = accept === undefined || /text\/event-stream|text\/\*|\*\/\*/.test(accept);
