@@ -85,7 +85,7 @@ export class StoreLogs {
       .catch((error: unknown) => this.#parts.onFatal(error));
   }
 
-  /** Called every second. Its exchange finds a dead connection, and entries whose news were lost. */
+  /** Called every second. Its exchange finds a dead connection, and entries that came untold. */
   look(): void {
     for (const log of this.logs) log.look();
     this.#want();

@@ -1,9 +1,10 @@
 /**
- * How an entry of a group stands in the WAL, whose entry records know no kinds. A batch stands there as it is; an entry of another kind is wrapped:
+ * How an entry is stored in the WAL, whose entry records have no kinds. A batch is stored as it is;
+ * an entry of another kind is wrapped:
  *
  *     u8[8] marker "\xfeTRUBAE\x01"   u8 kind   data
  *
- * and so is a batch that happens to begin with the marker, so that any bytes can be a batch.
+ * A batch that happens to begin with the marker is wrapped too, so any bytes can be a batch.
  */
 import { TrubaError } from "../base/errors.ts";
 import { type EntryKind, type Proposal, entryKinds } from "../raft/vocabulary.ts";
@@ -18,7 +19,7 @@ export function storedBody({ kind, data }: Proposal): Buffer {
   return Buffer.concat([marker, Buffer.of(kind), data]);
 }
 
-/** What the body of a record holds. Throws TrubaError DATAVERSION on a kind that this version does not know. */
+/** Decodes a record's body. Throws TrubaError DATAVERSION on an unknown kind. */
 export function fromStoredBody(body: Buffer): Proposal {
   if (!isWrapped(body)) return { kind: entryKinds.normal, data: body };
   const kind = body[marker.length];

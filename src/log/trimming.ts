@@ -1,4 +1,4 @@
-/** The entries that a copy's newest checkpoint holds may go, unless they are kept for a member that lags. */
+/** Trims the entries that the newest checkpoint covers, unless kept for a lagging member. */
 import { must } from "../base/assert.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
