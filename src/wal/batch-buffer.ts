@@ -1,6 +1,7 @@
 /**
- * One batch while it is being built: what is staged is encoded at once, where it will be written from. The place in the log is
- * known only when the batch is written, so `finish` fills in segment and offset, the header checksums and the commit record.
+ * One batch being built. Staged records are encoded at once into the write buffer. The batch's
+ * place is known only when it is written, so `finish` fills in segment, offset, header checksums
+ * and the commit record.
  *
  * Hot: about ten records per batch, thousands of batches per second. No objects per record.
  */
@@ -29,11 +30,11 @@ export interface BatchPlace {
   readonly salt: number;
 }
 
-/** Whom a record belongs to: told when it has become durable. */
+/** A record's group: told when the record is durable. */
 export interface RecordOwner {
   readonly id: number;
   applyEntry(index: number, term: number, segment: number, offset: number): void;
-  /** Any other kind. `body` is the batch's memory: what is kept must be copied. */
+  /** Any other kind. `body` is the batch's memory: copy it to keep it. */
   apply(kind: number, index: number, term: number, body: Buffer): void;
 }
 
@@ -117,7 +118,7 @@ export class BatchBuffer {
     this.#length = end;
   }
 
-  /** The bytes to write at `place.offset`. They belong to this buffer; staging more is allowed only after {@link clear}. */
+  /** The bytes to write at `place.offset`, owned by this buffer. {@link clear} before staging. */
   finish(place: BatchPlace): Buffer {
     const commit = this.#length;
     const total = this.encodedBytes;

@@ -1,6 +1,6 @@
 /**
- * Reading batches where they should stand, and, where one does not, looking for what is left of it and for later evidence:
- * the two questions that the recovery table asks.
+ * Answers the recovery table's two questions: is the expected batch whole, and if not, which
+ * remains and later evidence exist?
  */
 import { checksum } from "../base/checksum.ts";
 import {
@@ -26,7 +26,7 @@ export interface ScannedRecord extends RecordHeader {
   readonly offset: number;
   /** A copy; absent for entries unless the scan was asked for them. */
   readonly body: Buffer | undefined;
-  /** What is known of it comes from its commit record, and that is not all of it. */
+  /** Known only in part, from its commit record. */
   readonly damaged?: boolean;
 }
 
@@ -94,7 +94,7 @@ export function walkBatch(source: SegmentSource, start: number, entryBodies: boo
   }
 }
 
-/** What a commit record says was in its batch. */
+/** A record as its batch's commit record describes it. */
 export interface CommittedRecord extends RecordHeader {
   readonly offset: number;
   /** Bytes 4..55 of its header. */
@@ -104,7 +104,7 @@ export interface CommittedRecord extends RecordHeader {
 }
 
 export interface Survey {
-  /** The valid commit record of the very batch that was expected: its place, its end, and what it says was there. */
+  /** The expected batch's valid commit record: its place, its end, and the records it lists. */
   readonly own:
     | { readonly offset: number; readonly end: number; readonly records: CommittedRecord[] }
     | undefined;
@@ -123,7 +123,7 @@ export interface Survey {
   readonly end: number;
 }
 
-/** Looks at all of the segment from `start` on, for what only stands there if a batch was written. */
+/** Searches the segment from `start` on for evidence that a batch was written. */
 export function survey(source: SegmentSource, start: number, expectedSequence: number): Survey {
   let own: Survey["own"];
   let beyond = false;
@@ -167,8 +167,9 @@ export function firstDamaged(
 }
 
 /**
- * The records of a committed batch of which some are damaged. A record without a body, a hard state and a removal stand whole in the commit
- * record; of the rest those are damaged whose body is, and entries whose header is, because entries are read from their place.
+ * The records of a committed but damaged batch. The commit record fully restores hard states,
+ * removals and records without a body. Any other record is damaged if its body is. An entry also
+ * needs its header, because entries are read from their place.
  */
 export function recoverBatch(
   source: SegmentSource,
@@ -209,7 +210,7 @@ function* findHeaders(
   while (position + recordHeaderBytes <= source.length) {
     const bytes = source.window.view(position, surveyBytes);
     if (bytes.length < recordHeaderBytes) return;
-    // What is found is collected first: whoever asks may move the window.
+    // Collect before yielding: the caller may move the window.
     const found: { header: RecordHeader; offset: number }[] = [];
     let at = bytes.indexOf(recordMagic);
     while (at >= 0 && at + recordHeaderBytes <= bytes.length) {
@@ -243,7 +244,7 @@ function committedRecords(body: Buffer, start: number): CommittedRecord[] {
   return records;
 }
 
-/** Builds what a commit record's body must be from the headers that are read. */
+/** Builds the expected body of a commit record from the headers read. */
 class IdentityList {
   #bytes = Buffer.allocUnsafe(1_024);
   #length = 0;

@@ -1,14 +1,15 @@
 /**
- * Writes batches one after the other, each with one write and one sync, and goes on in a new segment when the old one is full.
+ * Writes batches in order, each with one write and one sync, and rotates full segments.
  *
- * Two ways: on a fast disk the calls are made synchronously, which saves the hop to the thread pool and back; on a slow one they go through
- * the pool, so that the event loop stays responsive. Which one follows from an exponential average of what the calls take.
+ * On a fast disk the calls are synchronous, saving the hop to the thread pool. On a slow disk they
+ * use the pool, to keep the event loop responsive. An exponential average of their times decides.
  *
- * Order: nothing of a batch is written before the batch before it is synced. A new segment has its header and its name on disk
- * before the link batch that names it, and its first batch states all metadata again before anything else.
+ * A batch is written only after the previous one is synced. A new segment's header and name are
+ * durable before the link batch that names it. Its first batch restates all metadata.
  *
- * A write that finds no space (where writing over old bytes takes new blocks) is done again, the same bytes at the same place, until there is room: until its sync
- * nothing is acknowledged and nothing stands behind it, so a node that dies meanwhile leaves a torn batch at the end of the log, as any cut write does.
+ * Where overwriting takes new blocks, a write may find no space. It is retried, with the same bytes
+ * and place, until there is room. Nothing is acknowledged or written after it until its sync, so a
+ * crash meanwhile leaves an ordinary torn batch at the end of the log.
  */
 import { assert, must } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
@@ -48,7 +49,7 @@ export interface WriterStatistics {
   readonly mode: "sync" | "pool";
   readonly batches: number;
   readonly bytes: number;
-  /** Average of what a write and its sync take, in milliseconds; the newest count most. */
+  /** Moving average of the time for a write and its sync, in milliseconds. */
   readonly syncAverageMs: number;
   readonly syncMaxMs: number;
   /** Of each write and its sync, in seconds. */
@@ -73,7 +74,7 @@ export class BatchWriter {
   #handle: FileHandle | undefined;
   /** The segment before, while its last batch is written. */
   #retiring: FileHandle | undefined;
-  /** The way into the next segment, while it is under way, and its step that is not done yet. */
+  /** The rotation in progress, and its pending step. */
   #rotation: Generator<Step, undefined> | undefined;
   #step: Step | undefined;
   #position = 0;
@@ -87,7 +88,7 @@ export class BatchWriter {
   /** Until then (monotonic) the disk is not trusted to be fast. */
   #slowUntilMs = 0;
   #maxMs = 0;
-  /** What each write and its sync took, in seconds. */
+  /** Duration of each write and its sync, in seconds. */
   readonly #syncDurations = new Histogram(syncBounds);
 
   constructor(options: BatchWriterOptions) {
@@ -141,7 +142,7 @@ export class BatchWriter {
     this.#advance(write.bytes.length);
   }
 
-  /** Makes a spare the next segment without a link to it: the first one in an empty directory, or one behind a lost end, after batch `sequence`. */
+  /** Opens a spare with no link to it: in an empty log, or after a lost end at batch `sequence`. */
   begin(spare: string, segment: number, sequence: number): void {
     this.#sequence = sequence;
     for (const step of this.#open(spare, segment)) {
@@ -160,7 +161,7 @@ export class BatchWriter {
     this.#advance(write.bytes.length);
   }
 
-  /** Writes the batches in order; `done` runs when all of them are durable, before this returns in the synchronous way. */
+  /** Writes in order. `done` runs when all are durable; in sync mode before this returns. */
   write(batches: readonly BatchBuffer[], done: () => void): void {
     assert(!this.#busy, "a write is under way");
     this.#busy = true;
@@ -173,7 +174,7 @@ export class BatchWriter {
           this.#rotation = this.#rotate();
           if (!this.#goOnSync()) break;
         }
-        // What cannot be written now is written again, from the thread pool.
+        // A refused write is retried from the thread pool.
         if (!this.#persistSync(this.#placed(batch))) break;
         this.#durable(batch);
         written += 1;
@@ -215,7 +216,7 @@ export class BatchWriter {
         this.#durable(batch);
       }
       this.#busy = false;
-      // Nobody else would hear of what it throws.
+      // Inside the try: no caller would see its error.
       done();
     } catch (error) {
       this.#fail(error);
@@ -226,7 +227,7 @@ export class BatchWriter {
     return this.#position + batch.encodedBytes + linkBatchBytes <= this.#length;
   }
 
-  /** The steps from this segment to the next. Each write is synced before the next step is taken. */
+  /** The steps to the next segment. Each write is synced before the next step. */
   *#rotate(): Generator<Step, undefined> {
     const spare = must(this.#options.pool.take());
     const old = must(this.#handle);
@@ -250,7 +251,7 @@ export class BatchWriter {
     return undefined;
   }
 
-  /** Takes the steps into the next segment, from where they are; `false`: the next one has to be tried again. */
+  /** Continues the rotation; `false`: the pending step must be retried. */
   #goOnSync(): boolean {
     const steps = must(this.#rotation);
     this.#step ??= steps.next().value;
@@ -385,7 +386,7 @@ export class BatchWriter {
     if (this.#averageMs < limits.walSyncFastMs && nowMs >= this.#slowUntilMs) this.#mode = "sync";
   }
 
-  /** What was written may or may not be durable, and no retry could tell: nothing is written any more. */
+  /** Stops for good: the last write may or may not be durable, and no retry could tell. */
   #fail(error: unknown): void {
     this.#busy = false;
     if (this.#stopped) return;

@@ -1,8 +1,9 @@
 import { assert } from "../base/assert.ts";
 
 /**
- * Where the entries of one group stand: two 32-bit numbers each, segment and offset, in a ring. The indexes are contiguous,
- * so an entry's slot follows from its index. Entries leave at the front (trim) and at the back (a later record hides them).
+ * The locations of one group's entries: a ring of 32-bit segment ids and offsets. Indexes are
+ * contiguous, so an entry's index gives its slot. Entries leave at the front (trim) and at the back
+ * (a later record hides them).
  */
 export class EntryIndex {
   /** Lowest index held; `last + 1` when none is. */

@@ -1,4 +1,4 @@
-/** Reads entries back from segments, for followers, replay and repair. Every read checks the checksums again. */
+/** Reads entries back for followers, replay and repair. Every read verifies the checksums. */
 import { assert } from "../base/assert.ts";
 import { checksum } from "../base/checksum.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -26,8 +26,8 @@ export class EntryReader {
   }
 
   /**
-   * Entries from `fromIndex` on, without a gap, as many as `maxBytes` of bodies allow, and at least one if there is one. Throws TrubaError
-   * DATADAMAGED when what stands on disk is not the entry.
+   * Contiguous entries from `fromIndex`: up to `maxBytes` of bodies, but at least one, if any.
+   * Throws TrubaError DATADAMAGED when the bytes on disk are not the entry.
    */
   read(group: GroupLog, fromIndex: number, maxBytes: number): WalEntry[] {
     assert(fromIndex >= group.firstIndex, `index ${fromIndex} of group ${group.id} is trimmed`);

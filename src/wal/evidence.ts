@@ -1,4 +1,4 @@
-/** What the rest of a log proves about a batch that is not there, and what of it can be named: the words of a refusal. */
+/** Evidence about a missing batch from the rest of the log, and the texts of a refusal. */
 import type { FileHandle, FileSystem } from "../base/file-system.ts";
 import { firstDamaged, survey } from "./batch-reader.ts";
 import type { SegmentSource, Survey, Walked } from "./batch-reader.ts";
@@ -7,7 +7,7 @@ import type { SegmentHeader } from "./format.ts";
 import { describe } from "./replay.ts";
 import { FileWindow, pathOf, segmentFile } from "./segment.ts";
 
-/** What the segments behind a place say. */
+/** Evidence from later segments. */
 export interface Following {
   readonly ids: readonly number[];
   /** Why the batch must have been synced. */
@@ -16,7 +16,7 @@ export interface Following {
   readonly records: number;
 }
 
-/** Reads the segments `ids` for what proves that batch `expected`, which should stand before them, was synced. */
+/** Searches the segments `ids` for proof that the earlier batch `expected` was synced. */
 export function lookBehind(
   files: FileSystem,
   directory: string,

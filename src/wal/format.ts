@@ -1,5 +1,5 @@
 /**
- * The bytes of the write-ahead log, as `docs/wal-format.md` draws them. All numbers are little-endian.
+ * The bytes of the write-ahead log, as `docs/wal-format.md` draws them. All little-endian.
  *
  * Segment header (64 bytes)                     Record header (56 bytes)
  *
@@ -14,8 +14,6 @@
  *                                                   32  u64  segment id  } where it stands
  *     Record = header, body, zeros up to 8          40  u32  offset      }
  *     Batch  = records, commit record               44  u32  checksum of the body
- *     Commit body = bytes 4..55 of each header;     48  u32  zero
- *     whole bodies of hard states and removals      52  u32  checksum of 0..51, xor salt
  */
 import { asBuffer, readU64, roundUp, writeU64 } from "../base/bytes.ts";
 import { checksum } from "../base/checksum.ts";
@@ -23,11 +21,11 @@ import { checksum } from "../base/checksum.ts";
 export const formatVersion = 1;
 export const segmentHeaderBytes = 64;
 export const recordHeaderBytes = 56;
-/** What a commit record repeats of each record's header: all but the magic. */
+/** The part of each record's header that a commit record repeats: all but the magic. */
 export const identityBytes = 52;
 /** The repeated part starts here. */
 export const identityStart = 4;
-/** Body of a hard state and of a removal: whom the term's vote went to. */
+/** Body of a hard state and of a removal: the term's vote. */
 export const voteBytes = 8;
 
 /** "TWAL" as it stands on disk, to search for. */
@@ -71,7 +69,7 @@ export function isKind(kind: number): kind is Kind {
   return kindNames.has(kind);
 }
 
-/** Flag of a record that repeats, at the start of a segment, what earlier records said. */
+/** Flag of a record that repeats earlier metadata at the start of a segment. */
 export const restatedFlag = 1;
 
 /** Bytes that a record takes in a segment. */
@@ -84,16 +82,16 @@ export function commitBytes(records: number, wholeBodies: number): number {
   return recordBytes(records * identityBytes + wholeBodies * voteBytes);
 }
 
-/** What must stay free at a segment's end for the batch that links to the next one. */
+/** Bytes reserved at a segment's end for the batch that links to the next one. */
 export const linkBatchBytes = recordBytes(0) + commitBytes(1, 0);
 
 /**
- * What damage may take at once: a physical sector of today's disks, and a page of the page cache. The commit record of a seal begins in
- * another page than the batch ends that it proves.
+ * The unit of damage: a physical disk sector, and a page of the page cache. A seal's commit record
+ * never shares a page with the end of the batch that it proves.
  */
 export const pageBytes = 4_096;
 
-/** Bytes of the pad before a seal's commit record, when the seal starts at `offset`; undefined when none is needed. */
+/** Pad bytes before the commit record of a seal at `offset`; undefined if no pad is needed. */
 export function sealPadBytes(offset: number): number | undefined {
   if (offset % pageBytes === 0) return undefined;
   return Math.max(0, roundUp(offset, pageBytes) - offset - recordHeaderBytes);
@@ -105,8 +103,8 @@ export function hasWholeBody(kind: number): boolean {
 }
 
 /**
- * What the header checksums of one node's log are xored with: a record of another node's log, or one that somebody stored
- * as a value, does not pass as one of ours.
+ * The salt xored into a node's header checksums. With it, a record from another node's log, or a
+ * record stored as a value, does not pass as ours.
  */
 export function saltOf(nodeId: number): number {
   const bytes = Buffer.alloc(8);
@@ -119,7 +117,7 @@ export interface SegmentHeader {
   /** Bytes of the whole segment, this header included. */
   readonly length: number;
   readonly id: number;
-  /** The last batch that was synced when this header was written; 0 if none. The link batch follows it. */
+  /** The last batch synced before this header was written; 0 if none. The link batch follows it. */
   readonly sequence: number;
   readonly nodeId: number;
 }
@@ -151,7 +149,7 @@ export function decodeSegmentHeader(bytes: Buffer): SegmentHeader | undefined {
   };
 }
 
-/** The part of a record header that says what the record is, wherever it stands. */
+/** The fields of a record header that do not depend on its place. */
 export interface RecordHeader {
   readonly version: number;
   /** A {@link Kind}, or a number that a newer version gave a meaning to. */
@@ -171,8 +169,8 @@ export interface Place {
 }
 
 /**
- * The header at `at` in `bytes`, of whatever version, which stands at `offset` of the segment; `undefined` if it is no header,
- * a damaged one, or one that belongs elsewhere.
+ * Decodes the header, of any version, at `at` in `bytes`, which is `offset` in the segment.
+ * `undefined` if it is missing, damaged or misplaced.
  */
 export function decodeRecordHeader(
   bytes: Buffer,

@@ -1,6 +1,6 @@
 /**
- * What the log knows of one group: always what is durable, never what is only staged. Recovery and the running log change it
- * through the same two methods, so what is rebuilt after a crash is what was there before.
+ * One group's durable state in the log, without staged records. Recovery and the running log change
+ * it through the same two methods, so a restart rebuilds the same state.
  */
 import { assert, must } from "../base/assert.ts";
 import { TermRuns } from "../raft/term-runs.ts";
@@ -10,8 +10,9 @@ import { decodeVote, encodeVote, kinds, restatedFlag } from "./format.ts";
 import type { Kind } from "./format.ts";
 
 /**
- * Raft's hard state. `commit` may be above the last index after a crash: a flush of several batches may have been cut between
- * the one with the hard state and the one with the entries. Such a commit index was never acted upon: take the smaller of the two.
+ * Raft's hard state. A crash may cut a flush between the batch with the hard state and the batch
+ * with the entries, leaving `commit` above the last index. Nothing has acted on such a commit
+ * index: use the smaller of the two.
  */
 export interface HardState {
   readonly term: number;
@@ -26,19 +27,19 @@ export interface LogPosition {
 }
 
 export interface ResetPoint extends LogPosition {
-  /** What the owner gave along with the reset; opaque. */
+  /** The owner's opaque bytes, given with the reset. */
   readonly token: Buffer;
 }
 
 /** The read side of one group. */
 export interface WalGroup {
   readonly id: number;
-  /** Lowest index that can be read: one above {@link trimmedTo}. `lastIndex + 1` when there is none. */
+  /** Lowest readable index: one above {@link trimmedTo}. `lastIndex + 1` when there is none. */
   readonly firstIndex: number;
   /** 0 when there was never an entry, trim or reset. */
   readonly lastIndex: number;
   readonly lastTerm: number;
-  /** The terms of all entries that can be read, and of {@link trimmedTo}, which is its base. Only to be looked at. */
+  /** The terms of all readable entries, with {@link trimmedTo} as base. Read-only. */
   readonly terms: TermRuns;
   readonly hardState: HardState | undefined;
   /** The entries up to here are no longer there: trimmed, or replaced by a checkpoint. */
@@ -55,7 +56,7 @@ export class GroupLog implements WalGroup, RecordOwner {
   readonly id: number;
   readonly entries = new EntryIndex();
   terms = new TermRuns();
-  /** Only while a log is recovered: the term of the base of `terms` is a lower bound, and a trim up to there is still to come. */
+  /** In recovery only: the base term of `terms` is a lower bound until a trim reaches it. */
   #baseTermIsBound = false;
   hardState: HardState | undefined;
   trimmedTo = origin;
@@ -63,7 +64,7 @@ export class GroupLog implements WalGroup, RecordOwner {
   removed: { readonly term: number; readonly votedFor: number } | undefined;
   /** Why the group is not to be believed, until its copy is removed. Set by recovery. */
   damage: string | undefined;
-  /** The same as of all that is staged. Kept by the log. */
+  /** The same, once all staged records are durable. Kept by the log. */
   stagedDamage: string | undefined;
   /** Where the group will be when all that is staged has become durable. Kept by the log. */
   stagedLast = 0;
@@ -74,7 +75,7 @@ export class GroupLog implements WalGroup, RecordOwner {
     this.id = id;
   }
 
-  /** Nothing is staged: what is durable is all there is. */
+  /** Resets the staged positions to the durable ones. */
   stageFromDurable(): void {
     this.stagedDamage = this.damage;
     if (this.damage !== undefined) return;
@@ -107,8 +108,8 @@ export class GroupLog implements WalGroup, RecordOwner {
   }
 
   /**
-   * Segment of the oldest entry that is still needed, Infinity when none is. All are while the group is damaged: the next start must see the
-   * damage again.
+   * Segment of the oldest needed entry; Infinity if none. A damaged group keeps all segments, so
+   * that the next start sees the damage again.
    */
   get oldestSegment(): number {
     if (this.damage !== undefined) return 0;
@@ -125,8 +126,8 @@ export class GroupLog implements WalGroup, RecordOwner {
   }
 
   /**
-   * The least term that the entry at `index` may have, which lies above the trim point and at most one above the last: that of the entry
-   * before it. Of entries that were left behind with older segments only the term of the trim point is known.
+   * The lowest term allowed at `index`: the previous entry's, or the trim point's if that entry's
+   * segment is gone. `index` lies above the trim point and at most one above the last entry.
    */
   leastTerm(index: number): number {
     return this.terms.termAt(index - 1) ?? this.trimmedTo.term;
@@ -179,7 +180,7 @@ export class GroupLog implements WalGroup, RecordOwner {
     }
   }
 
-  /** Takes over a record from the start of the oldest segment: all that is left of the records before it. */
+  /** Applies a restated record of the oldest segment: the only trace of earlier records. */
   establish(kind: number, index: number, term: number, body: Buffer): void {
     const last = kind === kinds.last || kind === kinds.trim;
     if (last) {
@@ -190,7 +191,7 @@ export class GroupLog implements WalGroup, RecordOwner {
     }
   }
 
-  /** Takes over a record of a damaged group: only what it says of votes, and that the copy was removed. */
+  /** Applies a record of a damaged group: only votes and removals count. */
   applyDamaged(
     kind: number,
     index: number,
@@ -218,7 +219,7 @@ export class GroupLog implements WalGroup, RecordOwner {
     }
   }
 
-  /** Whether a restated record says what the records before it said. */
+  /** Whether a restated record agrees with the earlier records. */
   agrees(kind: number, index: number, term: number, body: Buffer): boolean {
     switch (kind) {
       case kinds.removed:

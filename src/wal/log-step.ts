@@ -1,4 +1,4 @@
-/** One thing that the log does to its files: until it is done nothing after it is begun. */
+/** One step of the log's file work; the next step begins only when it is done. */
 import { isOutOfFiles, isOutOfSpace } from "../base/errors.ts";
 import type { FileHandle } from "../base/file-system.ts";
 
@@ -13,13 +13,13 @@ interface Act {
   act(): void;
   /** The same off the event loop, where it may take long. */
   later?(): Promise<void>;
-  /** It makes something durable: that cannot be asked for twice. */
+  /** It is a sync, which must not be retried. */
   readonly syncs?: true;
 }
 
 export type Step = Write | Act;
 
-/** Whether the same step may succeed later, and nothing is lost by trying. After a sync that failed nobody can know. */
+/** Whether a retry is safe and may succeed. After a failed sync the disk's state is unknown. */
 export function mayPass(error: unknown, step: Step): boolean {
   if (isOutOfFiles(error)) return true;
   return isOutOfSpace(error) && !("syncs" in step);

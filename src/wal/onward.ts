@@ -1,4 +1,4 @@
-/** Where a scan goes on behind an acknowledged batch that is damaged or gone, and whether records are lost on the way. */
+/** Where a scan resumes after a damaged or missing synced batch, and whether records are lost. */
 import type { Survey, SegmentSource, Walked } from "./batch-reader.ts";
 import type { Following } from "./evidence.ts";
 import { commitBytes, formatVersion, hasWholeBody, isKind, segmentHeaderBytes } from "./format.ts";
@@ -24,9 +24,9 @@ export interface Broken {
   readonly detail: string;
 }
 
-/** What is known of the batch that should stand there. */
+/** Facts about the expected batch. */
 export interface Surroundings {
-  /** Every batch before it was found, so that a difference of sequences counts those that are lost. */
+  /** All earlier batches were found, so a gap in sequences counts the lost ones. */
   readonly continuous: boolean;
   /** It is in the oldest segment. */
   readonly oldest: boolean;
@@ -52,7 +52,7 @@ export function wayOn(broken: Broken, around: Surroundings): Way | undefined {
     if (newer) return undefined;
     return { at: end, segment: undefined, lost: false, complete: false, sequence: expected + 1 };
   }
-  // The first batch of a segment only states again what is known, unless what it repeats is gone.
+  // A segment's first batch only restates known metadata, unless the earlier records are gone.
   const restated = around.continuous && !around.oldest && at === segmentHeaderBytes ? 1 : 0;
   const { next } = rest;
   if (next !== undefined) {
@@ -65,15 +65,15 @@ export function wayOn(broken: Broken, around: Surroundings): Way | undefined {
   const segment = following.ids[0];
   if (following.proof === undefined || segment === undefined) return undefined;
   const { nextHeader } = around;
-  // The header names the last batch before the link: what lies from here up to it is lost, and a link is no loss.
+  // The header names the last batch before the link. Batches up to it are lost; a link is no loss.
   const skipped = nextHeader === undefined ? Infinity : nextHeader.sequence - expected + 1;
   const lost = !around.continuous || skipped > restated;
   return { at: segmentHeaderBytes, segment, lost, complete: false, sequence: 0 };
 }
 
 /**
- * Whether the next batch begins right where the commit record of the records that were read would end. Had the batch held one record more, its
- * commit record alone would be longer: so these are all.
+ * Whether the next batch begins exactly where the commit record of the readable records would end.
+ * Then no record is missing, since one more would make the commit record longer.
  */
 function endsAtCommit(
   { walked, expected }: Broken,

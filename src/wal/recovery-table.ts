@@ -1,10 +1,10 @@
 /**
- * What recovery decides, as a table: the one of `docs/wal-format.md`, word for word. Recovery looks its decisions up here, each
- * row has a test that names it, and a test holds this table and that page together.
+ * Recovery's decision table, word for word as in `docs/wal-format.md`. Each row has a test that
+ * names it, and another test compares the table with that page.
  */
 import { must } from "../base/assert.ts";
 
-/** What stands at a place of the log, or is missing there. */
+/** A finding at one place of the log. */
 export type Found =
   | "whole"
   | "nothing"
@@ -24,7 +24,7 @@ export type Found =
 
 export type Decision = "accept" | "end" | "torn" | "damaged" | "refuse" | "unused";
 
-/** What is done with a log that is damaged where the copies concerned are to be retired: see `onDamage` of the log's options. */
+/** The decision when damaged copies are to be retired: see `onDamage` of the log's options. */
 export type RetireDecision = "same" | "goOn" | "refuse";
 
 export interface RecoveryRow {
@@ -235,7 +235,7 @@ export const recoveryTable: readonly RecoveryRow[] = [
   },
 ];
 
-/** The row for what was found. `evidence` counts only where the table asks for it. */
+/** The row for a finding. `evidence` counts only where the table asks for it. */
 export function decide(found: Found, evidence = false): RecoveryRow {
   const given = evidence ? "yes" : "no";
   return must(

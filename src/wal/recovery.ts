@@ -1,6 +1,6 @@
 /**
- * Opening a log: first only reading, until it is known that the log is whole; then mending what a crash may have left. A log that is
- * refused is not touched.
+ * Opens a log: first verifies it read-only, then repairs the effects of a crash. A refused log is
+ * not touched.
  */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -14,7 +14,7 @@ import { listLog, pathOf, segmentFile, spareNumber } from "./segment.ts";
 export interface RecoveredSegment {
   readonly id: number;
   readonly length: number;
-  /** Its first batch, which states again what the segments before it said, is whole. */
+  /** Its first batch, which restates the earlier segments' metadata, is whole. */
   readonly canBegin: boolean;
 }
 
@@ -28,7 +28,7 @@ export interface RecoveredLog {
   /** Where the next batch goes in the last segment. */
   readonly position: number;
   readonly lastBatch: ScannedBatch | undefined;
-  /** The byte, in the last segment, after what an unfinished write has left. At most `position` when it has left nothing. */
+  /** The end of a torn write's remains in the last segment; at most `position` if it left none. */
   readonly remainsEnd: number;
   /** Segments that were made and never used. */
   readonly unused: readonly number[];
@@ -36,13 +36,14 @@ export interface RecoveredLog {
   readonly newSegment: number | undefined;
   /** Damage that did not end the log, in words. */
   readonly damages: readonly string[];
-  /** What ended the log, in words. */
+  /** The finding that ended the log, in words. */
   readonly ending: string;
 }
 
 /**
- * Reads a log without changing anything. Where damage retires groups, they are marked in `replay`, and only what cannot be read at all is refused. Throws TrubaError DATADAMAGED, or DATAVERSION for a log of a newer Truba; the text names file and
- * offset, group and index as far as they are known, and what would be lost.
+ * Reads a log without changing it. With `retire`, damaged groups are marked in `replay`, and only
+ * an unreadable log is refused. Throws TrubaError DATADAMAGED, or DATAVERSION for a newer Truba's
+ * log. The text names file, offset, group and index where known, and the data at stake.
  */
 export function readLog(
   files: FileSystem,
@@ -95,11 +96,11 @@ function refuseDamaged(finding: Finding): void {
 }
 
 /**
- * Makes durable what was accepted and takes away what was not, before anything new is written:
+ * Makes the accepted batches durable and removes the rest, before anything new is written:
  *
- * 1. the last batch is written again: its sync may have failed, and then only the page cache has it;
- * 2. the remains of an unfinished batch become zeros, so that they are never taken for the one that comes in its place;
- * 3. segments that were named and never used lose their names, the newest first, so that no gap can be seen in between.
+ * 1. Rewrites the last batch: if its sync failed, only the page cache has it.
+ * 2. Zeroes the remains of a torn batch, so that they are never mistaken for its successor.
+ * 3. Renames unused segments to spares, newest first, so that no gap ever shows.
  *
  * May be cut off anywhere and done again.
  */

@@ -1,8 +1,9 @@
 /**
- * Rebuilds what the log knows of its groups from accepted batches, and sees what is missing although every batch is whole.
+ * Rebuilds the groups' state from accepted batches, and detects losses that leave all batches
+ * whole.
  *
- * Where damage is to retire the groups that it concerns, those are marked and go on with what is known of their votes, until a record says that the
- * damaged copy was removed: what comes after that is a new one's.
+ * With `retire`, a damaged group is marked and only its votes are tracked, until a record removes
+ * the damaged copy. Later records belong to a new copy.
  */
 import { must } from "../base/assert.ts";
 import type { ScannedRecord } from "./batch-reader.ts";
@@ -21,7 +22,7 @@ export interface ReplayProblem {
 /** Where a batch stands. */
 export interface ReplayPlace {
   readonly segment: number;
-  /** It is the first of the oldest segment, so what it states again is the first that we hear of it. */
+  /** It is the oldest segment's first batch, so its restated records are news. */
   readonly establish: boolean;
 }
 
@@ -48,7 +49,7 @@ export class Replay {
     return group;
   }
 
-  /** Takes over one batch. Returns what is wrong with it: at most one problem of each group, and at most one at all if that ends the replay. */
+  /** Applies one batch. Returns a problem per group at most; only one if that ends the replay. */
   apply(place: ReplayPlace, records: readonly ScannedRecord[]): readonly ReplayProblem[] {
     const problems: ReplayProblem[] = [];
     for (const record of records) {
@@ -88,7 +89,7 @@ export class Replay {
       detail,
     });
     if (record.damaged) {
-      // What is only stated again is known already.
+      // A restated record is known already.
       if (record.restated && !establish) return undefined;
       return problem("commit", `${describe(record)}, at offset ${offset}, is damaged`);
     }
@@ -119,7 +120,7 @@ export class Replay {
     return undefined;
   }
 
-  /** After the last batch, at the log's end: whether every entry that is still needed is there. Marks the groups of which some are not, if that is what is wanted. */
+  /** At the log's end: finds groups that lack needed entries, and marks them if damage retires. */
   finish(offset: number): readonly ReplayProblem[] {
     const problems: ReplayProblem[] = [];
     for (const group of this.groups.values()) {

@@ -1,4 +1,4 @@
-/** What a scan of a log yields. */
+/** The events of a log scan. */
 import type { ScannedRecord } from "./batch-reader.ts";
 import type { SegmentHeader } from "./format.ts";
 import type { RecoveryRow } from "./recovery-table.ts";
@@ -20,20 +20,20 @@ export interface ScannedBatch {
   readonly records: readonly ScannedRecord[];
 }
 
-/** Anything but a whole batch. The last event of a scan is one, of row 2, 4, 5 or a damaged or refused one. */
+/** Anything but a whole batch. A scan ends with one: row 2, 4 or 5, damage, or a refusal. */
 export interface Finding {
   readonly type: "finding";
   readonly row: RecoveryRow;
   readonly file: string;
   readonly segment: number;
   readonly offset: number;
-  /** What and where, in words, and what is known to follow. */
+  /** The finding, its place and the data known to follow, in words. */
   readonly text: string;
-  /** The byte after what an unfinished write has left behind. */
+  /** The end of a torn write's remains. */
   readonly remainsEnd: number;
-  /** Damage behind which the scan goes on, because what it concerns is retired. */
+  /** The scan continues after this damage, because the affected groups are retired. */
   readonly goesOn: boolean;
-  /** Of the last event: the log must go on in a new segment of this id, because its last one cannot be written. */
+  /** On the last event: the id of a new segment to go on in, as the last cannot be written. */
   readonly newSegment: number | undefined;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Reads a log from its oldest batch to its newest and says what is there, by the recovery table. It changes nothing: recovery
- * works from what this yields, and so do the commands that show and check a log at rest.
+ * Reads a log from oldest to newest batch and classifies it by the recovery table. It changes
+ * nothing. Recovery uses it, as do the commands that show and check a log at rest.
  */
 import { must } from "../base/assert.ts";
 import type { FileHandle, FileSystem } from "../base/file-system.ts";
@@ -24,15 +24,15 @@ export interface ScanOptions {
   readonly entryBodies?: boolean;
   /** Rebuilt as the scan goes on. */
   readonly replay?: Replay;
-  /** Whether damage ends the scan, or retires the groups that it concerns and the scan goes on behind it. `replay` must be of the same mind. */
+  /** Whether damage ends the scan or only retires groups. `replay` must have the same setting. */
   readonly onDamage?: "refuse" | "retire";
   /** The node that the log must belong to. Without it, the first segment says. */
   readonly nodeId?: number;
 }
 
 /**
- * Yields every segment and batch, in order, then one finding that ends the log or refuses it; findings of row 11 (unused segments) stand
- * before that end. An empty directory yields nothing. Throws only what the file system throws.
+ * Yields every segment and batch in order, any unused segments (row 11), then one finding that ends
+ * or refuses the log. An empty directory yields nothing. Throws only file system errors.
  */
 export function* scanWal(
   files: FileSystem,
@@ -47,11 +47,11 @@ export function* scanWal(
   }
 }
 
-/** What stands in the way of reading a segment. */
+/** A reason why a segment cannot be read. */
 interface Obstacle {
   readonly found: Found;
   readonly detail: string;
-  /** What to do about it when damage retires: read the segment nevertheless, leave it out, or give up. */
+  /** The action when damage retires: read the segment anyway, skip it, or give up. */
   readonly retire: "read" | "skip" | "refuse";
 }
 
@@ -67,12 +67,12 @@ class Scan {
   #nodeId: number | undefined;
   /** The last accepted batch. */
   #sequence = 0;
-  /** The next batch follows the last one; false where that is not known because something is lost before it. */
+  /** The next batch's sequence is known; false after a loss. */
   #continuous = true;
   #accepted = 0;
-  /** No damage was found behind the last whole batch, which is so the proof of all damage before it. */
+  /** No damage follows the last whole batch, so that batch proves all earlier damage. */
   #proved = true;
-  /** The open segment: what can be read of it, and whether its end is lost. */
+  /** The open segment: its readable length, and whether its end is lost. */
   #segment = { id: 0, length: 0, oldest: false, short: false };
 
   constructor(files: FileSystem, directory: string, options: ScanOptions) {
@@ -147,7 +147,7 @@ class Scan {
     return { found: "short", detail, retire: "read" };
   }
 
-  /** A segment whose header is damaged: its records say themselves that they are of this segment and this node. */
+  /** Opens a segment with a damaged header: its records identify their segment and node. */
   #openHeadless(handle: FileHandle, id: number, oldest: boolean): Obstacle {
     const found = "lostSegment";
     const detail = "its header is damaged";
@@ -176,7 +176,7 @@ class Scan {
     return next;
   }
 
-  /** Reads the open segment; returns the segment to go on with, or undefined after the finding that ends the scan. */
+  /** Reads the open segment. Returns the next one's id, or undefined if the scan has ended. */
   *#batches(): Generator<ScanEvent, number | undefined> {
     const { id, length, oldest } = this.#segment;
     const source = this.#source(id, length);
@@ -201,7 +201,7 @@ class Scan {
     }
   }
 
-  /** Takes over the next batch; says where to go on, or nothing after a problem that ends the scan. */
+  /** Applies the next batch. Returns where to go on, or undefined if a problem ends the scan. */
   *#accept(
     at: number,
     end: number,
@@ -220,7 +220,7 @@ class Scan {
     return { at: end, segment: link?.index };
   }
 
-  /** Says what is wrong with groups, and, where it retires them, why they are; whether the scan goes on. */
+  /** Yields problems and notes them in the retired groups. Returns whether the scan goes on. */
   *#problems(problems: readonly ReplayProblem[]): Generator<ScanEvent, boolean> {
     for (const { found, group, offset, detail } of problems) {
       const { id } = this.#segment;
@@ -236,7 +236,7 @@ class Scan {
     return true;
   }
 
-  /** What it means that not the next batch stands at `at`; where the scan goes on behind it, if it does. */
+  /** Judges a place that lacks the expected batch. Returns where the scan goes on, if it does. */
   *#ending(
     source: SegmentSource,
     at: number,
@@ -252,7 +252,7 @@ class Scan {
     const ids = this.#ids.filter((other) => other > id);
     const following = lookBehind(this.#files, this.#directory, ids, this.#salt, expected);
     const whole = walked.state === "whole";
-    // The segment before this one is let go only when this one's first batch is durable: that it is gone proves the batch.
+    // A segment is released only once the next one's first batch is durable: its absence is proof.
     const predecessorGone = oldest && id > 1 && at === segmentHeaderBytes;
     const evidence =
       rest.beyond || rest.laterBatches > 0 || following.proof !== undefined || predecessorGone;
@@ -336,8 +336,8 @@ class Scan {
   }
 
   /**
-   * The log's last segment cannot be written, or what stands behind its last batch proves damage before it and must stay. If records may be `lost` at the end, the new segment goes
-   * by an id that leaves a gap, so that later starts know as well.
+   * The last segment cannot be written, or its tail proves earlier damage and must stay. If records
+   * may be `lost` at the end, the new id leaves a gap, so that later starts know too.
    */
   *#endInNewSegment(unused: readonly number[], lost: boolean): Generator<ScanEvent, void> {
     for (const id of unused) {
@@ -351,7 +351,7 @@ class Scan {
     yield { ...this.#finding("nothing", this.#segment.id, 0, { detail }), newSegment };
   }
 
-  /** Records that may have been of any group are gone; the next batch is one of a segment that nothing links to. */
+  /** Records of any group may be gone; the next batch is in a segment with no link to it. */
   #loss(found: Found, segment: number, detail: string): Finding {
     const finding = this.#passing(found, segment, 0, detail);
     this.#replay.loseAll(finding.text);

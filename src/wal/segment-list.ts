@@ -30,7 +30,7 @@ export class SegmentList {
     return must(this.#byId.get(id));
   }
 
-  /** Closes and gives the oldest segments, as far as none from `needed` on is among them and the log can begin with the next one. */
+  /** Closes and returns segments below `needed`, as far as the log can begin with the next one. */
   release(needed: number): readonly Segment[] {
     const first = this.#segments.findLastIndex(({ id, canBegin }) => id <= needed && canBegin);
     if (first <= 0) return [];

@@ -1,9 +1,9 @@
 /**
- * Makes segments ahead of need and takes back those that are not needed any more, in the background, and watches the disk's free space.
+ * Prepares and recycles segments in the background, and watches the disk's free space.
  *
- * A new segment is written full of zeros under the name `spare-N.tmp`, synced and renamed `spare-N`, so a write into the log never has to
- * ask the file system for space. A segment that comes back is renamed, and the directory synced, before anything of it is changed or the
- * next one is looked at: names disappear from the front, one by one, whenever the power fails.
+ * A new segment is filled with zeros as `spare-N.tmp`, synced, and renamed `spare-N`, so log writes
+ * never need to allocate space. A recycled segment is renamed, and the directory synced, before it
+ * is changed or the next one is handled. So names disappear oldest first, even across a power cut.
  */
 import { must } from "../base/assert.ts";
 import { nextTurn } from "../base/clock.ts";
@@ -34,14 +34,14 @@ export interface SegmentPoolOptions {
 interface Returned {
   readonly path: string;
   readonly length: number;
-  /** Its new name, once it has one; empty: it is removed. What is left then is the sync of the directory. */
+  /** Its new name, or empty if it was removed. Once set, only the directory sync remains. */
   spare?: string;
 }
 
 const sparesMax = 2;
 /** While the disk is full the space of the others is given back to it. */
 const sparesMaxWhenFull = 1;
-/** The part of a segment that is kept for what is staged already when there can be no next one. */
+/** The share of a segment reserved for staged records when there can be no next segment. */
 const lastRoomShare = 1 / 8;
 const zeroBytes = 1_048_576;
 
@@ -79,7 +79,7 @@ export class SegmentPool {
     return this.#spares.length;
   }
 
-  /** Looks through the spares of an earlier run: what is unfinished, of another size or too many is removed. */
+  /** Takes over an earlier run's spares; removes unfinished, wrongly sized and surplus ones. */
   adopt(keep: boolean): void {
     const { files, directory, segmentBytes } = this.#options;
     const names = listLog(files, directory).spares;
@@ -105,7 +105,7 @@ export class SegmentPool {
     return pathOf(this.#options.directory, name);
   }
 
-  /** Resolves when there is a spare; dips into the reserve, and waits as long as the disk is really full. Rejects at `stop`. */
+  /** Waits for a spare, using the reserve, for as long as the disk is full. Rejects at `stop`. */
   ready(): Promise<void> {
     if (this.#spares.length > 0) return Promise.resolve();
     return new Promise((resolve, reject) => {
@@ -115,12 +115,12 @@ export class SegmentPool {
     });
   }
 
-  /** A write waits for what the disk or the system does not have now. */
+  /** A write waits for a spare, disk space or a file descriptor. */
   get waits(): boolean {
     return this.#waiter !== undefined || this.#repeater !== undefined;
   }
 
-  /** A step of the log was refused, for want of space or of descriptors: resolves when it is time to try it again. Rejects at `stop`. */
+  /** A step lacked space or descriptors: resolves when it is time to retry. Rejects at `stop`. */
   tryAgain(error: unknown): Promise<void> {
     const { logger, directory } = this.#options;
     logger.warn({ directory, error: errorText(error) }, "the log waits, and tries again");
@@ -134,7 +134,7 @@ export class SegmentPool {
     });
   }
 
-  /** What was refused is done. */
+  /** The refused step has succeeded. */
   wentOn(): void {
     if (!this.#blocked) return;
     this.#blocked = false;
@@ -153,7 +153,7 @@ export class SegmentPool {
     if (this.#refused || this.#repeater !== undefined) this.#rejectWaiter();
   }
 
-  /** Ends the work; what is not done is done after the next start. */
+  /** Stops; the next start finishes any remaining work. */
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#timer?.cancel();
@@ -177,7 +177,7 @@ export class SegmentPool {
     this.#timer = this.#options.clock.after(limits.diskCheckEveryMs, () => this.#check());
   }
 
-  /** Compares free space with what is needed and reports it. */
+  /** Compares free and needed space, and reports the level. */
   #look(): void {
     const space = this.#space();
     const { level } = space;
@@ -237,7 +237,7 @@ export class SegmentPool {
 
   async #work(): Promise<void> {
     try {
-      // What woke us goes on first.
+      // Let the caller finish first.
       await nextTurn(this.#options.clock);
       while (!this.#stopped && this.#mayTry && (await this.#workOnce())) {
         await nextTurn(this.#options.clock);
@@ -294,7 +294,7 @@ export class SegmentPool {
     await files.syncDirectory(directory);
   }
 
-  /** Makes one spare now. Throws what the file system throws. */
+  /** Makes one spare now. Throws the file system's errors. */
   async prepare(): Promise<void> {
     const { files, directory, segmentBytes } = this.#options;
     const name = this.#newName();

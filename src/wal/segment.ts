@@ -10,7 +10,7 @@ export interface Segment {
   readonly length: number;
   /** Its first batch is whole, so that the log can begin with it. */
   readonly canBegin: boolean;
-  /** For reading entries; writing goes through another handle, so that the two may overlap in time. */
+  /** For reading entries. Writes use another handle, so that both may overlap. */
   readonly reader: FileHandle;
 }
 
@@ -25,7 +25,7 @@ export function pathOf(directory: string, file: string): string {
   return `${directory}/${file}`;
 }
 
-/** What stands in a log's directory. */
+/** The files in a log's directory. */
 export interface DirectoryListing {
   /** Ids of the segments, rising. */
   readonly segments: readonly number[];
@@ -68,7 +68,7 @@ export class FileWindow {
     this.#limit = limitBytes;
   }
 
-  /** `bytes` bytes from `position` on, or fewer at the end of the file. Valid until the next call. */
+  /** `bytes` bytes from `position`, or fewer at the file's end. Valid until the next call. */
   view(position: number, bytes: number): Buffer {
     assert(position >= 0, "a position must not be negative");
     const end = Math.min(position + bytes, this.#limit);

@@ -1,4 +1,4 @@
-/** What is staged and not yet written: batches that are full, and the one that fills. */
+/** Staged, unwritten records: the full batches and the open one. */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { BatchBuffer } from "./batch-buffer.ts";
@@ -34,7 +34,7 @@ export class StagedBatches {
     return this.#filledRecords + this.#filling.count;
   }
 
-  /** Copies one record in. Throws TrubaError TOOLARGE for one that no segment can hold. */
+  /** Copies one record in. Throws TrubaError TOOLARGE if no segment can hold it. */
   stage(kind: Kind, group: GroupLog, index: number, term: number, body?: Uint8Array): void {
     const alone = recordBytes(body === undefined ? 0 : body.length) + commitBytes(1, 1);
     if (alone > this.#recordMaxBytes) {

@@ -1,14 +1,14 @@
-/** What a log needs to know, and what it tells of itself. */
+/** A log's options and statistics. */
 import type { Clock } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Histogram } from "../base/histogram.ts";
 import type { Logger } from "../base/logger.ts";
 
-/** What the disk of the log has left. */
+/** Free space on the log's disk. */
 export interface DiskSpace {
   /**
-   * `short`: less than new data needs. The log goes on in the reserve, with what makes room. `none`: nor is there room for the log's next segment, and the
-   * last one is nearly full.
+   * - `short`: too little for new data. Writes that make room go on, in the reserve.
+   * - `none`: no room for the next segment either, and the last one is nearly full.
    */
   readonly level: "enough" | "short" | "none";
   readonly freeBytes: number;
@@ -27,19 +27,25 @@ export interface WalOptions {
   /** A safe integer. A log that another node wrote is refused. */
   readonly nodeId: number;
   /**
-   * Free disk space, beside what the next segment needs, that new data must leave. Absent: `diskReserveBytes` of the limits, and on a small disk the part of it that they
-   * name.
+   * Disk space that new data must leave free, besides the next segment. Default: the limit
+   * `diskReserveBytes`, capped at `diskReserveMaxRatio` of the disk.
    */
   readonly reserveBytes?: number | undefined;
   /**
-   * What damage of acknowledged records does. `refuse`, the default: the log is not opened. `retire`: the groups that it concerns, or all of them
-   * when that cannot be known, are in `Wal.damaged`; the others are whole and go on. Where nothing can be read behind the damage, or the log
-   * is another node's or a newer Truba's, it is refused either way.
+   * The response to damaged acknowledged records.
+   * - `refuse` (default): the log is not opened.
+   * - `retire`: the affected groups (all, if unknown) are in `Wal.damaged`; the others go on.
+   *
+   * A log is always refused if nothing after the damage is readable, or if another node or a newer
+   * Truba wrote it.
    */
   readonly onDamage?: "refuse" | "retire";
   /** Called once, when the log cannot go on. Nothing that was not confirmed before will be. */
   readonly onFailure: (error: Error) => void;
-  /** Told when the level of disk space changes, and every second while it is not `enough`; may be called before `open` resolves. What is staged nevertheless still becomes durable as long as segments are left, and waits after that. */
+  /**
+   * Told when the level changes, and every second while it is not `enough`; possibly before `open`
+   * resolves. Records staged regardless become durable while segments last, and then wait.
+   */
   readonly onSpace: (space: DiskSpace) => void;
 }
 
@@ -59,7 +65,7 @@ export interface WalStatistics {
   readonly waits: boolean;
 }
 
-/** What the parts of the log have in common. */
+/** The options that the log's parts share. */
 export function seams(options: WalOptions) {
   const { files, clock, logger, directory, segmentBytes, reserveBytes, onSpace } = options;
   return { files, clock, logger, directory, segmentBytes, reserveBytes, onSpace };

@@ -1,9 +1,9 @@
 /**
- * The write-ahead log of a node: one for all its groups, so that one write and one sync make durable what all of them have staged.
- *
- * Staging copies a record into the batch being built; `flush` makes everything staged durable; a {@link WalGroup} and `read` show only
- * what is durable. An error of a sync is final: whether the bytes are on disk cannot be known by asking again, so nothing is acknowledged any
- * more and the process must end. So is any error of a write but want of space or of descriptors, which is waited for. See docs/wal-format.md for the bytes and for what recovery decides.
+ * A node's write-ahead log, shared by all groups so that one write and sync serves them all.
+ * Staging copies a record into a batch, and `flush` makes it durable. {@link WalGroup} and `read`
+ * show only durable records. Writes wait for space or descriptors. Any other write error, or a sync
+ * error, is final: no retry can tell whether the bytes are on disk. Nothing more is acknowledged
+ * then, and the process must end. See docs/wal-format.md for bytes and recovery.
  */
 import { dirname } from "node:path";
 import { assert, must } from "../base/assert.ts";
@@ -73,8 +73,8 @@ export class Wal {
   }
 
   /**
-   * Recovers the log, or starts one in an empty directory. Throws TrubaError DATADAMAGED (see `onDamage` of the options) or DATAVERSION, with
-   * nothing on disk changed, and DISKFULL when there is no room for the first segment.
+   * Recovers the log, or starts one in an empty directory. Throws TrubaError DATADAMAGED (see
+   * `onDamage`) or DATAVERSION with the disk unchanged, or DISKFULL if no first segment fits.
    */
   static async open(options: WalOptions): Promise<Wal> {
     const { files, directory, segmentBytes, nodeId, logger } = options;
@@ -112,10 +112,10 @@ export class Wal {
   }
 
   /**
-   * The groups of which acknowledged records are or may be damaged, with the reason. Of such a group only the hard state counts: the last that
-   * is still known. Nothing of it can be read, and nothing staged but `stageRemoved`, after which a new copy can begin with `stageReset`; when that
-   * is durable the group leaves this map, and until then every start finds it here. Where records of any group may be lost, one that the log has
-   * forgotten is here, too, once `group(id)` has asked for it.
+   * The groups whose acknowledged records may be damaged, with the reason. Only their last known
+   * hard state counts. They allow no read, and no staging but `stageRemoved` (then `stageReset` for
+   * a new copy). They stay here, across starts, until the removal is durable. If records of any
+   * group may be lost, unknown groups appear too, once `group(id)` has asked for them.
    */
   get damaged(): ReadonlyMap<number, string> {
     const damaged = new Map<number, string>();
@@ -125,8 +125,8 @@ export class Wal {
   }
 
   /**
-   * Stages an entry; the body is copied. Its index is at most one above the last; entries at or above it are hidden. Throws TrubaError
-   * TOOLARGE for a body that no segment can hold. Its term is at least that of the entry before it.
+   * Stages a copy of an entry, hiding entries at or above its index. It must leave no gap and not
+   * lower the term. Throws TrubaError TOOLARGE for a body that no segment can hold.
    */
   stageEntry(group: number, index: number, term: number, body: Uint8Array): void {
     const owner = this.#group(group);
@@ -145,7 +145,7 @@ export class Wal {
     this.#stage(kinds.hardState, this.#group(group), state.commit, state.term, vote);
   }
 
-  /** The group starts anew behind a checkpoint: its entries are gone, its next index is `index + 1`. */
+  /** Restarts the group after a checkpoint: its entries are gone, its next index is `index + 1`. */
   stageReset(group: number, index: number, term: number, token: Uint8Array): void {
     const owner = this.#group(group);
     this.#stage(kinds.reset, owner, index, term, token);
@@ -154,7 +154,7 @@ export class Wal {
     owner.stagedTrim = index;
   }
 
-  /** Entries up to `index` are no longer needed; at most the last one. `term` is the term of the entry at `index`. */
+  /** Releases the entries up to `index`, at most the last one. `term` is that entry's term. */
   stageTrim(group: number, index: number, term: number): void {
     const owner = this.#group(group);
     assert(index <= owner.stagedLast, "a trim must not be above the last entry");
@@ -163,7 +163,7 @@ export class Wal {
     owner.stagedTrim = index;
   }
 
-  /** The copy leaves this node. Its last hard state is kept for ever; a new copy begins with a reset. */
+  /** Removes the copy. Its last hard state is kept for ever; a new copy begins with a reset. */
   stageRemoved(group: number, term: number, votedFor: number): void {
     const owner = this.#group(group);
     owner.stagedDamage = undefined;
@@ -182,7 +182,7 @@ export class Wal {
     return this.#staged.records;
   }
 
-  /** Flushes that have begun: what is staged now is durable when the next one has ended. */
+  /** Flushes begun so far: records staged now are durable when the next one ends. */
   get flushes(): number {
     return this.#flushes;
   }
@@ -193,8 +193,8 @@ export class Wal {
   }
 
   /**
-   * Makes all that is staged durable, in one batch, or several of at most `walBatchMaxBytes`. `done` runs when all of it is: before this
-   * returns, or later, in which case `busy` is true until then. Must not be called while busy. After a failure `done` never runs.
+   * Makes all staged records durable, in batches of at most `walBatchMaxBytes`, then runs `done`,
+   * perhaps before returning; never after a failure. Until then `busy` forbids another call.
    */
   flush(done: () => void): void {
     this.#mustRun();
@@ -209,8 +209,8 @@ export class Wal {
   }
 
   /**
-   * Entries from `fromIndex` on, which is at least the group's first index: as many as `maxBytes` of bodies allow, and at least one if
-   * there is one. Throws TrubaError DATADAMAGED, naming file, offset, group and index, when the disk does not give back what was written.
+   * Entries from the untrimmed `fromIndex` on: up to `maxBytes` of bodies, but at least one, if
+   * any. Throws TrubaError DATADAMAGED for damaged bytes, naming file, offset, group and index.
    */
   read(group: number, fromIndex: number, maxBytes: number): WalEntry[] {
     this.#mustRun();
@@ -265,7 +265,7 @@ export class Wal {
     };
   }
 
-  /** Writes what is staged, seals, waits for background work and closes. A flush that waits for disk space is given up. */
+  /** Flushes, seals, awaits background work and closes. Gives up a flush that waits for space. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -371,7 +371,7 @@ export class Wal {
     for (const group of this.#groups.values()) group.restate(batch);
   }
 
-  /** Hands the oldest segments back whose entries nobody needs, as far as the log can begin with the next one. */
+  /** Recycles the oldest unneeded segments, as far as the log can begin with the next one. */
   #release(): void {
     let needed = this.#writer.segment;
     for (const group of this.#groups.values()) needed = Math.min(needed, group.oldestSegment);
