@@ -1,11 +1,14 @@
 /**
- * The rows of one table that changed since the last checkpoint, as a list of addresses in which each row knows its place. So a row is replaced
- * or taken out in constant time, and a checkpoint takes the whole list away.
+ * The addresses of a table's rows that changed since the last checkpoint. Each row knows its place
+ * in the list, so it is replaced or removed in constant time. A checkpoint takes the whole list.
  */
 export class ChangedRows {
-  /** Where a change was taken back: 0, or less: the place of another such one and 1, negated. A second list of these would have to be moved as it grows. */
+  /**
+   * Holes form a free list in place: each holds -(next hole's place + 1), or 0 at the end. A
+   * separate list of holes would have to be moved as it grows.
+   */
   #addresses: number[] = [];
-  /** The place where one was taken back last and 1; 0: there is none. */
+  /** The newest hole's place + 1; 0 = none. */
   #hole = 0;
   #count = 0;
 
@@ -40,7 +43,7 @@ export class ChangedRows {
     this.#hole = place + 1;
   }
 
-  /** The list, in which only what is above 0 is an address; a new one begins. */
+  /** Takes the list, in which only values above 0 are addresses; a new one begins. */
   take(): readonly number[] {
     const taken = this.#addresses;
     this.#addresses = [];

@@ -1,6 +1,6 @@
 /**
- * Reads everything of one partition's checkpoints that counts and says what is wrong with it. It changes nothing, unlike opening the store, which
- * removes what a crash has left behind: so that a directory can be looked at before anybody decides what to do with it.
+ * Reads a partition's whole current checkpoint and reports damage. It changes nothing, not even the
+ * leftovers of a crash, so a directory can be inspected before any repair.
  */
 import { TrubaError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
@@ -14,7 +14,7 @@ import { RunReader } from "./run-reader.ts";
 export interface CheckpointDamage {
   /** DATADAMAGED or DATAVERSION; names file, and block and offset where they are known. */
   readonly error: TrubaError;
-  /** What is lost with it, in words. */
+  /** The data lost with it, in words. */
   readonly lost: string;
 }
 
@@ -32,14 +32,14 @@ export interface CheckpointReport {
 
 export interface CheckpointCheckOptions {
   readonly files: FileSystem;
-  /** The partition's own. One that is not there is that of a partition without a checkpoint. */
+  /** The partition's directory; if it is missing, the partition has no checkpoint. */
   readonly directory: string;
   readonly partition: number;
   /** Told now and then how many more bytes of runs have been read. */
   readonly onBytes?: (bytes: number) => void;
 }
 
-/** Throws only what the file system throws. */
+/** Throws only the file system's errors. */
 export async function checkCheckpoints(options: CheckpointCheckOptions): Promise<CheckpointReport> {
   const { files, directory, partition } = options;
   const names = files.existsSync(directory) ? files.listSync(directory) : [];
@@ -80,7 +80,7 @@ function checkNoRuns(directory: string, names: readonly string[]): void {
   throw damaged(`${directory}/${manifestName}`, text);
 }
 
-/** Reads a run from front to back. Throws TrubaError DATADAMAGED or DATAVERSION unless it is whole and the one named. */
+/** Reads a whole run. Throws TrubaError DATADAMAGED or DATAVERSION unless intact and as named. */
 export async function checkWholeRun(options: CheckpointCheckOptions, run: RunInfo): Promise<void> {
   const { files, directory, partition, onBytes } = options;
   const reader = new RunReader(files, directory, partition, run);

@@ -1,11 +1,9 @@
 /**
- * The checkpoints of one partition on disk: immutable runs, and the manifest that names those which count.
- *
- * One `addDelta` and one `maybeMerge` may be under way at a time, and both together: a delta that is added during a merge
- * stays behind the merged run.
+ * One partition's checkpoints on disk: immutable runs, and a manifest naming the current ones. One
+ * `addDelta` and one `maybeMerge` may run at once; such a delta stays after the merged run.
  *
  * Invariants
- * 1. Every run that the manifest on disk names is on disk, whole; also while it is not known which of two manifests that is.
+ * 1. Every run named by the manifest on disk is whole; if that is in doubt, by either manifest.
  * 2. A run's id is used once, whatever became of the attempt.
  * 3. After an error the store is as it was before the call.
  */
@@ -29,7 +27,7 @@ import { lookAround, makeDirectoryDurably } from "./store-directory.ts";
 import { StrayFiles } from "./stray-files.ts";
 import { TimeSlice } from "./time-slice.ts";
 
-/** Free space that a merge wants, by the size of its result: blocks have headers, and the log goes on meanwhile. */
+/** Free space per byte of a merge's result: blocks have headers, and the log keeps growing. */
 const mergeRoomRatio = 1.25;
 
 export interface CheckpointStoreOptions {
@@ -57,7 +55,7 @@ export class CheckpointStore {
   #adopting: Promise<void> | undefined;
   #checking: Promise<void> | undefined;
   readonly #exports = new Set<ExportedCheckpoint>();
-  /** Receivers that have not ended, and what those that are through have received. */
+  /** Open receivers, each with its checkpoint once complete. */
   readonly #receivers = new Map<CheckpointReceiver, ReceivedCheckpoint | undefined>();
   #closed = false;
 
@@ -82,9 +80,9 @@ export class CheckpointStore {
   }
 
   /**
-   * Opens the partition's directory, makes it if need be, and checks that what the manifest names is there. `manifest` is
-   * `undefined` before the first checkpoint. Throws TrubaError DATADAMAGED (naming the file) or DATAVERSION, having
-   * changed nothing, and the operating system's errors.
+   * Opens or makes the directory, and checks the manifest's runs (no `manifest`: no checkpoint).
+   * Throws system errors, or TrubaError DATADAMAGED (naming the file) or DATAVERSION, having
+   * changed nothing.
    */
   static async open(
     options: CheckpointStoreOptions,
@@ -92,14 +90,15 @@ export class CheckpointStore {
     const { files, directory, partition } = options;
     makeDirectoryDurably(files, directory);
     const { manifest, nextRun, leftovers } = lookAround(files, directory, partition);
-    // A process that was killed may have left a name that the disk has not got yet: of the directory, until there is a manifest, then of the manifest. The start takes it for durable, and trims the log below.
+    // A killed process may have left the manifest's name unsynced, or before that the directory's.
+    // The start relies on it being durable, and trims the log.
     await files.syncDirectory(manifest === undefined ? dirname(directory) : directory);
     const store = new CheckpointStore(options, manifest, nextRun);
     for (const path of leftovers) store.#strays.add(path);
     return { store, manifest: manifest?.state === null ? undefined : manifest };
   }
 
-  /** Removes what a crash has left behind. For later than {@link open}: a start that is refused changes nothing. */
+  /** Removes a crash's leftovers. Not part of {@link open}: a refused start changes nothing. */
   removeLeftovers(): Promise<void> {
     return this.#strays.removeAll();
   }
@@ -114,14 +113,14 @@ export class CheckpointStore {
     return this.runs.reduce((bytes, run) => bytes + run.bytes, 0);
   }
 
-  /** What stands beside the tables; `undefined` before the first checkpoint. */
+  /** The state beside the tables; `undefined` before the first checkpoint. */
   get state(): Readonly<Record<string, unknown>> | undefined {
     return this.#current.manifest?.state ?? undefined;
   }
 
   /**
-   * Gives all rows of all runs to `sink`, oldest run first: a later row of a key stands over an earlier one. Lets the event loop run
-   * between slices. Throws TrubaError DATADAMAGED naming file, block and offset; then what the sink has got is worth nothing.
+   * Gives all rows to `sink` in time slices, oldest run first: a key's later row wins. Throws
+   * TrubaError DATADAMAGED naming file, block and offset; then discard the sink's rows.
    */
   load(sink: RowSink): Promise<void> {
     assert(!this.#closed, "a closed checkpoint store loads nothing");
@@ -135,17 +134,17 @@ export class CheckpointStore {
   }
 
   /**
-   * Makes the rows and the state that belongs to them durable: writes a run if there are rows, then replaces the manifest.
-   * `state` is JSON and is copied. Where this is the first run, deletions are left out: there is nothing below.
+   * Makes rows and their `state` (JSON, copied) durable: writes a run if there are rows, then
+   * replaces the manifest. The first run omits deletions, since nothing lies below it.
    *
-   * Throws the operating system's error (ENOSPC, EIO, …); then nothing has changed for this store, and the same rows and all later ones
-   * must be given again. After a crash it may turn out that the new state is on disk all the same.
+   * Throws system errors (ENOSPC, EIO, …). The store is then unchanged, and these and all later
+   * rows must be given again. After a crash the new state may be on disk all the same.
    */
   addDelta(source: RowSource, state: object): Promise<void> {
     return this.#begin(source, state, false);
   }
 
-  /** The same with all rows that live: what it writes takes the place of all other runs, which nobody reads for it. No merge may be under way. */
+  /** The same with all live rows: replaces all runs without reading them. Not during a merge. */
   addBase(source: RowSource, state: object): Promise<void> {
     assert(this.#merging === undefined, "no new base during a merge");
     return this.#begin(source, state, true);
@@ -162,7 +161,10 @@ export class CheckpointStore {
     return this.#adding;
   }
 
-  /** Reads all runs, or those of `only`, from front to back; they may be replaced meanwhile. There must be a checkpoint. Throws TrubaError DATADAMAGED naming file, block and offset. */
+  /**
+   * Verifies all runs, or those of `only`; they may be replaced meanwhile. A checkpoint must exist.
+   * Throws TrubaError DATADAMAGED naming file, block and offset.
+   */
   check(only: (run: RunInfo) => boolean = () => true): Promise<void> {
     this.#checking ??= this.#check(this.runs.filter(only)).finally(() => {
       this.#checking = undefined;
@@ -171,12 +173,12 @@ export class CheckpointStore {
   }
 
   /**
-   * Merges runs if they have become too large or too many, and says whether it did. `liveBytes` is what the rows that live take: keys, bodies
-   * and `runRowHeaderBytes` each. Called after each delta, it keeps the runs below 2 × live bytes + `mergeMinBytes`, and below 3 × with
-   * what it writes itself, the deltas added since it began not counted.
+   * Merges runs that are too large or too many; returns whether it did. `liveBytes` counts the live
+   * rows' keys, bodies and `runRowHeaderBytes`. Called after each delta, it keeps runs below 2 ×
+   * `liveBytes` + `mergeMinBytes`; below 3 × with its own output, not counting newer deltas.
    *
-   * `false` too while another merge, a load or an adoption is under way, while the disk has no room for the result, and when `close` came in between. Throws TrubaError DATADAMAGED, and
-   * what {@link addDelta} throws; then nothing has changed.
+   * Also `false` during another merge, a load or an adoption, without disk space, or on `close`.
+   * Throws TrubaError DATADAMAGED, or as {@link addDelta} does; then nothing has changed.
    */
   maybeMerge(liveBytes: number): Promise<boolean> {
     const busy = this.#merging !== undefined || this.#loading !== undefined;
@@ -186,7 +188,7 @@ export class CheckpointStore {
     const merged = this.runs.slice(plan.from, plan.to);
     const withOldest = plan.from === 0;
     const bytes = merged.reduce((sum, run) => sum + run.bytes, 0);
-    // As what lives becomes less on a full disk, there comes a time when it has room beside the runs that it takes the place of.
+    // On a full disk, shrinking live data eventually fits beside the runs that it replaces.
     const resultBytes = withOldest ? Math.min(bytes, liveBytes) : bytes;
     const freeBytes = this.#files.freeBytesSync(this.#directory);
     if (freeBytes < resultBytes * mergeRoomRatio) return Promise.resolve(false);
@@ -197,8 +199,8 @@ export class CheckpointStore {
   }
 
   /**
-   * The newest checkpoint, to be read by others. Its files stay until it is released, also when a merge, a later checkpoint or an adoption takes their
-   * place. There must be one.
+   * Exports the newest checkpoint, which must exist. Its files stay until it is released, even if a
+   * merge, a later checkpoint or an adoption replaces them.
    */
   exportFiles(): Promise<ExportedCheckpoint> {
     assert(!this.#closed, "a closed checkpoint store gives nothing out");
@@ -213,7 +215,7 @@ export class CheckpointStore {
       () => {
         this.#exports.delete(exported);
         for (const run of runs) this.#strays.unpin(this.#current.pathOf(run));
-        // Not what a manifest of unknown fate may name.
+        // A manifest in doubt may still name these files.
         if (!this.#closed && !this.#current.isInDoubt) void this.#strays.removeAll();
       },
     );
@@ -221,7 +223,7 @@ export class CheckpointStore {
     return Promise.resolve(exported);
   }
 
-  /** For a checkpoint of another copy that arrives: it is kept beside this store's own until it is adopted. */
+  /** Receives another copy's checkpoint, kept beside this store's own until it is adopted. */
   receive(): CheckpointReceiver {
     assert(!this.#closed, "a closed checkpoint store receives nothing");
     const receiver = new CheckpointReceiver({
@@ -238,11 +240,11 @@ export class CheckpointStore {
   }
 
   /**
-   * Puts a received checkpoint in the place of this one, in one step; the runs of this one are removed after that. `fields` are put over those of its state of
-   * the same names: by default the mark that the state came from elsewhere. No delta or load may be under way or begin; a merge is ended.
+   * Atomically replaces this checkpoint with a received one, then removes the old runs. `fields`
+   * override its state; the default marks it as installed. No delta or load may run meanwhile; a
+   * merge is cancelled. After a crash either checkpoint is found, whole.
    *
-   * Throws the operating system's error; then nothing has changed for this store, and the checkpoint has to be received again. After a crash the
-   * old checkpoint or the new one is found, whole.
+   * Throws system errors; the store is then unchanged, and the checkpoint must be received again.
    */
   adopt(received: ReceivedCheckpoint, fields: object = { installed: 1 }): Promise<void> {
     assert(!this.#closed, "a closed checkpoint store adopts nothing");
@@ -259,8 +261,8 @@ export class CheckpointStore {
   }
 
   /**
-   * Ends a merge early, waits for a delta, a load, a check or an adoption that is under way, gives up what is received or given out, and leaves no file open. Never
-   * throws.
+   * Cancels a merge, waits for a running delta, load, check or adoption, gives up transfers, and
+   * closes all files. Never throws.
    */
   async close(): Promise<void> {
     this.#closed = true;
@@ -316,7 +318,7 @@ export class CheckpointStore {
     }
   }
 
-  /** So that a directory without a manifest has never held a run, and one that has lost it is known. */
+  /** Precedes the first run, so that runs without a manifest prove that it was lost. */
   async #makeFirstManifest(): Promise<void> {
     if (this.#current.manifest !== undefined) return;
     await this.#current.replace([], (runs) => ({ runs, state: null }));
@@ -325,7 +327,7 @@ export class CheckpointStore {
   async #adopt(runs: readonly RunInfo[], state: Readonly<Record<string, unknown>>): Promise<void> {
     const incoming = `${this.#directory}/${incomingName}`;
     try {
-      // It ends by itself, and what it has replaced already is replaced here in turn.
+      // A merge cancels itself; a result that it has already installed is replaced below.
       await this.#merging?.catch(() => {});
       await this.#makeFirstManifest();
       for (const run of runs)
@@ -371,8 +373,8 @@ export class CheckpointStore {
   }
 
   /**
-   * Writes a run under a new id; durable but for its name when this resolves. `fill` says whether the run is wanted: if not, `undefined`.
-   * Whatever fails, the file is removed and never written again.
+   * Writes a run under a new id and syncs it, but not its name. `undefined` if `fill` declines. On
+   * any failure the file is removed and never written again.
    */
   async #writeRun(
     kind: RunInfo["kind"],

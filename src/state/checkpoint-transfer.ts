@@ -1,6 +1,6 @@
 /**
- * A checkpoint on its way from one copy to another: the files that one gives out, and what the other has received. Transport is others' business; here
- * are both ends. See "Transfer" in docs/checkpoint-format.md.
+ * Both ends of a checkpoint transfer between copies: exporter and receiver, without the transport.
+ * See "Transfer" in docs/checkpoint-format.md.
  */
 import { assert, must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -27,7 +27,9 @@ export interface ExportedFile {
   readonly bytes: number;
 }
 
-/** A checkpoint that is given out. Its files stay, whatever becomes of the store's, until {@link release}. */
+/**
+ * An exported checkpoint. Its files stay until {@link release}, even if the store replaces them.
+ */
 export class ExportedCheckpoint {
   /** To be handed to {@link CheckpointReceiver.begin}. */
   readonly manifest: Buffer;
@@ -54,8 +56,9 @@ export class ExportedCheckpoint {
   }
 
   /**
-   * `length` bytes of a file of {@link files} from `offset` on, or fewer at its end. The bytes are not checked: the receiver does that. Reads may overlap.
-   * Throws TrubaError NOTFOUND for a file that is not among them, STOPPED after a release, and the operating system's errors.
+   * `length` bytes from `offset` in one of {@link files}, or fewer at its end. The receiver
+   * verifies them. Reads may overlap. Throws TrubaError NOTFOUND for an unknown file, STOPPED after
+   * a release, and system errors.
    */
   async read(name: string, offset: number, length: number): Promise<Buffer> {
     if (this.#released) throw new TrubaError("STOPPED", "this checkpoint is no longer given out");
@@ -79,7 +82,7 @@ export class ExportedCheckpoint {
     }
   }
 
-  /** The files may go. Reads that are under way come to their end. More than once is the same. */
+  /** The files may go once running reads have ended. Idempotent. */
   release(): void {
     this.#released = true;
     this.#closeIfOver();
@@ -100,15 +103,15 @@ export class ExportedCheckpoint {
   }
 }
 
-/** A checkpoint of another copy, whole and durable beside this copy's own; to be adopted by the store that it was received by. */
+/** Another copy's checkpoint, whole and durable here, for the receiving store to adopt. */
 export interface ReceivedCheckpoint {
-  /** What stands beside the tables, as the sender has it. */
+  /** The sender's state beside the tables. */
   readonly state: Readonly<Record<string, unknown>>;
   /** Under ids of this store. */
   readonly runs: readonly RunInfo[];
 }
 
-/** What a receiver needs of its store. */
+/** The parts of its store that a receiver uses. */
 export interface ReceiverStore {
   readonly files: FileSystem;
   readonly directory: string;
@@ -132,9 +135,9 @@ interface Arrival {
 }
 
 /**
- * Writes a checkpoint that arrives, under run ids of this store, into `incoming/`. One call at a time, in this order: `begin`, `write` for every piece of
- * every file, front to back, one file after the other; `finish`. Any error ends it, and the checkpoint has to be fetched again; the files are removed
- * by `abandon`, or by the next start.
+ * Writes an arriving checkpoint into `incoming/`, under this store's run ids. One call at a time:
+ * `begin`, `write` for every piece of every file in order, then `finish`. After any error the
+ * checkpoint must be fetched again; `abandon` or the next start removes the files.
  */
 export class CheckpointReceiver {
   readonly #store: ReceiverStore;
@@ -152,22 +155,27 @@ export class CheckpointReceiver {
     this.#directory = `${store.directory}/${incomingName}`;
   }
 
-  /** Takes the sender's manifest. Throws TrubaError DATADAMAGED or DATAVERSION when it is none that this version reads, or without a state. */
+  /**
+   * Takes the sender's manifest. Throws TrubaError DATADAMAGED or DATAVERSION if it is unreadable
+   * or has no state.
+   */
   begin(manifest: Uint8Array): Promise<void> {
     return this.#work(async () => this.#begin(manifest));
   }
 
-  /** The next piece of a file. Throws TrubaError DATADAMAGED when it does not fit what the manifest says, and the operating system's errors. */
+  /**
+   * A file's next piece. Throws system errors, or TrubaError DATADAMAGED on a manifest mismatch.
+   */
   write(name: string, chunk: Uint8Array): Promise<void> {
     return this.#work(() => this.#write(name, chunk));
   }
 
-  /** Reads everything again, checks it, and makes it durable. Throws TrubaError DATADAMAGED, naming what and where. */
+  /** Rereads, verifies and syncs all. Throws TrubaError DATADAMAGED, naming damage and place. */
   finish(): Promise<ReceivedCheckpoint> {
     return this.#work(() => this.#finish());
   }
 
-  /** Gives it up: closes and removes what has arrived. Nothing happens after an adoption. Never throws. */
+  /** Closes and removes the received files. Does nothing after an adoption. Never throws. */
   async abandon(): Promise<void> {
     if (this.#state === "ended") return;
     this.#state = "ended";
@@ -247,7 +255,7 @@ export class CheckpointReceiver {
     await handle.syncData();
   }
 
-  /** Gives the run its id here: the only bytes that differ from the sender's are the id and the checksums of header and footer. */
+  /** Gives the run its local id. Only the id and the checksums of header and footer change. */
   async #complete({ sent, id }: Arrival, handle: FileHandle): Promise<void> {
     const { partition } = this.#store;
     const path = this.#pathOf(id);

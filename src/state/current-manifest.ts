@@ -1,6 +1,6 @@
 /**
- * The manifest of one partition that counts: what it says, and how another takes its place. Everything that makes a new state durable ends here, in one
- * replacement; what a crash or an error leaves beside it is removed later.
+ * A partition's current manifest, and its replacement. Every new state becomes durable here, in one
+ * atomic step; leftovers of a crash or an error are removed later.
  */
 import type { FileSystem } from "../base/file-system.ts";
 import { type Manifest, commitManifest, prepareManifest } from "./manifest.ts";
@@ -32,7 +32,7 @@ export class CurrentManifest {
     this.#manifest = parts.manifest;
   }
 
-  /** What the manifest on disk says, or will say again while {@link isInDoubt}. `undefined` before the first. */
+  /** The manifest on disk; while {@link isInDoubt}, the older one. `undefined` before the first. */
   get manifest(): Manifest | undefined {
     return this.#manifest;
   }
@@ -51,8 +51,8 @@ export class CurrentManifest {
   }
 
   /**
-   * Puts what `change` makes of the manifest in its place, one replacement after another, then removes the files that are no longer named. Throws the
-   * operating system's error: then nothing has changed, and the runs that were `added` are removed.
+   * Replaces the manifest with the result of `change`, one call after another, then removes files
+   * no longer named. On a system error nothing has changed, and the `added` runs are removed.
    */
   replace(
     added: readonly RunInfo[],
@@ -83,7 +83,7 @@ export class CurrentManifest {
     try {
       await commitManifest(files, directory);
     } catch (error) {
-      // The new manifest may be the one on disk: what it names stays until another one is surely there.
+      // The new manifest may be on disk: keep its runs until another one surely is.
       for (const run of added) strays.add(this.pathOf(run));
       this.#isInDoubt = true;
       throw error;

@@ -1,7 +1,7 @@
-/** The running sum of the hashes of all live rows of a partition. Commutative, so it does not depend on the order of changes. */
+/** The running sum of a partition's live row hashes, independent of the order of changes. */
 export class DigestSum {
   value = 0;
-  /** Bytes of all live rows, headers excluded: what a full checkpoint would hold. */
+  /** Bytes of all live rows, headers excluded: the content of a full checkpoint. */
   liveBytes = 0;
 
   /** Counts a row in, or out by `sign` -1. `hash` is taken as 32 bits without sign. */

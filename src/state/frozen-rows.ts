@@ -1,8 +1,9 @@
 /**
- * The changed rows of a partition at one moment, sorted for a run: by table, order hash and key. The blocks stay as they are until the
- * freeze ends, so sorting and writing can take their time, in slices.
+ * A partition's changed rows at one moment, sorted for a run: by table, order hash and key. The
+ * blocks stay unchanged until the freeze ends, so sorting and writing can run in slices.
  *
- * Sorting is by buckets of the hash's highest byte, so that no single sort is long: a million rows are 256 sorts of four thousand.
+ * Rows are bucketed by the hash's highest byte to keep each sort short: a million rows are 256
+ * sorts of four thousand.
  */
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
@@ -132,7 +133,7 @@ export class FrozenRows implements RowSource {
       let end = i + 1;
       while (end < places.length && Math.floor((keys[end] as number) / 2 ** 29) === hash) end++;
       if (end - i > 1) {
-        // The order hash has no seed, so clients can make keys that collide: no quadratic sort here.
+        // The order hash has no seed, so clients can make keys collide: no quadratic sort here.
         sorted.subarray(from + i, from + end).sort((a, b) => this.#compareKeys(a, b));
       }
       i = end;

@@ -1,6 +1,6 @@
 /**
- * The manifest: which runs of a partition count, and the small state beside the tables. Drawn in docs/checkpoint-format.md.
- * It is replaced in one step, so what it says is true at every moment, also after a crash in the middle of the next.
+ * The manifest: a partition's current runs, and the small state beside the tables. Drawn in
+ * docs/checkpoint-format.md. It is replaced atomically, so it is valid even after a crash.
  */
 import { assert } from "../base/assert.ts";
 import { checksum } from "../base/checksum.ts";
@@ -20,7 +20,7 @@ export interface Manifest {
   readonly nextRun: number;
   /** Oldest first: a base, then deltas. */
   readonly runs: readonly RunInfo[];
-  /** What the owner of the tables keeps beside them; `null` before its first checkpoint. */
+  /** The owner's state beside the tables; `null` before its first checkpoint. */
   readonly state: Readonly<Record<string, unknown>> | null;
 }
 
@@ -33,7 +33,10 @@ export function encodeManifest({ partition, nextRun, runs, state }: Manifest): B
   return bytes;
 }
 
-/** Reads a manifest. Throws TrubaError DATADAMAGED when one bit differs or it is another partition's, DATAVERSION when a later version wrote it. */
+/**
+ * Throws TrubaError DATADAMAGED if any bit differs or the manifest is another partition's, and
+ * DATAVERSION if a later version wrote it.
+ */
 export function decodeManifest(bytes: Buffer, path: string, partition: number): Manifest {
   const end = bytes.indexOf(0x0a);
   const line = bytes.subarray(0, Math.max(end, 0));
@@ -57,7 +60,7 @@ export function decodeManifest(bytes: Buffer, path: string, partition: number): 
   return { partition, nextRun, runs, state };
 }
 
-/** The manifest in the directory; `undefined` if there is none. Throws as {@link decodeManifest} does. */
+/** The directory's manifest, or `undefined`. Throws as {@link decodeManifest} does. */
 export function readManifest(
   files: FileSystem,
   directory: string,
@@ -86,8 +89,8 @@ export function readManifest(
 }
 
 /**
- * Writes and syncs the manifest beside the one that counts; nothing has changed yet. Throws the operating system's error, and then
- * leaves nothing that matters.
+ * Writes and syncs a manifest beside the current one, which stays in force. Throws system errors,
+ * and then leaves nothing that matters.
  */
 export async function prepareManifest(
   files: FileSystem,
@@ -107,7 +110,7 @@ export async function prepareManifest(
     // The names of the new manifest and of the runs it names.
     await files.syncDirectory(directory);
   } catch (error) {
-    // What cannot be removed now is removed by the next attempt.
+    // If this fails, the next attempt removes the file.
     await files.unlink(path).catch(() => {});
     throw error;
   }
@@ -131,7 +134,7 @@ export function sortedJson(value: unknown): string {
   });
 }
 
-/** Whether the value, whatever is in it, is one that JSON has. */
+/** Whether the value has a JSON type; its content is not checked. */
 function isJson(value: unknown): boolean {
   if (typeof value === "number") return Number.isFinite(value);
   return typeof value === "string" || typeof value === "boolean" || typeof value === "object";

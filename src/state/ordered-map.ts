@@ -1,5 +1,6 @@
 /**
- * An ordered map from pairs of numbers, for deadlines: (due, number) → row address. A thin coat over `sorted-btree`, so that one file knows it.
+ * An ordered map with number pairs as keys, for deadlines: (due, number) → row address. A thin
+ * wrapper, so that only this file knows `sorted-btree`.
  */
 import sortedBtree from "sorted-btree";
 

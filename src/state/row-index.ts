@@ -1,20 +1,23 @@
 /**
- * An open-addressing hash index: key hash → row address, two 32-bit words a slot, linear probing, deletion by shifting back.
+ * An open-addressing hash index: key hash → row address. Two 32-bit words per slot, linear probing,
+ * backward-shift deletion.
  *
- * A million rows must not move at once when the index grows. So it consists of parts, each for the hashes that begin with the same bits; a full part is divided in two, and two that are
- * nearly empty are joined. Which part has a hash stands in a directory by the first bits of hashes.
+ * Growth must not move a million rows at once, so the index consists of parts, one per hash prefix
+ * (extendible hashing). A full part is split, and two nearly empty ones are joined. A directory
+ * maps prefixes to parts.
  *
- * The home of a hash within its part is given by the bits that follow, so slots stand in the order of the hashes but for short displacements. A scan goes through the hashes
- * upwards and its cursor is a hash: it stays good when the index grows or shrinks, and what was there all the time is met exactly once.
+ * The next bits give a hash's home slot in its part, so slots are in hash order except for short
+ * displacements. A scan goes upwards with a hash as its cursor. The cursor survives resizing, and a
+ * row that is present throughout is visited exactly once.
  *
- * A slot is told as a number: 16 bits of the place of its part in the directory, 16 bits of its place in the part.
+ * A slot number is 16 bits of directory index, then 16 bits of place in the part.
  */
 import { assert, must } from "../base/assert.ts";
 
 const slotsMinBits = 4;
-/** A part of so many slots is divided when it is full, unless a test says otherwise: what one insertion may have to move. */
+/** A full part of this size is split, bounding the rows one insertion moves. Tests may vary it. */
 const partDefaultBits = 12;
-/** A part grows beyond that where the directory may not, or where many hashes are the same; not beyond this. */
+/** A part grows up to this size when the directory is at its limit, or many hashes are equal. */
 const slotsMaxBits = 16;
 const directoryMaxBits = 16;
 /** Two parts of the least size with no more rows than this are joined. */
@@ -58,7 +61,9 @@ class Part {
 }
 
 export class RowIndex {
-  /** By the first `#depth` bits of hashes; a part whose hashes share fewer stands here several times, side by side. */
+  /**
+   * Indexed by a hash's first `#depth` bits; a part with a shorter prefix fills adjacent places.
+   */
   #parts: Part[] = [new Part(0, slotsMinBits)];
   #depth = 0;
   #count = 0;
@@ -140,8 +145,8 @@ export class RowIndex {
   }
 
   /**
-   * Calls `visit` with the addresses of the rows whose hash is at least `fromHash`, in rising order of their homes, until at least `count` were met.
-   * Returns the hash to go on from, or 0 at the end.
+   * Visits the rows with a hash of at least `fromHash`, in order of home slot, until at least
+   * `count` are visited. Returns the hash to go on from, or 0 at the end.
    */
   scan(fromHash: number, count: number, visit: (address: number) => void): number {
     let met = 0;
@@ -205,7 +210,7 @@ export class RowIndex {
     this.#enter(high, first + half, half);
   }
 
-  /** Joins the part at a place of the directory with its neighbour, if both are nearly empty, and what comes of it with the next one. */
+  /** Joins the part at `index` with its neighbour, repeatedly, while both are nearly empty. */
   #maybeJoin(index: number): void {
     for (;;) {
       const part = must(this.#parts[index]);

@@ -1,10 +1,11 @@
 /**
- * A row as a block of a slab. Rows are immutable once they are in a table: a change is a new block.
+ * A row as a block of a slab. Rows in a table are immutable: a change is a new block.
  *
  *      0  u32  bytes of the block that count: header, key and body
  *      4  u32  place in the table's list of changed rows
  *      8  u32  hash of key length, key and body: the row's share of the digest
- *     12  u8   flags: 1 deleted, 2 fresh (nothing on disk knew the key when the row came into that list), 4 heir (took its predecessor's place in it)
+ *     12  u8   flags: 1 deleted, 2 fresh (the key was not on disk when the row entered that list),
+ *              4 heir (took its predecessor's place in that list)
  *     13  u8   bytes of the key
  *     14  u16  zero
  *     16       key, body, zeros up to a multiple of 8
@@ -25,8 +26,9 @@ export function keyHashWords(seed: number): Uint32Array {
 }
 
 /**
- * Hash of a key for a table's index (simple tabulation hashing, Zobrist). The seed differs in each run, so that nobody can choose keys that collide. Of hashes that only mix the seed
- * in, as MurmurHash does, keys are known that collide with every seed.
+ * Hash of a key for a table's index (simple tabulation hashing, Zobrist). The seed differs in each
+ * run, so nobody can choose colliding keys. Hashes that only mix the seed in, like MurmurHash, have
+ * known keys that collide under every seed.
  */
 export function keyHash(
   source: Uint8Array,
@@ -43,7 +45,7 @@ export function keyHash(
   return hash >>> 0;
 }
 
-/** Hash of `bytes` bytes, which lie in `words` as whole words padded with zeros. Equal on every node. */
+/** Hash of `bytes` bytes in `words`, zero-padded to whole words. Equal on every node. */
 export function rowHash(words: Int32Array, firstWord: number, bytes: number, seed: number): number {
   let hash = seed ^ bytes;
   const end = firstWord + ((bytes + 3) >>> 2);

@@ -3,7 +3,7 @@
  *
  *     header 32 | block: header 24, rows | block … | footer 48
  *
- * What may be anything in a damaged file is checked before it is believed: first the checksum, then the version, then the rest.
+ * Fields are verified before use: first the checksum, then the version, then the rest.
  */
 import { assert } from "../base/assert.ts";
 import { readU64, writeU64 } from "../base/bytes.ts";
@@ -14,7 +14,7 @@ export const runFormatVersion = 1;
 export const runHeaderBytes = 32;
 export const blockHeaderBytes = 24;
 export const runFooterBytes = 48;
-/** What a row takes beside its key and body. The live bytes of a partition are counted with it. */
+/** A row's bytes besides key and body. A partition's live bytes include them. */
 export const runRowHeaderBytes = 10;
 /** In the place of the body's length: the row is deleted. */
 export const deletedBody = 0xffff_ffff;
@@ -26,8 +26,9 @@ const blockMagic = 0x4b4c_4254;
 const footerMagic = 0x544f_4f46;
 
 /**
- * Rows of one checkpoint, in the order of (table, order hash, key), each key at most once. `next()` moves to the next row;
- * the fields are valid until it is called again. Key and body may lie apart in `source`; where the body follows the key, copying is cheaper.
+ * One checkpoint's rows, ordered by (table, order hash, key), each key at most once. The fields are
+ * valid until the next call of `next()`. Key and body may lie apart in `source`, but copying is
+ * cheaper when the body follows the key.
  */
 export interface RowSource {
   next(): boolean;
@@ -56,7 +57,7 @@ export type RowSink = (
   deleted: boolean,
 ) => void;
 
-/** What a manifest says of a run. */
+/** A run as the manifest describes it. */
 export interface RunInfo {
   readonly id: number;
   /** A base stands alone and holds no deletions; a delta counts over all that is older. */
@@ -69,7 +70,7 @@ export interface RunInfo {
   readonly checksum: number;
 }
 
-/** Directory, beside the runs of a partition, of those of another copy that arrive. */
+/** The partition's subdirectory for runs that arrive from another copy. */
 export const incomingName = "incoming";
 
 /** FNV-1a, 32 bit, of the key: the order of rows within a table. */
@@ -93,7 +94,7 @@ export function runIdOf(fileName: string): number | undefined {
   return runFileName(id) === fileName ? id : undefined;
 }
 
-/** The error for a file that is not what it was when it was written. */
+/** The error for a file that has changed since it was written. */
 export function damaged(path: string, what: string, cause?: unknown): TrubaError {
   return new TrubaError("DATADAMAGED", `${path}: ${what}`, { cause });
 }
@@ -194,7 +195,7 @@ export function writeRunFooter(target: Buffer, offset: number, footer: RunFooter
   return sum;
 }
 
-/** The footer; throws TrubaError DATADAMAGED unless it is whole and that of the run which the manifest names. */
+/** Throws TrubaError DATADAMAGED unless the footer is whole and matches the manifest's run. */
 export function readRunFooter(bytes: Buffer, path: string, expected: RunInfo): RunFooter {
   assert(bytes.length === runFooterBytes, "a run footer has its length");
   const offset = expected.bytes - runFooterBytes;

@@ -1,9 +1,9 @@
 /**
- * Which runs are merged, and how: file to file, in one pass, the newest row of each key wins.
+ * Plans and runs merges: file to file, in one pass; the newest row of each key wins. Two reasons:
  *
- * Two reasons to merge. Space: together the runs are larger than twice what lives; then all become one base, and deletions fall
- * away. Count: too many deltas; then the newest runs that together outweigh an older one are merged with it, so that a row is
- * rewritten about once for every doubling of the runs it is in, and small deltas leave a large base alone.
+ * - Space: the runs exceed twice the live bytes. All become one base, without deletions.
+ * - Count: too many deltas. The newest runs that together outweigh an older one are merged with it.
+ *   So a row is rewritten about once per doubling, and small deltas leave a large base alone.
  */
 import { limits } from "../base/limits.ts";
 import type { RunInfo } from "./run-format.ts";
@@ -20,7 +20,7 @@ export interface MergePlan {
   readonly to: number;
 }
 
-/** What to merge now, if anything. `liveBytes`: keys, bodies and row headers of the rows that live. */
+/** The runs to merge now, if any. `liveBytes`: keys, bodies and headers of the live rows. */
 export function planMerge(runs: readonly RunInfo[], liveBytes: number): MergePlan | undefined {
   if (runs.length < 2) return undefined;
   const total = runs.reduce((bytes, run) => bytes + run.bytes, 0);
@@ -44,14 +44,14 @@ export interface Merge {
   /** Oldest first, none of them begun. */
   readonly readers: readonly RunReader[];
   readonly writer: RunWriter;
-  /** Only when the oldest run of all is among the readers: there is nothing below that a deletion hides. */
+  /** Only when the oldest run is among the readers: then a deletion hides nothing below. */
   readonly dropDeleted: boolean;
   readonly slice: TimeSlice;
   isCancelled(): boolean;
 }
 
 /**
- * Writes the merged rows; `false` if it was cancelled before the end. Throws DATADAMAGED, or what the file system throws. The
+ * Writes the merged rows; `false` if cancelled. Throws DATADAMAGED or file system errors. The
  * writer is neither finished nor abandoned.
  */
 export async function mergeRuns(merge: Merge): Promise<boolean> {
@@ -112,7 +112,7 @@ class Heads {
     }
   }
 
-  /** The place of the first row in order, the newest of its key; older rows of that key are passed over. -1 at the end of all. */
+  /** The reader with the lowest key's newest row; skips the key's older rows. -1 at the end. */
   #lowest(): number {
     const orders = this.#orders;
     let best = -1;
@@ -143,7 +143,7 @@ class Heads {
   }
 }
 
-/** Moves to the first row of the next block that has one; its order, or Infinity at the end of the run. */
+/** Moves to the next non-empty block's first row. Returns its order, or Infinity at the end. */
 async function firstOrder(reader: RunReader): Promise<number> {
   while (await reader.nextBlock()) {
     if (reader.nextRow()) return reader.order;

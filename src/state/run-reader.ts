@@ -1,9 +1,9 @@
 /**
- * Reads one run file from front to back, a verified block at a time. Nothing of a block is seen before its checksums hold; whether
- * the file is whole shows only at its end, so who reads must be ready to throw away what came before.
+ * Reads a run file in order, one verified block at a time. Only the end shows whether the file is
+ * whole, so the caller must be ready to discard earlier rows.
  *
- * Two buffers: the rows of one are looked at while the other is filled. A block that straddles two reads has its first part
- * copied into the room that each buffer keeps free in front.
+ * One buffer is consumed while the other is filled. When a block straddles two reads, its first
+ * part is copied into the room that each buffer reserves in front.
  */
 import { assert } from "../base/assert.ts";
 import { checksum, checksumNext } from "../base/checksum.ts";
@@ -25,7 +25,7 @@ import {
 import type { RowSink, RunFooter, RunInfo } from "./run-format.ts";
 import type { TimeSlice } from "./time-slice.ts";
 
-/** Room in front of what is read: the first part of a block of usual size. */
+/** Room at a buffer's front for the first part of a block of usual size. */
 const frontBytes = limits.runBlockBytes + blockHeaderBytes;
 /** Rows between two looks at the clock. */
 const rowsPerLook = 64;
@@ -74,8 +74,8 @@ export class RunReader {
   #blocksChecksum = checksum(new Uint8Array(0));
 
   /**
-   * Opens the run and checks its length and both its ends. Throws TrubaError DATADAMAGED when it is missing or not the one
-   * that the manifest names, DATAVERSION when a later version wrote it.
+   * Opens the run and checks its length, header and footer. Throws TrubaError DATADAMAGED if it is
+   * missing or differs from the manifest, and DATAVERSION if a later version wrote it.
    */
   constructor(files: FileSystem, directory: string, partition: number, info: RunInfo) {
     this.info = info;
@@ -95,7 +95,7 @@ export class RunReader {
     this.#end = frontBytes;
   }
 
-  /** Verifies the next block and stands before its first row. `false` at the end of the run, when all of it held. Throws DATADAMAGED. */
+  /** Verifies and enters the next block; `false` at the end of a whole run. Throws DATADAMAGED. */
   async nextBlock(): Promise<boolean> {
     assert(this.#rowsLeft === 0, "all rows of a block are read before the next block");
     const left = this.#blocksEnd - this.#blockPosition;
@@ -129,7 +129,7 @@ export class RunReader {
     return true;
   }
 
-  /** Moves to the next row of the block; `false` at its end. Throws DATADAMAGED when the rows make no sense. */
+  /** Moves to the block's next row; `false` at its end. Throws DATADAMAGED for malformed rows. */
   nextRow(): boolean {
     if (this.#rowsLeft === 0) {
       if (this.#rowAt !== this.#rowsEnd)
@@ -159,7 +159,7 @@ export class RunReader {
     return true;
   }
 
-  /** Gives rows of the block to the sink until none is left (`true`) or the slice is over (`false`). */
+  /** Gives the block's rows to the sink until none is left (`true`) or the slice is over. */
   deliver(sink: RowSink, slice: TimeSlice): boolean {
     for (let looked = 1; this.nextRow(); looked++) {
       sink(
@@ -181,7 +181,7 @@ export class RunReader {
     try {
       await this.#ahead?.read;
     } catch {
-      // What was read ahead is no longer wanted.
+      // The read-ahead is no longer needed.
     }
     this.#ahead = undefined;
     this.#handle.closeSync();
@@ -212,7 +212,7 @@ export class RunReader {
     }
   }
 
-  /** Makes one run of bytes of what is left in the buffer and what stands behind the front of `read`. */
+  /** Joins the buffer's remaining bytes with the new bytes in `read`. */
   #append(read: Buffer, bytes: number): void {
     const tail = this.#end - this.#next;
     if (tail <= frontBytes) {
@@ -243,7 +243,7 @@ export class RunReader {
       buffer.subarray(frontBytes, frontBytes + bytes),
       this.#readPosition,
     );
-    // Who waits for it sees the error; until then nobody does, and that must not end the process.
+    // The error surfaces when the read is awaited; until then it must not end the process.
     read.catch(() => {});
     this.#readPosition += bytes;
     this.#ahead = { buffer, bytes, read };
@@ -270,7 +270,7 @@ export class RunReader {
   }
 }
 
-/** Checks a run's length and both its ends: that it is there and the one which the manifest names. Throws as {@link RunReader} does. */
+/** Checks a run's length, header and footer against the manifest. Throws as {@link RunReader}. */
 export function checkRun(
   files: FileSystem,
   directory: string,

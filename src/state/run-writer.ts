@@ -1,6 +1,6 @@
 /**
- * Writes one run file: rows are encoded into blocks in memory, whole blocks leave in large asynchronous writes.
- * A file that failed once is never written again: who writes abandons it and starts another under a new id.
+ * Writes one run file: rows are encoded into blocks, which leave in large asynchronous writes.
+ * After a failure the caller abandons the file and starts another under a new id.
  */
 import { assert } from "../base/assert.ts";
 import { checksum, checksumNext } from "../base/checksum.ts";
@@ -31,7 +31,7 @@ export class RunWriter {
   readonly path: string;
   readonly #identity: RunIdentity;
   readonly #handle: FileHandle;
-  /** [0, #sealed): whole, not yet written. [#sealed, #end): the block being filled, its header still empty. */
+  /** [0, #sealed): whole, unwritten. [#sealed, #end): the open block, its header still empty. */
   #buffer: Buffer = Buffer.allocUnsafe(limits.runWriteBytes + 2 * limits.runBlockBytes);
   #sealed = runHeaderBytes;
   #end = runHeaderBytes + blockHeaderBytes;
@@ -63,7 +63,7 @@ export class RunWriter {
     return this.#rows + this.#blockRows > 0;
   }
 
-  /** Encodes one row, which must stand behind the one before it. Copies it; does no input or output. */
+  /** Copies in one row, which must sort after the previous one. Does no I/O. */
   add(
     table: number,
     orderHash: number,
@@ -103,7 +103,7 @@ export class RunWriter {
     this.#blockRows++;
   }
 
-  /** Writes all whole blocks. Throws the operating system's error; then the file is to be abandoned. */
+  /** Writes all whole blocks. Throws system errors; then the file must be abandoned. */
   async flush(): Promise<void> {
     const bytes = this.#sealed;
     if (bytes === 0) return;
@@ -119,7 +119,7 @@ export class RunWriter {
     this.#unsynced = 0;
   }
 
-  /** Writes what is left, makes the file durable and closes it. Throws as {@link flush} does. */
+  /** Writes the rest, syncs the file and closes it. Throws as {@link flush} does. */
   async finish(kind: RunInfo["kind"]): Promise<RunInfo> {
     if (this.#blockRows > 0) this.#seal();
     this.#makeRoom(runFooterBytes);
@@ -145,7 +145,7 @@ export class RunWriter {
     try {
       this.#handle.closeSync();
     } catch {
-      // Nothing depends on what is in it; it is removed, now or at the next start.
+      // Nothing depends on its content; it is removed, now or at the next start.
     }
   }
 
@@ -203,7 +203,9 @@ interface Encoding {
   readonly dropDeleted: boolean;
 }
 
-/** Adds all rows of the source to the run, in slices; `false` if none was left to add. Throws as {@link RunWriter.flush} does. */
+/**
+ * Adds the source's rows, in slices; `false` if it added none. Throws as {@link RunWriter.flush}.
+ */
 export async function encodeRows(encoding: Encoding): Promise<boolean> {
   const { writer, slice } = encoding;
   while (encodeSome(encoding)) {
@@ -217,7 +219,7 @@ export async function encodeRows(encoding: Encoding): Promise<boolean> {
   return writer.hasRows();
 }
 
-/** Encodes rows until the source ends (`false`), or the writer is full or the slice over (`true`: the source stands on the next row). */
+/** Encodes until the writer is full or the slice over. Returns whether the source is on a row. */
 function encodeSome({ source, writer, slice, dropDeleted }: Encoding): boolean {
   for (let looked = 1; ; looked++) {
     if (!(dropDeleted && source.deleted)) {

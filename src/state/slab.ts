@@ -1,9 +1,10 @@
 /**
- * The memory that rows live in: outside the JavaScript heap, so that a million rows cost the garbage collector nothing and
- * a row costs its bytes rather than an object, a string and a map entry.
+ * Row memory outside the JavaScript heap. A million rows cost the garbage collector nothing, and a
+ * row costs its bytes rather than an object, a string and a map entry.
  *
- * Blocks of up to 8 KiB are carved from 64 KiB chunks, each chunk for one size class; a larger block is a chunk of its own. A chunk
- * that holds no block any more is given back. Addresses count 8-byte words and fit in 32 bits (32 GiB per slab); 0 is none.
+ * Blocks of up to 8 KiB are carved from 64 KiB chunks, one size class per chunk; a larger block is
+ * its own chunk. Empty chunks are released. Addresses count 8-byte words and fit in 32 bits (32 GiB
+ * per slab); 0 is none.
  *
  *     address = chunk number × 8192 + offset in the chunk / 8
  */
@@ -14,7 +15,7 @@ const wordsPerChunk = chunkBytes / 8;
 const smallMaxBytes = 8_192;
 const chunksMaxCount = 0x1_0000_0000 / wordsPerChunk;
 
-/** Size classes: steps of 8 bytes up to 256, then sixteen steps for each doubling: at most 6 % is lost to rounding. */
+/** Size classes: steps of 8 bytes up to 256, then 16 per doubling: rounding loses at most 6 %. */
 const classBytes: readonly number[] = makeClasses();
 const classOfWords = makeClassTable();
 const largeClass = 255;
@@ -40,10 +41,13 @@ function makeClassTable(): Uint8Array {
 
 /** Blocks of bytes by address. Not cleared when allocated. */
 export class Slab {
-  /** Memory of each chunk; what is free holds an empty buffer. Chunk 0 is never used, so that no block has address 0. */
+  /** Each chunk's memory; empty if released. Chunk 0 is unused, so that no block has address 0. */
   readonly #chunks: Buffer[] = [Buffer.alloc(0)];
   readonly #words: Int32Array[] = [new Int32Array(0)];
-  /** Per chunk: size class, live blocks, head of its free blocks (byte offset, -1 = none), first never used byte, place in the list below (-1 = not in it). */
+  /**
+   * Per chunk: size class, live blocks, head of its free list (byte offset, -1 = none), first
+   * unused byte, place in `#roomy` (-1 = not in it).
+   */
   readonly #class: number[] = [largeClass];
   readonly #live: number[] = [0];
   readonly #free: number[] = [-1];

@@ -1,6 +1,6 @@
 /**
- * The state of one partition: its tables, the memory of their rows, the undo list of a running group, and what stands beside the tables. It is
- * changed by applying log entries and by nothing else; a checkpoint of it is written while it goes on changing.
+ * One partition's state: its tables, their row memory, the undo list of a running group, and the
+ * digest. Only applying log entries changes it, and that goes on while a checkpoint is written.
  */
 import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
@@ -22,7 +22,7 @@ export class State {
   readonly #tables = new Map<number, Table>();
   #frozen = false;
 
-  /** `seed` spreads keys over the tables' indexes; random for each run of the process, without effect on what the state holds. */
+  /** `seed` spreads keys over the indexes: random per process, with no effect on the content. */
   constructor(seed: number, slab = new Slab()) {
     this.#hashWords = keyHashWords(seed);
     this.slab = slab;
@@ -53,7 +53,7 @@ export class State {
     return this.#sum.value;
   }
 
-  /** What all live rows take in a run. */
+  /** The size of all live rows in a run. */
   get liveBytes(): number {
     return this.#sum.liveBytes + this.rows * runRowHeaderBytes;
   }
@@ -78,7 +78,7 @@ export class State {
     return rows;
   }
 
-  /** Takes in a row of a checkpoint, from the oldest run to the newest. Throws TrubaError DATAVERSION for a table that this version does not know. */
+  /** Loads a checkpoint row, oldest run first. Throws TrubaError DATAVERSION for unknown tables. */
   readonly load: RowSink = (table, source, keyStart, keyBytes, bodyStart, bodyBytes, deleted) => {
     const target = this.#tables.get(table);
     if (target === undefined) {
@@ -90,7 +90,7 @@ export class State {
     target.load(source, keyStart, keyBytes, bodyStart, bodyBytes, deleted);
   };
 
-  /** Counts all rows as changed, in slices, so that the next freeze holds whatever lives then. */
+  /** Marks all rows as changed, in slices, so that the next freeze holds every live row. */
   async touchAll(clock: Clock): Promise<void> {
     const slice = new TimeSlice(clock);
     for (const table of this.#tables.values()) {
@@ -102,7 +102,7 @@ export class State {
     }
   }
 
-  /** The rows changed since the last freeze, as they are now, whatever happens to the tables until {@link thaw}. Constant time. */
+  /** The rows changed since the last freeze, stable until {@link thaw}. Constant time. */
   freeze(): FrozenRows {
     assert(!this.#frozen, "a checkpoint is in progress");
     this.#frozen = true;

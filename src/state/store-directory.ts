@@ -1,4 +1,4 @@
-/** A partition's directory as a start finds it: the manifest, what it names, and what a crash has left beside that. */
+/** A partition's directory at the start: the manifest, its runs, and the leftovers of a crash. */
 import type { FileSystem } from "../base/file-system.ts";
 import { manifestName, manifestNewName, readManifest } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
@@ -14,7 +14,7 @@ export interface FoundCheckpoint {
   readonly leftovers: readonly string[];
 }
 
-/** Changes nothing. Throws TrubaError DATADAMAGED (naming the file) or DATAVERSION, and the operating system's errors. */
+/** Read-only. Throws TrubaError DATADAMAGED (naming the file) or DATAVERSION, and system errors. */
 export function lookAround(
   files: FileSystem,
   directory: string,

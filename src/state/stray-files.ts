@@ -40,7 +40,9 @@ export class StrayFiles {
     for (const path of paths) await this.remove(path);
   }
 
-  /** Removes a file that nothing names. What cannot be removed now is tried again after the next manifest, and at the next start. */
+  /**
+   * Removes an unnamed file. A failure is retried after the next manifest and at the next start.
+   */
   async remove(path: string): Promise<void> {
     try {
       await this.#files.unlink(path);

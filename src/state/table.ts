@@ -1,11 +1,10 @@
 /**
- * A table of rows by key. It knows which rows changed since the last checkpoint, undoes a failed group of operations, tells its hook of
- * every change, and keeps the sum of its rows' hashes (the digest) up to date.
+ * A table of rows by key. It tracks the rows changed since the last checkpoint, undoes failed
+ * groups, tells its hook of every change, and maintains the digest. A body is built in place
+ * between `prepare` and `put`. See `row.ts` for a row's bytes and `row-index.ts` for lookup.
  *
- * A row is written in two steps, so that its body is built in place: `prepare` makes room and copies the key, the caller fills in the
- * body, `put` publishes the row. See `row.ts` for the bytes of a row and `row-index.ts` for how rows are found.
- *
- * A deleted row stays in the index as a *deletion* until a checkpoint has written it, so that each key stands at most once among the changes.
+ * A deleted row stays in the index as a *deletion* until a checkpoint has written it, so that each
+ * key appears at most once among the changes.
  */
 import { assert } from "../base/assert.ts";
 import { ChangedRows } from "./changed-rows.ts";
@@ -23,7 +22,7 @@ import {
 import type { Slab } from "./slab.ts";
 import type { UndoList } from "./undo-list.ts";
 
-/** Told after every change of a row, undone ones included, but not of rows loaded at start. Addresses are 0 for "no row"; `before` is readable during the call. */
+/** Told after each change or undo, not on load. 0 = no row; `before` is readable in the call. */
 export type ChangeHook = (before: number, after: number) => void;
 
 export class Table {
@@ -38,7 +37,7 @@ export class Table {
   readonly #index = new RowIndex();
   #live = 0;
   readonly #changed = new ChangedRows();
-  /** What a checkpoint in progress is writing: blocks in it must outlive their replacement. */
+  /** The rows of the checkpoint in progress: these blocks must outlive their replacement. */
   #frozen: readonly number[] | undefined;
   #freeLater: number[] = [];
 
@@ -101,7 +100,7 @@ export class Table {
     );
   }
 
-  /** Makes room for a row of this key. The caller fills in the body at {@link bodyStart}, then calls {@link put}, with nothing between. */
+  /** Allocates a row. Fill its body at {@link bodyStart}, then call {@link put} at once. */
   prepare(source: Uint8Array, keyStart: number, keyBytes: number, bodyBytes: number): number {
     assert(keyBytes <= rowKeyMaxBytes, "a row's key is too long");
     const bytes = rowHeaderBytes + keyBytes + bodyBytes;
@@ -148,8 +147,8 @@ export class Table {
   }
 
   /**
-   * Live rows with hash at least `fromHash`: `count` of them and a few more, or fewer where deletions wait for a checkpoint, which count as well. Returns the
-   * hash to go on from, 0 at the end. The table must not change meanwhile.
+   * Visits about `count` live rows from `fromHash` on; deletions awaiting a checkpoint count too.
+   * Returns the hash to go on from, 0 at the end. The table must not change meanwhile.
    */
   scan(fromHash: number, count: number, visit: (address: number) => void): number {
     return this.#index.scan(fromHash, count, (address) => {
@@ -164,7 +163,7 @@ export class Table {
     });
   }
 
-  /** Takes in a row from a checkpoint: newer rows come later and win. It does not count as changed. */
+  /** Loads a checkpoint row, not marked as changed. Newer rows come later and win. */
   load(
     source: Buffer,
     keyStart: number,
@@ -191,7 +190,7 @@ export class Table {
     if (before !== 0) this.slab.free(before);
   }
 
-  /** Counts live rows as changed, so that the next checkpoint writes them: `count` and a few more, as {@link scan} does, whose hash it returns. */
+  /** Marks live rows as changed for the next checkpoint. Count and cursor as in {@link scan}. */
   touch(fromHash: number, count: number): number {
     assert(this.#frozen === undefined, "a frozen table is not touched");
     return this.scan(fromHash, count, (address) => {
@@ -203,7 +202,7 @@ export class Table {
     });
   }
 
-  /** Hands over the rows changed so far to a checkpoint; changes from now on are counted anew. {@link thaw} must follow. */
+  /** Hands the changed rows to a checkpoint and starts a new list. {@link thaw} must follow. */
   freeze(): readonly number[] {
     assert(this.#frozen === undefined, "a table is frozen twice");
     this.#frozen = this.#changed.take();
@@ -211,8 +210,8 @@ export class Table {
   }
 
   /**
-   * Ends a freeze. If the checkpoint is durable its deletions leave the index; if it failed, its rows count as changed again, but for those that
-   * have changed since. `from` and `to` bound the part of the frozen list to look at, so that the caller can go in slices; the last slice ends it.
+   * Thaws the slice [`from`, `to`) of the frozen list; the last slice ends the freeze. If
+   * `durable`, deletions leave the index. Otherwise rows not replaced since count as changed again.
    */
   thaw(options: { durable: boolean; from: number; to: number }): void {
     const frozen = this.#frozen;
@@ -231,7 +230,7 @@ export class Table {
     if (options.to >= frozen.length) this.#frozen = undefined;
   }
 
-  /** Frees up to `count` blocks that only the last checkpoint still needed; returns whether there are more. */
+  /** Frees up to `count` blocks kept for the last checkpoint; returns whether more remain. */
   reclaim(count: number): boolean {
     if (this.#frozen !== undefined) return false;
     for (let i = 0; i < count; i++) {
@@ -242,7 +241,7 @@ export class Table {
     return this.#freeLater.length > 0;
   }
 
-  /** Takes back one change; called by the undo list, newest change first. `after` is what the change put, `before` what it replaced. */
+  /** Puts `before` back in place of `after`. Called by the undo list, newest change first. */
   undo(before: number, after: number): void {
     const slot = this.#slotOfAddress(after);
     const place = this.#changedPlace(after);
@@ -258,7 +257,7 @@ export class Table {
     this.slab.free(after);
   }
 
-  /** The change stands: what it replaced is no longer needed; a deletion that nothing on disk knows of goes as well. */
+  /** Makes a change final: frees the replaced row, and a deletion whose key is not on disk. */
   settle(before: number, after: number): void {
     if (before !== 0) this.#free(before);
     const flags = this.#flagsOf(after) & (rowDeleted | rowFresh);
@@ -273,7 +272,7 @@ export class Table {
     const words = this.slab.words(address);
     const first = this.slab.offset(address) >> 2;
     const bytes = (words[first] as number) - rowHeaderBytes;
-    // From the word with the flags, still zero, and the key's length on: a byte that moves from key to body makes another hash.
+    // Include the word with flags (still zero) and key length, so the key/body boundary counts.
     words[first + 2] = rowHash(words, first + 3, bytes + 4, this.id);
   }
 
@@ -306,7 +305,7 @@ export class Table {
     else this.settle(before, address);
   }
 
-  /** Keeps count, digest and hook in step with a change from one block to another; a deletion counts as no row. */
+  /** Updates count, digest and hook for a change; a deletion counts as no row. */
   #tell(before: number, after: number): void {
     this.#tally(before, after);
     if (this.onChange === undefined) return;

@@ -3,8 +3,8 @@ import type { Clock } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
 
 /**
- * Long work in short pieces: asks every few rows whether its slice is over, and if so lets the event loop run. Requests are
- * answered in between, so a checkpoint of any size adds at most one slice to their latency.
+ * Splits long work into slices, between which the event loop runs and answers requests. So a
+ * checkpoint of any size adds at most one slice to their latency.
  */
 export class TimeSlice {
   readonly #clock: Clock;

@@ -1,9 +1,9 @@
 /**
- * The changes of one atomic group, in order, so that a failing group can be taken back: tables, their hooks and their digest included.
+ * An atomic group's changes, in order, so that a failure can roll back tables, hooks and digest.
  */
 import { assert } from "../base/assert.ts";
 
-/** What can take back a change of its rows: a table. */
+/** A table, as the undo list sees it. */
 export interface Undoable {
   undo(before: number, after: number): void;
   settle(before: number, after: number): void;
