@@ -1,6 +1,6 @@
 /**
- * The log of a partition of which this node has no full copy: it leads nowhere, gives nothing and takes nothing. A partition over it is empty and refuses
- * every operation with NOTLEADER, so that whoever works through all partitions of a node needs no special case.
+ * The log of a partition with no copy on this node. The partition is empty and refuses every
+ * operation with NOTLEADER, so loops over all partitions need no special case.
  */
 import { TrubaError } from "../base/errors.ts";
 import type { LogEntry, LogStatus, Position, SharedLog } from "../log/shared-log.ts";

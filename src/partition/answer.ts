@@ -1,13 +1,13 @@
 /** Where outcomes go: the fourth stage. */
 import type { Outcome } from "../machines/outcome.ts";
 
-/** Who waits for an operation: a connection, a caller in the process, the node itself. */
+/** An operation's waiter: a connection, a caller in the process, or the node itself. */
 export interface OutcomeSink {
   /** Told once for each operation given with this tag. Must not throw. */
   settle(tag: number, outcome: Outcome): void;
 }
 
-/** Who waits for the operations of one batch, in their order. Two arrays rather than objects: this is one of the hot paths. */
+/** The waiters of one batch, in order. Two arrays rather than objects: this is a hot path. */
 export class BatchWaiters {
   readonly sinks: (OutcomeSink | undefined)[] = [];
   readonly tags: number[] = [];

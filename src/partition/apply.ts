@@ -1,5 +1,6 @@
 /**
- * The third stage: confirmed batches, in order, to the machines. Cannot fail; whatever goes wrong here is a bug or damage, and stops the node.
+ * The third stage: applies committed batches to the machines, in order. Any failure here is a bug
+ * or damage, and stops the node.
  */
 import { assert } from "../base/assert.ts";
 import type { LogEntry } from "../log/shared-log.ts";
@@ -23,11 +24,11 @@ interface ApplyParts {
   readonly writers: Writers;
 }
 
-/** Who wrote what is applied, as far as that is somebody here. */
+/** The local writer's view of the applied batches. */
 export interface OwnBatches {
-  /** Who waits for a batch that is applied now. */
+  /** The waiters of the batch being applied. */
   waitingOf(header: BatchHeader): BatchWaiters | undefined;
-  /** A batch is not applied: it was already, or one before it was not, or its writer has ended. */
+  /** A batch is skipped: it is a duplicate, follows a gap, or its writer has ended. */
   passedOver(header: BatchHeader): void;
 }
 
@@ -57,7 +58,8 @@ export class Apply {
   }
 
   /**
-   * Applies one entry; outcomes go to who waits for it. Throws TrubaError DATADAMAGED when a digest differs and DATAVERSION when the batch is of a later version.
+   * Applies one entry and gives the outcomes to its waiters. Throws TrubaError DATADAMAGED when a
+   * digest differs, and DATAVERSION for a batch of a later version.
    */
   entry(entry: LogEntry, own: OwnBatches): void {
     const moment = this.#moment;
@@ -110,7 +112,7 @@ export class Apply {
     return done;
   }
 
-  /** Nobody began to write in batches of the first formats: they are of this very node. */
+  /** Batches of formats 1 and 2 have no registered writer: they come from this node. */
   #writerOf({ writer }: BatchHeader): { node: number; copies: number } {
     const node = this.#writers.nodeOf(writer) ?? this.#node;
     return { node, copies: this.#writers.count };

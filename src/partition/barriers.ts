@@ -1,4 +1,4 @@
-/** Reads that wait until this copy has applied all that was acknowledged before them (thesis 6.4). */
+/** Reads that wait until this copy has applied all earlier acknowledged writes (thesis 6.4). */
 import type { TrubaError } from "../base/errors.ts";
 import type { Position } from "../log/shared-log.ts";
 
@@ -9,7 +9,7 @@ interface Barrier {
 }
 
 export class Barriers {
-  /** In the order of the calls; positions do not fall, for each was the end of the log when it was asked for. */
+  /** In call order. Positions never fall, since each was the log's end when requested. */
   readonly #waiting: Barrier[] = [];
   #applied: Position = 0;
 

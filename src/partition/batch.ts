@@ -1,19 +1,20 @@
 /**
- * A batch: what one log entry holds. One format for every engine.
+ * A batch: the content of one log entry. One format for every engine.
  *
  *      0  u8   format version (3)
  *      1  u8   zero
  *      2  u16  zero
  *      4  u32  number of operations
- *      8  u64  writer: the position of the entry with which it began (writers.ts); 0 = this is that entry
+ *      8  u64  writer: the position of its first entry (writers.ts); 0 = this is that entry
  *     16  u64  sequence: +1 for each batch of the writer
- *     24  u64  timestamp: log time in ms since 1970, of whoever gave it its place
+ *     24  u64  timestamp: log time in ms since 1970, set where the batch is ordered
  *     32  u32  seed: the randomness of its operations
  *     36  u32  how often its writer has begun to send anew
  *     40       operations (machines/operation.ts)
  *
- * Formats 1 and 2 have the same bytes. Their writer is a run of a node and has not begun in the log: they are applied as they stand. The operations of format 1, of version 0.3.0 and
- * before, are remembered by other rules (machines/once).
+ * Formats 1 and 2 have the same bytes. Their writer is a run of a node, not registered in the log,
+ * so they are always applied. Operations of format 1 (version 0.3.0 and earlier) are remembered by
+ * other rules (machines/once).
  */
 import { assert } from "../base/assert.ts";
 import { readU64 } from "../base/bytes.ts";
@@ -49,7 +50,7 @@ export function writeBatchHeader(
   putU32(batch, header.sending, 36);
 }
 
-/** Whoever gives a batch its place says when that was. */
+/** Sets the time at which the batch was ordered. */
 export function stampBatch(batch: Buffer, timestamp: number): void {
   putU64(batch, timestamp, 24);
 }
@@ -58,7 +59,7 @@ export function isStamped(batch: Buffer): boolean {
   return readU64(batch, 24) > 0;
 }
 
-/** Plain stores: a turn writes a header for every partition, and Buffer's own writers check each number again. */
+/** Plain stores: a turn writes a header per partition, and Buffer's writers check every number. */
 function putU32(target: Buffer, value: number, at: number): void {
   target[at] = value;
   target[at + 1] = value >>> 8;
@@ -71,7 +72,7 @@ function putU64(target: Buffer, value: number, at: number): void {
   putU32(target, Math.floor(value / 0x1_0000_0000), at + 4);
 }
 
-/** Reads the header of a batch that came from the log. Throws DATAVERSION for a format this version does not know. */
+/** Reads the header of a batch from the log. Throws DATAVERSION for an unknown format. */
 export function readBatchHeader(batch: Buffer): BatchHeader {
   const format = batch.readUInt32LE(0);
   if (format < 1 || format > formatVersion) {

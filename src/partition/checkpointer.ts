@@ -1,6 +1,4 @@
-/**
- * Checkpoints of one partition: loading at start, writing what changed, trimming the log below it, merging runs. One at a time.
- */
+/** A partition's checkpoints, one at a time: load, write changes, trim the log, merge runs. */
 import type { Clock } from "../base/clock.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
@@ -34,7 +32,7 @@ export class Checkpointer {
   #position = 0;
   #running: Promise<boolean> | undefined;
   #stopped = false;
-  /** A manifest of an early version says nothing of who takes part, so no peer could start from it. */
+  /** Manifests of early versions name no members, so no peer could start from them. */
   #hasToken = true;
   /** A run on disk was found damaged: the next checkpoint is written whole, from memory. */
   #isDamaged = false;
@@ -53,7 +51,7 @@ export class Checkpointer {
     return this.#parts.store.runBytes;
   }
 
-  /** Loads the newest checkpoint, if there is one, and returns what the log wants to know of it. Throws TrubaError DATADAMAGED. */
+  /** Loads the newest checkpoint, if any; returns its log token. Throws TrubaError DATADAMAGED. */
   async load(): Promise<{ token: Uint8Array; installed: boolean } | undefined> {
     const { store, state, stack, moment, digest, writers, partition } = this.#parts;
     if (store.state === undefined) return undefined;
@@ -79,8 +77,8 @@ export class Checkpointer {
   }
 
   /**
-   * Writes what changed since the last checkpoint and trims the log. Returns whether a checkpoint of the present position is durable; a disk that refuses
-   * is told in the log and costs nothing but the attempt.
+   * Writes the changes since the last checkpoint and trims the log. Returns whether a checkpoint of
+   * the present position is durable. A disk error is logged and costs only the attempt.
    */
   run(): Promise<boolean> {
     if (this.#stopped) return Promise.resolve(false);
@@ -90,14 +88,17 @@ export class Checkpointer {
     return this.#running;
   }
 
-  /** Makes one that a peer can start from, unless there is one already. Throws TrubaError STOPPED when that cannot be done now. */
+  /** Ensures a checkpoint that a peer can start from. Throws TrubaError STOPPED if it cannot. */
   async makeFirst(): Promise<void> {
     if (this.#position > 0 && this.#hasToken) return;
     if ((await this.run()) && this.#position > 0) return;
     throw new TrubaError("STOPPED", `partition ${this.#parts.partition} has no checkpoint to send`);
   }
 
-  /** Sees to it that what is on disk can be sent to a peer: what has rotted there is written anew from memory. Throws TrubaError STOPPED when that cannot be done now. */
+  /**
+   * Verifies the checkpoint before it goes to a peer, and rewrites a damaged one from memory.
+   * Throws TrubaError STOPPED when that cannot be done now.
+   */
   async check(only?: (run: RunInfo) => boolean): Promise<void> {
     try {
       await this.#parts.store.check(only);
@@ -107,7 +108,7 @@ export class Checkpointer {
       if (!this.#isDamaged) throw error;
     }
     await this.settled();
-    // One that was under way may have begun before.
+    // A running checkpoint may have begun before the damage was found.
     if (this.#isDamaged) await this.run();
     if (this.#isDamaged)
       throw new TrubaError(
@@ -134,7 +135,7 @@ export class Checkpointer {
     const { state, store, clock, log, logger, partition } = this.#parts;
     const { position } = this.#parts.moment;
     if (position === this.#position && this.#hasToken && !this.#isDamaged) {
-      // What other copies still needed of the log may be needed no more.
+      // Entries kept for other copies may be free by now.
       log.trim(this.#position);
       return true;
     }

@@ -1,9 +1,11 @@
 /**
- * P5: every 65,536 operations a `digest` operation goes through the log. Whoever applies it notes the digest of its own state there, and compares
- * the one it noted at the operation before with what the leader found there: f64 number of that operation, f64 digest.
+ * P5: every 65,536 operations a `digest` operation goes through the log. Each copy notes its own
+ * digest there, and compares its previous note with the leader's. Body: f64 number of the previous
+ * operation, f64 digest.
  *
- * When two copies differ, nobody knows yet which of them is wrong. So each says what it found, by an operation of the same form, and a copy gives up whose word differs from the same
- * word of more than half of all, two at least. One against one, both go on.
+ * When two copies differ, either may be wrong, so each reports its digest by an operation of the
+ * same form. A copy gives up when a majority of all copies, at least two, agree on another digest.
+ * One against one, both go on.
  */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
@@ -19,9 +21,9 @@ export interface NotedDigest {
   readonly digest: number;
 }
 
-/** What copies found at one operation. */
+/** The copies' digests at one operation. */
 interface Compared extends NotedDigest {
-  /** What nodes said, this one too once its word has come back. */
+  /** Reported digests by node, including this node's once its report is applied. */
   readonly words: Map<number, number>;
   isDisputed: boolean;
 }
@@ -32,7 +34,7 @@ export class DigestCheck {
   readonly #onDispute: (own: NotedDigest, text: string) => void;
   #compared: Compared | undefined;
 
-  /** `onDispute` is told once for each operation at which copies differ: the others are to hear what this one found. */
+  /** `onDispute` is told once per disputed operation, so that this copy reports its digest. */
   constructor(node: number, onDispute: (own: NotedDigest, text: string) => void) {
     this.#node = node;
     this.#onDispute = onDispute;
@@ -50,7 +52,7 @@ export class DigestCheck {
     writer.end();
   }
 
-  /** A `digest` operation of `node`. Throws TrubaError DATADAMAGED when this copy's state was another one. */
+  /** Applies a `digest` operation. Throws TrubaError DATADAMAGED if this copy's state is wrong. */
   apply(reader: OperationReader, from: { node: number; copies: number }, at: NotedDigest): void {
     const number = reader.f64();
     if (number === this.noted.number)
@@ -59,7 +61,7 @@ export class DigestCheck {
     this.noted = at;
   }
 
-  /** A copy has said what it found, because another one found something else. Throws as {@link apply}. */
+  /** Applies a copy's report in a dispute. Throws as {@link apply}. */
   applySaid(reader: OperationReader, from: { node: number; copies: number }): void {
     this.#hear(reader.f64(), reader.f64(), from);
   }

@@ -1,6 +1,7 @@
 /**
- * Request ids are known for ten minutes as they really pass: a machine that slept and a clock that was set forward do not shorten them, as they do with log time. A leader
- * notes every few seconds which operations it has applied, and has their ids forgotten when the note is old enough. With a new leader the time begins anew.
+ * Request ids are kept for ten minutes of monotonic time, which, unlike log time, neither sleep nor
+ * a clock jump shortens. Every few seconds the leader notes the last applied operation. When a note
+ * is old enough, it has the ids up to there forgotten. A new leader starts the time anew.
  */
 import type { Clock, Timer } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
@@ -13,7 +14,7 @@ import type { Proposing } from "./proposing.ts";
 
 const noteMaxMs = 5_000;
 
-/** What was applied within {@link noteMaxMs} of a moment of monotonic time. */
+/** The operations applied within {@link noteMaxMs} of a moment of monotonic time. */
 interface Note {
   readonly sinceMs: number;
   /** Number of the last operation. */
@@ -81,7 +82,10 @@ export class Forgetting implements OutcomeSink {
   }
 }
 
-/** How long an id is known: until one of version 7 that was ahead of log time is refused as too old, though log time may go slower than this clock. So it is never new again. */
+/**
+ * How long an id is kept. By then even a version 7 id from ahead of log time is refused as too old,
+ * although log time may run slow. So it never counts as new again.
+ */
 export function knownMs(): number {
   return (limits.onceWindowMs + limits.requestAheadMaxMs) / (1 - limits.logTimeSlewRatio);
 }

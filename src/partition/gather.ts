@@ -1,13 +1,11 @@
-/**
- * The first queue: operations encode themselves into the batch being built, while the one before it is confirmed.
- */
+/** The first queue: operations are encoded into the open batch while the previous one commits. */
 import { limits } from "../base/limits.ts";
 import type { ErrorOutcome } from "../machines/outcome.ts";
 import { OperationWriter } from "../machines/operation.ts";
 import { type OutcomeSink, BatchWaiters } from "./answer.ts";
 import { type BatchHeader, batchHeaderBytes, writeBatchHeader } from "./batch.ts";
 
-/** What all partitions of a node have in hand: gathered or not yet confirmed. */
+/** The gathered and uncommitted operations of all partitions of a node. */
 export interface PipelineLoad {
   bytes: number;
   operations: number;

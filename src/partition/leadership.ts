@@ -1,6 +1,6 @@
 /**
- * What a partition does only while it leads, without a client asking: a digest when it is time, `due` when the first deadline has come, request ids that are forgotten, nodes that are taken for dead. Made anew for
- * each term that it leads; what it still waits for when it ends is forgotten.
+ * A leading partition's own duties: digests, `due` at the first deadline, forgetting request ids,
+ * and declaring nodes dead. Made anew for each term that it leads; pending work ends with it.
  */
 import { limits } from "../base/limits.ts";
 import type { Moment } from "../machines/machine.ts";
@@ -32,7 +32,7 @@ export class Leadership implements OutcomeSink {
   #proposing = false;
   #ended = false;
 
-  /** Everything up to the first entry of `term` is applied: log time goes on from its last timestamp. */
+  /** All up to the first entry of `term` is applied: log time goes on from the last timestamp. */
   constructor(parts: LeadershipParts) {
     const { clock, logClock, moment, stack } = parts;
     this.term = parts.term;
@@ -77,7 +77,7 @@ export class Leadership implements OutcomeSink {
     this.#wall.end();
   }
 
-  /** An operation of ours was applied, or was not done, or nobody knows: if it is still needed it is proposed again. */
+  /** Our operation has some outcome; it is proposed again if it is still needed. */
   settle(): void {
     this.#proposing = false;
     this.#due.clear();
@@ -89,7 +89,10 @@ export class Leadership implements OutcomeSink {
     if (this.#parts.partition.mayPropose && !this.#proposing) this.#due.set(this.#nextDue());
   }
 
-  /** A restart goes on from the last stamp if the wall clock is behind it, so the log gets one now and then for what is under way. */
+  /**
+   * A restart resumes from the last stamp if the wall clock is behind it. So while deadlines are
+   * pending, the log is stamped regularly.
+   */
   #nextDue(): number {
     const { stack, logClock, moment } = this.#parts;
     const next = stack.nextDue();

@@ -1,15 +1,15 @@
-/** Rings at a moment of log time. One is set at a time; log time may lag behind monotonic time, so it is looked at again when the timer comes. */
+/** Rings at one moment of log time. Log time may lag behind timers, so it is checked on waking. */
 import type { Clock, Timer } from "../base/clock.ts";
 
-/** Log time, of whoever stamps it or as it is known here. */
+/** Log time, as stamped or as estimated here. */
 export interface TimeLine {
   /** Milliseconds since 1970. */
   now(): number;
-  /** How long nothing may be ended for being due; 0 = no longer. */
+  /** How long deadlines stay suspended; 0 = they are not. */
   readonly restMs: number;
 }
 
-/** Small steps of the wall clock, which are no jumps, add up: so often the alarm is set anew. */
+/** The alarm is reset this often, because wall clock steps too small to be jumps add up. */
 const timerMaxMs = 60_000;
 
 export class LogAlarm {
@@ -26,7 +26,8 @@ export class LogAlarm {
   }
 
   /**
-   * Rings once log time has reached `at`, never before, and never while log time rests after a jump; Infinity = not at all. Nothing happens if it is set so already.
+   * Rings once log time reaches `at`, but not during the rest after a jump. Infinity = never. Does
+   * nothing if it is already set to `at`.
    */
   set(at: number): void {
     if (at === this.#at) return;
@@ -43,7 +44,7 @@ export class LogAlarm {
     });
   }
 
-  /** Forgets what it is set to, so that setting it to the same moment rings again. */
+  /** Unsets the alarm, so that setting the same moment rings again. */
   clear(): void {
     this.set(Infinity);
   }

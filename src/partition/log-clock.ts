@@ -1,16 +1,17 @@
 /**
- * Log time: the one time line by which leases, delays, silences and expiries are measured. Whoever orders a partition stamps each batch with it. It never goes back and
- * never stands still:
+ * Log time: the one time line for leases, delays, silences and expiries. Each batch is stamped with
+ * it when ordered. It never goes back and never stands still:
  *
- *     the wall clock is ahead     (a machine slept, a clock was set right)           log time jumps there at once
- *     the wall clock is behind    (a clock that was ahead was set right)             log time goes on at 15/16 of real speed until they meet, also over a restart
+ * - If the wall clock is ahead (a machine slept, a clock was corrected), log time jumps to it.
+ * - If the wall clock is behind (a fast clock was corrected), log time runs at 15/16 of real speed
+ *   until they meet, also across a restart.
  *
  * All partitions of a node share one clock, so a client that knows one stamp knows the time of all.
  */
 import type { Clock } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
 
-/** Regular looks are so far apart at most: more than that between two is a standstill of the process. */
+/** The longest interval between regular readings; a longer one means that the process stalled. */
 export const logClockLookMs = 1_000;
 
 export class LogClock {
@@ -33,7 +34,10 @@ export class LogClock {
     this.#monotonic = clock.monotonicMs();
   }
 
-  /** Milliseconds since 1970, whole, never less than before. Must be asked at least every {@link logClockLookMs}, or what passed in between counts as a jump. */
+  /**
+   * Whole milliseconds since 1970, never decreasing. Must be called at least every
+   * {@link logClockLookMs}, or the gap counts as a jump.
+   */
   now(): number {
     const monotonic = this.#clock.monotonicMs();
     const elapsed = Math.max(0, monotonic - this.#monotonic);
@@ -59,18 +63,19 @@ export class LogClock {
   }
 
   /**
-   * How long nothing may be ended for being due: after a jump what clients sent in time, acknowledgements and extensions among it, is read first. 0 = no longer.
+   * How long deadlines stay suspended after a jump; 0 = they are not. Meanwhile the requests that
+   * clients sent in time are read, such as acknowledgements and extensions.
    */
   get restMs(): number {
     return Math.max(0, this.#restEndsMs - this.#clock.monotonicMs());
   }
 
-  /** Whether the wall clock is behind: a restart would not know how much time has passed since the last stamp. */
+  /** Whether the wall clock is behind: a restart could not tell the time since the last stamp. */
   get isAhead(): boolean {
     return this.#ahead;
   }
 
-  /** Has `listener` told, one turn later, when log time has jumped or {@link isAhead} has changed: what waits for a moment of log time must reckon anew. */
+  /** Tells `listener` a turn after a jump or a change of {@link isAhead}, to reset its alarms. */
   watch(listener: () => void): void {
     this.#listeners.add(listener);
   }
@@ -85,7 +90,7 @@ export class LogClock {
     if (jumped) this.#restEndsMs = this.#monotonic + limits.logTimeRestMs;
     if (!jumped && ahead === this.#ahead) return;
     this.#ahead = ahead;
-    // Whoever asks for the time may be in the middle of something.
+    // Deferred: the caller may be in the middle of a change.
     this.#clock.soon(() => {
       for (const listener of this.#listeners) listener();
     });

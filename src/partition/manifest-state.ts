@@ -1,4 +1,4 @@
-/** What a manifest says of the state beside its tables. */
+/** The manifest's state beside the tables. */
 import { TrubaError } from "../base/errors.ts";
 
 /** Whole numbers, all of them there since the first version. */
@@ -13,17 +13,19 @@ const counts = [
 ] as const;
 
 export interface ManifestState extends Readonly<Record<(typeof counts)[number], number>> {
-  /** Of the entry at `position`; of the log when the checkpoint was taken, where there is no token. */
+  /** Of the entry at `position`; without a token, the log's term at the checkpoint. */
   readonly term: number;
-  /** The log engine's own (configuration among others), in hex. Empty when a version without it has written the manifest. */
+  /**
+   * The log engine's token (configuration and more), in hex. Empty in early versions' manifests.
+   */
   readonly token: string;
   /** See `Writers.toString`. Empty in manifests of versions whose writers did not begin. */
   readonly writers: string;
-  /** 1 = installed from a peer: the log of this node may not reach so far yet, or hold something else. */
+  /** 1 = installed from a peer: this node's log may end before it, or conflict with it. */
   readonly installed: 0 | 1;
 }
 
-/** What stands in a manifest, read. Throws TrubaError DATADAMAGED when it makes no sense. */
+/** Reads a manifest's state. Throws TrubaError DATADAMAGED when it is malformed. */
 export function readManifestState(
   state: Readonly<Record<string, unknown>>,
   partition: number,

@@ -1,10 +1,11 @@
 /**
- * The second queue: batches that were sealed and have not come back from the log. On their way to whoever orders them they may be lost, doubled or overtake each other, and the state
- * applies each once and in order (writers.ts): so what does not come back is sent again, and those who wait for it hear of nothing.
+ * The second queue: sealed batches that have not come back from the log. They may be lost,
+ * duplicated or reordered on the way, but the state applies each once and in order (writers.ts). So
+ * missing batches are resent, and their waiters notice nothing.
  *
- *     begins    it gets a number as writer from the log, and another one should its node be taken for dead
+ *     begins    it gets a writer number from the log, and a new one if its node is declared dead
  *     open      all batches are with the log: the next may be sealed
- *     closed    nobody is known who orders, or he has refused a batch: operations gather
+ *     closed    no leader is known, or the log has refused a batch: operations gather
  */
 import { must } from "../base/assert.ts";
 import { type Random, randomSafeInteger } from "../base/random.ts";
@@ -27,13 +28,13 @@ export interface OutboxParts {
   readonly load: PipelineLoad;
   readonly node: number;
   readonly random: Random;
-  /** Asks for a turn, in which the log does what it was given. */
+  /** Asks for a turn, in which the log handles the appended batches. */
   readonly wake: () => void;
 }
 
 export class Outbox {
   readonly #parts: OutboxParts;
-  /** Of no other: a copy that comes back to this node reads in the log what the one before it has written. */
+  /** Unique, because a new copy on this node reads its predecessor's batches in the log. */
   #name: number;
   readonly #batches = new Fifo<SealedBatch>();
   /** See {@link Writers}; 0 = has not begun. */
@@ -94,20 +95,20 @@ export class Outbox {
     this.#release(must(this.#batches.pop())).settleFrom(0, outcomeOf(refusal));
   }
 
-  /** The state has taken a batch of ours. Returns who waits for it. */
+  /** The state has accepted a batch of ours. Returns its waiters. */
   applied(): BatchWaiters {
     const waiting = this.#release(must(this.#batches.shift(), "a batch of ours is applied once"));
     if (this.#sent > 0) this.#sent--;
     return waiting;
   }
 
-  /** A batch of ours came back behind a lost one, or as one of a writer that has ended. */
+  /** A batch of ours was skipped: it followed a lost one, or its writer had ended. */
   passedOver({ sequence, sending }: BatchHeader, stamps: Stamps): void {
     const isGap = sequence > this.#sequence - this.#batches.length + 1;
     if (isGap && sending === this.#sending) this.#sendAll(stamps);
   }
 
-  /** Someone has begun or ended, or the state is another one. */
+  /** A writer has begun or ended, or the state was replaced. */
   noteWriters(writers: Writers, stamps: Stamps): void {
     const self = writers.named(this.#name);
     if ((self?.number ?? 0) === this.#writer) return;
@@ -118,7 +119,7 @@ export class Outbox {
     else this.#sendAll(stamps);
   }
 
-  /** The state is that of another copy: what it holds of ours was done, and nobody knows any more with what outcome. */
+  /** A peer's state was installed: our batches in it are done, but their outcomes are lost. */
   replaced(writers: Writers, lost: ErrorOutcome): void {
     const { number, sequence } = writers.named(this.#name) ?? { number: 0, sequence: 0 };
     if (number === this.#writer)
@@ -146,7 +147,7 @@ export class Outbox {
     else if (this.#batches.length > 0) this.#sendAll(stamps);
   }
 
-  /** Called every second. `isOrdered`: what the log has taken cannot be lost on its way. */
+  /** Called every second. `isOrdered`: accepted batches cannot be lost on the way. */
   look(isOrdered: boolean, stamps: Stamps): void {
     const { first } = this.#batches;
     const waits = first !== undefined && first === this.#seen;
@@ -196,7 +197,7 @@ export class Outbox {
     wake();
   }
 
-  /** Copies, for whoever has the batches from before may still read them. */
+  /** Sends clones, because the earlier buffers may still be read. */
   #sendAll(stamps: Stamps): void {
     const timestamp = stamps.now();
     this.#sending++;

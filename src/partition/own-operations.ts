@@ -1,6 +1,6 @@
 /**
- * Operations that the node itself has for a partition: connections that ended, a start after a run that held something, kinds of sessions that the configuration has
- * changed. They are proposed as soon as that may be, and again until they are done.
+ * The node's own operations on a partition: for ended connections, for a restart, and for
+ * reconfigured kinds of sessions. They are proposed as soon as possible, and retried until done.
  */
 import { must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
@@ -37,7 +37,7 @@ export class OwnOperations implements OutcomeSink {
     this.#waiting.push(operation);
   }
 
-  /** As {@link add}, before anybody else's operations; what had to be done first before is forgotten. */
+  /** As {@link add}, but before all other operations; replaces those of an earlier call. */
   begin(operations: readonly OwnOperation[]): void {
     this.#waiting = [
       ...operations,
@@ -46,7 +46,7 @@ export class OwnOperations implements OutcomeSink {
     this.#first = new Set(operations);
   }
 
-  /** Proposes all that waits: in entries that change no more rows than one operation may, or little more. */
+  /** Proposes all queued operations. Each entry changes about as many rows as one operation may. */
   propose(partition: Proposing, stack: MachineStack): void {
     if (this.#waiting.length === 0) return;
     let rows = 0;
@@ -62,7 +62,7 @@ export class OwnOperations implements OutcomeSink {
     }
   }
 
-  /** What was not done, or not all of it, comes again. */
+  /** Requeues an operation that failed or is incomplete. */
   settle(tag: number, outcome: Outcome): void {
     const operation = must(this.#proposed.get(tag));
     this.#proposed.delete(tag);
@@ -73,7 +73,7 @@ export class OwnOperations implements OutcomeSink {
   }
 }
 
-/** A connection has ended: what it holds goes back. Body: the owner. */
+/** A connection has ended: its tasks and sessions are released. Body: the owner. */
 export function disconnected(owner: Owner): OwnOperation {
   return {
     code: operationCodes.disconnected,
@@ -82,7 +82,7 @@ export function disconnected(owner: Owner): OwnOperation {
   };
 }
 
-/** A node has started: what its earlier runs hold goes back. Body: f64 node, f64 run. */
+/** A node has started: the holdings of its earlier runs are released. Body: f64 node, f64 run. */
 export function restarted(node: number, run: number): OwnOperation {
   return {
     code: operationCodes.restarted,
@@ -94,7 +94,10 @@ export function restarted(node: number, run: number): OwnOperation {
   };
 }
 
-/** A node is taken for dead: what its clients hold goes back. Body: f64 node, f64 number of its writer, f64 sequence of the last batch that was seen of it. */
+/**
+ * A node is declared dead: its clients' tasks and sessions are released. Body: f64 node, f64 number
+ * of its writer, f64 sequence of its last seen batch.
+ */
 export function ended({ node, number, sequence }: Silent): OwnOperation {
   return {
     code: operationCodes.ended,
@@ -107,7 +110,7 @@ export function ended({ node, number, sequence }: Silent): OwnOperation {
   };
 }
 
-/** What this copy found at an operation, because another one found something else. Body: f64 number of the operation, f64 digest. */
+/** This copy's digest in a dispute. Body: f64 number of the operation, f64 digest. */
 export function digestSaid({ number, digest }: NotedDigest): OwnOperation {
   return {
     code: operationCodes.digestSaid,
