@@ -39,11 +39,11 @@ const steps = {
     })),
   ],
   simulate: () => [
-    {
-      title: "Cluster simulation, 100 seeds",
-      args: [...simulation, "simulator/main.ts", "--seed", "1", "--seeds", "100"],
+    ["1", "51"].map((seed) => ({
+      title: `Cluster simulation, 50 seeds from ${seed}`,
+      args: [...simulation, "simulator/main.ts", "--seed", seed, "--seeds", "50"],
       limitMinutes: 10,
-    },
+    })),
   ],
   postgres: (words) => [
     {

@@ -171,7 +171,7 @@ export const options = {
     ...whole({ min: 1, max: limits.replicationFactorMax }),
     argument: "N",
     default: undefined,
-    help: "full copies of each partition that the cluster is to keep; without it as many as nodes have joined, at most 3",
+    help: "copies of each partition that the cluster is to keep; without it as many as nodes have joined, at most 3",
   },
   partitions: {
     ...common,

@@ -66,6 +66,9 @@ export class Turns {
   #confirmed = 0;
   /** The partition that goes first. */
   #first = 0;
+  #isTicking = false;
+  /** A round of batches has left since the last tick. */
+  #mayHold = false;
 
   constructor(parts: {
     clock: Clock;
@@ -98,7 +101,8 @@ export class Turns {
 
   /** The groups have other copies from now on. */
   beginTicks(): void {
-    if (!this.#timers.has("tick")) this.#everyTick();
+    if (!this.#isTicking) this.#everyTick();
+    this.#isTicking = true;
   }
 
   end(): void {
@@ -115,13 +119,24 @@ export class Turns {
     });
   }
 
+  /**
+   * A leader has one round of batches in flight, so that more operations share its three syncs.
+   * Each tick lets a round pass, so that a stuck partition does not stop the others.
+   */
+  get #holdsBatches(): boolean {
+    return this.#mayHold && this.#copies.partitions.some(({ isCommitting }) => isCommitting);
+  }
+
   #turn(): void {
     if (this.#node.ended) return;
     const { partitions } = this.#copies;
     const guest = this.#guest();
     try {
-      if (!(this.#store ?? this.#logs).busy)
+      const holds = this.#holdsBatches;
+      if (!holds && !(this.#store ?? this.#logs).busy) {
         for (const partition of partitions) if (partition.gathered) partition.seal();
+        this.#mayHold = this.#isTicking;
+      }
       if (!this.#logs.busy && guest?.gathered === true) guest.seal();
       this.#store?.flush();
       if (this.#logs.ready) {
@@ -136,6 +151,7 @@ export class Turns {
       guest?.confirm();
       const deadline = this.#clock.monotonicMs() + limits.applyTurnMaxMs;
       this.#apply(partitions, deadline);
+      if (holds && !this.#holdsBatches && partitions.some(({ gathered }) => gathered)) this.wake();
     } catch (error) {
       this.#node.fail(error instanceof Error ? error : new Error(String(error)));
       return;
@@ -176,7 +192,7 @@ export class Turns {
       for (const partition of this.#copies.partitions) partition.look();
       this.#store?.look();
       // Among others only the own disk counts: their absence is no reason to stop.
-      const hasOthers = this.#timers.has("tick") || this.#store !== undefined;
+      const hasOthers = this.#isTicking || this.#store !== undefined;
       const waiting = hasOthers
         ? this.#logs.busy
         : this.#copies.partitions.some(({ ledTerm, idle }) => ledTerm > 0 && !idle);
@@ -201,6 +217,8 @@ export class Turns {
     const timer = this.#clock.after(limits.raftTickMs, () => {
       if (this.#node.ended) return;
       this.#logs.tick();
+      if (this.#holdsBatches) this.wake();
+      this.#mayHold = false;
       this.#everyTick();
     });
     this.#timers.set("tick", timer);

@@ -243,6 +243,11 @@ export class Partition implements Proposing {
     return this.#gather.count === 0 && this.#outbox.count === 0;
   }
 
+  /** Whether it leads, and a batch of its own is not applied yet. */
+  get isCommitting(): boolean {
+    return this.#leadership !== undefined && this.#outbox.count > 0;
+  }
+
   /** Whether it takes operations; or may not begin to write now, and reads are right without it. */
   get serves(): boolean {
     if (this.#hasBegun) return true;

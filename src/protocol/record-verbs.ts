@@ -23,7 +23,7 @@ const status = {
     "what was done, or which condition did not hold",
   ),
   version,
-  copies: count("full copies that hold the write; 0 = nothing was written", { example: 1 }),
+  copies: count("copies that hold the write; 0 = nothing was written", { example: 1 }),
 };
 
 const group = { group: "records", since: "0.1.0" } as const;

@@ -169,7 +169,7 @@ function isNumber(value: RespReply | undefined): boolean {
 
 /** Whether the field is a moment, in milliseconds since 1970, and not a duration. */
 function isMoment(name: string): boolean {
-  return name === "atMs" || name.endsWith("AtMs") || name === "atMs";
+  return name === "atMs" || name.endsWith("AtMs");
 }
 
 /** `2026-11-21 06:35:49.123Z`; 0 is none. */

@@ -30,7 +30,7 @@ export function clusterMetrics(node: Node): readonly Metric[] {
     },
     {
       name: "truba_replication_factor",
-      help: "Full copies that the cluster is to keep.",
+      help: "Copies that the cluster is to keep.",
       kind: "gauge",
       read: () => one(node.cluster.replicationFactor),
     },

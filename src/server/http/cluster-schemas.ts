@@ -17,7 +17,7 @@ export const clusterIdSchema = text({
 export const heartbeatSchema = object({
   cluster: text({ description: "name of the cluster", example: "Truba" }),
   nodes: z.array(object(listedNode)).meta({ description: "those that are up, in join order" }),
-  replicationFactor: count({ description: "full copies that the cluster is to keep", example: 3 }),
+  replicationFactor: count({ description: "copies that the cluster is to keep", example: 3 }),
   timeMs: moment("log time, by which leases end"),
   warning: text({ description: "set while nodes are missing" }).optional(),
   clusterId: clusterIdSchema,

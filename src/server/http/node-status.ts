@@ -31,7 +31,7 @@ export const statusSchema = object({
     example: "127.0.0.1:8765",
   }).optional(),
   httpAddress: text({ description: "for HTTP", example: "127.0.0.1:8080" }),
-  replicationFactor: numberOf("full copies that the cluster is to keep of each partition"),
+  replicationFactor: numberOf("copies that the cluster is to keep of each partition"),
   clusterId: clusterIdSchema,
   nodes: membersSchema,
   database: object({
