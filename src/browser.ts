@@ -1,4 +1,7 @@
-/** Truba for browsers: the client over HTTP. In Node the package is `index.ts`, which has `open` and speaks TCP; all other names are the same. */
+/**
+ * Truba for browsers: the client over HTTP. Node gets `index.ts`, which adds `open` and uses TCP;
+ * all other names are the same.
+ */
 export { connect, type HttpConnectOptions } from "./client/connect-http.ts";
 export type { Fetch } from "./base/browser-fetch.ts";
 export { type ErrorCode, TrubaError } from "./base/errors.ts";

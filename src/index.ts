@@ -1,6 +1,6 @@
 /**
- * Truba for Node: `open` runs a node in this process, `connect` speaks to one elsewhere, and both give the same {@link Truba}. Definitions of queues, sessions and
- * records are shared by all. In browsers the package is `browser.ts`.
+ * Truba for Node: `open` runs a node in this process, and `connect` reaches a remote node. Both
+ * give a {@link Truba} and take the same definitions. Browsers get `browser.ts`.
  */
 export { open, type MemoryOptions, type OpenOptions } from "./embedded/open.ts";
 export type {

@@ -18,7 +18,7 @@ export function addressList(
   return [first, ...rest];
 }
 
-/** `HOST`, `HOST:PORT`, `[IPV6]:PORT`, each with `truba://` before it perhaps. Throws TrubaError BADVALUE. */
+/** `HOST`, `HOST:PORT` or `[IPV6]:PORT`, with optional `truba://`. Throws TrubaError BADVALUE. */
 export function parseAddress(text: string): Address {
   const address = addressIn(text);
   if (address !== undefined) return address;

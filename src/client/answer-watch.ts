@@ -1,11 +1,11 @@
-/** Looks for requests of a connection that have waited too long for their answers, while there are any: one timer for all of them. */
+/** Times out the requests of a connection, with one timer that runs while any is pending. */
 import { afterSilence, type Clock, type Timer } from "../base/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import type { RespLink } from "./resp-link.ts";
 
-/** What waits for a connection. */
+/** A request that waits for a connection. */
 export interface Unsent {
-  /** When nobody waits for it any more, by the monotonic clock. Absent: never. */
+  /** Deadline, by the monotonic clock. Absent: none. */
   readonly endMs?: number;
   send(link: RespLink): void;
   refuse(error: TrubaError): void;
@@ -31,7 +31,7 @@ export class AnswerWatch {
     this.#places = places;
   }
 
-  /** When a request that is made now ends: as it says itself, or after the time for all. */
+  /** The deadline of a new request: its own, or else the default timeout. */
   endMs(untilMs: number | undefined): number {
     return untilMs ?? this.#clock.monotonicMs() + this.#timeoutMs;
   }
@@ -40,7 +40,7 @@ export class AnswerWatch {
   on(): void {
     if (this.#timer !== undefined || this.#isOver || this.#timeoutMs === Infinity) return;
     const everyMs = Math.min(1_000, Math.max(5, this.#timeoutMs / 10));
-    // After a standstill what has come is read first.
+    // After a stall of the process, received replies are read first.
     this.#timer = afterSilence(this.#clock, everyMs, () => {
       this.#timer = undefined;
       this.#look();

@@ -1,14 +1,14 @@
-/** One run of a user's handler, with the signal that it is handed: of the lease or epoch, of the worker's end, of a timeout. */
+/** One run of a user's handler. Its signal aborts on a lost lease or epoch, close or timeout. */
 import { offAbort, onAbort } from "../base/abort.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 
-/** What a handler is told besides its task or session. */
+/** The second argument of a handler. */
 export interface HandlerContext {
-  /** Aborted when what is worked on is lost, when the time is over, and when the database is closed. */
+  /** Aborted when the task or session is lost, on timeout, and when the database is closed. */
   readonly signal: AbortSignal;
 }
 
-/** Why a handler's signal was aborted that took too long. */
+/** The abort reason for a handler that took too long. */
 export class HandlerTimeout extends Error {
   override readonly name = "TimeoutError";
 
@@ -26,7 +26,7 @@ export class Attempt implements HandlerContext {
   readonly #timer: Timer | undefined;
   #timedOut: ((error: HandlerTimeout) => void) | undefined;
 
-  /** `sources` are asked for their signals when the handler asks for its. */
+  /** `sources` are called only when the handler reads its signal. */
   constructor(
     clock: Clock,
     timeoutMs: number | undefined,
@@ -38,7 +38,7 @@ export class Attempt implements HandlerContext {
       const error = new HandlerTimeout(timeoutMs);
       this.#ended = error;
       this.#timedOut?.(error);
-      // What is worked on is given back first, so that a handler which goes on in spite of the signal finds it gone.
+      // Give the work back first, so that a handler that ignores the signal finds it gone.
       clock.soon(() => this.#controller?.abort(error));
     });
   }
@@ -60,7 +60,7 @@ export class Attempt implements HandlerContext {
     return controller.signal;
   }
 
-  /** What the handler makes of it, or HandlerTimeout when the time is over first. */
+  /** Gives the handler's result, or rejects with HandlerTimeout. */
   run<T>(handler: () => T | Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#timedOut = reject;
@@ -77,7 +77,7 @@ export class Attempt implements HandlerContext {
   end(): void {
     this.#timer?.cancel();
     this.#timedOut = undefined;
-    // A handler whose time was over may still run, and is to hear of what happens.
+    // A handler that timed out may still run, so its listeners stay.
     if (!this.timedOut) for (const detach of this.#detach.splice(0)) detach();
   }
 }

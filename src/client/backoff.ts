@@ -1,4 +1,4 @@
-/** How long to wait before trying again: twice as long each time, up to a limit, and never all at once. */
+/** Exponential back-off with a cap and jitter. */
 import { offAbort, onAbort } from "../base/abort.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Random } from "../base/random.ts";
@@ -35,14 +35,14 @@ export class Backoff {
     );
   }
 
-  /** Milliseconds after `attempts` failures, 1 or more: of the doubled time a random part between half and all. */
+  /** The delay after `attempts` failures (1 or more): 50 to 100 % of the doubled time. */
   delayMs(attempts: number): number {
     const full = Math.min(this.#maxMs, this.#firstMs * 2 ** Math.min(attempts - 1, 52));
     return Math.round(full * (0.5 + this.#random.u32() / 0x2_0000_0000));
   }
 }
 
-/** Resolves after `delayMs` milliseconds; rejects with the signal's reason before, if that comes first. */
+/** Resolves after `delayMs`, or rejects earlier with the signal's reason. */
 export function pause(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     if (signal?.aborted === true) {

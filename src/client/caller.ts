@@ -1,6 +1,7 @@
 /**
- * Requests until they are answered: a write gets its request id once and keeps it over all attempts, so it takes effect once (P3); what a later attempt can mend is
- * tried again, with back-off, for a limited time (P8). An outcome that stays unknown is told as unknown, whatever the last attempt met (P7).
+ * Retries transient failures with back-off, for a limited time (P8). A write keeps one request id
+ * over all attempts, so it takes effect once (P3). An unknown outcome is reported as unknown, even
+ * if the last attempt failed with another error (P7).
  */
 import { offAbort, onAbort } from "../base/abort.ts";
 import type { Clock } from "../base/clock.ts";
@@ -27,15 +28,16 @@ import { RequestIds } from "./request-ids.ts";
 
 /** How one call may be limited. */
 export interface CallLimits {
-  /** Ends the waiting, and rejects with the signal's reason. What was sent may still be done. */
+  /** Rejects the call with the signal's reason. A sent request may still take effect. */
   readonly signal?: AbortSignal | undefined;
 }
 
 /** Options of a call that writes. */
 export interface WriteOptions extends CallLimits {
   /**
-   * Makes the write exactly once over several calls, also of other processes: the same id with the same write is done once within ten minutes, and answered as the first time. 1 to 64
-   * printable characters without blanks, best a UUID. Without it, a call is done once however often it has to be sent.
+   * Makes the write exactly once across calls and processes: a repeat within ten minutes only gets
+   * the first answer. 1 to 64 printable characters without blanks, ideally a UUID. Without it, each
+   * call takes effect once, however often it is resent.
    */
   readonly requestId?: string | undefined;
 }
@@ -45,10 +47,10 @@ export const writeNames: NamesOf<WriteOptions> = { ...limitNames, requestId: tru
 
 const noLimits: CallLimits = {};
 
-/** So long after it was first sent a write is not sent again: the node may have forgotten its id soon. */
+/** An older write is not resent, because the node may soon forget its id. */
 const repeatMaxMs = 0.9 * limits.onceWindowMs;
 
-/** Retryable, but not by waiting: somebody must make room, and the caller should hear of it at once. */
+/** Retryable, but waiting alone does not help, so the caller gets the error at once. */
 const leftToTheCaller: ReadonlySet<ErrorCode> = new Set(["QUEUEFULL", "DISKFULL", "DATALOCKED"]);
 
 /** How long a call is tried again, and after which errors. */
@@ -70,15 +72,15 @@ export class Caller {
   readonly channel: Channel;
   readonly clock: Clock;
   readonly random: Random;
-  /** Told what no call is there to be told. */
+  /** Receives errors that belong to no call. */
   readonly logger: Logger;
   readonly #timeoutMs: number;
   readonly #ids: RequestIds;
   readonly #backoff: Backoff;
-  /** Writes under way, and those that wait for their turn: a bulk load is done whole and in order. */
+  /** Writes in flight. Further writes queue up, so a bulk load runs whole and in order. */
   #writes = 0;
   readonly #waiting = new Fifo<WaitingWrite>();
-  /** Has the process live until the next attempt, where connections do not. */
+  /** Keeps the process alive between attempts, when no connection does. */
   readonly #hold: ProcessHold | undefined;
 
   constructor(parts: {
@@ -193,7 +195,10 @@ export class Caller {
     });
   }
 
-  /** A write had no answer in its time. Those that have waited for their turn for half as long would have none either: they are not sent. */
+  /**
+   * After a write timed out, refuses queued writes older than half the timeout: they would time out
+   * too.
+   */
   #refuseOverdue(): void {
     const beforeMs = this.clock.monotonicMs() - this.#timeoutMs / 2;
     const text = `writes before it had no answer within ${this.#timeoutMs} ms`;
@@ -205,19 +210,22 @@ export class Caller {
     }
   }
 
-  /** When a call that begins now, and is to wait so long, is given up. */
+  /** The deadline of a call that begins now and may block for `waitMs`. */
   #endMs(waitMs: number): number {
     return this.clock.monotonicMs() + this.#timeoutMs + waitMs;
   }
 
-  /** A write is over: the one that has waited longest takes its place. */
+  /** Passes the place of a finished write to the oldest waiter. */
   #leave(): void {
     const next = this.#waiting.shift();
     if (next === undefined) this.#writes--;
     else next.begin();
   }
 
-  /** Does one request about a document. A change whose outcome is unknown is not sent again: it has no request id that would keep it from taking effect twice (P3). */
+  /**
+   * Sends a document request. A change with an unknown outcome is not resent: without a request id
+   * it could take effect twice (P3).
+   */
   document<V extends DocumentVerb>(
     verb: V,
     request: DocumentRequestOf<V>,
@@ -237,7 +245,10 @@ export class Caller {
       );
   }
 
-  /** Applies a patch to a document. Where the network comes and goes it has a mark, by which it is looked for before it is sent again: so it takes effect once (P3). */
+  /**
+   * Patches a document. On an unreliable network the patch gets a mark, which is looked up before
+   * each resend, so it takes effect once (P3).
+   */
   async patch(
     request: DocumentRequestOf<"doc.patch">,
     limited: CallLimits = noLimits,
@@ -274,7 +285,7 @@ export class Caller {
     );
   }
 
-  /** Before the attempt that follows `attempts` failures, of whom the last was `error`. */
+  /** The delay after `attempts` failures, the last of which was `error`. */
   waitMs(attempts: number, error: TrubaError | undefined): number {
     return Math.max(this.#backoff.delayMs(attempts), error?.retryAfterMs ?? 0);
   }
@@ -305,13 +316,13 @@ export class Caller {
   }
 }
 
-/** Whether another attempt may do better, without anybody doing anything. Of a write: with the same request id. */
+/** Whether a plain retry may succeed. A write must keep its request id. */
 export function isTriedAgain(error: unknown): error is TrubaError {
   if (!(error instanceof TrubaError)) return false;
   return error.code === "UNKNOWNOUTCOME" || (error.retryable && !leftToTheCaller.has(error.code));
 }
 
-/** Of these nobody can say that nothing was done: of a change that is written, but not yet final, version 0.3.0 says STOPPED. */
+/** The change may have happened: version 0.3.0 says STOPPED if it is written but not final. */
 const openOutcomes: ReadonlySet<ErrorCode> = new Set(["UNKNOWNOUTCOME", "STOPPED"]);
 
 /** Whether another attempt may do better, and this one has done nothing. */
@@ -341,7 +352,7 @@ const refusedUnseen: ReadonlySet<ErrorCode> = new Set([
   ...(["NOAUTH", "WRONGPASS", "NOPERM"] as const),
 ]);
 
-/** Whether it says nothing of the attempts before: the log was not asked whether it has the request. */
+/** Whether the error leaves earlier attempts in doubt: the request id was not looked up. */
 function saysNothing(error: unknown): error is TrubaError {
   if (!(error instanceof TrubaError) || error.code === "QUEUEFULL") return false;
   return refusedUnseen.has(error.code) || error.retryable || error.code === "UNKNOWNOUTCOME";

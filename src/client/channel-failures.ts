@@ -1,4 +1,4 @@
-/** What a channel over a connection says when no node has said anything. */
+/** Errors that a channel raises itself, without an answer from a node. */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { RespLink } from "./resp-link.ts";

@@ -1,6 +1,6 @@
 /**
- * What a client speaks through: a connection to a node (RESP), HTTP in a browser, or the node in this very process. All three take and answer the same requests, so
- * everything above, queues, sessions, records, workers, is written once.
+ * A client's transport: RESP, HTTP, or the node in this process. All three take the same requests,
+ * so queues, sessions, records and workers are written once.
  */
 import type {
   DocumentRequestOf,
@@ -21,34 +21,35 @@ import type {
 export interface CallOptions {
   /** Makes a write exactly once (P3): the same id with the same request has the same outcome. */
   readonly requestId?: string;
-  /** Ends the waiting: of a pop for tasks, of anything for its answer. What was sent may still be done. */
+  /** Ends the wait for tasks or for an answer. A sent request may still take effect. */
   readonly signal?: AbortSignal;
-  /** When to reject if no answer has come, by the monotonic clock. Default: after the `timeout` of the client, and the request's own `waitMs`. */
+  /** Deadline, by the monotonic clock. Default: the client's `timeout` plus any `waitMs`. */
   readonly untilMs?: number;
 }
 
-/** Told what a subscription brings. */
+/** Receives the items of a subscription. */
 export interface SubscriptionSink<Item> {
   /** At most as many as there was credit for. */
   items(items: readonly Item[]): void;
   /**
-   * It brings nothing more: the channel has ended, or the queue has. With NOCONNECTION, what it brought has gone back too. Told once, not after `close`.
+   * The channel or the queue has ended. With NOCONNECTION, the delivered items have gone back too.
+   * Called once, and not after `close`.
    */
   ended(error: Error): void;
 }
 
 export interface Subscription {
-  /** It may bring so many more. */
+  /** Allows `count` more items. */
   credit(count: number): void;
-  /** It brings nothing more. What it brought stays held. */
+  /** Stops deliveries. Delivered items stay held. */
   close(): void;
-  /** After `close`: nothing that it brought is held any more. For channels that keep something open until then. */
+  /** Called after `close`, once no item is held. Some channels keep a stream open until then. */
   release?(): void;
 }
 
 /** Told of a document as it changes. */
 export interface WatchSink {
-  /** First a snapshot; then changes, each from what was told before it, and a snapshot again instead of what was too much to be told. */
+  /** A snapshot, then consecutive changes. A new snapshot replaces too large a backlog. */
   items(events: readonly DocumentEvent[]): void;
   /** It brings nothing more. Told once, not after `close`. */
   ended(error: Error): void;
@@ -60,13 +61,13 @@ export interface Watching {
 }
 
 export interface Channel {
-  /** Its network comes and goes, as that of a page does: answers are lost in ordinary use. */
+  /** The network is unreliable, as in a browser: answers get lost in ordinary use. */
   readonly comesAndGoes?: boolean;
   /** How often such a channel has gone to another node. */
   readonly moves?: number;
   /**
-   * Does one request. Rejects with TrubaError: the code of the error table that the node answered, NOCONNECTION when nothing was sent, UNKNOWNOUTCOME when it was sent and no answer came,
-   * CLOSED after `close`; or with the signal's reason.
+   * Sends one request. Rejects with the signal's reason or with TrubaError: the node's code,
+   * NOCONNECTION (not sent), UNKNOWNOUTCOME (sent but unanswered), or CLOSED after `close`.
    */
   call<V extends Verb>(
     verb: V,
@@ -74,8 +75,8 @@ export interface Channel {
     options?: CallOptions,
   ): Promise<ResponseOf<V>>;
   /**
-   * Does several writes as one atomic group: all or nothing. Resolves with a response for each. Rejects as `call`; when the group was not applied, with EXECABORT, whose cause is an
-   * {@link GroupRefusal}.
+   * Applies several writes atomically, with a response for each. Rejects as `call`, or with
+   * EXECABORT if the group was not applied; the cause is then a {@link GroupRefusal}.
    */
   atomic(requests: readonly AnyRequest[], options?: CallOptions): Promise<readonly unknown[]>;
   /** Brings tasks of a queue as they come, as far as there is credit; each is leased. */
@@ -88,7 +89,7 @@ export interface Channel {
     request: { readonly kinds: readonly string[]; readonly credit: number },
     sink: SubscriptionSink<DeliveredSession>,
   ): Subscription;
-  /** Does one request about a document. Rejects as `call`. A change takes no request id: sent twice it may take effect twice. */
+  /** As `call`, for documents. A change has no request id, so a resend may apply it twice. */
   document<V extends DocumentVerb>(
     verb: V,
     request: DocumentRequestOf<V>,
@@ -96,22 +97,23 @@ export interface Channel {
   ): Promise<DocumentResponseOf<V>>;
   /** The nodes of a key. Rejects as `call`. */
   where?(key: string, options?: Omit<CallOptions, "requestId">): Promise<KeyPlace>;
-  /** Tells of a document as it changes. One that does not exist is told as `{}`. */
+  /** Reports the changes of a document. A missing document appears as `{}`. */
   watch(document: string, sink: WatchSink): Watching;
   /**
-   * Has `listener` told whenever a connection was lost and what was held through it, tasks and sessions that are not detached, has gone back. A channel without
-   * connections does not have it.
+   * Calls `listener` when a connection is lost and its tasks and sessions, unless detached, have
+   * gone back. Absent in a channel without connections.
    */
   onLoss?(listener: () => void): void;
-  /** Log time as far as it is known here, milliseconds since 1970: leases end by it. May go back when the node tells its time. */
+  /** Estimated log time, ms since 1970; leases end by it. A reading from the node may lower it. */
   serverNowMs(): number;
   /**
-   * Asks the node for its time. Resolves when {@link serverNowMs} goes by the answer, or when none came. A channel that knows log time for certain does not have it.
+   * Asks the node for its time. Resolves when {@link serverNowMs} is updated or the request has
+   * failed. Absent in a channel that knows log time exactly.
    */
   askTime?(): Promise<void>;
-  /** Has `listener` told when log time was found to have jumped ahead. */
+  /** Calls `listener` when log time has jumped ahead. */
   onTimeJump?(listener: () => void): void;
-  /** Ends it. What was held through it goes back at once, but for what is detached. */
+  /** Held tasks and sessions go back at once, unless they are detached. */
   close(): Promise<void>;
 }
 

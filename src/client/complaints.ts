@@ -1,17 +1,17 @@
-/** What goes wrong where no call is there to reject: told to `onError`, or to the log if there is none, for a worker that fails in silence looks like one that works. */
+/** Reports background errors to `onError` or the log, so that no worker fails silently. */
 import { errorText } from "../base/errors.ts";
 import type { Caller } from "./caller.ts";
 
-/** Told an error and what was worked on, if it was one thing. */
+/** Receives an error and its task or session, if there is one. */
 export type OnError<Subject> = (error: unknown, subject: Subject | undefined) => unknown;
 
-/** The log is told no more than one failure in so long, with how many there were: a handler may fail a thousand times a second. */
+/** One log line per period, with a count: a handler may fail a thousand times a second. */
 const quietMs = 10_000;
 
 export class Complaints<Subject> {
   readonly #caller: Caller;
   readonly #onError: OnError<Subject> | undefined;
-  /** What stands in the log. */
+  /** Names the queue or kind in the log. */
   readonly #of: string;
   #quietUntilMs = -Infinity;
   #untold = 0;

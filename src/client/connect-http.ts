@@ -34,8 +34,8 @@ const connectNames: NamesOf<HttpConnectOptions> = {
  * await db.queue("default").push("hello");
  * ```
  *
- * Rejects with TrubaError NOCONNECTION when the node does not answer, NOAUTH or WRONGPASS when it wants a token or another one, BADVALUE for what is no URL. A consumer
- * keeps one connection open for its stream.
+ * Rejects with TrubaError NOCONNECTION (no answer), NOAUTH or WRONGPASS (missing or wrong token),
+ * or BADVALUE (invalid URL). A consumer keeps one connection open for its stream.
  */
 export async function connect(
   urls: string | URL | readonly (string | URL)[],

@@ -14,7 +14,7 @@ export interface ConnectOptions extends TrubaOptions {
   readonly token?: string;
   /** Speaks TLS; `true` trusts the authorities of the system. */
   readonly tls?: true | TlsTrust;
-  /** What the connection calls itself in the node's list of clients. Printable ASCII without blanks. */
+  /** The connection's name in the node's client list. Printable ASCII without blanks. */
   readonly name?: string;
   /** Whether to learn the other nodes of the cluster, and to fail over to them. Default true. */
   readonly discover?: boolean;
@@ -43,8 +43,9 @@ const trustNames: NamesOf<TlsTrust> = {
  * await db.queue("default").push("hello");
  * ```
  *
- * `addresses` are HOST, HOST:PORT or [IPV6]:PORT; the port is 8765 unless named. Rejects with TrubaError NOCONNECTION when no address answers, NOAUTH or WRONGPASS
- * when the node wants a token or another one, BADVALUE for what is no address.
+ * `addresses` are HOST, HOST:PORT or [IPV6]:PORT; the default port is 8765. Rejects with TrubaError
+ * NOCONNECTION (no answer), NOAUTH or WRONGPASS (missing or wrong token), or BADVALUE (invalid
+ * address).
  */
 export async function connect(
   addresses: string | readonly string[],

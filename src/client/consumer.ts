@@ -9,7 +9,10 @@ import { TaskFeed } from "./task-feed.ts";
 
 /** Options of `consume`. */
 export interface ConsumeOptions {
-  /** Tasks that may be with this consumer at one time, unsettled ones included. Default 16; 1 if the definition has a concurrency or a rate. */
+  /**
+   * The most tasks that this consumer holds, unsettled ones included. Default 16, or 1 if the
+   * definition has a concurrency or a rate.
+   */
   readonly prefetch?: number;
   /** How long a task is lent. Default: the lease of the queue. */
   readonly lease?: Duration;
@@ -19,7 +22,7 @@ export interface ConsumeOptions {
 
 export const consumeNames: NamesOf<ConsumeOptions> = { prefetch: true, lease: true, signal: true };
 
-/** What runs until it is stopped; closing the database stops it. */
+/** A background activity. Closing the database stops it. */
 export interface Running {
   close(): void;
 }
@@ -33,9 +36,10 @@ export interface ConsumerParts<Out> extends TaskCodecs<Out> {
 }
 
 /**
- * Tasks as they come: `for await (const task of consumer)`. The iteration ends when the loop is left, when the signal aborts and when the database is closed; it
- * throws when the queue ends (NOQUEUE) or may not be read (NOPERM). What was fetched ahead goes back then; what was handed out stays yours. Lost connections are
- * made anew without the loop noticing.
+ * Tasks as they come: `for await (const task of consumer)`. The iteration ends when the loop is
+ * left, the signal aborts or the database is closed. It throws when the queue ends (NOQUEUE) or may
+ * not be read (NOPERM). Prefetched tasks then go back; yielded tasks stay yours. Reconnects are
+ * invisible to the loop.
  */
 export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDisposable, Running {
   readonly #parts: ConsumerParts<Out>;
@@ -69,7 +73,7 @@ export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDis
     return this;
   }
 
-  /** The next task, when there is one: what a loop calls. */
+  /** Waits for the next task. */
   async next(): Promise<IteratorResult<Task<Out>, undefined>> {
     for (;;) {
       const held = this.#open ? this.#feed.take() : undefined;
@@ -86,14 +90,14 @@ export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDis
     }
   }
 
-  /** Ends the iteration: what a loop calls that is left. */
+  /** Ends the iteration. A loop calls it on early exit. */
   async return(): Promise<IteratorResult<Task<Out>, undefined>> {
     this.close();
     await this.#parts.keeper.settled();
     return { done: true, value: undefined };
   }
 
-  /** Ends the iteration. What was fetched ahead goes back. */
+  /** Ends the iteration. Prefetched tasks go back. */
   close(): void {
     if (!this.#open) return;
     this.#open = false;

@@ -1,6 +1,7 @@
 /**
- * Definitions: plain values that producers, consumers and the configuration of a node share. They name a queue, a kind of sessions or the records of a kind, and give
- * their values a type by a schema of zod, valibot, arktype or any other of Standard Schema (https://standardschema.dev).
+ * Definitions of queues, session kinds and records: plain values shared by producers, consumers and
+ * a node's configuration. Types come from any Standard Schema (https://standardschema.dev), such as
+ * zod, valibot or arktype.
  */
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { TrubaError } from "../base/errors.ts";
@@ -12,15 +13,15 @@ import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { policiesOf, policyOptionNames, type Rate } from "./queue-policies.ts";
 import { rawValues, SchemaValues, type ValueCodec } from "./values.ts";
 
-/** What a definition without a schema takes. */
+/** The input type of a definition without a schema. */
 export type RawIn = Uint8Array | string;
 type PriorityRange = { readonly min?: Int64; readonly max?: Int64 };
 type SchemaOrNone = StandardSchemaV1 | undefined;
-/** The type that goes in, given the schema. Asked by a schema's member, as without `strict` the compiler takes `undefined` for a schema. */
+/** The input type. Tests for a member, since without `strict` `undefined` passes for a schema. */
 export type InOf<S extends SchemaOrNone> = "~standard" extends keyof S
   ? StandardSchemaV1.InferInput<NonNullable<S>>
   : RawIn;
-/** The type that comes out. */
+/** The output type. */
 export type OutOf<S extends SchemaOrNone> = "~standard" extends keyof S
   ? StandardSchemaV1.InferOutput<NonNullable<S>>
   : Uint8Array;
@@ -30,23 +31,26 @@ export interface QueueOptions<
   S extends SchemaOrNone = undefined,
   R extends SchemaOrNone = undefined,
 > {
-  /** What its tasks are. Without one they are bytes: pushed as Uint8Array or string, delivered as Uint8Array. */
+  /** The schema of tasks. Without it, push a Uint8Array or a string and receive a Uint8Array. */
   readonly schema?: S;
-  /** The schema of results. With it a worker keeps what its handler returns, and `keep` is 1 h unless given. */
+  /** The schema of results. Workers then store return values, and `keep` defaults to 1 h. */
   readonly result?: R;
-  /** Which priorities it takes: none (default; strictly first in, first out), any signed 64-bit number, or those from `min` to `max`. */
+  /** Allowed priorities: none (default; strict FIFO), any signed 64-bit number, or a range. */
   readonly priorities?: "any" | { readonly min: Int64; readonly max: Int64 };
-  /** Which priority goes first. Default lowest. In one priority tasks go in the order in which they were pushed. */
+  /** Which priority goes first. Default lowest. Tasks of equal priority go in push order. */
   readonly order?: QueueOrder;
   /** Tasks that wait, are delayed or are in hand, at most (QUEUEFULL). Default no limit. */
   readonly maxSize?: number;
   /** Bytes of one task, at most (PAYLOADTOOLARGE). */
   readonly maxPayload?: number;
-  /** How long a task is lent to who takes it. Default 30 s, at least 100 ms. */
+  /** How long a consumer may hold a task. Default 30 s, at least 100 ms. */
   readonly lease?: Duration;
   /** Deliveries after which a task is dead; 0 = never. Default 20. */
   readonly maxDeliveries?: number;
-  /** Queue that dead tasks go to, in the same entry of the log; `true` = `{name}.dead`, which is on the same partition. Without one they stay, as dead. */
+  /**
+   * The queue that dead tasks move to, in the same log entry. `true` = `{name}.dead`, on the same
+   * partition. Without it, dead tasks stay here.
+   */
   readonly deadLetter?: string | true;
   /** How long the dedup id of a push is remembered. Default 5 min. */
   readonly dedupWindow?: Duration;
@@ -82,7 +86,7 @@ export interface QueueDefinition<In, Out, Result = unknown> {
  * await db.queue(emails).push({ to: "ann@example.org" });
  * ```
  *
- * Throws TrubaError BADVALUE for a duration that is none, and for a dead-letter name that cannot be made.
+ * Throws TrubaError BADVALUE for an invalid duration, or if no dead-letter name can be derived.
  */
 export function queue<S extends SchemaOrNone = undefined, R extends SchemaOrNone = undefined>(
   name: string,
@@ -95,15 +99,21 @@ export function queue<S extends SchemaOrNone = undefined, R extends SchemaOrNone
   return { ...defined, results: codecOf<R>(given.result, `a result of ${of}`) };
 }
 
-/** Settings of a kind of sessions, for {@link session}. All but `record` are of the configuration: `open` takes them, `connect` leaves them to the node's. */
+/**
+ * Settings of a session kind, for {@link session}. All but `record` configure the node: `open`
+ * applies them, `connect` ignores them.
+ */
 export interface SessionOptions<S extends SchemaOrNone = undefined> {
-  /** What its records are. Without one they are bytes. */
+  /** The schema of its records. Without it they are bytes. */
   readonly record?: S;
-  /** 0 to 4,294,967,295, no other kind's: sessions remember their kind by it, so the kind may change its name. Default: one that follows from the name. */
+  /**
+   * A unique number, 0 to 4,294,967,295. Sessions store it instead of the name, so the kind can be
+   * renamed. Default: derived from the name.
+   */
   readonly number?: number;
   /** After which time a session that was put off is handled again. Default 5 s. */
   readonly delay?: Duration;
-  /** By how much of random time more, at most. Default 1 s. */
+  /** The most random time added to `delay`. Default 1 s. */
   readonly spread?: Duration;
   /** Deliveries after which a session is dead; 0 = never. Default 20. */
   readonly repeats?: number;
@@ -123,7 +133,7 @@ const sessionNames: NamesOf<SessionOptions<SchemaOrNone>> = {
   silence: true,
 };
 
-/** What a kind's definition sets; `undefined` = the default. */
+/** The settings in a kind's definition; `undefined` = the default. */
 export interface SessionSettings {
   readonly number?: number;
   readonly delayMs?: number;
@@ -148,7 +158,7 @@ export interface SessionDefinition<In, Out> {
  * const db = await open("./data", { sessions: [checkout] });
  * ```
  *
- * Throws TrubaError BADVALUE for a duration that is none.
+ * Throws TrubaError BADVALUE for an invalid duration.
  */
 export function session<S extends SchemaOrNone = undefined>(
   kind: string,
@@ -187,7 +197,7 @@ export function records<S extends SchemaOrNone = undefined>(options?: {
   return { values: codecOf(optionsOf(options, { schema: true }, "records").schema, "a record") };
 }
 
-/** A definition, or what `make` makes of a name. Throws TrubaError BADVALUE for anything else: a variable that was never set perhaps. */
+/** The definition, or `make(name)`. Anything else, such as undefined, is TrubaError BADVALUE. */
 export function definitionOf<Definition extends { readonly values: unknown }>(
   given: Definition | string,
   make: (name: string) => Definition,

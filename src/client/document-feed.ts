@@ -1,6 +1,6 @@
 /**
- * What is told of a document, kept until it is taken: a watch that begins anew, with back-off, when its channel lost it, and that keeps no more than so much for who is slow. Whoever
- * misses something is told a snapshot.
+ * A bounded buffer of a document's events. A lost watch restarts with back-off. A reader that
+ * misses events gets a snapshot.
  */
 import type { Timer } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
@@ -26,9 +26,9 @@ export class DocumentFeed {
   #failures = 0;
   #retry: Timer | undefined;
   #open = true;
-  /** Too much came: nothing more is listened to until somebody takes. */
+  /** The buffer overflowed: the watch is stopped until the next `take`. */
   #overflown = false;
-  /** Counts watches, so that what an old one tells late is not taken for news. */
+  /** Numbers the watches, so that late events of an old watch are ignored. */
   #round = 0;
 
   constructor(options: DocumentFeedOptions) {
@@ -37,7 +37,7 @@ export class DocumentFeed {
     options.caller.clock.soon(() => this.#watch());
   }
 
-  /** The next that was told. */
+  /** The next event. */
   take(): DocumentEvent | undefined {
     if (this.#overflown) {
       this.#overflown = false;
@@ -49,7 +49,7 @@ export class DocumentFeed {
     return event;
   }
 
-  /** What was told does not fit: all of it is told anew, from a snapshot on. */
+  /** Starts over from a snapshot, after an event that did not fit. */
   restart(): void {
     this.#stop();
     this.#again(undefined);
@@ -86,7 +86,7 @@ export class DocumentFeed {
   #keep(event: DocumentEvent): void {
     if (!this.#open || this.#overflown) return;
     if (event.kind === "snapshot") {
-      // What was told before is in it.
+      // A snapshot includes all earlier events.
       this.#forget();
     } else this.#failures = 0;
     this.#pending.push(event);
@@ -101,7 +101,7 @@ export class DocumentFeed {
     this.#options.ready();
   }
 
-  /** Listens to nothing any more, and forgets what came. */
+  /** Stops the watch and drops the buffered events. */
   #stop(): void {
     this.#round++;
     this.#watching?.close();
@@ -132,7 +132,7 @@ export class DocumentFeed {
   }
 }
 
-/** About what it takes in memory. */
+/** Approximate size in memory. */
 function bytesOf(event: DocumentEvent): number {
   return event.kind === "snapshot" ? event.text.length : weightOf(event.operations);
 }

@@ -1,4 +1,4 @@
-/** Waits until a transaction of a document is final: nothing can come before it any more, so its verdict stays. */
+/** Waits until a transaction is final: nothing can precede it any more, so its verdict stays. */
 import { offAbort, onAbort } from "../base/abort.ts";
 import { TrubaError } from "../base/errors.ts";
 import type { HistoryPage, Verdict } from "../protocol/documents.ts";
@@ -14,7 +14,7 @@ export interface TransactionName {
 
 const pageCount = 1_000;
 
-/** Resolves with the verdict that stays. Rejects with the signal's reason, with what ends the watching, or with CLOSED when the database is closed. */
+/** Gives the final verdict. Rejects with the signal's reason, the watch's error, or CLOSED. */
 export async function whenFinal(
   document: DocumentParts<never, unknown>,
   transaction: TransactionName,
@@ -50,7 +50,7 @@ export async function whenFinal(
       if (verdict !== undefined) return verdict;
     }
   } catch (error) {
-    // What is asked of the node fails too when the waiting ends, and says less.
+    // Ending the wait also fails a pending request, with a less useful error.
     throw waiting.failure ?? error;
   } finally {
     feed.close();
@@ -59,13 +59,13 @@ export async function whenFinal(
   }
 }
 
-/** Somebody who waits for his next turn, or for the end. */
+/** Waits for the next event or a failure. */
 class FinalityWaiter implements Running {
   #resolve: (() => void) | undefined;
-  /** What ended it. */
+  /** The error that ended the wait. */
   failure: Error | undefined;
 
-  /** Resolves when there is something to do. Rejects with what ended it. */
+  /** Resolves when woken. Rejects with `failure`. */
   async turn(): Promise<void> {
     if (this.failure === undefined) await new Promise<void>((resolve) => (this.#resolve = resolve));
     if (this.failure !== undefined) throw this.failure;
@@ -85,7 +85,7 @@ class FinalityWaiter implements Running {
   }
 }
 
-/** As history has it, looked for from its end on; `undefined`: it is not final. */
+/** Searches the history from its end. `undefined`: the transaction is not final. */
 async function finalVerdict(
   { caller, name }: DocumentParts<never, unknown>,
   { source, id }: TransactionName,

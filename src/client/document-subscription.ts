@@ -1,4 +1,4 @@
-/** A document as an async iterator of what becomes of it, with a copy of it that follows. */
+/** A document's updates as an async iterator, applied to a local copy. */
 import { offAbort, onAbort } from "../base/abort.ts";
 import { sha256Hex } from "../base/browser-sha256.ts";
 import type { Json } from "../base/json.ts";
@@ -19,18 +19,18 @@ export interface DocumentSubscribeOptions {
 
 export const subscribeNames: NamesOf<DocumentSubscribeOptions> = { signal: true };
 
-/** A document and what has just become of it. */
+/** A document and its latest change. */
 export interface DocumentUpdate<Out> {
   /** `snapshot`: at first, and instead of changes that were missed. */
   readonly kind: "snapshot" | "change";
   /**
-   * The document. Without a schema it is the copy that follows the document itself: it changes when the loop asks for the next update. Whoever keeps it longer makes a copy
-   * (`structuredClone`); nobody may change it.
+   * The document; do not modify it. Without a schema this is the live copy, which changes when the
+   * loop asks for the next update. Use `structuredClone` to keep it longer.
    */
   readonly value: Out;
-  /** Of a change: the JSON Patch that led from the update before to this one. What was undone to put another patch before it is in it. */
+  /** For a change: the JSON Patch from the previous update, including undos for reordering. */
   readonly operations: readonly Json[];
-  /** Of a change: what became of transactions that are new, that have another verdict now, or that are final now. */
+  /** For a change: the verdicts that are new, have changed, or have become final. */
   readonly verdicts: readonly VerdictOf[];
   readonly vclock: VectorClock;
   /** Transactions in the order; those of them that are final; those that are rejected. */
@@ -39,12 +39,13 @@ export interface DocumentUpdate<Out> {
   readonly rejected: number;
 }
 
-/** What the node has applied fits in any case. */
+/** No limit: the node has applied the change already. */
 const anyChange = { upsert: false, maxWeight: Infinity };
 
 /**
- * A document as it changes: `for await (const update of subscription)`. The iteration ends when the loop is left, when the signal aborts and when the database is closed; it throws when the
- * document may not be read (NOPERM), cannot be (DOCUMENTDAMAGED), or does not fit its schema (BADVALUE). Lost connections are made anew without the loop noticing, but for a snapshot.
+ * A document as it changes: `for await (const update of subscription)`. The iteration ends when the
+ * loop is left, the signal aborts or the database is closed. It throws NOPERM, DOCUMENTDAMAGED, or
+ * BADVALUE if the document does not fit its schema. A reconnect shows only as a snapshot.
  */
 export class DocumentSubscription<Out>
   implements AsyncIterableIterator<DocumentUpdate<Out>>, AsyncDisposable, Running
@@ -82,14 +83,14 @@ export class DocumentSubscription<Out>
     return this;
   }
 
-  /** The next update, when there is one: what a loop calls. */
+  /** Waits for the next update. */
   next(): Promise<IteratorResult<DocumentUpdate<Out>, undefined>> {
     const step = this.#last.then(() => this.#next());
     this.#last = step.catch(() => {});
     return step;
   }
 
-  /** Ends the iteration: what a loop calls that is left. */
+  /** Ends the iteration. A loop calls it on early exit. */
   return(): Promise<IteratorResult<DocumentUpdate<Out>, undefined>> {
     this.close();
     return Promise.resolve({ done: true, value: undefined });
@@ -124,7 +125,7 @@ export class DocumentSubscription<Out>
       }
       const value = this.#follow(event);
       if (value !== undefined) return { done: false, value: await this.#updateOf(event, value) };
-      // It does not fit what was told before: that cannot be, but of two copies the node's is the right one.
+      // The event does not fit the local copy. That should not happen; the node's copy wins.
       this.#tree = undefined;
       this.#feed.restart();
     }

@@ -1,4 +1,4 @@
-/** What the values of a document are to its users: any JSON, or what a schema makes of it. And what its parts share. */
+/** The values of a document (any JSON, or a schema's output), and the parts its classes share. */
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { Json } from "../base/json.ts";
 import type { Caller } from "./caller.ts";
@@ -6,11 +6,11 @@ import type { Running } from "./consumer.ts";
 import { jsonText } from "./json-value.ts";
 import { SchemaValues } from "./values.ts";
 
-/** What a document's values are, given its schema. */
+/** Converts a document's values according to its schema. */
 export interface DocumentValues<In, Out> {
   /** As JSON. Throws, or rejects with, TrubaError BADVALUE. */
   textOf(value: In): string | Promise<string>;
-  /** What users get. Throws, or rejects with, TrubaError BADVALUE. */
+  /** The value for users. Throws, or rejects with, TrubaError BADVALUE. */
   check(value: Json): Out | Promise<Out>;
 }
 

@@ -22,19 +22,25 @@ import { jsonText } from "./json-value.ts";
 import { withoutMarks } from "./marked-change.ts";
 import { type NamesOf, optionsOf } from "./options.ts";
 
-/** One operation of a JSON Patch (RFC 6902). `path` and `from` are JSON Pointers: `/list/0`, `/list/-` behind the last, `~1` for a slash and `~0` for a tilde. */
+/**
+ * One operation of a JSON Patch (RFC 6902). `path` and `from` are JSON Pointers, such as `/list/0`
+ * or `/list/-` (after the last element). `~1` is a slash and `~0` a tilde.
+ */
 export interface PatchOperation {
   readonly op: "add" | "remove" | "replace" | "move" | "copy" | "test";
   readonly path: string;
   /** Of `move` and `copy`. */
   readonly from?: string;
-  /** Of `add`, `replace` and `test`: what JSON can say. */
+  /** For `add`, `replace` and `test`: any JSON value. */
   readonly value?: unknown;
 }
 
 /** Where in time to look. */
 export interface DocumentGetOptions {
-  /** Behind so many transactions of the order, or as of a time: a Date, text as `2026-01-31T12:00:00Z`, or milliseconds since 1970 (from 12 digits on). Default: as it is now. */
+  /**
+   * A number of transactions, or a time: a Date, text such as `2026-01-31T12:00:00Z`, or
+   * milliseconds since 1970 (12 digits or more). Default: now.
+   */
   readonly at?: number | Date | string;
 }
 
@@ -42,11 +48,14 @@ const getNames: NamesOf<DocumentGetOptions & CallLimits> = { at: true, ...limitN
 
 /** How a change is to be made. */
 export interface DocumentChangeOptions {
-  /** `durable` (default): it is on disk, and its verdict may still change when patches of other nodes come before it. `final`: nothing can come before it any more. */
+  /**
+   * `durable` (default): on disk, but patches of other nodes may still precede it and change its
+   * verdict. `final`: nothing can precede it any more.
+   */
   readonly until?: "durable" | "final";
-  /** Only if the document has this hash (else HASHCONFLICT); `*` = if it exists, `none` = if it does not. */
+  /** The required hash (else HASHCONFLICT); `*` = the document must exist, `none` = must not. */
   readonly ifHash?: string;
-  /** Says what would happen, with the document as `text`; nothing is made. */
+  /** Reports the result, with the document as `text`, and changes nothing. */
   readonly dryRun?: boolean;
 }
 
@@ -67,7 +76,7 @@ const historyNames: NamesOf<HistoryQuery & CallLimits> = {
 /** A document as it was at one moment. */
 export interface DocumentState<Out> {
   readonly value: Out;
-  /** SHA-256 of its canonical JSON (RFC 8785), for `ifHash`. Nodes that hold the same have the same. */
+  /** SHA-256 of its canonical JSON (RFC 8785), for `ifHash`. Equal documents hash the same. */
   readonly hash: string;
   readonly vclock: VectorClock;
   /** Transactions in the order; those of them that are final; those that are rejected. */
@@ -80,10 +89,13 @@ export interface DocumentState<Out> {
 const evictWaitMs = 2_000;
 
 /**
- * A JSON document that several nodes write, each by itself, and that becomes the same on all of them: `db.document(name)`. Its changes are JSON Patches (RFC 6902); those of one node and
- * another come into one order, in which each is done, or rejected where it fails.
+ * A JSON document that several nodes write independently and that converges on all of them:
+ * `db.document(name)`. Changes are JSON Patches (RFC 6902). All nodes put them into one order, in
+ * which each is applied or rejected.
  *
- * A change is made once or not at all, but it has no request id: when its answer is lost, it is not sent again, and the call rejects with UNKNOWNOUTCOME.
+ * A change takes effect at most once, but has no request id. If its answer is lost, the call
+ * rejects with UNKNOWNOUTCOME. Only a patch over HTTP is first looked up in the history and resent
+ * if that is safe.
  */
 export class SharedDocument<In, Out> {
   readonly name: string;
@@ -95,8 +107,8 @@ export class SharedDocument<In, Out> {
   }
 
   /**
-   * The document as it is, or as it was. Rejects with NODOCUMENT if there is none (there always is `default`), with BADVALUE if it does not fit the schema, with HISTORYTRIMMED when its history
-   * does not go back so far.
+   * The document now, or at an earlier point. Rejects with NODOCUMENT (`default` always exists),
+   * BADVALUE if it does not fit the schema, or HISTORYTRIMMED if that point is no longer kept.
    *
    * ```ts
    * const { value, hash } = await db.document("default").get();
@@ -110,8 +122,10 @@ export class SharedDocument<In, Out> {
   }
 
   /**
-   * Applies a JSON Patch, all of it or nothing; as operations, or as text. Resolves when it is durable, or with `until: "final"` when its verdict, which may then be that it was rejected, can
-   * change no more. A document that does not exist begins as `{}`. Rejects with PATCHFAILED when an operation fails now: its cause names `operation`, `path` and `reason`, and nothing was made.
+   * Applies a JSON Patch atomically, given as operations or as text. A missing document begins as
+   * `{}`. Resolves when the patch is durable, or with `until: "final"` when its verdict, possibly a
+   * rejection, is final. If an operation fails now, nothing changes and the call rejects with
+   * PATCHFAILED; the cause names `operation`, `path` and `reason`.
    *
    * ```ts
    * await db.document("default").patch([{ op: "add", path: "/a", value: 1 }]);
@@ -137,14 +151,17 @@ export class SharedDocument<In, Out> {
     return this.#until(await caller.document("doc.put", request, given), given);
   }
 
-  /** Transactions in their order, some at a time: `next` of a page is `from` of the next one. Rejects with NODOCUMENT. */
+  /** A page of transactions, in order; pass `next` as `from` to go on. Rejects with NODOCUMENT. */
   async history(query?: HistoryQuery & CallLimits): Promise<HistoryPage> {
     const { signal, ...rest } = optionsOf(query, historyNames, "history");
     const request = { document: this.name, ...rest };
     return withoutMarks(await this.#parts.caller.document("doc.history", request, { signal }));
   }
 
-  /** What was overwritten, shifted or refused among the last transactions (`count`, default 1,000) whose authors did not know of each other. Rejects with NODOCUMENT. */
+  /**
+   * Changes that were overwritten, shifted or refused because of concurrent transactions, among the
+   * last `count` (default 1,000). Rejects with NODOCUMENT.
+   */
   async conflicts(
     options?: { readonly count?: number } & CallLimits,
   ): Promise<readonly Conflict[]> {
@@ -154,15 +171,16 @@ export class SharedDocument<In, Out> {
     return (await this.#parts.caller.document("doc.conflicts", request, limits)).conflicts;
   }
 
-  /** How the document stands on the node that is asked, and its members as that node knows them. Rejects with NODOCUMENT. */
+  /** The document's status and members, as the asked node sees them. Rejects with NODOCUMENT. */
   async status(options?: CallLimits): Promise<DocumentStatus> {
     const limited = optionsOf(options, limitNames, "status");
     return this.#parts.caller.document("doc.status", { document: this.name }, limited);
   }
 
   /**
-   * A member that is gone for good holds back finality no longer. Resolves, when the other members have agreed, with the number of its transactions that stay; further ones are refused
-   * everywhere. Whoever stops waiting has asked for it all the same. Rejects with NOMEMBER.
+   * Stops a permanently lost member from holding back finality. Once the others agree, resolves
+   * with the number of its transactions that stay; later ones are refused everywhere. Aborting the
+   * call does not cancel the eviction. Rejects with NOMEMBER.
    */
   async evict(source: string, options?: CallLimits): Promise<number> {
     const limited = optionsOf(options, limitNames, "evict");
@@ -174,8 +192,9 @@ export class SharedDocument<In, Out> {
   }
 
   /**
-   * The document as it changes: first as it is, then each change, from this node or another. Goes on over lost connections and restarts of the node; what was missed comes as one update
-   * with `kind: "snapshot"`, and so it does when the loop is too slow for what comes.
+   * Yields the current document, then each change from any node. Survives lost connections and node
+   * restarts. If changes were missed or the loop is too slow, one update with `kind: "snapshot"`
+   * replaces them.
    *
    * ```ts
    * for await (const { value, verdicts } of db.document("default").subscribe()) render(value);

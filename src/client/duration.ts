@@ -4,7 +4,10 @@ import { TrubaError } from "../base/errors.ts";
 import { shown } from "../base/shown-value.ts";
 import { timeMsOf } from "../protocol/moment.ts";
 
-/** Milliseconds, or numbers with their units, the larger ones first: `"250ms"`, `"30s"`, `"1.5m"`, `"1m30s"`, `"12h"`, `"7d"`. */
+/**
+ * Milliseconds, or text with units, larger units first: `"250ms"`, `"30s"`, `"1.5m"`, `"1m30s"`,
+ * `"12h"`, `"7d"`.
+ */
 export type Duration =
   | number
   | `${number}ms`
@@ -18,9 +21,7 @@ export type Duration =
   | `${number}h${number}m${number}s`
   | `${number}d${number}h`;
 
-/**
- * A duration in whole milliseconds. Throws TrubaError BADVALUE, in whose text `name` stands, if it is none, negative or beyond 2^53 - 1.
- */
+/** Whole ms. Throws TrubaError BADVALUE, citing `name`, if invalid, negative or over 2^53 - 1. */
 export function durationMs(duration: Duration, name: string): number {
   const ms = typeof duration === "string" ? readDuration(duration) : Math.round(duration);
   if (ms !== undefined && Number.isSafeInteger(ms) && ms >= 0) return ms;
@@ -31,12 +32,12 @@ export function durationMs(duration: Duration, name: string): number {
   );
 }
 
-/** The same, but what is not named stays so. */
+/** The same, but `undefined` passes through. */
 export function optionalMs(duration: Duration | undefined, name: string): number | undefined {
   return duration === undefined ? undefined : durationMs(duration, name);
 }
 
-/** As {@link optionalMs}, for what is to happen after so long. A moment that has just gone by, as in `moment - Date.now()`, is now. */
+/** As {@link optionalMs}, but a negative delay, as from `moment - Date.now()`, becomes 0. */
 export function optionalDelayMs(delay: Duration | undefined, name: string): number | undefined {
   return typeof delay === "number" && delay < 0 ? 0 : optionalMs(delay, name);
 }

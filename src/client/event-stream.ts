@@ -1,4 +1,4 @@
-/** Decodes server-sent events (HTML standard §9.2.6) from the pieces in which they arrive. Knows no connection. */
+/** Decodes server-sent events (HTML standard §9.2.6) from chunks. Does no I/O. */
 
 export interface ServerEvent {
   /** `message` unless named. */
@@ -24,7 +24,7 @@ export class EventStreamDecoder {
     const lines = text.split(/\r\n|\r|\n/);
     for (const [i, line] of lines.entries()) {
       this.#line += line;
-      // What stands behind the last line end is not a whole line.
+      // The text after the last line end is an incomplete line.
       if (i === lines.length - 1) break;
       const event = this.#take(this.#line);
       this.#line = "";

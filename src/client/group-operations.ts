@@ -1,4 +1,4 @@
-/** What can be recorded in an atomic group: operations on queues, records and sessions. */
+/** The operations of an atomic group on queues, records and sessions. */
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { placedRecordKey } from "../placement/tags.ts";
 import type { AnyRequest, SessionHandle, StoredResponse } from "../protocol/requests.ts";
@@ -24,7 +24,7 @@ import {
   startRequest,
 } from "./sessions.ts";
 
-/** What an operation of a group answers: known once `db.atomic` has resolved. */
+/** The result of an operation in a group, available once `db.atomic` has resolved. */
 export class Later<T> {
   #known: { readonly value: T } | undefined;
 
@@ -43,7 +43,7 @@ export class Later<T> {
 /** One recorded operation. */
 export interface Recorded {
   readonly request: AnyRequest | Promise<AnyRequest>;
-  /** The key that decides its partition, and what it is called; `undefined` = the group's own. */
+  /** The key that decides its partition, with a label for errors; `undefined` = the group's. */
   readonly key: { readonly text: string; readonly of: string } | undefined;
   done(response: unknown): void | Promise<void>;
   /** The group was not applied; `code` if because of this operation. */

@@ -1,6 +1,6 @@
 /**
- * Atomic groups: operations on queues, sessions and records that are applied together or not at all. The callback of `db.atomic` only records them; they are sent as one
- * request afterwards, so there is nothing to await in it.
+ * Atomic groups: operations on queues, sessions and records, applied together or not at all. The
+ * callback of `db.atomic` only records them, so it has nothing to await. They go as one request.
  */
 import { assert } from "../base/assert.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
@@ -30,13 +30,13 @@ import { optionsOf } from "./options.ts";
 import type { Session } from "./session.ts";
 import { ackNames, type AckOptions, nackManner, type NackOptions, Task } from "./task.ts";
 
-/** What `db.atomic` hands to its callback. All keys must be on one partition: give queues, records and sessions one `{tag}`. */
+/** The argument of the `db.atomic` callback. Keys must share a partition: use one `{tag}`. */
 export class Group {
   readonly #sessions: SessionKeeper;
   #recorded: Recorded[] = [];
   #open = true;
 
-  /** For `db.atomic`: applies what was recorded. */
+  /** For `db.atomic`: applies the recorded operations. */
   static commit(group: Group, caller: Caller, options: WriteOptions): Promise<void> {
     return group.#commit(caller, options);
   }
@@ -186,7 +186,7 @@ function refusalOf(error: unknown): GroupRefusal | undefined {
     : undefined;
 }
 
-/** CROSSSLOT with the keys that are apart: what a person needs to mend it. */
+/** Adds the keys and their slots to a CROSSSLOT error, so that the user can fix them. */
 function withKeys(error: unknown, recorded: readonly Recorded[]): unknown {
   if (!(error instanceof TrubaError) || error.code !== "CROSSSLOT") return error;
   const bytes = new TextEncoder();

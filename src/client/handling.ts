@@ -1,4 +1,4 @@
-/** Runs a handler for each due session of a kind: asks it for the next operation until the session is deleted or stored. */
+/** Runs a handler for each due session of a kind, step by step, until it is deleted or stored. */
 import { offAbort, onAbort } from "../base/abort.ts";
 import { TrubaError } from "../base/errors.ts";
 import type { DeliveredSession } from "../protocol/requests.ts";
@@ -18,13 +18,19 @@ import type { ValueCodec } from "./values.ts";
 export interface HandleOptions {
   /** Sessions at one time. Default 1. */
   readonly concurrency?: number;
-  /** How long a handler may take for one operation. Then its signal is aborted and the session is stored with back-off. Default: as long as it likes. */
+  /**
+   * The time limit for one operation. On timeout the handler's signal aborts and the session is
+   * stored with back-off. Default: none.
+   */
   readonly timeout?: Duration;
-  /** How long a failed session is put off: from 1 s, doubled with each repeat, up to 5 min, of which a random half. */
+  /** Delay of a failed session: 1 s, doubled per repeat up to 5 min, less up to half at random. */
   readonly backoff?: BackoffOptions;
   /** Stops the handling: no session is taken any more, and those in hand are finished. */
   readonly signal?: AbortSignal;
-  /** Told what a handler threw, why a session could not be written, and why the handling ended. Default: the log is told (`logger` of `open`, else the console). */
+  /**
+   * Receives handler errors, failed session writes, and the error that ended the handling. Default:
+   * they are logged (`logger` of `open`, else the console).
+   */
   readonly onError?: (error: unknown, session: Session<never, unknown> | undefined) => void;
 }
 
@@ -36,14 +42,20 @@ export const handleNames: NamesOf<HandleOptions> = {
   onError: true,
 };
 
-/** What a handler wants done next. After `append` and `replace` it is asked again, with the records so far; `delete` and `store` end its turn. */
+/**
+ * A handler's next step. After `append` and `replace` it is called again with the updated records;
+ * `delete` and `store` end its turn.
+ */
 export type NextOperation<In> =
   | { readonly append: In }
   | { readonly replace: In }
   | { readonly delete: true }
   | { readonly store: Duration };
 
-/** Answers the next operation, or nothing after it has used the session's own methods. Throwing, and answering nothing for a session that is still open, stores it with back-off. */
+/**
+ * Returns the next operation, or nothing after using the session's own methods. If it throws, or
+ * returns nothing while the session is open, the session is stored with back-off.
+ */
 export type SessionHandler<In, Out> = (
   session: Session<In, Out>,
   context: HandlerContext,
@@ -56,7 +68,7 @@ export interface HandlingParts<In, Out> {
   readonly running: Set<Running>;
 }
 
-/** A handler that runs. It stops when it is told to, when its signal aborts, and when the database is closed. */
+/** A running handler. It stops on request, when its signal aborts, or when the database closes. */
 export class Handling<In, Out> implements AsyncDisposable, Running {
   readonly #parts: HandlingParts<In, Out>;
   readonly #signal: AbortSignal | undefined;
@@ -98,13 +110,13 @@ export class Handling<In, Out> implements AsyncDisposable, Running {
     return this.#inHand;
   }
 
-  /** Takes nothing more and resolves when what is in hand is finished. Rejects with the error that ended the handling before, if one did. */
+  /** Takes no more sessions and waits for those in hand. Rejects if an error had ended it. */
   stop(): Promise<void> {
     this.#stopTaking();
     return this.finished();
   }
 
-  /** Resolves when the handling has stopped, for whatever reason; rejects with the error that ended it. */
+  /** Resolves when the handling has stopped; rejects if an error ended it. */
   async finished(): Promise<void> {
     await new Promise<void>((resolve) => {
       this.#finished.push(resolve);
@@ -146,7 +158,7 @@ export class Handling<In, Out> implements AsyncDisposable, Running {
       items: (sessions) => {
         for (const one of sessions) this.#take(one);
       },
-      // What comes back has been written already.
+      // A session's credit returns only after its last write.
       settled: () => Promise.resolve(),
       lost: (error) => {
         const fenced = new TrubaError("FENCED", `its session was stored: ${error.message}`);
@@ -215,7 +227,7 @@ export class Handling<In, Out> implements AsyncDisposable, Running {
     return new Session({ held, keeper, values }, { kind, repeats, createdAtMs, records });
   }
 
-  /** Asks the handler once and does what it says. True if it is to be asked again. */
+  /** Calls the handler once and applies its answer. True if it must be called again. */
   async #step(session: Session<In, Out>, held: HeldSession): Promise<boolean> {
     const { clock } = this.#parts.keeper.caller;
     const attempt = new Attempt(clock, this.#timeoutMs, [

@@ -1,4 +1,4 @@
-/** Sessions while a client has them: signs of life for those that are worked on, and who is told when one is lost. */
+/** The sessions that a client holds: keeps those being handled alive, and signals their loss. */
 import { TrubaError } from "../base/errors.ts";
 import type { Timer } from "../base/clock.ts";
 import { reasonOf } from "../protocol/reason.ts";
@@ -9,7 +9,7 @@ import type { Traced } from "./traced-caller.ts";
 /** `held` alone can be written to. `grouped`: an atomic group is about to end it. */
 export type SessionFate = "held" | "grouped" | "deleted" | "stored" | "lost";
 
-/** Signs of life that are given in the silence that a kind allows. */
+/** Signs of life per silence period of a kind. */
 export const signsInSilence = 3;
 
 export class HeldSession implements SessionHandle {
@@ -20,7 +20,7 @@ export class HeldSession implements SessionHandle {
   fate: SessionFate = "held";
   /** When the node last heard of it, by log time. */
   signMs: number;
-  /** It is given signs of life so often; `undefined` = its owner does that. */
+  /** The interval of automatic signs of life; `undefined` = the owner sends them. */
   touchEveryMs: number | undefined;
   #controller: AbortController | undefined;
   /** Why it is lost. */
@@ -126,7 +126,7 @@ export class SessionKeeper {
     return this.#lastWrite(held, this.caller.call("session.store", request));
   }
 
-  /** An atomic group did to it what `fate` says. */
+  /** An atomic group has deleted or stored the session. */
   endedInGroup(held: HeldSession, fate: "deleted" | "stored"): void {
     this.#end(held, fate);
   }
@@ -159,7 +159,7 @@ export class SessionKeeper {
     this.#watchOn();
   }
 
-  /** What was refused may be tried again by the owner. */
+  /** If the write is refused, the owner keeps the session and may retry. */
   async #lastWrite<T>(held: HeldSession, answer: Promise<T>): Promise<T> {
     const fate = held.fate;
     try {

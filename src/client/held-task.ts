@@ -1,11 +1,11 @@
-/** A task while a client has it: what became of it, until when it is lent, and who is told. */
+/** A task that a client holds: its state, lease and abort signal. */
 import { TrubaError } from "../base/errors.ts";
 import type { DeliveredTask, Int64 } from "../protocol/requests.ts";
 
 /** `held` alone can be settled. `grouped`: an atomic group is about to. */
 export type TaskFate = "held" | "grouped" | "acknowledged" | "given back" | "lost";
 
-/** Who handed a task to the user, and has room for another once this one is off their hands. */
+/** Hands tasks to the user, and gains room for another when a task is gone. */
 export interface TaskHolder {
   /** Settled or lost; told once for each task. */
   gone(): void;

@@ -1,6 +1,7 @@
 /**
- * The channel over HTTP, for browsers: a request is a POST, a subscription a stream of server-sent events. What is taken here belongs to no connection: a task comes back
- * by the end of its lease, a session by its silence; but what a stream brought goes back when the stream ends.
+ * The channel over HTTP, for browsers: a request is a POST, a subscription a stream of server-sent
+ * events. Work taken by a POST belongs to no connection: it returns when its lease or silence ends.
+ * Work delivered by a stream returns when the stream ends.
  */
 import { offAbort, onAbort } from "../base/abort.ts";
 import type { Fetch } from "../base/browser-fetch.ts";
@@ -53,7 +54,7 @@ export interface HttpChannelOptions {
   readonly token?: string | undefined;
 }
 
-/** What is sent. */
+/** One HTTP request. */
 interface Sent {
   readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   readonly path: string;
@@ -61,7 +62,7 @@ interface Sent {
   readonly url?: string;
   /** Becomes JSON. */
   readonly body?: unknown;
-  /** Instead of `body`: what is JSON already. */
+  /** Instead of `body`: serialised JSON. */
   readonly text?: { readonly text: string; readonly mediaType: string };
   readonly headers?: Readonly<Record<string, string>>;
   readonly requestId?: string | undefined;
@@ -207,7 +208,7 @@ export class HttpChannel implements Channel {
     return { close: () => stream.release() };
   }
 
-  /** Nothing comes by itself here: whoever wants the time has it asked for now and then. */
+  /** HTTP has no heartbeats, so reading the time refreshes it now and then. */
   serverNowMs(): number {
     if (this.#time.sinceMs(this.#asked) >= limits.clientSilenceMs) void this.askTime();
     return this.#time.now();
@@ -215,7 +216,7 @@ export class HttpChannel implements Channel {
 
   askTime(): Promise<void> {
     return this.ready().catch(() => {
-      // What is known goes on by the own clocks.
+      // The estimate runs on by the local clocks.
     });
   }
 
@@ -358,7 +359,7 @@ export class HttpChannel implements Channel {
     });
     if (response.ok) return read(response);
     const error = await refusalIn(response);
-    // Nothing was changed by what changes nothing.
+    // A read has no outcome to be in doubt about.
     if (error.code === "UNKNOWNOUTCOME" && !sent.changes)
       throw new TrubaError("NOCONNECTION", error.message);
     throw error;

@@ -1,9 +1,9 @@
-/** Requests about documents as HTTP has them: `/v1/documents/NAME`, the document itself as body, its hash as entity tag, its counts in headers. */
+/** Documents over HTTP at `/v1/documents/NAME`: JSON as body, hash as ETag, counts in headers. */
 import type { AnyDocumentRequest } from "../protocol/document-requests.ts";
 import type { DocumentView } from "../protocol/documents.ts";
 import { badAnswer } from "./http-wire.ts";
 
-/** What is sent. */
+/** One HTTP request. */
 export interface DocumentExchange {
   readonly method: "GET" | "POST" | "PUT" | "PATCH";
   readonly path: string;
@@ -47,7 +47,7 @@ export function documentExchange(asked: AnyDocumentRequest): DocumentExchange {
   }
 }
 
-/** What to ask for instead, where the headers of an answer do not tell all of the document: its vector clock was too long for one, or something in between took it off. */
+/** The fallback request if the vector clock header is missing: too long, or cut by a proxy. */
 export function wholeExchange(
   { verb, request }: AnyDocumentRequest,
   { headers }: Response,

@@ -53,7 +53,7 @@ export class HttpStream implements Subscription {
     this.#tellCredit();
   }
 
-  /** The stream stays, because what it brought would go back with it. */
+  /** The stream stays open, because ending it would return the delivered items. */
   close(): void {
     if (this.#state !== "open") return;
     this.#state = "closing";
@@ -91,7 +91,7 @@ export class HttpStream implements Subscription {
     const value: unknown = JSON.parse(data);
     if (event === "subscription") this.#opened((value as { readonly id: string }).id);
     else if (event === "tasks" || event === "sessions") this.#items(itemsFrom(value));
-    // A document's: they are as they are, and so is what stands in them.
+    // Document events need no conversion.
     else if (event === "snapshot" || event === "change") this.#items([value as object]);
     else if (event === "ended") this.#ended(errorFrom(value, 500));
   }
@@ -102,7 +102,7 @@ export class HttpStream implements Subscription {
     else this.#parts.remove(id);
   }
 
-  /** The node ends the stream, and what it brought goes back with it. */
+  /** The node ends the stream, and the delivered items go back. */
   #ended(error: TrubaError): void {
     const begunAnew = error.retryable
       ? new TrubaError("NOCONNECTION", `${error.code} ${error.message}`)
@@ -111,7 +111,7 @@ export class HttpStream implements Subscription {
   }
 
   #items(items: readonly object[]): void {
-    // What comes after `close` goes back when the stream ends.
+    // Items that arrive after `close` go back when the stream ends.
     if (this.#state === "open") this.#parts.sink.items(items);
   }
 

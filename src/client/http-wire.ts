@@ -1,4 +1,7 @@
-/** Between the vocabulary and JSON over HTTP: bytes are base64 text, 64-bit numbers beyond 2^53 - 1 decimal text; errors are problems of RFC 9457. */
+/**
+ * Requests and responses as JSON over HTTP. Bytes are base64, integers beyond 2^53 - 1 are decimal
+ * text, and errors are RFC 9457 problems.
+ */
 import { type ErrorCode, errorTable, TrubaError } from "../base/errors.ts";
 import type { Json } from "../base/json.ts";
 import type { Rejection } from "../protocol/documents.ts";
@@ -37,7 +40,7 @@ export function badAnswer(what: string): TrubaError {
   return new TrubaError("BADANSWER", `the node answered ${what}`);
 }
 
-/** The error of a refusal. One that a proxy gives instead of the node may say that the request was not passed on, and when to come back. */
+/** The error of a refusal. A proxy may say that it forwarded nothing, and when to retry. */
 export async function refusalIn(response: Response): Promise<TrubaError> {
   const { status, headers } = response;
   const problem: unknown = await response.json().catch(() => undefined);
@@ -48,11 +51,12 @@ export async function refusalIn(response: Response): Promise<TrubaError> {
   return new TrubaError(code, message, { cause, retryable, retryAfterMs: seconds * 1_000 });
 }
 
-/** Statuses by which a server or proxy refuses a request that it has not begun: too late, too early, too many. */
+/** A server or proxy refused the request before starting it: too late, too early, too many. */
 const unbegunStatuses: ReadonlySet<number> = new Set([408, 425, 429]);
 
 /**
- * The error that a problem describes. What has no code comes from something in between: if it may have passed the request on, what became of it is not known.
+ * The error that a problem describes. An answer without a code comes from a proxy; if the proxy may
+ * have forwarded the request, the outcome is unknown.
  */
 export function errorFrom(problem: unknown, status: number): TrubaError {
   const { code, detail, retryAfterMs, index, cause } = (

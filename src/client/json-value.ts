@@ -1,16 +1,16 @@
 /**
- * Values as JSON, or refused. `JSON.stringify` changes what JSON does not have without a word: NaN becomes null, a Map `{}`. Members that are undefined or functions are left out, as
- * everywhere.
+ * Refuses values that `JSON.stringify` would silently change: NaN to null, a Map to `{}`. Members
+ * that are undefined or functions are left out, as usual.
  */
 import { errorText, TrubaError } from "../base/errors.ts";
 
-/** The value as JSON text. Throws TrubaError BADVALUE, in which `of` stands, if something else would come back. */
+/** Throws TrubaError BADVALUE, citing `of`, if the value would not survive a round trip. */
 export function jsonText(value: unknown, of: string): string {
   let text: string | undefined;
   try {
     text = JSON.stringify(value) as string | undefined;
   } catch (error) {
-    // A circle, a bigint, or what a `toJSON` threw.
+    // A cycle, a bigint, or an error from `toJSON`.
     const why = errorText(error).split("\n", 1)[0];
     throw new TrubaError("BADVALUE", `${of} cannot be written as JSON: ${why}`, { cause: error });
   }
@@ -30,7 +30,7 @@ interface Lost {
   readonly what: string;
 }
 
-/** The first of them in what stands under `key`. */
+/** The first such part of `given`, the value under `key`. */
 function lostIn(given: unknown, key: string): Lost | undefined {
   const value = asWritten(given, key);
   const kind = typeof value;
@@ -63,7 +63,7 @@ function under(key: string | number, { path, what }: Lost): Lost {
   return { path: `/${escaped}${path}`, what };
 }
 
-/** What an object says of itself, as a Date does. */
+/** Applies `toJSON` if the value has it, as a Date does. */
 function asWritten(value: unknown, key: string): unknown {
   if (typeof value !== "object" || value === null || !("toJSON" in value)) return value;
   const { toJSON } = value;
@@ -74,7 +74,7 @@ function asWritten(value: unknown, key: string): unknown {
 const otherwiseKept =
   /^\[object (?:(?:Weak)?(?:Map|Set|Ref)|Promise|RegExp|Error|(?:Shared)?ArrayBuffer|DataView|\w+Array)\]$/;
 
-/** What a value is, for the text of an error. */
+/** A value's type, for error messages. */
 export function kindOf(value: unknown): string {
   if (value === null) return "null";
   return typeof value === "object"

@@ -1,6 +1,4 @@
-/**
- * A subscription that lasts: it keeps its credit, and begins anew, with back-off, when its channel lost it. Tasks and sessions are consumed through it.
- */
+/** A subscription to tasks or sessions that keeps its credit and resubscribes with back-off. */
 import { assert } from "../base/assert.ts";
 import type { Timer } from "../base/clock.ts";
 import { type Caller, isTriedAgain } from "./caller.ts";
@@ -10,12 +8,12 @@ export interface LastingOptions<Item> {
   readonly caller: Caller;
   /** Items that may be with the consumer at one time. */
   readonly credit: number;
-  /** Subscribes. May throw what `ended` would tell. */
+  /** May throw the same errors that `ended` reports. */
   subscribe(credit: number, sink: SubscriptionSink<Item>): Subscription;
   items(items: readonly Item[]): void;
   /** Resolves when the node has been told of all that was given back. */
   settled(): Promise<void>;
-  /** What came so far has gone back, because a connection was lost; it begins anew. */
+  /** The connection was lost and the delivered items have gone back. A resubscribe follows. */
   lost(error: Error): void;
   /** It will not begin anew. Told once, and not after {@link LastingSubscription.close}. */
   ended(error: Error): void;
@@ -24,15 +22,15 @@ export interface LastingOptions<Item> {
 export class LastingSubscription<Item> {
   readonly #options: LastingOptions<Item>;
   #current: Subscription | undefined;
-  /** Of the credit, what no item has used: granted to the channel, or about to be. */
+  /** Unused credit: granted to the channel, or about to be. */
   #free: number;
-  /** Of it, what the channel has not been told yet. */
+  /** The part of it that is not granted yet. */
   #untold = 0;
   #tellingSoon = false;
   #failures = 0;
   #retry: Timer | undefined;
   #open = true;
-  /** Counts subscriptions, so that what an old one tells late is not taken for news. */
+  /** Numbers the subscriptions, so that late events of an old one are ignored. */
   #round = 0;
 
   constructor(options: LastingOptions<Item>) {
@@ -42,7 +40,7 @@ export class LastingSubscription<Item> {
     options.caller.clock.soon(() => this.#subscribe());
   }
 
-  /** So many of the items are with the consumer no more. Told to the channel once a turn. */
+  /** Returns the credit of `count` finished items. The channel gets it once per turn. */
   giveBack(count: number): void {
     this.#free += count;
     assert(this.#free <= this.#options.credit, "no more items come back than came");
@@ -66,7 +64,7 @@ export class LastingSubscription<Item> {
     const current = this.#current;
     if (this.#free < this.#options.credit || current === undefined) return;
     this.#current = undefined;
-    // Else the node might hear of the end before it hears what became of the last items.
+    // The node must receive the last settlements before the subscription ends.
     void this.#options.settled().then(() => current.release?.());
   }
 

@@ -1,6 +1,6 @@
 /**
- * Where the tasks of one queue are settled: acknowledgements, returns and extensions of a turn go as one request each. It watches the leases of all tasks that
- * this client holds: extends those that are worked on, gives back what waited too long to be handed out, and tells when one is lost.
+ * Settles the tasks of one queue, batching the acks, nacks and extensions of each turn. It also
+ * extends the leases of running tasks, returns tasks buffered too long, and signals lost leases.
  */
 import { must } from "../base/assert.ts";
 import type { Timer } from "../base/clock.ts";
@@ -15,7 +15,7 @@ type SettleVerb = "queue.ack" | "queue.nack" | "queue.extend";
 
 export type NackManner = Omit<RequestOf<"queue.nack">, "queue" | "leases">;
 
-/** What the settlements of one request have in common. */
+/** The fields shared by all settlements of one request. */
 interface Manner extends NackManner {
   readonly verb: SettleVerb;
   readonly result?: Uint8Array;
@@ -48,7 +48,7 @@ export class LeaseKeeper {
   #underWay = 0;
   #idle: (() => void)[] = [];
   #watch: Timer | undefined;
-  /** The node was asked for its time, by which leases seem to have ended. */
+  /** Leases seem to have ended, and the node is being asked for its time. */
   #ending = false;
   #shortestLeaseMs = Infinity;
 
@@ -76,7 +76,7 @@ export class LeaseKeeper {
     return held;
   }
 
-  /** Whether its lease is over by log time, as far as that is known here: it must not be handed to anybody. */
+  /** Whether the lease has ended by estimated log time. Such a task must not be handed out. */
   hasEnded(held: HeldTask): boolean {
     return held.leaseEndsAtMs <= this.#caller.channel.serverNowMs();
   }
@@ -121,12 +121,12 @@ export class LeaseKeeper {
     }
   }
 
-  /** An atomic group did to it what `fate` says. */
+  /** An atomic group has settled the task. */
   settledInGroup(held: HeldTask, fate: "acknowledged" | "given back"): void {
     this.#release(held, fate);
   }
 
-  /** Gives back what waited to be handed out, as if it had not been delivered. */
+  /** Returns a buffered task without counting the delivery. */
   refuse(held: HeldTask): void {
     this.#release(held, "given back");
     this.#add(this.#batchOf({ verb: "queue.nack", uncounted: true }), held).catch(() => {
@@ -140,7 +140,7 @@ export class LeaseKeeper {
     if (wasHeld) held.holder?.gone();
   }
 
-  /** What one holder has handed out has gone back to the queue. */
+  /** The tasks of one holder have gone back to the queue. */
   loseOf(holder: TaskHolder, error: Error): void {
     for (const held of this.#held)
       if (held.holder === holder) this.lose(held, leaseLost(this.queue, held, error.message));
@@ -277,14 +277,17 @@ export class LeaseKeeper {
     if (hasEnded) void this.#endAll();
   }
 
-  /** A lease of this length began at `stampMs`. If that is well ahead of what is known here, the lease would be extended too late: the node is asked for its time. */
+  /**
+   * A lease began at `stampMs`. If that is well ahead of the local estimate, the extension would
+   * come too late, so the node is asked for its time.
+   */
   #stamped(stampMs: number, leaseMs: number): void {
     const { channel } = this.#caller;
     if (channel.askTime === undefined) return;
     if (stampMs > channel.serverNowMs() + leaseMs / 8) void this.#endAll();
   }
 
-  /** Takes leave of what has ended. An estimate of log time may be wrong, as when somebody has set this machine's clock, so the node is asked first. */
+  /** Drops ended leases. Asks the node's time first, since the local clock may have been set. */
   async #endAll(): Promise<void> {
     if (this.#ending) return;
     this.#ending = true;

@@ -1,8 +1,8 @@
 /**
- * Log time as a client knows it, who does not stamp the log: the last stamp that it saw, plus what has passed by its own clocks. Leases end by it.
+ * A client's estimate of log time: the last stamp plus the time elapsed here. Leases end by it.
  *
- * A machine that slept counts no monotonic time, and a wall clock may be set back: the larger difference is taken, so a lease is rather thought over than thought good. Each new
- * stamp replaces the estimate, downwards too.
+ * Monotonic time stops in sleep, and a wall clock may be set back. The larger elapsed time counts,
+ * so in doubt a lease has ended. Each new stamp replaces the estimate, even with a lower value.
  */
 import type { Clock } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
@@ -13,7 +13,7 @@ export interface OwnMoment {
   readonly monotonicMs: number;
 }
 
-/** An answer that took longer may have lain here while the process stood still: what it says is old. */
+/** A slower answer may be stale: it may have waited here while the process stalled. */
 const freshMs = 1_000;
 
 export class LogTime {
@@ -35,19 +35,19 @@ export class LogTime {
     return Math.round(this.#stampMs + this.sinceMs(this.#seen));
   }
 
-  /** What {@link stamped} wants to know of the moment at which the node was asked. */
+  /** The current moment, to pass to {@link stamped} as `asked`. */
   moment(): OwnMoment {
     return { wallMs: this.#clock.wallMs(), monotonicMs: this.#clock.monotonicMs() };
   }
 
   /**
-   * The node, which was asked for its time at `asked`, says that it is `stampMs`. Returns false if that took so long that it may be old: then it should be asked once more, and
-   * its second answer counts, for it is a slow connection (`again`).
+   * Takes the node's time, requested at `asked`. Returns false if the answer may be stale; then ask
+   * once more with `again`. That answer always counts, since the connection may just be slow.
    */
   stamped(stampMs: number, asked: OwnMoment, again = false): boolean {
     const isFresh = again || this.sinceMs(asked) <= freshMs;
     const aheadMs = stampMs - this.now();
-    // What is not fresh is still a time that has been reached.
+    // A stale stamp is still a lower bound.
     if (this.#isStamped && !isFresh && aheadMs <= 0) return false;
     this.#isStamped = true;
     this.#stampMs = stampMs;
@@ -56,12 +56,12 @@ export class LogTime {
     return isFresh;
   }
 
-  /** Has `listener` told whenever a stamp is far ahead of what was thought. */
+  /** Calls `listener` whenever a stamp is far ahead of the estimate. */
   onJump(listener: () => void): void {
     this.#listeners.push(listener);
   }
 
-  /** What has passed since by the own clocks, the larger of both. */
+  /** Elapsed time by the wall clock or the monotonic clock, whichever is larger. */
   sinceMs({ wallMs, monotonicMs }: OwnMoment): number {
     const monotonic = this.#clock.monotonicMs() - monotonicMs;
     return Math.max(monotonic, this.#clock.wallMs() - wallMs);

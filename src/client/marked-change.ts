@@ -1,6 +1,7 @@
 /**
- * Changes of documents that can be found again. A page that loses its connection cannot know whether its change arrived, so the change has a mark: a member of its first operation, which RFC 6902 §4
- * has everybody pass over and history keeps. Before it is sent again it is looked for.
+ * A page that loses its connection cannot know whether its change arrived. So the first operation
+ * gets a mark: an extra member, which patches ignore (RFC 6902 §4) and history keeps. The mark is
+ * looked up before a resend.
  */
 import { TrubaError } from "../base/errors.ts";
 import type { Json, JsonObject } from "../base/json.ts";
@@ -11,7 +12,7 @@ import type { CallOptions, Channel } from "./channel.ts";
 const markName = "request";
 const firstOperation = /^\s*\[\s*\{(?=\s*")/;
 
-/** The patch with the mark. One that has no operation changes nothing, and needs none. */
+/** Adds the mark. An empty patch changes nothing and needs none. */
 export function markedPatch(patch: string, mark: string): string {
   return patch.replace(firstOperation, `[{${JSON.stringify(markName)}:${JSON.stringify(mark)},`);
 }
@@ -20,8 +21,8 @@ export function markedPatch(patch: string, mark: string): string {
 const lookedCount = 1_000;
 
 /**
- * What became of the change with this mark, which was sent at `sentMs` of log time; `undefined`: it has not arrived. Rejects as a channel does, and with UNKNOWNOUTCOME if others have written too much
- * since to tell.
+ * The result of the marked change, sent at `sentMs` of log time; `undefined` if it has not arrived.
+ * Rejects as a channel does, or with UNKNOWNOUTCOME if too many changes have followed.
  */
 export async function findChange(
   channel: Channel,

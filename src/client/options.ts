@@ -1,6 +1,6 @@
 /**
- * What callers give besides values: options and names. Programs in plain JavaScript give anything, and what is passed over in silence does harm later: every call refuses a name that it
- * does not know, with the one that is meant.
+ * Checks of options and names. Plain JavaScript can pass anything, and an ignored option does harm
+ * later. So every call refuses unknown options and suggests the intended name.
  */
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
@@ -11,8 +11,8 @@ import { suggestion } from "../base/suggestion.ts";
 export type NamesOf<Options> = { readonly [Name in keyof Options]-?: true };
 
 /**
- * The options as they were given; none are `{}`. Throws TrubaError, BADVALUE unless another code is named, if they are no object or have a name that is not in `names`. `of` stands in the text: what they
- * are options of.
+ * The given options, or `{}`. Throws TrubaError `code` (default BADVALUE), citing `of`, if they are
+ * not an object or have a name outside `names`.
  */
 export function optionsOf<Options extends object>(
   given: Options | undefined,
@@ -24,7 +24,7 @@ export function optionsOf<Options extends object>(
   if (typeof given !== "object" || given === null)
     throw new TrubaError(code, `the options of ${of} are ${shown(given)}; they must be an object`);
   for (const name in given) {
-    // What is undefined says nothing.
+    // An undefined option counts as absent.
     if (Object.hasOwn(names, name) || given[name] === undefined) continue;
     const known = Object.keys(names);
     const hint = suggestion(name, known) || `; there are ${known.join(", ")}`;
@@ -33,7 +33,7 @@ export function optionsOf<Options extends object>(
   return given;
 }
 
-/** Text that names something, such as a queue. Throws TrubaError BADVALUE if it is none: a variable that was never set perhaps. */
+/** A name, such as a queue's. Throws TrubaError BADVALUE unless it is a string. */
 export function nameGiven(value: unknown, of: string): string {
   if (typeof value === "string") return value;
   throw new TrubaError("BADVALUE", `${of} is ${shown(value)}; it must be text`);
@@ -45,7 +45,7 @@ export function functionGiven<Given>(value: Given, of: string): Given {
   throw new TrubaError("BADVALUE", `${of} is ${shown(value)}; it must be a function`);
 }
 
-/** What `work` and `handle` were given: their options may be left out. */
+/** The arguments of `work` and `handle`, whose options may be left out. */
 export function handlerGiven<Options, Handler>(
   given: readonly [Handler] | readonly [Options, Handler],
   of: string,
@@ -54,7 +54,7 @@ export function handlerGiven<Options, Handler>(
   return [options, functionGiven(handler, `the handler of ${of}`)];
 }
 
-/** A whole number from 1 to the credit that a subscription may have. Throws TrubaError BADVALUE, in whose text `name` stands. */
+/** An integer from 1 to the largest credit. Throws TrubaError BADVALUE, citing `name`. */
 export function atLeastOne(value: number, name: string): number {
   if (Number.isInteger(value) && value >= 1 && value <= limits.creditMaxCount) return value;
   throw new TrubaError(

@@ -1,4 +1,4 @@
-/** The events of a queue as an async iterator. A cursor carries it over lost connections and nodes. */
+/** A queue's events as an async iterator. A cursor carries it over lost connections and nodes. */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { QueueEvent, RequestOf, ResponseOf } from "../protocol/requests.ts";

@@ -14,15 +14,15 @@ export interface PushOptions extends WriteOptions {
   readonly at?: Date | string | number;
   /** Dropped if nobody has it then. */
   readonly expiry?: Duration;
-  /** A second push with the same id within the queue's window adds nothing and answers the first task. */
+  /** A second push with this id in the queue's window adds nothing and returns the first task. */
   readonly dedup?: string;
-  /** Tasks of one group are handed out in order, one at a time; groups take turns. Up to 128 bytes. */
+  /** Up to 128 bytes. A group's tasks go out in order, one at a time; groups take turns. */
   readonly group?: string;
   /** W3C trace context, given back with each delivery. */
   readonly traceparent?: string;
 }
 
-/** What a push in a group may say. */
+/** Options of a push in an atomic group. */
 export type TaskOptions = Omit<PushOptions, keyof WriteOptions>;
 
 export const taskNames: NamesOf<TaskOptions> = {
@@ -36,7 +36,7 @@ export const taskNames: NamesOf<TaskOptions> = {
 };
 export const pushNames: NamesOf<PushOptions> = { ...taskNames, ...writeNames };
 
-/** What `push` answers. */
+/** The result of `push`. */
 export interface Pushed {
   /** The task's number. */
   readonly task: number;
@@ -58,7 +58,7 @@ export const popNames: NamesOf<PopOptions> = { wait: true, lease: true, ...limit
 export interface CreateOptions extends WriteOptions {
   /** Default true. With false a queue that is there is QUEUEEXISTS always. */
   readonly ifAbsent?: boolean;
-  /** One that is there is altered to what the definition says, defaults included; tasks that are in it stay. Default false: it stays as it is. */
+  /** Alters an existing queue to the definition, defaults included; tasks stay. Default false. */
   readonly alter?: boolean;
 }
 

@@ -10,7 +10,7 @@ export interface Rate {
   readonly per?: Duration;
 }
 
-/** What `alter` may change; `undefined` leaves it, `null` takes it away. */
+/** The settings that `alter` may change; `undefined` keeps a setting, `null` removes it. */
 export interface QueueChanges {
   readonly maxSize?: number | null;
   readonly maxPayload?: number | null;

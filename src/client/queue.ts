@@ -51,8 +51,8 @@ export interface QueueParts {
 }
 
 /**
- * A queue. `In` is what is pushed, `Out` what is delivered. Every method rejects with TrubaError; NOQUEUE until the queue is made, by {@link Queue.create} or by
- * somebody else, but for the queue `default`, which makes itself.
+ * A queue. `In` is the pushed type, `Out` the delivered type. Methods reject with TrubaError:
+ * NOQUEUE until some client has called {@link Queue.create}. The queue `default` creates itself.
  */
 export class Queue<In, Out, Result = unknown> {
   readonly #definition: QueueDefinition<In, Out, Result>;
@@ -82,8 +82,9 @@ export class Queue<In, Out, Result = unknown> {
   }
 
   /**
-   * Makes the queue as it is defined, unless it is there; says whether it was made. One that is there stays as it is, or with `alter: true` becomes what the definition says; if its type
-   * or priorities differ from the definition, QUEUEEXISTS.
+   * Creates the queue unless it exists; true if it was created. With `alter: true` an existing
+   * queue takes the definition's settings. Rejects with QUEUEEXISTS if its type or priorities
+   * differ.
    *
    * ```ts
    * await db.queue(emails).create({ alter: true });   // at each start of the program
@@ -102,7 +103,7 @@ export class Queue<In, Out, Result = unknown> {
     return false;
   }
 
-  /** Alters what the queue checks; tasks that are in it stay. Says whether anything was altered. */
+  /** Changes the queue's settings; its tasks stay. True if anything changed. */
   async alter(changes: QueueChanges, options?: WriteOptions): Promise<boolean> {
     const policies = policiesOf(optionsOf(changes, policyOptionNames, "alter"), this.name);
     const request = { queue: this.name, ...policies };
@@ -116,7 +117,7 @@ export class Queue<In, Out, Result = unknown> {
     return (await this.#caller.call("queue.delete", { queue: this.name }, limited)).deleted;
   }
 
-  /** Adds a task: it is durable when this resolves, and there once however often the request had to be sent. */
+  /** Adds a task exactly once, even if the request is resent. Resolves when it is durable. */
   async push(value: In, options?: PushOptions): Promise<Pushed> {
     const given = optionsOf(options, pushNames, "push");
     const encoded = this.#definition.values.encode(value);
@@ -124,7 +125,7 @@ export class Queue<In, Out, Result = unknown> {
     return this.#caller.call("queue.push", pushRequest(this.name, payload, given), given);
   }
 
-  /** Adds up to 5,000 tasks (4 MiB) with the same options, all or none. A dedup id stands for the whole list. */
+  /** Atomically adds up to 5,000 tasks (4 MiB) with the same options. A dedup id covers all. */
   async pushMany(values: readonly In[], options?: PushOptions): Promise<Pushed[]> {
     const given = optionsOf(options, pushNames, "pushMany");
     if (!Array.isArray(values) || values.length > limits.pushMaxCount) {
@@ -155,7 +156,10 @@ export class Queue<In, Out, Result = unknown> {
     return (await this.#caller.call("queue.cancel", this.#about(task), limited)).cancelled;
   }
 
-  /** Gives a task another time, priority or queue; a dead one lives again. Rejects with NOTASK or TASKLEASED. */
+  /**
+   * Changes a task's time, priority or queue, and revives it if dead. Rejects with NOTASK or
+   * TASKLEASED.
+   */
   async move(task: number, options: MoveOptions): Promise<void> {
     const given = optionsOf(options, moveNames, "move");
     const { to = this.name } = given;
@@ -167,7 +171,7 @@ export class Queue<In, Out, Result = unknown> {
     );
   }
 
-  /** State, progress, failures and result of a task; `undefined` if the queue knows none of this number. */
+  /** State, progress, failures and result of a task; `undefined` if the number is unknown. */
   async task(task: number, options?: CallLimits): Promise<TaskStatus<Out, Result> | undefined> {
     const limited = optionsOf(options, limitNames, "task");
     try {
@@ -200,7 +204,7 @@ export class Queue<In, Out, Result = unknown> {
     return eventsOf(this.#caller, this.#definition, given);
   }
 
-  /** Takes the next task; `undefined` if there is none, nor comes one in the time to wait. */
+  /** Takes the next task; `undefined` if none is available within `wait`. */
   async pop(options?: PopOptions): Promise<Task<Out> | undefined> {
     return (await this.popMany(1, options))[0];
   }
@@ -238,7 +242,8 @@ export class Queue<In, Out, Result = unknown> {
   }
 
   /**
-   * Runs a handler for each task: returning acknowledges it, throwing gives it back with back-off. The lease is extended while the handler runs.
+   * Runs a handler for each task: returning acknowledges it, throwing gives it back with back-off.
+   * The lease is extended while the handler runs.
    *
    * ```ts
    * await using worker = db.queue(emails).work({ concurrency: 32 }, async (task, { signal }) => {
@@ -255,7 +260,7 @@ export class Queue<In, Out, Result = unknown> {
     return new Worker(this.#parts, optionsOf(options, workNames, "work"), handler);
   }
 
-  /** Looks at tasks without taking them: those that would be handed out next, or those of a state by number. */
+  /** Shows tasks without taking them: the next to be handed out, or those of a state by number. */
   async peek(options?: PeekOptions): Promise<SeenTask<Out>[]> {
     const given = optionsOf(options, peekNames, "peek");
     const { count, state, after } = given;
@@ -286,7 +291,7 @@ export class Queue<In, Out, Result = unknown> {
     return this.#caller.call("queue.stats", { queue: this.name }, limited);
   }
 
-  /** Drops what waits and what is delayed, or what is dead; answers how many. What is in hand stays. */
+  /** Drops waiting and delayed tasks, or dead tasks; returns how many. Leased tasks stay. */
   async purge(options?: { readonly state?: "waiting" | "dead" } & WriteOptions): Promise<number> {
     const given = optionsOf(options, { state: true, ...writeNames }, "purge");
     const { state } = given;
@@ -294,19 +299,19 @@ export class Queue<In, Out, Result = unknown> {
     return (await this.#caller.call("queue.purge", request, given)).count;
   }
 
-  /** Hands out nothing more, to nobody; all else works. Says whether that is new. */
+  /** Stops deliveries to all consumers; all else works. False if it was paused already. */
   async pause(options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "pause");
     return (await this.#caller.call("queue.pause", { queue: this.name }, limited)).changed;
   }
 
-  /** Hands out again. Says whether that is new. */
+  /** Resumes deliveries. False if it was not paused. */
   async resume(options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "resume");
     return (await this.#caller.call("queue.resume", { queue: this.name }, limited)).changed;
   }
 
-  /** Dead tasks of this queue wait again, also from its dead-letter queue: all, or one by its number. Answers how many. */
+  /** Requeues one dead task or all, also from the dead-letter queue. Returns how many. */
   async revive(options?: { readonly task?: number } & WriteOptions): Promise<number> {
     const given = optionsOf(options, { task: true, ...writeNames }, "revive");
     const { task } = given;

@@ -41,7 +41,7 @@ export interface DeleteOptions {
 export const versionNames: NamesOf<DeleteOptions> = { ifVersion: true };
 const deleteNames: NamesOf<DeleteOptions & WriteOptions> = { ...versionNames, ...writeNames };
 
-/** What `set` answers. */
+/** The result of `set`. */
 export interface SetResult {
   readonly created: boolean;
   /** Grows with every change. */
@@ -55,7 +55,10 @@ export interface RecordValue<Out> {
   readonly version: number;
 }
 
-/** Records: values under keys. A key is text of 1 to 512 bytes in UTF-8; keys with one `{tag}` in them are on one partition. A UUID of version 4 may be in capitals. */
+/**
+ * Values under keys. A key is 1 to 512 bytes of UTF-8; keys with the same `{tag}` share a
+ * partition. A version 4 UUID may be in capitals.
+ */
 export class Records<In, Out> {
   readonly #definition: RecordDefinition<In, Out>;
   readonly #caller: Caller;
@@ -66,7 +69,8 @@ export class Records<In, Out> {
   }
 
   /**
-   * Sets a record. Rejects with TrubaError EXISTS, NOTFOUND or VERSIONCONFLICT when the condition does not hold: then nothing was changed.
+   * Sets a record. If the condition fails, nothing changes and the call rejects with TrubaError
+   * EXISTS, NOTFOUND or VERSIONCONFLICT.
    *
    * ```ts
    * const seen = await orders.get(key);
@@ -81,7 +85,7 @@ export class Records<In, Out> {
     return { created: response.status === "created", version: response.version };
   }
 
-  /** The record; `undefined` if there is none. Rejects with BADVALUE if it does not fit the schema. */
+  /** The record, or `undefined`. Rejects with BADVALUE if it does not fit the schema. */
   async get(key: string, options?: CallLimits): Promise<RecordValue<Out> | undefined> {
     const request = { key: nameGiven(key, "the key of a record") };
     const limited = optionsOf(options, limitNames, "get");
@@ -90,7 +94,7 @@ export class Records<In, Out> {
     return { value: await this.#definition.values.decode(value), version };
   }
 
-  /** Deletes a record; says whether there was one. Rejects with VERSIONCONFLICT or NOTFOUND when the condition does not hold. */
+  /** True if the record existed. A failed condition rejects with VERSIONCONFLICT or NOTFOUND. */
   async delete(key: string, options?: DeleteOptions & WriteOptions): Promise<boolean> {
     const given = optionsOf(options, deleteNames, "delete");
     const response = await this.#caller.call("record.delete", deleteRequest(key, given), given);

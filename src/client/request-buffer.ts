@@ -1,6 +1,6 @@
 /**
- * Requests in RESP (arrays of bulk strings), written behind one another until they are sent: all of a turn leave in one write. Only the TCP channel uses it, so
- * it may be of Node.
+ * Buffers RESP requests (arrays of bulk strings), so that those of one turn leave in one write.
+ * Only the TCP channel uses it, so it may depend on Node.
  */
 
 const slabBytes = 65_536;
@@ -16,7 +16,7 @@ export function fixedWord(word: string): Buffer {
 }
 
 export class RequestBuffer {
-  /** What was taken belongs to the connection; the rest of the slab is still ours. */
+  /** Taken bytes belong to the connection; the rest of the slab is still ours. */
   #slab = Buffer.allocUnsafeSlow(slabBytes);
   #start = 0;
   #at = 0;
@@ -72,7 +72,7 @@ export class RequestBuffer {
     this.#lineEnd();
   }
 
-  /** What was written since the last call; it belongs to the caller. */
+  /** The bytes written since the last call. The caller owns them. */
   take(): Buffer {
     const taken = this.#slab.subarray(this.#start, this.#at);
     this.#start = this.#at;

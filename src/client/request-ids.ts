@@ -1,6 +1,7 @@
 /**
- * Request ids that need no clock: `~CLIENT~N~B`, request N of this client, which has the answers of all its requests below N - B. So a node remembers what the client may
- * still ask again, and no more. To a node of version 0.3.0 they are ids like any other.
+ * Request ids that need no clock. `~CLIENT~N~B` is request N of a client that has all answers below
+ * N - B: `~CLIENT~7~2` lets the node forget requests 1 to 4. A node of version 0.3.0 treats them as
+ * ordinary ids.
  */
 import type { Random } from "../base/random.ts";
 

@@ -17,7 +17,7 @@ export class RespCall implements ReplySink {
   readonly #settled: CallSettled;
   #signal: AbortSignal | undefined;
   #abort: (() => void) | undefined;
-  /** Told what comes when nobody waits any more. */
+  /** Receives a response that arrives after the caller has given up. */
   abandoned: ((response: object) => void) | undefined;
   #isSettled = false;
 

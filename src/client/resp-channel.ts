@@ -1,6 +1,7 @@
 /**
- * The channel over TCP: requests in RESP over one pipelined connection at a time. A lost connection is made anew, with back-off, to the next address; what was in flight
- * is told UNKNOWNOUTCOME, what has not been sent waits for the next connection, or is told NOCONNECTION when no address answers.
+ * The channel over TCP: RESP on one pipelined connection at a time. After a loss it tries the next
+ * address, with back-off. Requests in flight get UNKNOWNOUTCOME. Unsent requests wait for the next
+ * connection, or get NOCONNECTION if no address answers.
  */
 import { offAbort, onAbort } from "../base/abort.ts";
 import { must } from "../base/assert.ts";
@@ -239,7 +240,7 @@ export class RespChannel implements Channel {
     this.#failover.time.onJump(listener);
   }
 
-  /** Resolves when there is a connection. Rejects with the error of the last attempt once every address was tried, or with CLOSED. */
+  /** Resolves when connected. Rejects with CLOSED, or the last error once all addresses failed. */
   ready(untilMs?: number): Promise<void> {
     return new Promise((resolve, reject) => {
       const endMs = this.#watch.endMs(untilMs);
@@ -306,7 +307,7 @@ export class RespChannel implements Channel {
   }
 
   #lose(reason: string): void {
-    // Before anybody hears of an unknown outcome, all hear that what they hold is gone.
+    // Report the loss of held work before any unknown outcome.
     for (const listener of this.#lossListeners) listener();
     this.#endSubscriptions(lost(reason));
   }
@@ -329,7 +330,7 @@ export class RespChannel implements Channel {
     else subscription.items(push.items as never);
   }
 
-  /** What a take brought whose caller has gone. */
+  /** Returns the items of a take whose caller has gone. */
   #giveBack(asked: AnyRequest, response: object): void {
     if (asked.verb === "queue.pop")
       this.#giveBackTasks(asked.request.queue, (response as ResponseOf<"queue.pop">).tasks);

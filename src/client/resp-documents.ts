@@ -5,7 +5,7 @@ import type { Rejection } from "../protocol/documents.ts";
 import { RespError, type RespReply } from "../protocol/resp-reply.ts";
 import { badAnswer, errorIn, textIn } from "./resp-responses.ts";
 
-/** The answer, or what is told, in a reply. Throws TrubaError: the error in the reply, or BADANSWER. */
+/** The answer or event in a reply. Throws TrubaError: the reply's error, or BADANSWER. */
 export function documentAnswerIn(reply: RespReply): object {
   if (reply instanceof RespError) throw documentError(reply);
   if (!(reply instanceof Map)) throw badAnswer("a map", reply);
@@ -34,7 +34,7 @@ function jsonIn(value: RespReply): unknown {
   }
 }
 
-/** `PATCHFAILED operation op reason "path" text`: what the error's cause is elsewhere. */
+/** Parses `PATCHFAILED operation op reason "path" text` into the error's cause. */
 function documentError(reply: RespError): TrubaError {
   const error = errorIn(reply);
   if (error.code !== "PATCHFAILED") return error;

@@ -1,4 +1,4 @@
-/** An atomic group over RESP: MULTI, its requests, REQUEST id, EXEC, which stand together in the stream; their replies come one by one. */
+/** An atomic group over RESP: MULTI, requests, REQUEST id and EXEC in a row, with a reply each. */
 import { must } from "../base/assert.ts";
 import type { TrubaError } from "../base/errors.ts";
 import { RespError, type RespReply } from "../protocol/resp-reply.ts";

@@ -1,6 +1,6 @@
 /**
- * One connection to a node: requests out, replies in, in one order. It greets, keeps the node's time, and finds out when the other end is silent. What comes of a
- * lost connection is its owner's business.
+ * One connection to a node, with replies in request order. It does the handshake, tracks the node's
+ * time and detects silence. Its owner handles a lost connection.
  */
 import { type Clock, type Timer, afterSilence } from "../base/clock.ts";
 import { errorText, systemErrorCode, TrubaError } from "../base/errors.ts";
@@ -15,9 +15,9 @@ import { badAnswer, responseIn } from "./resp-responses.ts";
 
 /** Waits for the reply of one request. */
 export interface ReplySink {
-  /** When nobody waits for it any more, by the monotonic clock. Absent: never. */
+  /** Deadline, by the monotonic clock. Absent: none. */
   readonly endMs?: number;
-  /** It has not come in time; if it comes all the same, it is told. */
+  /** The reply is overdue. If it still comes, `reply` is called. */
   refuse?(error: TrubaError): void;
   reply(value: RespReply): void;
   /** None will come: the connection is lost. */
@@ -31,7 +31,7 @@ export interface LinkOwner {
   refused(code: string): void;
   /** {@link RespLink.heartbeat} is new. */
   beat?(): void;
-  /** Told once, before the sinks of what was in flight are; not after {@link RespLink.close}. */
+  /** Called once, before the sinks of requests in flight; not after {@link RespLink.close}. */
   lost(reason: string): void;
 }
 
@@ -49,7 +49,7 @@ export interface LinkOptions {
   readonly patience: Patience;
   readonly network: Network;
   readonly clock: Clock;
-  /** Told what the node says of its time. */
+  /** Receives the node's time stamps. */
   readonly time: LogTime;
   readonly address: Address;
   readonly token: string | undefined;
@@ -103,7 +103,10 @@ export class RespLink {
     });
   }
 
-  /** Connects and greets. Rejects with TrubaError: NOCONNECTION, or what the node says (NOAUTH, WRONGPASS, MAXCONNECTIONS, …). */
+  /**
+   * Connects and greets. Rejects with TrubaError: NOCONNECTION, or the node's code (NOAUTH,
+   * WRONGPASS, MAXCONNECTIONS, …).
+   */
   static async open(options: LinkOptions): Promise<RespLink> {
     const { clock, address, patience } = options;
     let timer: Timer | undefined;
@@ -120,7 +123,7 @@ export class RespLink {
         return link.#greet(options).then(() => link as RespLink);
       },
       (error: unknown) => {
-        // Who is not trusted will not be in a moment.
+        // A retry does not fix a TLS or certificate error.
         const isTrust = /CERT|^ERR_(?:SSL|TLS)_/.test(systemErrorCode(error) ?? "");
         throw noConnection(address, errorText(error), !isTrust);
       },
@@ -161,7 +164,7 @@ export class RespLink {
     });
   }
 
-  /** Waits for the reply of the request that was just written. Requests of one turn are sent together. */
+  /** Awaits the reply to the request just written. Requests of one turn are sent together. */
   expect(sink: ReplySink): void {
     this.#sinks.push(sink);
     if (this.#sendingSoon) return;
@@ -169,7 +172,7 @@ export class RespLink {
     this.#clock.soon(() => this.#send());
   }
 
-  /** Sends a request as words. Resolves with its reply, or `undefined` if the link is lost first. */
+  /** Sends a request as words. Gives its reply, or `undefined` if the link is lost first. */
   ask(words: readonly (string | Uint8Array)[]): Promise<RespReply | undefined> {
     if (!this.#open) return Promise.resolve(undefined);
     this.write(words);
@@ -201,7 +204,7 @@ export class RespLink {
     this.#connection.destroy();
   }
 
-  /** Tells those who wait for a reply longer than they wanted to. */
+  /** Refuses the requests whose deadline has passed. */
   refuseOverdue(nowMs: number, error: () => TrubaError): void {
     for (let i = this.#answered; i < this.#sinks.length; i++) {
       const sink = this.#sinks[i];
@@ -209,7 +212,7 @@ export class RespLink {
     }
   }
 
-  /** Sends what is written, then ends the connection. Sinks are told that no replies come. Resolves when the connection is over, or after a second. */
+  /** Flushes and ends the connection; pending replies are lost. Waits for at most a second. */
   close(): Promise<void> {
     if (!this.#open) return Promise.resolve();
     this.#send();

@@ -1,4 +1,7 @@
-/** Replies of RESP3 as the responses of verbs: maps become objects, bulks text unless their field is bytes; error replies become TrubaError. */
+/**
+ * RESP3 replies as responses. Maps become objects, errors become TrubaError, and bulk strings
+ * become text unless the field holds bytes.
+ */
 import { type ErrorCode, errorTable, TrubaError } from "../base/errors.ts";
 import { RespError, type RespReply } from "../protocol/resp-reply.ts";
 import { responseNames } from "../protocol/verbs.ts";
@@ -18,7 +21,7 @@ const namesByShape: ReadonlyMap<number, (typeof frequentNames)[number]> = new Ma
   frequentNames.map((name) => [shapeOf(name.bytes), name]),
 );
 
-/** The response in a reply. Throws TrubaError: the error in the reply, or BADANSWER if it is not a map. */
+/** Throws TrubaError: the reply's error, or BADANSWER if the reply is not a map. */
 export function responseIn(reply: RespReply): object {
   if (reply instanceof RespError) throw errorIn(reply);
   if (reply instanceof Map) return objectOf(reply);
@@ -46,7 +49,7 @@ export function errorIn(reply: RespError): TrubaError {
   return new TrubaError(codeOf(reply.code), text, options);
 }
 
-/** What the error table does not know comes from Redis' words, which are about malformed requests. */
+/** Codes outside the error table are Redis' codes for malformed requests. */
 export function codeOf(wire: string): ErrorCode {
   if (Object.hasOwn(errorTable, wire)) return wire as ErrorCode;
   return wire === "NOPROTO" ? "NOTSUPPORTED" : "ERR";

@@ -20,7 +20,7 @@ const words = {
   close: fixedWord("SUBSCRIPTION.CLOSE"),
 } as const;
 
-/** What is subscribed to. */
+/** The source of a subscription's items. */
 export type Subject =
   | { readonly queue: string; readonly leaseMs: number | undefined }
   | { readonly queue: string; readonly after: number }
@@ -31,7 +31,7 @@ export interface RespSubscriptionParts<Item> {
   readonly subject: Subject;
   readonly credit: number;
   readonly sink: SubscriptionSink<Item>;
-  /** Takes what came after `close`, to give it back. */
+  /** Gives back items that arrived after `close`. */
   readonly tooLate: (items: readonly Item[]) => void;
   /** It is over: forget it. */
   readonly forget: (subscription: RespSubscription<Item>) => void;
@@ -85,7 +85,7 @@ export class RespSubscription<Item> implements Subscription {
     else if (this.#id !== undefined) this.#writeClose(this.#link, this.#id);
   }
 
-  /** Closes it, and hands what still comes to the sink; `drained` when nothing can come any more. */
+  /** Closes, but passes late items to the sink. Calls `drained` when no more can come. */
   closeDrained(drained: () => void): void {
     this.#drained = drained;
     if (this.#state === "over") drained();
@@ -179,10 +179,10 @@ export class RespSubscription<Item> implements Subscription {
   }
 }
 
-/** What the node says to credit for a subscription that has just ended is no news. */
+/** The reply to a credit does not matter, even if the subscription has just ended. */
 const ignored: ReplySink = { reply() {}, lost() {} };
 
-/** A push of the node: which subscription it is for, and what it says. Throws TrubaError BADANSWER. */
+/** Parses a push into its subscription id and content. Throws TrubaError BADANSWER. */
 export function readPush(
   items: readonly RespReply[],
 ): { readonly id: number; readonly items?: object[]; readonly error?: TrubaError } | undefined {

@@ -1,7 +1,8 @@
 /**
- * Takes and reads of events that wait. Answers of one connection come in order, so a take that waited at the node would hold up all that is asked behind it. Instead, what is there is taken
- * at once; if nothing is, a subscription brings what comes first and is closed again. All that it brought until the node has said that it is closed belongs to the take:
- * nothing is lost in between.
+ * Blocking takes and event reads. Replies come in order, so a take that blocked at the node would
+ * delay all later requests. Instead it tries without waiting, then subscribes until the first items
+ * arrive. All items delivered before the node confirms the close belong to the take, so none is
+ * lost.
  */
 import { offAbort, onAbort } from "../base/abort.ts";
 import type { Clock, Timer } from "../base/clock.ts";
@@ -89,7 +90,7 @@ interface Wait {
   readonly signal: AbortSignal | undefined;
 }
 
-/** What a subscription brings first; nothing if nothing comes in time. */
+/** The first items of a subscription; empty if none come in time. */
 function firstItems<Item>(
   subscribe: (sink: SubscriptionSink<Item>) => RespSubscription<Item>,
   { clock, waitMs, timeoutMs, signal }: Wait,
@@ -103,7 +104,7 @@ function firstItems<Item>(
       if (finishing) return;
       finishing = true;
       stopWaiting();
-      // What came is handed out in any case: the node, if it hangs, has lent it.
+      // Hand out the received items even if the node hangs: they are leased already.
       if (timeoutMs !== undefined) draining = clock.after(timeoutMs, () => resolve(came));
       subscription.closeDrained(() => {
         draining?.cancel();
@@ -114,7 +115,7 @@ function firstItems<Item>(
       stopWaiting();
       if (finishing) return;
       finishing = true;
-      // What still comes is given back by the channel.
+      // The channel gives back late items.
       subscription.close();
       reject(signal?.reason as Error);
     };

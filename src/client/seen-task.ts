@@ -6,7 +6,7 @@ import { withValue } from "./values.ts";
 
 /** A task that was looked at, not taken. */
 export interface SeenTask<Out> extends Omit<PeekedTask, "payload" | "progress"> {
-  /** What was pushed. Throws TrubaError BADVALUE if it does not fit the schema. */
+  /** The pushed value. Throws TrubaError BADVALUE if it does not fit the schema. */
   readonly value: Out;
   readonly progress?: unknown;
 }

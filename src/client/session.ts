@@ -8,7 +8,7 @@ import type { HeldSession, SessionKeeper } from "./held-session.ts";
 import { optionsOf } from "./options.ts";
 import type { ValueCodec } from "./values.ts";
 
-/** What is known of a session when it comes. */
+/** A session's data when it is opened or delivered. */
 export interface SessionFacts<Out> {
   readonly kind: string;
   /** Deliveries so far, this one included; 0 for a new one. */
@@ -24,9 +24,9 @@ export interface SessionParts<In, Out> {
 }
 
 /**
- * A session that you own: records gather in it, durably, until you delete it. If you store it, or vanish, it is handed to the handler of its kind with all its
- * records. With `await using` a session that leaves its scope is stored at once, so that its handler finishes it. Every write rejects with TrubaError FENCED once the
- * session is somebody else's.
+ * A session that you own. It collects records durably until you delete it. If you store it or
+ * vanish, its kind's handler gets it with all records. With `await using`, leaving the scope stores
+ * it, due at once. Writes reject with TrubaError FENCED once it has another owner.
  */
 export class Session<In, Out> implements AsyncDisposable {
   readonly #parts: SessionParts<In, Out>;
@@ -46,7 +46,7 @@ export class Session<In, Out> implements AsyncDisposable {
     return session.#parts;
   }
 
-  /** For atomic groups, which have changed what the session holds. */
+  /** For atomic groups that have changed the session's records. */
   static remember<Out>(session: Session<never, Out>, records: readonly Out[]): void {
     session.#records = records;
   }
@@ -74,7 +74,7 @@ export class Session<In, Out> implements AsyncDisposable {
     return new Date(this.#facts.createdAtMs);
   }
 
-  /** What has gathered, in order, as far as this owner knows. */
+  /** The records known to this owner, in order. */
   get records(): readonly Out[] {
     return this.#records;
   }
@@ -89,7 +89,7 @@ export class Session<In, Out> implements AsyncDisposable {
     return this.#parts.held.fate !== "held";
   }
 
-  /** Adds a record. Rejects with SESSIONTOOLONG, and changes nothing, if the kind does not allow so much. */
+  /** Adds a record. Over the kind's limit, rejects with SESSIONTOOLONG and changes nothing. */
   async append(record: In, options?: WriteOptions): Promise<void> {
     const { held, keeper, values } = this.#parts;
     const limited = optionsOf(options, writeNames, "append");
@@ -125,7 +125,10 @@ export class Session<In, Out> implements AsyncDisposable {
     await keeper.delete(held, limited);
   }
 
-  /** Puts it off: its handler gets it after this time, or after the delay of its kind; 0 = at once. After the repeat limit it is dead instead. */
+  /**
+   * Hands the session to its handler after this time (default: the kind's delay; 0 = at once). Past
+   * the repeat limit it is dead instead.
+   */
   async store(after?: Duration, options?: WriteOptions): Promise<StoredResponse> {
     const { held, keeper } = this.#parts;
     const limited = optionsOf(options, writeNames, "store");

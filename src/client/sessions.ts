@@ -22,13 +22,16 @@ import { withValue } from "./values.ts";
 
 /** Options of `new`. */
 export interface NewSessionOptions extends WriteOptions {
-  /** Puts the session on the partition of this `{tag}`, so that it can be in one atomic group with what has the same tag. 1 to 64 bytes, without braces. */
+  /**
+   * Puts the session on the partition of this `{tag}`, for atomic groups with keys of the same tag.
+   * 1 to 64 bytes, without braces.
+   */
   readonly tag?: string;
   /** It does not end with the connection, only by its kind's silence. */
   readonly detached?: boolean;
 }
 
-/** What a session that is opened in a group may say. */
+/** Options of `new` in an atomic group. */
 export type SessionPlace = Omit<NewSessionOptions, keyof WriteOptions>;
 
 export const placeNames: NamesOf<SessionPlace> = { tag: true, detached: true };
@@ -83,7 +86,7 @@ export interface SeenSession<Out> extends Omit<SessionInfo, "records"> {
   readonly records: readonly Out[];
 }
 
-/** Sessions of one kind. `In` is what is recorded, `Out` what is read. */
+/** Sessions of one kind. Records are written as `In` and read as `Out`. */
 export class Sessions<In, Out> {
   readonly #definition: SessionDefinition<In, Out>;
   readonly #keeper: SessionKeeper;
@@ -109,7 +112,8 @@ export class Sessions<In, Out> {
   }
 
   /**
-   * Opens a session, with a first record perhaps. It is durable when this resolves: from then on it is finished by you or by the handler of its kind.
+   * Opens a session, with an optional first record. Resolves when it is durable; from then on
+   * either you or its kind's handler will finish it.
    *
    * ```ts
    * await using session = await db.sessions(checkout).new({ step: "reserved", sku });
@@ -159,8 +163,8 @@ export class Sessions<In, Out> {
   }
 
   /**
-   * Runs a handler for each session of this kind that is due: stored, abandoned by its owner or silent. It is given the session with all its records, and answers
-   * the next operation until the session is deleted or stored.
+   * Runs a handler for each due session of this kind: stored, abandoned or silent. The handler gets
+   * all records and returns the next operation, until the session is deleted or stored.
    *
    * ```ts
    * await using handling = db.sessions(checkout).handle({ concurrency: 8 }, async (session, { signal }) => {
@@ -185,7 +189,7 @@ export class Sessions<In, Out> {
     return new Handling(parts, optionsOf(options, handleNames, "handle"), handler);
   }
 
-  /** A session with its records, whoever has it. Rejects with NOSESSION. */
+  /** A session with its records, regardless of its owner. Rejects with NOSESSION. */
   async get(id: string, options?: CallLimits): Promise<SeenSession<Out>> {
     const { caller } = this.#keeper;
     const request = { session: nameGiven(id, "the id of a session") };
@@ -227,8 +231,8 @@ export class Sessions<In, Out> {
   }
 
   /**
-   * No new sessions of this kind; those that are there stay and are delivered. Holds until a node that names the kind starts again. Resolves with false if it was
-   * closed already. Throws TrubaError NOKIND.
+   * Refuses new sessions of this kind until a node that names the kind starts again. Existing
+   * sessions are still delivered. False if it was closed already. Throws TrubaError NOKIND.
    */
   async closeKind(options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "closeKind");

@@ -1,6 +1,7 @@
 /**
- * All streams of events of one client over one connection (`/v1/streams`): a browser opens no more than six to one host, over all tabs. Each is a `Response` as if it had been
- * asked for by itself. A node that has no such address is asked for each.
+ * Multiplexes a client's event streams on one connection (`/v1/streams`), since a browser opens at
+ * most six per host over all tabs. Each stream looks like a separate `Response`. A node without
+ * that route gets one request per stream.
  */
 import { offAbort, onAbort } from "../base/abort.ts";
 import type { Clock } from "../base/clock.ts";
@@ -9,7 +10,7 @@ import { EventStreamDecoder } from "./event-stream.ts";
 
 export interface SharedStreamsParts {
   readonly clock: Clock;
-  /** Asks the node for what is at the path; `body` becomes JSON. */
+  /** Sends a request to the node; `body` becomes JSON. */
   fetch(method: "GET" | "POST" | "DELETE", path: string, more: Asked): Promise<Response>;
 }
 
@@ -24,7 +25,7 @@ const comment = new TextEncoder().encode(":\n\n");
 export class SharedStreams {
   readonly #parts: SharedStreamsParts;
   #connection: Connection | undefined;
-  /** The node is older than the address, or there are several behind one name. */
+  /** The node lacks the route, or several nodes share one host name. */
   #isImpossible = false;
 
   constructor(parts: SharedStreamsParts) {
@@ -57,7 +58,7 @@ class Connection {
   #last = 0;
   #isOver = false;
   #beatMs: number;
-  /** Or why there is none: what the node answered. */
+  /** The connection's id, or the node's refusal. */
   readonly #id: Promise<string | Response>;
 
   constructor(parts: SharedStreamsParts, over: (connection: Connection) => void) {
@@ -70,7 +71,7 @@ class Connection {
         (error: unknown) => reject(this.#end(error)),
       );
     });
-    // Whoever opens a stream hears of it.
+    // `open` reports the error.
     this.#id.catch(() => {});
   }
 
@@ -93,7 +94,7 @@ class Connection {
     const close = (): void => {
       offAbort(signal, close);
       if (!this.#streams.delete(number)) return;
-      // Those that end together with all others need not be told of one by one.
+      // If all streams end together, closing the connection is enough.
       queueMicrotask(() => {
         if (!this.#endIfUnused()) this.#remove(id, number);
       });
@@ -111,7 +112,7 @@ class Connection {
       body: { stream: number, path },
     });
     if (answer.ok) {
-      // It was given up while it began: what it brings must go back.
+      // It was aborted while opening, so its items must go back.
       if (!this.#streams.has(number)) this.#remove(id, number);
       return new Response(body);
     }
@@ -123,7 +124,7 @@ class Connection {
       .catch(() => undefined)) as { code?: unknown } | undefined;
     if (problem?.code !== "NOSUBSCRIPTION") return answer;
     if (this.#abort.signal.aborted || this.#isOver) throw new Error("the connection was lost");
-    // It is open, and something in between has asked another node.
+    // The connection is open, so a proxy has sent the request to another node.
     return undefined;
   }
 
@@ -160,7 +161,7 @@ class Connection {
     return void this.#endIfUnused();
   }
 
-  /** That the node lives goes for all streams. */
+  /** Passes a keep-alive on to all streams. */
   #beat(): void {
     const nowMs = this.#parts.clock.monotonicMs();
     if (nowMs - this.#beatMs < limits.eventKeepAliveMs / 2) return;

@@ -1,6 +1,7 @@
 /**
  * Waits for the ends of tasks of one queue. All waiters share one reader of its events, which runs
- * while anybody waits. A waiter looks at its task after the reader has its cursor, so it misses no end.
+ * while anybody waits. A waiter looks at its task after the reader has its cursor, so it misses no
+ * end.
  */
 import { offAbort, onAbort } from "../base/abort.ts";
 import { isPending, type QueueEvent, type ResponseOf } from "../protocol/requests.ts";

@@ -1,4 +1,4 @@
-/** Tasks of a queue as they come, a limited number at a time: what consumers and workers draw from. */
+/** A bounded buffer of a queue's delivered tasks, for consumers and workers. */
 import type { DeliveredTask } from "../protocol/requests.ts";
 import type { Caller } from "./caller.ts";
 import type { HeldTask, TaskHolder } from "./held-task.ts";
@@ -61,7 +61,7 @@ export class TaskFeed implements TaskHolder {
     this.#subscription.giveBack(1);
   }
 
-  /** Takes nothing more; what was not taken from here goes back, as if it had not been delivered. */
+  /** Stops deliveries and returns the buffered tasks uncounted. */
   close(): void {
     this.#subscription.close();
     for (let held = this.take(); held !== undefined; held = this.take()) this.#keeper.refuse(held);

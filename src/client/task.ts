@@ -15,7 +15,7 @@ import { rawValues, type ValueCodec } from "./values.ts";
 export interface NackOptions {
   /** Not handed out before. Default: at once. */
   readonly delay?: Duration;
-  /** Why it failed, as text or as the error that was caught. Kept with the task and shown by `peek`. */
+  /** Why it failed, as text or an error. Kept with the task and shown by `peek`. */
   readonly reason?: unknown;
   /** No further delivery: the task is dead at once. */
   readonly dead?: boolean;
@@ -25,7 +25,7 @@ const nackNames: NamesOf<NackOptions> = { delay: true, reason: true, dead: true 
 
 /** Options of `ack`. */
 export interface AckOptions {
-  /** Kept for `queue.result`. It must fit the queue's `result` schema; without one it is bytes or text. */
+  /** Kept for `queue.result`. Must fit the `result` schema; without a schema, bytes or text. */
   readonly result?: unknown;
 }
 
@@ -37,15 +37,16 @@ export interface TaskCodecs<Out> {
   readonly results?: ValueCodec<unknown, unknown> | undefined;
 }
 
-/** What an atomic group needs of a task. */
+/** The parts of a task that an atomic group needs. */
 export interface TaskParts {
   readonly held: HeldTask;
   readonly keeper: LeaseKeeper;
 }
 
 /**
- * One delivery of a task. It is lent to you until you `ack` it (done, it goes), `nack` it (it returns to its place in the queue), or the lease ends. With `await using`
- * a task that leaves its scope unsettled goes back, and the delivery does not count.
+ * One delivery of a task. You hold it until you `ack` it (done), `nack` it (back to its place in
+ * the queue), or the lease ends. With `await using`, an unsettled task goes back at the end of the
+ * scope, and the delivery does not count.
  */
 export class Task<Out> implements AsyncDisposable {
   readonly #held: HeldTask;
@@ -83,7 +84,7 @@ export class Task<Out> implements AsyncDisposable {
     );
   }
 
-  /** What was pushed. Throws TrubaError BADVALUE if it does not fit the schema. */
+  /** The pushed value. Throws TrubaError BADVALUE if it does not fit the schema. */
   get value(): Out {
     if (this.#decoded instanceof TrubaError) throw this.#decoded;
     return this.#decoded;
@@ -126,7 +127,7 @@ export class Task<Out> implements AsyncDisposable {
     return new Date(this.#held.leaseEndsAtMs);
   }
 
-  /** Aborted when the lease is lost, with TrubaError LEASELOST as the reason: somebody else may have the task from then on. */
+  /** Aborted with TrubaError LEASELOST when the lease is lost. Others may then have the task. */
   get signal(): AbortSignal {
     return this.#held.signal;
   }
@@ -137,8 +138,8 @@ export class Task<Out> implements AsyncDisposable {
   }
 
   /**
-   * It is done: resolves when it is gone, durably. All acknowledgements of one turn of the event loop go as one request. Rejects with TrubaError LEASELOST when the
-   * lease does not hold any more, or when the task was settled before.
+   * Marks the task done; resolves when that is durable. The acknowledgements of one event loop turn
+   * are batched. Rejects with TrubaError LEASELOST if the lease is lost or the task was settled.
    */
   async ack(options?: AckOptions): Promise<void> {
     const { result } = optionsOf(options, ackNames, "ack");
@@ -146,17 +147,20 @@ export class Task<Out> implements AsyncDisposable {
     await this.#keeper.ack(this.#held, bytes);
   }
 
-  /** It returns to its place in the queue, after a delay perhaps; after its last delivery it is dead instead. Rejects as {@link ack}. */
+  /**
+   * Returns the task to its place in the queue, after an optional delay. After its last delivery it
+   * is dead instead. Rejects as {@link ack}.
+   */
   async nack(options?: NackOptions): Promise<void> {
     await this.#keeper.nack(this.#held, nackManner(options));
   }
 
-  /** Tells others how far the work has come: any JSON value of up to 1 KiB. Rejects as {@link ack}. */
+  /** Reports progress: any JSON value of up to 1 KiB. Rejects as {@link ack}. */
   async progress(value: unknown): Promise<void> {
     await this.#keeper.progress(this.#held, jsonText(value, "the progress"));
   }
 
-  /** The lease begins anew, as long as it was, or as long as named. Rejects as {@link ack}. */
+  /** Restarts the lease, by default with its original length. Rejects as {@link ack}. */
   async extend(lease?: Duration): Promise<void> {
     await this.#keeper.extend(this.#held, optionalMs(lease, "lease") ?? this.#held.leaseMs);
   }

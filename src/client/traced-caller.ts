@@ -115,7 +115,7 @@ export class TracedCaller extends Caller {
     );
   }
 
-  /** Runs a handler. The active context is left out: it is that of whoever woke the worker. */
+  /** Runs a handler. Ignores the active context, which belongs to the call that woke the worker. */
   process<T>(work: Traced & Omit<SpanFacts, "operation">, run: () => Promise<T>): Promise<T> {
     const { ROOT_CONTEXT: root, trace } = this.#api;
     const stored = spanContextOf(work);

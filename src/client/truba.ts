@@ -1,4 +1,4 @@
-/** The database as its users see it, whatever it speaks through: the node in this process, a connection, or HTTP. */
+/** The database as its users see it, over any channel: in process, TCP or HTTP. */
 import { type Clock, nextTurn } from "../base/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
@@ -45,9 +45,9 @@ type Synchronous<T> = [T] extends [never]
 
 /** Options of every client, however it is connected. */
 export interface TrubaOptions {
-  /** How long a call to a node may take over all its attempts, beside what it is told to wait. Default 30 s. */
+  /** The time limit of a call over all its attempts, on top of its `wait`. Default 30 s. */
   readonly timeout?: Duration;
-  /** The package `@opentelemetry/api`. With it, each task and session has one trace. Default: no spans. */
+  /** The package `@opentelemetry/api`, for one trace per task and session. Default: no spans. */
   readonly opentelemetry?: OpenTelemetry;
 }
 
@@ -58,7 +58,8 @@ export function clientTimeoutMs({ timeout = limits.clientTimeoutMs }: TrubaOptio
 }
 
 /**
- * A database: queues, sessions and records, atomic groups over all three, and documents. `open` and `connect` make one. Close it, or declare it with `await using`.
+ * A database: queues, sessions and records, atomic groups over all three, and documents. `open` and
+ * `connect` make one. Close it, or declare it with `await using`.
  */
 export class Truba implements AsyncDisposable {
   readonly #caller: Caller;
@@ -67,7 +68,7 @@ export class Truba implements AsyncDisposable {
   readonly #running: Set<Running>;
   #closing: Promise<void> | undefined;
 
-  /** For `connect`: the database when its channel is ready, which is tried for its `timeout`. Else it is closed. */
+  /** For `connect`: waits up to `timeout` for the channel, and closes the database on failure. */
   static async reached(db: Truba, ready: (untilMs?: number) => Promise<void>): Promise<Truba> {
     try {
       await db.#caller.reach(ready);
@@ -78,14 +79,14 @@ export class Truba implements AsyncDisposable {
     }
   }
 
-  /** For who writes a channel; others take `open` or `connect`. The channel is closed with it. */
+  /** For authors of channels; others use `open` or `connect`. `close` closes the channel too. */
   constructor(
     channel: Channel,
     world: {
       clock: Clock;
       random: Random;
       hold?: ProcessHold | undefined;
-      /** Told what no call is there to be told. Default the console. */
+      /** Receives errors that belong to no call. Default: the console. */
       logger?: Logger | undefined;
     },
     options: TrubaOptions = {},
@@ -151,8 +152,9 @@ export class Truba implements AsyncDisposable {
   }
 
   /**
-   * A JSON document that several nodes write, by its name: 1 to 128 of `A-Z a-z 0-9 . _ ~ -`. With a schema (https://standardschema.dev) what is read, and what is put, must fit it; patches are
-   * what they are. Asks nothing and makes nothing.
+   * A JSON document that several nodes write. Its name is 1 to 128 of `A-Z a-z 0-9 . _ ~ -`. A
+   * schema (https://standardschema.dev) checks reads and `put`, but not patches. This call sends no
+   * request and creates nothing.
    *
    * ```ts
    * await db.document("default").patch([{ op: "add", path: "/a", value: 1 }]);
@@ -192,8 +194,8 @@ export class Truba implements AsyncDisposable {
   }
 
   /**
-   * Does several writes as one entry of the log: all of them, or none. The callback records them and must not be asynchronous; what it returns is returned once they
-   * are durable.
+   * Applies several writes as one log entry: all or none. The callback records them and must be
+   * synchronous. Resolves with the callback's result once the writes are durable.
    *
    * ```ts
    * await db.atomic((group) => {
@@ -204,8 +206,9 @@ export class Truba implements AsyncDisposable {
    * });
    * ```
    *
-   * Rejects with EXECABORT when nothing was applied, because a condition did not hold: its cause has `index`, `code` and `text` of the operation. Rejects with CROSSSLOT
-   * when the keys are not on one partition; the text names them.
+   * Rejects with EXECABORT if a condition failed and nothing was applied; the cause has the
+   * operation's `index`, `code` and `text`. Rejects with CROSSSLOT, naming the keys, if they are
+   * not on one partition.
    */
   async atomic<T>(
     record: ((group: Group) => T) & Synchronous<T>,
@@ -232,7 +235,10 @@ export class Truba implements AsyncDisposable {
     return result;
   }
 
-  /** Stops consumers, workers and handlers, sends what was settled, gives back what is held, and closes the channel; embedded, the node too. */
+  /**
+   * Stops consumers, workers and handlers, sends pending settlements, gives back held work and
+   * closes the channel. An embedded node stops too.
+   */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;

@@ -1,12 +1,13 @@
 /**
- * Values of users as bytes. With a schema a value is JSON: what is stored is checked as it will be read, so nobody can push what nobody can read; what is read is
- * what the schema makes of it, so transformations run once, at the reader. Without a schema bytes are bytes.
+ * Users' values as bytes. With a schema a value is JSON, checked in its stored form, so no
+ * unreadable value can be pushed. Readers get the schema's output, so transformations apply once.
+ * Without a schema bytes pass unchanged.
  */
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { TrubaError } from "../base/errors.ts";
 import { jsonText, kindOf } from "./json-value.ts";
 
-/** How values of one kind become bytes and come back. Either direction throws, or rejects with, TrubaError BADVALUE. */
+/** Encodes and decodes values. Both directions throw, or reject with, TrubaError BADVALUE. */
 export interface ValueCodec<In, Out> {
   encode(value: In): Uint8Array | Promise<Uint8Array>;
   decode(bytes: Uint8Array): Out | Promise<Out>;
@@ -28,7 +29,7 @@ export const rawValues: ValueCodec<Uint8Array | string, Uint8Array> = {
   decode: (bytes) => bytes,
 };
 
-/** JSON of what fits a schema (https://standardschema.dev); `name` stands in the texts of errors. */
+/** JSON checked by a schema (https://standardschema.dev); `name` appears in error messages. */
 export class SchemaValues<S extends StandardSchemaV1> implements ValueCodec<
   StandardSchemaV1.InferInput<S>,
   StandardSchemaV1.InferOutput<S>
@@ -54,7 +55,7 @@ export class SchemaValues<S extends StandardSchemaV1> implements ValueCodec<
     return this.check(this.#fromJson(bytes));
   }
 
-  /** What the schema makes of a value. */
+  /** The schema's output for a value. */
   check(
     value: unknown,
   ): StandardSchemaV1.InferOutput<S> | Promise<StandardSchemaV1.InferOutput<S>> {
@@ -83,7 +84,7 @@ export class SchemaValues<S extends StandardSchemaV1> implements ValueCodec<
   }
 }
 
-/** The facts with what was decoded as `name`; if that fails, only who reads it is told. */
+/** Adds the decoded value as `name`. A decoding error is thrown only when that field is read. */
 export async function withValue<Facts extends object, Name extends string, Value>(
   facts: Facts,
   name: Name,

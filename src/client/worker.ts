@@ -16,17 +16,23 @@ import { processing } from "./traced-caller.ts";
 export interface WorkOptions {
   /** Handlers at one time. Default 1. */
   readonly concurrency?: number;
-  /** Tasks that may be here, those being handled included; at least the concurrency. Default twice that, or once if the definition has a concurrency or a rate. */
+  /**
+   * The most tasks held, running ones included; at least `concurrency`. Default: twice
+   * `concurrency`, or once if the definition has a concurrency or a rate.
+   */
   readonly prefetch?: number;
-  /** How long a task is lent; the lease is extended while its handler runs. Default: the lease of the queue. */
+  /** The length of a lease, which is extended while the handler runs. Default: the queue's. */
   readonly lease?: Duration;
-  /** How long a handler may take. Then its signal is aborted and the task goes back with back-off. Default: as long as it likes. */
+  /** After this time the handler's signal aborts and the task backs off. Default: no limit. */
   readonly timeout?: Duration;
-  /** How long a failed task is put off: from 1 s, doubled with each delivery, up to 5 min, of which a random half. */
+  /** Delay of a failed task: 1 s, doubled per delivery up to 5 min, less up to half at random. */
   readonly backoff?: BackoffOptions;
-  /** Stops the worker: it takes nothing more, and what is in hand is finished. */
+  /** Stops the worker: it takes no more tasks and finishes the running ones. */
   readonly signal?: AbortSignal;
-  /** Told what a handler threw, why a task could not be settled, and why the worker ended. Default: the log is told (`logger` of `open`, else the console). */
+  /**
+   * Receives handler errors, failed settlements, and the error that ended the worker. Default: they
+   * are logged (`logger` of `open`, else the console).
+   */
   readonly onError?: (error: unknown, task: Task<unknown> | undefined) => void;
 }
 
@@ -41,12 +47,13 @@ export const workNames: NamesOf<WorkOptions> = {
 };
 
 /**
- * Returning acknowledges the task; with a `result` schema the returned value is its result. Throwing
- * gives it back with back-off and the error as reason. A handler may also settle its task itself.
+ * Returning acknowledges the task; with a `result` schema the returned value is its result.
+ * Throwing gives it back with back-off and the error as reason. A handler may also settle its task
+ * itself.
  */
 export type TaskHandler<Out> = (task: Task<Out>, context: HandlerContext) => unknown;
 
-/** A worker that runs. It stops when it is told to, when its signal aborts, when the queue ends, and when the database is closed. */
+/** Runs until it is stopped, its signal aborts, the queue ends or the database is closed. */
 export class Worker<Out> implements AsyncDisposable, Running {
   readonly #parts: ConsumerParts<Out>;
   readonly #signal: AbortSignal | undefined;
@@ -98,14 +105,14 @@ export class Worker<Out> implements AsyncDisposable, Running {
     return this.#inHand;
   }
 
-  /** Takes nothing more and resolves when what is in hand is finished and settled. Rejects with the error that ended the worker before, if one did. */
+  /** Takes no more tasks and waits until those in hand settle. Rejects if an error ended it. */
   async stop(): Promise<void> {
     this.#stopTaking();
     await this.#whenFinished();
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** Resolves when the worker has stopped, for whatever reason; rejects with the error that ended it. */
+  /** Resolves when the worker has stopped; rejects if an error ended it. */
   async finished(): Promise<void> {
     await this.#whenFinished();
     if (this.#failure !== undefined) throw this.#failure;
@@ -142,7 +149,7 @@ export class Worker<Out> implements AsyncDisposable, Running {
     this.#parts.running.delete(this);
     const finished = this.#finished.splice(0);
     if (finished.length === 0) return;
-    // What was fetched ahead is on its way back.
+    // Prefetched tasks are on their way back.
     void this.#parts.keeper.settled().then(() => {
       for (const resolve of finished) resolve();
     });
@@ -171,7 +178,7 @@ export class Worker<Out> implements AsyncDisposable, Running {
       const work = { destination: keeper.queue, id: held.task, attempt: deliveries, traceparent };
       const returned = await processing(caller, work, () =>
         attempt.run(() => {
-          // What does not fit the schema is a failure of its own, not the handler's.
+          // A value that does not fit the schema fails before the handler runs.
           void task.value;
           return this.#handler(task, attempt);
         }),
@@ -199,7 +206,7 @@ export class Worker<Out> implements AsyncDisposable, Running {
     return this.#parts.keeper.nack(held, nackManner({ delay, reason }));
   }
 
-  /** Whoever waits for the worker's end waits for it; the next handler does not. */
+  /** `stop` and `finished` wait for the settlement; the next handler does not. */
   #settle(task: Task<Out>, settlement: Promise<void>): void {
     this.#settling++;
     settlement
@@ -211,7 +218,7 @@ export class Worker<Out> implements AsyncDisposable, Running {
   }
 
   #tell(error: unknown, task: Task<unknown>): void {
-    // What fails because the database is closed is no news.
+    // Failures are expected once the database is closed.
     if (this.#closed.signal.aborted) return;
     const { task: number, deliveries } = task;
     this.#complaints.failed(error, task, { task: number, deliveries });
