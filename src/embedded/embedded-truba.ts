@@ -1,4 +1,4 @@
-/** What `open` gives: the database, and how others reach it through this process. */
+/** The result of `open`: a database that can also serve other processes. */
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import type { ProcessHold } from "../base/process-hold.ts";
@@ -10,11 +10,11 @@ import { Truba, type TrubaOptions } from "../client/truba.ts";
 export interface ListenOptions {
   /** Port for HTTP and the pages. Default 8080; 0 takes any that is free. */
   readonly port?: number;
-  /** Port for `connect`, the command line and Redis clients; 0 takes any that is free. Default: there is none. */
+  /** Port for `connect`, the command line and Redis clients; 0 = any free port. Default: none. */
   readonly clientPort?: number;
-  /** Address of this machine to listen on. Default `127.0.0.1`, which this machine alone reaches; any other wants `tokens`. */
+  /** The address to listen on. Default `127.0.0.1` (this machine only); others need `tokens`. */
   readonly host?: string;
-  /** Who may come. Default: everybody who reaches the ports may do everything. */
+  /** The accepted tokens. Default: every client that reaches the ports has full access. */
   readonly tokens?: readonly ListenToken[];
   /** Origins of other pages that may use it, such as `https://app.example`. */
   readonly httpOrigins?: readonly string[];
@@ -38,7 +38,7 @@ export interface Listening extends AsyncDisposable {
   readonly port: number;
   /** `HOST:PORT` for `connect`; `undefined` without `clientPort`. */
   readonly clientAddress: string | undefined;
-  /** Answers what is in hand and frees the ports. The database stays open. */
+  /** Answers pending requests and frees the ports. The database stays open. */
   close(): Promise<void>;
 }
 
@@ -63,20 +63,22 @@ export class EmbeddedTruba extends Truba {
   }
 
   /**
-   * Serves the database over HTTP, with its pages, as `truba serve` does; with `clientPort` also to `connect`, the command line and Redis clients. Other programs of this machine reach it, and
-   * no others unless `host` says so. Closing the database ends it.
+   * Serves HTTP and the pages, as `truba serve` does; with `clientPort` also `connect`, the command
+   * line and Redis clients. Only this machine can reach it unless `host` is set. Closing the
+   * database closes the ports.
    *
    * ```ts
    * const { url } = await db.listen({ port: 8080 }); // http://127.0.0.1:8080
    * ```
    *
-   * Rejects with the system's error when a port is taken (EADDRINUSE), with TrubaError BADCONFIG when the options are not right, CLOSED when the database is closed.
+   * Rejects with the system's error if a port is taken (EADDRINUSE), or with TrubaError BADCONFIG
+   * (invalid options) or CLOSED.
    */
   listen(options?: ListenOptions): Promise<Listening> {
     return this.#ports.listen(options);
   }
 
-  /** The metrics of the database in Prometheus' text format, for your own `/metrics`. Opens no port. */
+  /** The metrics in Prometheus' text format, for your own `/metrics`. Opens no port. */
   metrics(): Promise<string> {
     return this.#ports.metrics();
   }

@@ -1,4 +1,4 @@
-/** The database in this very process: a node on a directory, or in memory, a channel straight to it, and ports if it is to be reached from outside. */
+/** The embedded database: a node on disk or in memory, a direct channel, and optional ports. */
 import { checksum } from "../base/checksum.ts";
 import type { Clock } from "../base/clock.ts";
 import { consoleLogger } from "../base/console-logger.ts";
@@ -25,7 +25,7 @@ import { EmbeddedTruba } from "./embedded-truba.ts";
 import { storeOptionsOf } from "./log-options.ts";
 import { Ports } from "./ports.ts";
 
-/** Size of a log segment where nobody says otherwise: a node in a process is smaller than a server. */
+/** The default size of a log segment, smaller than a server's. */
 const embeddedSegmentBytes = 16_777_216;
 
 /** A kind of sessions, as `session()` defines it. */
@@ -36,30 +36,40 @@ export interface SessionKind {
 
 /** Options of `open`. */
 export interface OpenOptions extends TrubaOptions {
-  /** All kinds of sessions that there are, as `session()` defines them. A kind that is left out takes no new sessions. Absent: the kinds stay as they were. */
+  /** All kinds, from `session()`. An omitted kind takes no new sessions. Absent: no change. */
   readonly sessions?: readonly SessionKind[];
   /**
-   * Where the log is: `"own"` (default), in the directory, or `postgres://USER@HOST[,HOST]/DATABASE`,
-   * which needs the package `pg`. Instances on one database share their state; the directory is a cache.
+   * Where the log is: `"own"` (default), in the directory, or
+   * `postgres://USER@HOST[,HOST]/DATABASE`, which needs the package `pg`. Instances on one database
+   * share their state; the directory is a cache.
    */
   readonly log?: string | undefined;
   /** The schema of a log in PostgreSQL. Default `truba`. */
   readonly logSchema?: string;
-  /** Silence after which another instance is taken for dead, and its work returns; 1 s to 1 day. Default 10 s. */
+  /** An instance silent for so long is dead, and its work returns. 1 s to 1 day; default 10 s. */
   readonly deadAfter?: Duration;
   /** Allows documents beside a log in PostgreSQL. They stay in this instance's directory. */
   readonly documents?: { readonly keep: "disk" };
-  /** Partitions of a new directory, 1 to 1,024. Default 4; an old directory has its own, and another number is refused. */
+  /** 1 to 1,024; default 4. An existing directory keeps its number and refuses any other. */
   readonly partitions?: number;
   /** Size of a segment of the log, 16 MiB (default) to 1 GiB. */
   readonly segmentBytes?: number;
-  /** Free disk space that new data must leave, so that a full disk can be worked off. Default 256 MiB, on a small disk an eighth of it. */
+  /**
+   * Disk space that new data must leave free, so that a full disk can be drained. Default 256 MiB,
+   * or an eighth of a small disk.
+   */
   readonly diskReserveBytes?: number;
-  /** How long to wait for another process that has the directory, as in a rolling update. Default 0: rejects with DATALOCKED. */
+  /** How long to wait for a locked directory, as in a rolling update. Default 0: DATALOCKED. */
   readonly waitForData?: Duration;
-  /** Memory for the request ids of the last ten minutes, 1 MiB to 64 GiB. Default 512 MiB. When it is full, writes with a new id wait, and are refused after 5 s. */
+  /**
+   * Memory for the request ids of the last ten minutes, 1 MiB to 64 GiB. Default 512 MiB. When it
+   * is full, writes with a new id wait, and are refused after 5 s.
+   */
   readonly requestIdsBytes?: number;
-  /** Told what happens inside; pino fits. Default: nobody is told, but for failures of workers and handlers without `onError`, which the console is told. */
+  /**
+   * Receives the node's log lines; pino fits. By default the console gets only the failures of
+   * workers and handlers without `onError`, and reports of a node with its log in PostgreSQL.
+   */
   readonly logger?: Logger;
 }
 
@@ -89,15 +99,17 @@ const openNames: NamesOf<MemoryOptions> = {
 };
 
 /**
- * Opens the database in a directory, which is made if it is not there, and serves it in this process; what was acknowledged is on disk. Resolves when it can be used.
- * The process lives until it is closed. A directory is a path, or a `file:` URL: `new URL("./data", import.meta.url)`.
+ * Opens the database in this process, creating the directory if needed, and resolves when it is
+ * ready. Acknowledged writes are on disk. An idle database does not keep the process alive. The
+ * directory is a path or a `file:` URL: `new URL("./data", import.meta.url)`.
  *
  * ```ts
  * await using db = await open("./data");
  * await using db = await open({ memory: true, clock: new VirtualClock() });   // in tests
  * ```
  *
- * Rejects with TrubaError DATALOCKED when another process has the directory, DATADAMAGED or DATAVERSION when it cannot be read, BADCONFIG when the options are not right.
+ * Rejects with TrubaError DATALOCKED (another process has the directory), DATADAMAGED or
+ * DATAVERSION (unreadable data), or BADCONFIG (invalid options).
  */
 export function open(directory: string | URL, options?: OpenOptions): Promise<EmbeddedTruba>;
 export function open(options: MemoryOptions): Promise<EmbeddedTruba>;
@@ -174,7 +186,7 @@ export async function open(
   }
 }
 
-/** Only who says so gets a database that is gone with its process. */
+/** A database in memory dies with its process, so it needs an explicit `memory: true`. */
 function isMemory(where: unknown): where is MemoryOptions {
   return typeof where === "object" && where !== null && "memory" in where && where.memory === true;
 }
@@ -194,7 +206,7 @@ function directoryOf(where: unknown, options: object | undefined): string {
   );
 }
 
-/** A kind without a number of its own has one that follows from its name. */
+/** A kind's default number is derived from its name. */
 function kindOf({ kind, settings }: SessionKind): KindSettings {
   const number = settings.number ?? checksum(Buffer.from(kind, "utf8"));
   return { ...kindDefaults, ...settings, name: kind, number };

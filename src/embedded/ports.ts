@@ -1,4 +1,4 @@
-/** The ports of a database in this process. What serves them is loaded with the first. */
+/** The ports of an embedded database. The server code is loaded on first use. */
 import { TrubaError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Address } from "../base/network.ts";
@@ -16,7 +16,7 @@ const listenNames: NamesOf<ListenOptions> = {
   insecure: true,
 };
 
-/** What is open, as src/server has it. */
+/** Open ports, as src/server returns them. */
 interface OpenPorts {
   readonly http: Address;
   readonly client: Address | undefined;
