@@ -1,9 +1,9 @@
-/** The check that most fields of requests need, in one place, so that its words are the same everywhere. */
+/** Range checks for request fields, in one place so that their messages are uniform. */
 import { durationText } from "../base/duration.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { shown } from "../base/shown-value.ts";
 
-/** A whole number in a range. Throws TrubaError BADVALUE, or the code that the field has of its own. */
+/** A whole number in a range. Throws TrubaError BADVALUE, or the given code. */
 export function checkedCount(
   field: string,
   value: unknown,
@@ -18,7 +18,10 @@ export function checkedCount(
   );
 }
 
-/** A whole number of milliseconds in a range. Throws TrubaError BADVALUE, with each number as a duration beside it: it may have been written as seconds, or with units. */
+/**
+ * Whole milliseconds in a range. Throws TrubaError BADVALUE. The message also shows durations,
+ * since the user may have written seconds or units.
+ */
 export function checkedMilliseconds(
   field: string,
   value: unknown,

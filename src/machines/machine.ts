@@ -1,11 +1,10 @@
-/**
- * A state machine: pure and deterministic. It knows no time but the batch's, no randomness but its seed, and nothing but its tables.
- */
+/** A deterministic state machine. It sees only its tables and the batch's time and seed. */
 import type { OperationReader } from "./operation.ts";
 import type { Outcome } from "./outcome.ts";
 
 /**
- * Where in the log the state stands. One object for each partition, updated from operation to operation; between batches it tells what was applied last.
+ * The state's place in the log. Each partition has one object, updated for every operation. Between
+ * batches it describes the last applied operation.
  */
 export interface Moment {
   /** Log time of the batch, ms since 1970. */
@@ -21,9 +20,9 @@ export interface Moment {
 export interface Machine {
   /** The operation codes it takes. */
   readonly codes: readonly number[];
-  /** Applies the operation that `operation` stands at the body of. Must not throw: an operation that cannot be done is an outcome. */
+  /** `operation` is positioned at its body. Must not throw: a failure is an outcome. */
   apply(operation: OperationReader, moment: Moment): Outcome;
-  /** Rebuilds what it keeps beside its tables, after a checkpoint was loaded. */
+  /** Rebuilds derived state after a checkpoint was loaded. */
   loaded(): void;
   /** Log time at which its first deadline is due; Infinity if none. */
   nextDue(): number;

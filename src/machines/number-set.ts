@@ -1,4 +1,7 @@
-/** Numbers above 0 in their order. One by itself takes no more memory than this object: there may be a million sets with one number each. */
+/**
+ * A sorted set of positive numbers. A lone number is stored inline, because there may be a million
+ * such sets.
+ */
 import { assert } from "../base/assert.ts";
 import { SortedRows } from "./sorted-rows.ts";
 
@@ -56,7 +59,10 @@ export class NumberSet {
     if (this.size === 0) this.#more = undefined;
   }
 
-  /** Calls `visit` with those above `after`, rising, until it returns false. Returns whether it went through. Nothing must change meanwhile. */
+  /**
+   * Visits the numbers above `after` in ascending order until `visit` returns false. True if it
+   * reached the end. The set must not change meanwhile.
+   */
   each(after: number, visit: (number: number) => boolean): boolean {
     const more = this.#more;
     if (more === undefined) return this.#only <= after || visit(this.#only);

@@ -1,5 +1,6 @@
 /**
- * Operations as bytes: what a batch holds, what the log replicates and what machines apply. Written once, where the request came in.
+ * Operations as bytes: batches hold them, the log replicates them and machines apply them. Each is
+ * encoded once, on the node that received the request.
  *
  *      0  u32  bytes that follow
  *      4  u8   operation code
@@ -67,8 +68,8 @@ export const operationCodes = {
 } as const;
 
 /**
- * What is done on a full disk too: it takes data away, or is part of working off what is there. None of it grows with what a client sends. Reads and checks
- * stand here for groups.
+ * Operations allowed on a full disk: they remove data or help to drain it, and none grows with a
+ * client's payload. Reads and checks are listed for the sake of groups.
  */
 const roomMakers: ReadonlySet<number> = new Set([
   operationCodes.due,
@@ -101,7 +102,7 @@ const roomMakers: ReadonlySet<number> = new Set([
   operationCodes.scheduleDelete,
 ]);
 
-/** Whether an operation of this code is done in the reserve of a full disk; of a group: whether all in it are. */
+/** Whether this operation may use a full disk's reserve. A group may if all its operations may. */
 export function makesRoom(code: number): boolean {
   return roomMakers.has(code);
 }
@@ -129,8 +130,8 @@ const initialBytes = 16_384;
 const arenaBytes = 262_144;
 
 /**
- * Builds a sequence of operations in memory that grows as needed. What was taken out by {@link take} is never written again, so it may
- * be kept; the rest of the arena serves the next sequence.
+ * Builds a sequence of operations in a growing buffer. Bytes returned by {@link take} are never
+ * overwritten, so they may be kept; the rest of the arena serves the next sequence.
  */
 export class OperationWriter {
   #buffer = Buffer.allocUnsafeSlow(initialBytes);
@@ -265,7 +266,7 @@ export class OperationReader {
   end = 0;
   at = 0;
 
-  /** Reads the operation at `start`; returns where the next one begins. Its length must have been checked with the batch. */
+  /** Opens the operation at `start` and returns its end. The batch's lengths must be checked. */
   open(buffer: Buffer, start: number): number {
     const end = start + 4 + buffer.readUInt32LE(start);
     assert(end <= buffer.length, "an operation is longer than its batch");

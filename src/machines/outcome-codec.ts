@@ -1,10 +1,10 @@
-/** Outcomes as bytes: what `once` remembers of an operation. */
+/** Outcomes as bytes, for `once`. */
 import { assert, must, unreachable } from "../base/assert.ts";
 import { type ErrorCode, errorCodes } from "../base/errors.ts";
 import { type Outcome, done, recordStatuses, sessionStatuses } from "./outcome.ts";
 
 /**
- * Outcomes as `once` stores them. What a read inside a group found is not stored: a repeat of the group reads again.
+ * Values read inside a group are not stored: a repeat of the group reads again.
  *
  *     record   u8 1, u8 status, f64 version
  *     value    u8 2
@@ -12,7 +12,7 @@ import { type Outcome, done, recordStatuses, sessionStatuses } from "./outcome.t
  *     aborted  u8 4, u16 index, u8 code bytes, code, u16 text bytes, text
  *     error    u8 5, u8 code bytes, code, u16 text bytes, text
  *     done     u8 6
- *     later    u8 7, f64 ms to wait, then as an error: one that says when to come back
+ *     later    u8 7, f64 ms to wait, then as an error (an error with a retry time)
  *     queue    u8 8, u8 changed
  *     pushed   u8 9, u8 duplicate, f64 task
  *     settled  u8 10, u32 settled, f64 lease end, u16 lost, f64 for each
@@ -100,7 +100,7 @@ export function decodeOutcome(bytes: Buffer): Outcome {
   return outcome;
 }
 
-/** Where one reads on. */
+/** A read position. */
 export interface OutcomeCursor {
   readonly bytes: Buffer;
   at: number;

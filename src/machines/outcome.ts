@@ -1,11 +1,12 @@
 /**
- * What an operation did: plain data that surfaces render and that `once` keeps. Apply cannot fail; errors are outcomes among others.
+ * The result of an operation: plain data that surfaces render and `once` keeps. Applying cannot
+ * fail; an error is an outcome too.
  */
 import { unreachable } from "../base/assert.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import type { DeliveredSession, DeliveredTask } from "../protocol/requests.ts";
 
-/** `exists`, `notfound` and `conflict`: a condition of the request did not hold, nothing changed. Order is the byte in stored outcomes. */
+/** The index is the stored byte. `exists`, `notfound`, `conflict`: failed condition, no change. */
 export const recordStatuses = [
   "created",
   "updated",
@@ -21,7 +22,7 @@ export type RecordStatus = (typeof recordStatuses)[number];
 export interface RecordOutcome {
   readonly kind: "record";
   readonly status: RecordStatus;
-  /** Version of the record: of the new one, of the deleted one, or of the one that stood in the way; 0 if there is none. */
+  /** The version of the new, deleted or conflicting record; 0 if there is none. */
   readonly version: number;
 }
 
@@ -34,7 +35,7 @@ export interface ValueOutcome {
   readonly expiresAtMs?: number;
 }
 
-/** Every error inside the server, from the machine to the socket, also of what never became an operation. Callers of the library get a TrubaError. */
+/** Any error inside the server, even before the log. The library throws it as a TrubaError. */
 export interface ErrorOutcome {
   readonly kind: "error";
   readonly code: ErrorCode;
@@ -73,7 +74,7 @@ export interface PushedOutcome {
   readonly duplicate: boolean;
 }
 
-/** What a pop handed out. Payloads are copies. Never remembered: a pop has no request id. */
+/** The tasks of a pop. Payloads are copies. Never remembered: a pop has no request id. */
 export interface TasksOutcome {
   readonly kind: "tasks";
   readonly tasks: readonly DeliveredTask[];
@@ -121,7 +122,7 @@ export interface SessionOutcome {
   readonly bytes: number;
 }
 
-/** What a take handed out. Records are copies. Never remembered: a take has no request id. */
+/** The sessions of a take. Records are copies. Never remembered: a take has no request id. */
 export interface SessionsOutcome {
   readonly kind: "sessions";
   readonly sessions: readonly DeliveredSession[];
@@ -150,7 +151,7 @@ export function errorOutcome(code: ErrorCode, text: string, retryAfterMs?: numbe
     : { kind: "error", code, text, retryAfterMs };
 }
 
-/** Of what was thrown, if it is an error of the world; else it is thrown again. */
+/** Converts a thrown TrubaError, and rethrows anything else. */
 export function outcomeOf(thrown: unknown): ErrorOutcome {
   if (!(thrown instanceof TrubaError)) throw thrown;
   return errorOutcome(thrown.code, thrown.message, thrown.retryAfterMs);

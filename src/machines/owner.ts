@@ -1,6 +1,7 @@
 /**
- * Who holds leased tasks and active sessions: a connection of one run of one node (docs/queues-and-sessions.md#who-holds-what). When the connection ends, or the node starts again, what it held
- * goes back at once. What is *detached* belongs to nobody, and goes back only when its time is over.
+ * An owner holds leased tasks and active sessions. It is a connection of one run of one node
+ * (docs/queues-and-sessions.md#who-holds-what). When the connection ends or the node restarts, its
+ * work goes back at once. *Detached* work has no owner and goes back only when its time is over.
  */
 import type { Moment } from "./machine.ts";
 import { NumberSet } from "./number-set.ts";
@@ -38,13 +39,13 @@ export function readOwner(reader: OperationReader): Owner {
 export interface Holder {
   /** How many rows an owner holds. */
   heldBy(owner: Owner): number;
-  /** Gives back up to `maxRows` of what an owner holds, lowest numbers first; returns how many. */
+  /** Gives back up to `maxRows` of an owner's rows, lowest numbers first; returns how many. */
   release(owner: Owner, moment: Moment, maxRows: number): number;
   /** As {@link release}, for all owners of a node but those of `run`. */
   releaseEarlier(node: number, run: number, moment: Moment, maxRows: number): number;
 }
 
-/** What each owner holds, by number: an index beside a table, kept by its hook. */
+/** The numbers held by each owner: an index that a table's hook maintains. */
 export class Holdings {
   /** Node → run. */
   readonly #nodes = new Map<number, Map<number, HeldByRun>>();
@@ -70,7 +71,7 @@ export class Holdings {
     if (runs.size === 0) this.#nodes.delete(owner.node);
   }
 
-  /** What an owner holds, rising, at most `maxCount`. */
+  /** An owner's numbers, ascending, at most `maxCount`. */
   of(owner: Owner, maxCount: number): number[] {
     return this.#of(owner)?.lowest(maxCount) ?? [];
   }
@@ -80,7 +81,7 @@ export class Holdings {
     return this.#of(owner)?.size ?? 0;
   }
 
-  /** What owners of a node hold, but those of `run`; rising, at most `maxCount`. */
+  /** The numbers held by a node's runs other than `run`; ascending, at most `maxCount`. */
   ofEarlier(node: number, run: number, maxCount: number): number[] {
     const found: number[] = [];
     for (const [each, { all }] of this.#nodes.get(node) ?? [])
@@ -93,7 +94,7 @@ export class Holdings {
   }
 }
 
-/** What the connections of one run hold, each and all together. */
+/** The numbers held by one run, in total and per connection. */
 interface HeldByRun {
   readonly all: NumberSet;
   readonly connections: Map<number, NumberSet>;

@@ -1,8 +1,9 @@
 /**
- * Rows of one to three numbers, each row once, in the order of their numbers from the first on: what an index keeps beside a table. Any row goes in and out in a few steps, so nothing ever
- * has to be cleaned up or built anew, however many there are. 8 bytes for each number.
+ * A sorted set of rows of one to three numbers, 8 bytes each, for indexes. Insert and delete take a
+ * few steps at any size, so it never needs compaction or a rebuild.
  *
- * The rows lie in blocks: a row is found by a binary search for its block and one within it, and moves at most half a block.
+ * Rows lie in blocks. A lookup is one binary search for the block and one within it. A change moves
+ * at most half a block.
  */
 import { assert, must } from "../base/assert.ts";
 
@@ -93,7 +94,10 @@ export class SortedRows {
     if (block.to - block.from < blockMaxCells / 4) this.#maybeJoin(index);
   }
 
-  /** Calls `visit` with the first number of each row in which it is above `after`, in order, until it returns false. Returns whether it went through. Nothing must change meanwhile. */
+  /**
+   * Visits, in order, the rows whose first number is above `after`, until `visit` returns false.
+   * True if it reached the end. Nothing may change meanwhile.
+   */
   each(after: number, visit: (a: number, b: number) => boolean): boolean {
     let index = this.#blockOf(after, Infinity, Infinity);
     let block = this.#blocks[index];
@@ -182,7 +186,7 @@ export class SortedRows {
       return at;
     }
     if (from >= width) {
-      // All of it at once where it has reached the end, so that the next ones find room there.
+      // For an append, shift all rows to the front, so that further appends find room.
       const start = at === to ? 0 : from - width;
       block.cells.copyWithin(start, from, at);
       block.from = start;

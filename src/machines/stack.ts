@@ -1,6 +1,4 @@
-/**
- * All machines of one partition as one: `once` below, groups on the undo list, each operation to the machine of its code.
- */
+/** All machines of a partition. Runs `once`, undoes failed groups, and dispatches by code. */
 import { assert, must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
@@ -24,7 +22,7 @@ import { Records } from "./records/records.ts";
 import { Schedules } from "./schedules/schedules.ts";
 import { Sessions } from "./sessions/sessions.ts";
 
-/** A group reads into memory what it answers, so that is bounded. */
+/** A group holds its answers in memory, so their size is limited. */
 const tooMuchRead = {
   code: "TOOLARGE",
   text: `the group reads more than ${limits.answerMaxBytes} bytes`,
@@ -37,7 +35,7 @@ export class MachineStack {
   readonly members: RosterMachine;
   readonly schedules: Schedules;
   readonly once: Once;
-  /** What batches of format 1 remember. */
+  /** The remembered outcomes of batches of format 1. */
   readonly releasedOnce: ReleasedOutcomes;
   readonly #state: State;
   readonly #machines: readonly Machine[];
@@ -63,7 +61,7 @@ export class MachineStack {
     }
   }
 
-  /** Rebuilds what the machines keep beside their tables, after a checkpoint was loaded. */
+  /** Rebuilds the machines' derived state after a checkpoint was loaded. */
   loaded(): void {
     this.releasedOnce.loaded();
     this.once.loaded();
@@ -71,8 +69,9 @@ export class MachineStack {
   }
 
   /**
-   * Applies one operation with everything in it; `moment.number` is the number of the operation before it and moves on. Throws TrubaError DATAVERSION for an
-   * operation that only a later version knows. `isReleased`: it is of a batch of format 1.
+   * Applies one operation or group, and advances `moment.number` from the previous operation's.
+   * `isReleased`: its batch has format 1. Throws TrubaError DATAVERSION for an operation that only
+   * a later version knows.
    */
   apply(operation: OperationReader, moment: Moment, isReleased = false): Outcome {
     if (operation.requestIdBytes === 0) return this.#applyNew(operation, moment);
@@ -108,7 +107,7 @@ export class MachineStack {
     return this.#holders.reduce((sum, holder) => sum + holder.heldBy(owner), 0);
   }
 
-  /** What the clients of a node hold goes back, whatever the run: it is taken for dead. */
+  /** Gives back the work held by the clients of a dead node, in all its runs. */
   releaseNode(node: number, moment: Moment): Outcome {
     const noRun = 0;
     return this.#giveBack((holder, rows) => holder.releaseEarlier(node, noRun, moment, rows));
@@ -170,7 +169,7 @@ export class MachineStack {
     return { kind: "group", outcomes };
   }
 
-  /** A repeated group answers what it answered; what it read is read again, for values are not remembered. */
+  /** A repeated group gets its first answers, but reads run again: values are not remembered. */
   #readAgain(operation: OperationReader, moment: Moment, recalled: GroupOutcome): Outcome {
     const outcomes = [...recalled.outcomes];
     const inner = this.#inner;
@@ -188,13 +187,13 @@ export class MachineStack {
     return { kind: "group", outcomes };
   }
 
-  /** Reads what a repeated operation read. A write that answered with the value before it is not done again, and that value is gone. */
+  /** Repeats a read. A write that returned the old value is not repeated; that value is gone. */
   #read(operation: OperationReader, moment: Moment): Outcome {
     if (operation.code === operationCodes.recordGet) return this.#applyOne(operation, moment);
     return errorOutcome("REQUESTDONE", "the request was done; the value that it answered is gone");
   }
 
-  /** As much as one operation may; whoever asks sees by the count that there may be more. */
+  /** Gives back one slice. A full count tells the caller that more may remain. */
   #giveBack(of: (holder: Holder, maxRows: number) => number): Outcome {
     let count = 0;
     for (const holder of this.#holders) count += of(holder, limits.sweepMaxRows - count);

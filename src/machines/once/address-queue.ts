@@ -31,7 +31,7 @@ export class AddressQueue {
   fill(count: number, each: (add: (address: number, number: number) => void) => void): void {
     let least = Infinity;
     each((_, number) => (least = Math.min(least, number)));
-    // As 64-bit words, number above address, for a comparison function would take seconds for millions.
+    // Sort 64-bit words (number above address): a comparator takes seconds for millions of rows.
     const sorted = new BigUint64Array(count);
     const words = new Uint32Array(sorted.buffer);
     let at = 0;

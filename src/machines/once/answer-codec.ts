@@ -1,5 +1,6 @@
 /**
- * Outcomes as small as they can be kept beside a request id. Versions and task numbers are mostly the number of their own operation, which stands in the row or follows from it.
+ * Compact outcomes, stored with request ids. A version or task number usually equals the
+ * operation's number, which the row already gives.
  *
  *     0x20 + status   a record, whose version is the operation's number
  *     0x30            a task was pushed, whose number is the operation's

@@ -1,12 +1,15 @@
 /**
- * The answers to requests of Truba's own library, whose ids are a client and a number (request-id.ts). Each id says which answers its client has, so that what is below can go,
- * and nothing depends on clocks: a client takes one row, and one for each request that it waits for or has lately waited for. It ends when its last write is forgotten.
+ * Answers to the library's requests, whose ids are a client and a number (request-id.ts). Each id
+ * says which answers the client has, so these can be dropped without a clock. A client takes one
+ * row, plus one per pending or recent request. It ends when its last write is forgotten.
  *
- *     client    key  16 characters            body  f64 number, f64 floor
- *     answer    key  f64 client's number,     body  u32 checksum of the operation, f64 number of the operation, answer
- *                    f64 number of the request
+ *     client    key   16 characters
+ *               body  f64 number, f64 floor
+ *     answer    key   f64 client's number, f64 number of the request
+ *               body  u32 checksum of the operation, f64 number of the operation, answer
  *
- * The number of a client is that of its first operation here. Requests below the floor are refused: the client has their answers, or has given them up.
+ * A client's number is that of its first operation here. Requests below the floor are refused: the
+ * client has their answers or has given up.
  */
 import { must } from "../../base/assert.ts";
 import { OrderedMap } from "../../state/ordered-map.ts";
@@ -20,11 +23,11 @@ const clientTableId = 11;
 const answerTableId = 12;
 const clientKeyBytes = 16;
 const answerHeaderBytes = 12;
-/** So many answers that the client has go at once: its row is written anew for it. */
+/** Received answers are dropped in batches, since each drop rewrites the client's row. */
 const dropCount = 16;
 /** Most that one operation drops. */
 const dropMaxRows = 64;
-/** What a client costs beside its rows. */
+/** A client's memory besides its rows. */
 const clientBesideBytes = 160;
 
 interface Client {
@@ -45,7 +48,7 @@ export class ClientAnswers {
   readonly #clients: Table;
   readonly #answers: Table;
   readonly #byNumber = new Map<number, Client>();
-  /** (Last operation, number) → number. One that has written since is put in its place when its turn comes. */
+  /** (Last operation, number) → number. A stale entry is updated when it reaches the front. */
   readonly #byLast = new OrderedMap();
   readonly #key = Buffer.alloc(16);
   /** The client that {@link find} has found: nothing comes between it and {@link keep}. */
@@ -88,7 +91,7 @@ export class ClientAnswers {
     }
   }
 
-  /** What is remembered of a request; `below`: its client has the answer, or has given it up; `undefined`: it is new. */
+  /** The stored answer; `below`: the client has it or gave up; `undefined`: a new request. */
   find(id: RequestIdReader): KeptAnswer | "below" | undefined {
     const client = this.#clientOf(id);
     this.#found = client;
@@ -106,7 +109,7 @@ export class ClientAnswers {
     };
   }
 
-  /** Keeps the answer to a request that {@link find} has just not known. */
+  /** Stores the answer to a request that {@link find} has just reported as new. */
   keep(id: RequestIdReader, { checksum, number, answer }: KeptAnswer): void {
     const client = this.#found ?? this.#begin(id, number);
     client.last = number;
@@ -127,7 +130,7 @@ export class ClientAnswers {
     this.#write(client);
   }
 
-  /** Ends clients whose last operation has a number up to this, `maxRows` of their rows at most; returns how many. */
+  /** Drops clients with no operation after `upTo`, at most `maxRows` rows; returns how many. */
   forget(upTo: number, maxRows: number): number {
     let rows = 0;
     while (rows < maxRows && this.#byLast.lowest() <= upTo) {
@@ -139,7 +142,7 @@ export class ClientAnswers {
       }
       rows += this.#drop(client, Infinity, maxRows - rows);
       if (client.head < client.counters.length) {
-        // What has gone must not be done again by a client that comes back meanwhile.
+        // Store the floor, so that a returning client cannot repeat a dropped request.
         this.#write(client);
         break;
       }
@@ -193,7 +196,7 @@ export class ClientAnswers {
     return rows;
   }
 
-  /** Writes the row of a client that is there anew. */
+  /** Rewrites the row of an existing client. */
   #write(client: Client): void {
     const before = client.address;
     const start = this.#clients.keyStart(before);
@@ -221,7 +224,7 @@ function newClient(number: number, floor: number, address: number): Client {
   return { number, address, floor, last: number, noted: number, counters: [], head: 0 };
 }
 
-/** Mostly at the end: only what is sent again comes late. */
+/** Usually appends: only resent requests arrive out of order. */
 function insert(counters: number[], counter: number): void {
   let at = counters.length;
   while (at > 0 && (counters[at - 1] as number) > counter) at--;

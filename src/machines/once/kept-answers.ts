@@ -1,8 +1,9 @@
 /**
- * The answers to requests whose ids were made by others than Truba's library, however many there are. How many there may be is decided before the log
- * (partition/request-id-room.ts), never here: what stands in the log is applied and remembered.
+ * Answers to requests whose ids do not come from Truba's library. Their number is limited before
+ * the log (partition/request-id-room.ts), never here: every logged operation is applied and
+ * remembered.
  *
- *     key     what is its own of the id (request-id.ts), up to 16 bytes
+ *     key     the compact form of the id (request-id.ts), up to 16 bytes
  *     body    u32 checksum of the operation, u48 number of the operation, answer
  */
 import type { State } from "../../state/state.ts";
@@ -14,9 +15,9 @@ import { memoryOf } from "./row-memory.ts";
 const tableId = 10;
 const headerBytes = 10;
 
-/** What is remembered of an operation. */
+/** The stored result of an operation. */
 export interface KeptAnswer {
-  /** Tells another operation of the same id. */
+  /** Detects a different operation with the same id. */
   readonly checksum: number;
   readonly number: number;
   /** See answer-codec.ts. */
@@ -47,14 +48,14 @@ export class KeptAnswers {
     return this.table.find(key, 0, keyBytes);
   }
 
-  /** What is remembered at an address that {@link find} gave. */
+  /** The answer at an address from {@link find}. */
   at(address: number): KeptAnswer {
     const buffer = this.table.slab.buffer(address);
     const start = this.table.bodyStart(address);
     return {
       checksum: buffer.readUInt32LE(start),
       number: this.#number(address),
-      // A copy: what is applied next may take the place of the row.
+      // Copied, because the next operation may reuse the row's memory.
       answer: Buffer.from(buffer.subarray(start + headerBytes, this.table.bodyEnd(address))),
     };
   }

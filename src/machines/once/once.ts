@@ -1,12 +1,14 @@
 /**
- * Exactly once (P3): an operation with a request id that is known is not applied again, but answered as the first time. It stands below every other machine.
+ * Exactly once (P3): an operation with a known request id gets its first answer and is not applied
+ * again. This layer lies below every other machine.
  *
  *     an id of Truba's library    known until its client has the answer        client-answers.ts
  *     any other                   known for ten minutes                        kept-answers.ts
  *     an id of before             as version 0.3.0 promised                    released-outcomes.ts
  *
- * Nothing is forgotten early: a leader measures the ten minutes and has ids forgotten by an operation (partition/forgetting.ts), so jumps of log time do not count; when
- * the room for ids is full, new ones wait before the log (partition/request-id-room.ts). What an operation leads to depends on the log alone.
+ * Nothing is forgotten early. The leader measures the ten minutes and logs an operation to forget
+ * ids (partition/forgetting.ts), so jumps of log time do not count. When the room for ids is full,
+ * new ids wait before the log (partition/request-id-room.ts). Outcomes depend on the log alone.
  */
 import { limits } from "../../base/limits.ts";
 import type { State } from "../../state/state.ts";
@@ -33,7 +35,7 @@ export class Once {
     this.#released = released;
   }
 
-  /** Rebuilds what is kept beside the tables, after a checkpoint was loaded. */
+  /** Rebuilds derived state after a checkpoint was loaded. */
   loaded(): void {
     this.#kept.loaded();
     this.#clients.loaded();
@@ -57,7 +59,7 @@ export class Once {
     return this.#kept.find(reader) !== 0;
   }
 
-  /** The outcome to answer instead of applying the operation; `undefined` if it is new and must be applied. */
+  /** The outcome that replaces applying the operation; `undefined` if it must be applied. */
   recall(operation: OperationReader, moment: Moment): Outcome | undefined {
     const id = this.#id;
     id.read(operation.buffer, operation.requestIdStart, operation.requestIdBytes);
@@ -77,7 +79,7 @@ export class Once {
     return undefined;
   }
 
-  /** Remembers what an operation did that {@link recall} has just not known. `number` is that of the operation. */
+  /** Stores the outcome of operation `number`, which {@link recall} has just reported as new. */
   remember(operation: OperationReader, outcome: Outcome, number: number): void {
     const isLibrary = this.#id.counter > 0;
     if (!isLibrary && mayBeTriedAgain(outcome)) return;
@@ -98,8 +100,8 @@ export class Once {
 }
 
 /**
- * A full queue has taken nothing: the same request, sent again when there is room, is to be done. Not one of the library, which makes a new id for that, and may have sent this one twice:
- * what it called refused must stay so.
+ * A full queue took nothing, so the same request may succeed later. The library's requests are
+ * exempt: it retries with a new id, and a duplicate of the refused request must stay refused.
  */
 function mayBeTriedAgain(outcome: Outcome): boolean {
   return (outcome.kind === "error" || outcome.kind === "aborted") && outcome.code === "QUEUEFULL";

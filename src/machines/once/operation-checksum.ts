@@ -1,4 +1,4 @@
-/** What makes two operations the same, so that a request id that comes with another one is found out. */
+/** The checksum of an operation, to detect a request id reused for a different operation. */
 import { must } from "../../base/assert.ts";
 import { checksum, checksumNext } from "../../base/checksum.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";

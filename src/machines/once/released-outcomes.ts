@@ -1,13 +1,16 @@
 /**
- * Outcomes as batches of format 1 remember them, which only version 0.3.0 and earlier ones write. Such batches are applied by these rules for ever, to the same digests;
- * for later ones this table is where ids from before may still be found, until they are ten minutes old and it is empty (once.ts).
+ * Remembered outcomes for batches of format 1, written by version 0.3.0 and earlier. These rules
+ * must never change, so that such batches give the same digests. Later batches only look up old ids
+ * here, until the table is empty after ten minutes (once.ts).
  *
  *     key of a row     the request id
- *     body of a row    f64 time of the id in ms, f64 number of the operation, u32 checksum of the operation, outcome
+ *     body of a row    f64 time of the id in ms, f64 number of the operation,
+ *                      u32 checksum of the operation, outcome
  *
- * The time of an id is that of a version 7 UUID (RFC 9562 §5.7), of any other id the batch's log time. Outcomes are forgotten in the order of that time, in
- * steps of {@link bucketMs}; forgetting raises the *horizon*. A version 7 id at or below the horizon that is not known is refused: it may have run.
- * What is forgotten when depends on the log alone, so every replica forgets alike.
+ * An id's time is that of its version 7 UUID (RFC 9562 §5.7), or else the batch's log time.
+ * Outcomes are forgotten in that order, in steps of {@link bucketMs}, which raises the *horizon*.
+ * An unknown version 7 id at or below the horizon is refused, because it may have run. Forgetting
+ * depends on the log alone, so all replicas agree.
  */
 import { assert, must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
@@ -26,18 +29,18 @@ const tableId = 2;
 const bodyHeaderBytes = 20;
 /** Ids are forgotten in steps of this much id time. */
 const bucketMs = 100;
-/** Rows forgotten by one operation because they are old, so that none takes long: each adds one at most. */
+/** Old rows that one operation forgets: few enough to be quick, and it adds at most one. */
 const forgetMaxRows = 16;
-/** Rows forgotten by one operation to make room: more than the largest row, the outcome of a whole group, is worth. */
+/** Rows that one operation forgets to make room: enough for the largest row, a group's outcome. */
 const makeRoomMaxRows = 256;
 /** Forgetting may be this late, so that one `due` operation forgets several buckets. */
 const forgetLateMs = 1_000;
-/** What a row costs beside its bytes: index slots and its place in a bucket. */
+/** A row's index slots and its place in a bucket. */
 const rowOverheadBytes = 32;
-/** Over so many bytes a partition of 0.3.0 forgot early: 64 MiB, shared evenly by the partitions of a node. */
+/** Above this, version 0.3.0 forgot early: 64 MiB, split evenly over a node's partitions. */
 export const releasedOutcomesMaxBytes = 67_108_864;
 
-/** Rows of one step of id time, in the order of their operation numbers; those before `head` are forgotten. */
+/** Rows of one step of id time, by operation number; those before `head` are forgotten. */
 interface Bucket {
   readonly addresses: number[];
   head: number;
@@ -76,7 +79,7 @@ export class ReleasedOutcomes {
     return this.#table.count;
   }
 
-  /** Id time up to which unknown version 7 ids are refused, in ms; -1 = none yet. Part of a checkpoint. */
+  /** Unknown version 7 ids up to this time (ms) are refused; -1 = none. Part of a checkpoint. */
   get horizon(): number {
     return this.#horizon;
   }
@@ -90,7 +93,7 @@ export class ReleasedOutcomes {
     return this.#find(requestId) !== 0;
   }
 
-  /** What an operation of a later format did whose id is remembered here, however it was spelled. */
+  /** The outcome for an operation of a later format, if its id is stored here in any spelling. */
   known(operation: OperationReader): Outcome | undefined {
     const { buffer, requestIdStart, requestIdBytes } = operation;
     const id = buffer.toString("latin1", requestIdStart, requestIdStart + requestIdBytes);
@@ -103,7 +106,7 @@ export class ReleasedOutcomes {
     return undefined;
   }
 
-  /** The outcome to answer instead of applying the operation; `undefined` if it is new and must be applied. */
+  /** The outcome that replaces applying the operation; `undefined` if it must be applied. */
   recall(operation: OperationReader, moment: Moment): Outcome | undefined {
     const { buffer, requestIdStart, requestIdBytes } = operation;
     const known = this.#table.find(buffer, requestIdStart, requestIdBytes);
@@ -116,7 +119,7 @@ export class ReleasedOutcomes {
     return undefined;
   }
 
-  /** Remembers what an operation did that {@link recall} has just not known. Errors of `recall` itself are not outcomes and not remembered. */
+  /** Stores an outcome right after {@link recall} found none. Errors of `recall` are not kept. */
   remember(operation: OperationReader, moment: Moment, outcome: Outcome): void {
     const { buffer, requestIdStart, requestIdBytes } = operation;
     const stored = encodeOutcome(outcome);
@@ -168,7 +171,7 @@ export class ReleasedOutcomes {
     return isUuidV7(this.#scratch) ? uuidV7Ms(this.#scratch) : undefined;
   }
 
-  /** Forgets up to `maxRows` rows of buckets that ended before `before`, and as many as must go for lack of room. */
+  /** Forgets up to `maxRows` rows of buckets that ended before `before`; more if room is short. */
   #forget(before: number, maxRows: number): number {
     let rows = 0;
     for (;;) {

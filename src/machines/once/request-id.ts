@@ -1,9 +1,10 @@
 /**
- * Request ids: printable ASCII without blanks, 1 to 64 characters. Which are one and the same, and what they say:
+ * Request ids: 1 to 64 printable ASCII characters without blanks. Their forms:
  *
- *     "ID"            the same as ID, as HTTP writes strings (RFC 9651 §3.3.3), with \" and \\ in it
- *     a UUID          in capitals or small letters it is one id; one of version 7 has a time (RFC 9562 §5.7)
- *     ~CLIENT~N~B     made by Truba's library: request N of a client, of 16 characters, that has the answers of all its requests below N - B
+ *     "ID"            the same as ID: an HTTP string (RFC 9651 §3.3.3), with the escapes \" and \\
+ *     a UUID          letter case does not matter; version 7 has a time (RFC 9562 §5.7)
+ *     ~CLIENT~N~B     from Truba's library: request N of a client (16 characters) that has the
+ *                     answers to all its requests below N - B
  *     any other       itself
  */
 import { createHash } from "node:crypto";
@@ -26,13 +27,13 @@ export function badRequestId(id: Uint8Array): string | undefined {
   return undefined;
 }
 
-/** The id as all its spellings have it. */
+/** The canonical spelling of an id. */
 export function plainRequestId(id: string): string {
   const bare = /^"(.+)"$/.exec(id)?.[1]?.replaceAll(/\\(["\\])/g, "$1") ?? id;
   return isUuid(bare) ? bare.toLowerCase() : bare;
 }
 
-/** How else an id may have been written, the usual ones: version 0.3.0 took each for an id of its own. */
+/** The usual spellings of an id. Version 0.3.0 treated each as a separate id. */
 export function spellingsOf(id: string): readonly string[] {
   const plain = plainRequestId(id);
   const bare = isUuid(plain) ? [plain, plain.toUpperCase()] : [plain];

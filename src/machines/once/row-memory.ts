@@ -1,4 +1,7 @@
-/** Memory that the rows of a table of `once` take, about: beside a row its header, its places in the index, among the changes and in the order of forgetting, and what rounding adds. */
+/**
+ * Approximate memory of a table of `once`. Each row also costs its header, rounding, and its places
+ * in the index, the change list and the order of forgetting.
+ */
 import { rowHeaderBytes } from "../../state/row.ts";
 import type { Table } from "../../state/table.ts";
 

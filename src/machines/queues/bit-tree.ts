@@ -1,8 +1,8 @@
-/** A set of whole numbers below a limit, as bits with bits above that say where some are: the lowest and the highest are found in a step for each level. */
+/** A hierarchical bitmap of integers. Finding the lowest or highest takes one step per level. */
 import { must } from "../../base/assert.ts";
 
 export class BitTree {
-  /** Level 0 has a bit for each number; a bit of the next one stands for a word that is not zero. The last has one word. */
+  /** Level 0 has a bit per number, each higher level a bit per nonzero word; the top is a word. */
   readonly #levels: Uint32Array[] = [];
 
   constructor(limit: number) {

@@ -4,7 +4,7 @@
  *     key    f64 number of the queue, then the id
  *     body   f64 number of the task pushed with it, f64 log time up to which it is remembered, ms
  *
- * Ids are forgotten in the order of (that time, task); one whose time is over is as good as forgotten before that.
+ * Ids are removed in the order of (that time, task). An expired id is ignored even before that.
  */
 import { limits } from "../../base/limits.ts";
 import { OrderedMap } from "../../state/ordered-map.ts";

@@ -1,5 +1,5 @@
 /**
- * What became of a task, as a row beside its own; a task without one waits and was never handed out.
+ * A task's delivery state, in a row of its own. A task without it waits and was never delivered.
  *
  *     key    f64 number of the task
  *     body    0  u8   0 waiting, 1 delayed, 2 leased, 3 dead; 5 delayed by the wall clock
@@ -7,7 +7,7 @@
  *             5  f64  log time at which the delay or the lease ends, ms; 0 = neither
  *                     of a waiting task: its turn (`task-groups.ts`); 0 = none
  *            13  f64  number of the operation that handed it out, while it is leased
- *            21       whoever holds it, if that is anybody: f64 node, f64 run, f64 connection
+ *            21       its owner, if any: f64 node, f64 run, f64 connection
  */
 import type { TaskState } from "../../protocol/requests.ts";
 import type { State } from "../../state/state.ts";
@@ -88,7 +88,7 @@ export class DeliveryRows {
     return this.table.bodyEnd(address) - this.table.bodyStart(address) === heldBytes;
   }
 
-  /** Whoever holds a task that {@link isHeld}. */
+  /** The owner of a task that {@link isHeld}. */
   ownerAt(address: number): Owner {
     const buffer = this.table.slab.buffer(address);
     const at = this.table.bodyStart(address) + leasedBytes;

@@ -1,5 +1,5 @@
 /**
- * The events that queues keep. They are rows, so a reader can go on at any node and after a restart.
+ * The kept events of queues. They are rows, so a reader can resume at any node or after a restart.
  *
  *     key    f64 number of the queue, f64 number of the event: 1, 2, 3 in each queue
  *     body    0  u8   type, its index in `types`
@@ -101,7 +101,7 @@ export class EventRows {
     if (number > limits.keptEventsMaxCount) this.#remove(queue, number - limits.keptEventsMaxCount);
   }
 
-  /** Calls `visit` with the kept events behind `after` until it returns false. Returns whether it went through. */
+  /** Visits the kept events after `after` until `visit` returns false. True if it saw them all. */
   each(queue: number, after: number, visit: (event: QueueEvent) => boolean): boolean {
     const numbers = this.#byQueue.get(queue)?.numbers;
     return numbers?.each(after, (number) => visit(this.#read(queue, number))) ?? true;

@@ -1,4 +1,4 @@
-/** The end of a delivery that was not acknowledged: the task waits again at its old place, is delayed, has expired, or is dead. */
+/** Ends an unacknowledged delivery: the task regains its place, is delayed, expires, or dies. */
 import { assert } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { Moment } from "../machine.ts";
@@ -68,8 +68,9 @@ export function giveBack(
 }
 
 /**
- * A task has used up its deliveries. It goes to the dead-letter queue, whatever the size of that, with its number, so that it can be recognized, and starts anew there. Without one,
- * or if none can be made, it stays as dead. Either way it does not expire any more: a dead task is never lost.
+ * Moves a dead task to the dead-letter queue, ignoring that queue's size limit. It keeps its
+ * number, so it can be recognized, and starts anew. If no such queue is set or can be created, it
+ * stays as dead. Either way it no longer expires: a dead task is never lost.
  */
 function bury(
   tables: QueueTables,

@@ -74,7 +74,7 @@ function lend(
     pushedAtMs: tables.tasks.pushedAtMs(task),
     leaseEndsAtMs,
     payload: tables.tasks.payload(task),
-    // Behind what was there before: RESP2 gives fields as a list.
+    // After the older fields, because RESP2 gives fields as a list.
     leaseMs,
   };
   if (tables.tasks.isPlain(task)) return delivered;

@@ -1,4 +1,4 @@
-/** The tasks of a queue that wait, in the order in which they are handed out: one {@link Fifo} for each priority, and what says which of them is next. */
+/** A queue's waiting tasks in delivery order, with one {@link Fifo} for each priority. */
 import type { Int64 } from "../../protocol/requests.ts";
 import type { Fifo } from "./fifo.ts";
 
@@ -10,6 +10,6 @@ export interface Order {
   first(): number;
   /** The lowest number of all, or 0. */
   lowest(): number;
-  /** Calls `visit` for each list that has tasks, in order, until it returns false. Nothing must change meanwhile. */
+  /** Visits non-empty lists in order until `visit` returns false. Nothing may change meanwhile. */
   each(visit: (fifo: Fifo) => boolean): void;
 }

@@ -1,4 +1,4 @@
-/** Order of a queue of type priority: a {@link Fifo} for each priority that tasks have, and the sorted priorities. */
+/** Order of a priority queue: the sorted priorities in use, each with a {@link Fifo}. */
 import { must } from "../../base/assert.ts";
 import type { Int64, QueueOrder } from "../../protocol/requests.ts";
 import { NumberSet } from "../number-set.ts";
@@ -8,14 +8,14 @@ import { int64Of, lowWordOf, highWordOf } from "./int64.ts";
 import type { Order } from "./order.ts";
 
 export class PriorityOrder implements Order {
-  /** 1, or -1 where the highest priority goes first: the words of priorities are sorted times this. */
+  /** Multiplies the sort keys: 1, or -1 if the highest priority goes first. */
   readonly #sign: 1 | -1;
   readonly #fifos = new Map<Int64, Fifo>();
   /** High and low word of each priority. */
   readonly #priorities = new SortedRows(2);
   /** Of all priorities. */
   readonly #numbers = new NumberSet();
-  /** The one that was used last. */
+  /** The most recently used list. */
   #latest: Fifo | undefined;
 
   constructor(order: QueueOrder) {

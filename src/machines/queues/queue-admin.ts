@@ -65,7 +65,7 @@ export function queueFor(
   return makeQueue(tables, moment, name, defaultRules) ?? tooManyQueues(name);
 }
 
-/** Body: name, u8 1 if one that is there is fine, rules. */
+/** Body: name, u8 1 if the queue may exist already, rules. */
 export function createQueue(
   tables: QueueTables,
   operation: OperationReader,
@@ -123,7 +123,7 @@ export function pauseQueue(
 ): QueueOutcome | ErrorOutcome {
   const place = readName(operation);
   const paused = operation.u8() === 1;
-  // One that is not there is not paused.
+  // A queue that does not exist yet is not paused.
   if (!paused && isMissingDefault(tables, place)) return unchanged;
   const queue = queueFor(tables, moment, place);
   if ("kind" in queue) return queue;

@@ -1,4 +1,4 @@
-/** Requests for queues as operations of the log. What the request alone tells is checked here; the rest is checked where the operation is applied. */
+/** Queue requests as log operations. Checks that need the state run later, when applying. */
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -55,8 +55,9 @@ const makers: Makers = {
 };
 
 /**
- * The operation that does a request; `owner` is who holds what a pop hands out. Throws TrubaError BADQUEUENAME, BADVALUE, BADIMPLEMENTATION, BADPRIORITYRANGE, NOPRIORITYRANGE,
- * BADMAXSIZE, BADMAXPAYLOAD or PAYLOADTOOLARGE; NOTSUPPORTED for what only reads.
+ * The operation for a request; `owner` will hold the tasks of a pop. Throws TrubaError
+ * BADQUEUENAME, BADVALUE, BADIMPLEMENTATION, BADPRIORITYRANGE, NOPRIORITYRANGE, BADMAXSIZE,
+ * BADMAXPAYLOAD or PAYLOADTOOLARGE; NOTSUPPORTED for a read.
  */
 export function queueOperation<V extends QueueVerb>(
   verb: V,
@@ -67,7 +68,10 @@ export function queueOperation<V extends QueueVerb>(
   return make(verb, request as RequestOf<typeof verb>, owner);
 }
 
-/** `upTo`: number of the last task that may go; 0 = that of the operation itself. So a purge in several operations ends, however fast others push. */
+/**
+ * `upTo` is the highest task number to purge; 0 = the operation's own number. So a purge in several
+ * operations ends, however fast others push.
+ */
 export function purgeOperation(request: RequestOf<"queue.purge">, upTo: number): Operation {
   const { state = "waiting" } = request;
   if (state !== "waiting" && state !== "dead")
@@ -96,7 +100,7 @@ function make<V extends WriteVerb>(verb: V, request: RequestOf<V>, owner: Owner)
   return makers[verb](request, owner);
 }
 
-/** An operation of little traffic: a name, and what `body` writes. */
+/** An infrequent operation: the queue's name, then the bytes that `body` writes. */
 function named(queue: string, code: number, body: (writer: OperationWriter) => void): Operation {
   const name = new Name(queue);
   return {
@@ -245,7 +249,7 @@ class PopOperation implements Operation {
   }
 }
 
-/** Ack, nack, extend and check: what is done with them, and the leases. */
+/** Ack, nack, extend and check: their options, then the leases. */
 class SettleOperation implements Operation {
   readonly code: number;
   readonly slot: number;

@@ -1,4 +1,4 @@
-/** What is read of queues outside of the log: from the tables as they are, in one go. */
+/** Reads of queues. They bypass the log and read the current tables in one step. */
 import { assert, must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -50,7 +50,7 @@ export class QueueReader {
     return this.#readers[verb](request);
   }
 
-  /** The queue; `undefined` for one that makes itself and was not made yet, which is as an empty one. */
+  /** `undefined` for the default queue before its creation, which reads as empty. */
   #queue(name: string): Queue | undefined {
     checkedQueueName("queue", name);
     const queue = this.#tables.named(name);

@@ -1,4 +1,4 @@
-/** Checks of what a request for queues says, before any of it becomes an operation. Each throws a TrubaError that names the field, the value and the limit. */
+/** Checks of queue requests before the log. Each TrubaError names the field, value and limit. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
@@ -81,7 +81,7 @@ export function checkedLeaseMs(value: number): number {
   return checkedMilliseconds("leaseMs", value, limits.leaseMinMs, limits.leaseMaxMs);
 }
 
-/** Throws PAYLOADTOOLARGE for what no queue takes, BADVALUE for what are no bytes. */
+/** Throws PAYLOADTOOLARGE above the limit of all queues, BADVALUE unless it is bytes. */
 export function checkedPayload(queue: string, payload: Uint8Array): Buffer {
   if (!(payload instanceof Uint8Array)) throw new TrubaError("BADVALUE", "payload is no bytes");
   if (payload.length > limits.valueMaxBytes)
@@ -147,7 +147,10 @@ export function checkedPolicies(queue: string, policies: QueuePolicies): QueuePo
   return policies;
 }
 
-/** The rules of a new queue. Throws BADIMPLEMENTATION, BADPRIORITYRANGE, NOPRIORITYRANGE and as {@link checkedPolicies}. */
+/**
+ * The rules of a new queue. Throws BADIMPLEMENTATION, BADPRIORITYRANGE, NOPRIORITYRANGE and as
+ * {@link checkedPolicies}.
+ */
 export function checkedRules(queue: string, settings: QueueSettings): QueueRules {
   const { implementation = "fifo", order = "lowest" } = settings;
   if (!implementations.includes(implementation))
@@ -199,7 +202,7 @@ function badRange(text: string): TrubaError {
   return new TrubaError("BADPRIORITYRANGE", text);
 }
 
-/** Dead tasks move in one operation, so the two queues must be on one partition, on whatever cluster: that is, have one slot. */
+/** Dead tasks move in one operation, so both queues must share a slot, and thus a partition. */
 function checkDeadLetter(queue: string, deadLetter: string): void {
   checkedQueueName("deadLetter", deadLetter);
   if (deadLetter === queue)

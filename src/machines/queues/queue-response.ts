@@ -4,7 +4,7 @@ import type { ResponseOf } from "../../protocol/requests.ts";
 import type { Outcome } from "../outcome.ts";
 import type { QueueVerb } from "./queue-operation.ts";
 
-/** `outcome` is what an operation of the verb did, and no error. */
+/** `outcome` comes from an operation of this verb and is not an error. */
 export function queueResponse(verb: QueueVerb, outcome: Outcome): ResponseOf<QueueVerb> {
   switch (outcome.kind) {
     case "queue":

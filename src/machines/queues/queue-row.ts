@@ -2,10 +2,11 @@
  * Queues as rows.
  *
  *     key    the name
- *     body   f64 number of the queue, f64 log time at which it was made in ms, u8 paused, then its rules as `queue-rules.ts` draws them
+ *     body   f64 number of the queue, f64 log time at which it was made in ms, u8 paused,
+ *            then its rules as `queue-rules.ts` draws them
  *
- * Tasks name their queue by its number, so a queue that is deleted and made again is another one. Numbers count up; one operation may make several queues. The last one stands
- * in a row of its own:
+ * Tasks refer to their queue by number, so a recreated queue is a different queue. Numbers count
+ * up; one operation may create several queues. The last number has its own row:
  *
  *     key    one zero byte, which no name has
  *     body   f64 number

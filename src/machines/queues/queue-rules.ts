@@ -1,9 +1,9 @@
 /**
- * What a queue is and what it checks, with every default filled in, and its bytes, which stand in operations and in rows:
+ * A queue's type and policies, with all defaults filled in. Their bytes in operations and rows:
  *
  *      0  u8   0 fifo, 1 priority, 2 range
- *      1  u8   flags: 1 highest first, 2 has a priority range, 4 has a greatest size, 8 has a greatest payload,
- *              16 marks its dead letters, 32 has the part behind the name
+ *      1  u8   flags: 1 highest first, 2 has a priority range, 4 has a greatest size,
+ *              8 has a greatest payload, 16 marks its dead letters, 32 has the part behind the name
  *      2  i64  lowest priority         10  i64  highest priority
  *     18  u32  greatest size           22  u32  greatest payload, bytes
  *     26  f64  lease, ms               34  u32  deliveries, 0 = any
@@ -142,7 +142,7 @@ export function rulesOf(policies: QueuePolicies): QueueRules {
   };
 }
 
-/** `rules` with those policies of `changes` whose bit is set, in the order of {@link policyNames}. */
+/** Applies the policies of `changes` whose bit is set; bits follow {@link policyNames}. */
 export function alteredRules(rules: QueueRules, changes: QueueRules, mask: number): QueueRules {
   const given = policyNames.filter((_, bit) => (mask & (1 << bit)) !== 0);
   return {
@@ -163,7 +163,7 @@ export function refusedPriority(rules: QueueRules, priority: Int64): string | un
     : `it takes ${priorityMin} to ${priorityMax}`;
 }
 
-/** The priority of a task that must go into a queue of these rules, whatever it had: its own if the queue takes it, else 0, else the end of the range nearer to that. */
+/** Fits a priority to a queue: unchanged if allowed, else 0, else the range's end nearest to 0. */
 export function fittedPriority(rules: QueueRules, priority: Int64): Int64 {
   if (refusedPriority(rules, priority) === undefined) return priority;
   if (refusedPriority(rules, 0) === undefined) return 0;

@@ -1,9 +1,10 @@
 /**
- * The tables of queues with the indexes beside them: queues by name and number, tasks of each by state and order, deadlines, and who holds what. The hooks of the tables keep the
- * indexes, so a group that is undone takes them along; after a checkpoint was loaded they are made from the rows.
+ * The tables of queues and their indexes: queues by name and number, tasks by state and order,
+ * deadlines, and holdings. Table hooks maintain the indexes, so undoing a group restores them too.
+ * After a checkpoint is loaded they are rebuilt from the rows.
  *
- * A task is in a state by two rows, its own and its delivery row, so there is an order in which they are written: what makes a task writes its delivery row first, what
- * removes one removes that last. Then the hook of tasks always sees the state.
+ * A task's state spans its own row and its delivery row. Write the delivery row first when creating
+ * a task, and remove it last when removing the task. Then the task hook always sees the state.
  */
 import { must } from "../../base/assert.ts";
 import type { State } from "../../state/state.ts";
@@ -158,7 +159,7 @@ export class QueueTables {
     return this.#gone.size === 0 ? undefined : this.#withNumber(this.#gone.first).lowest();
   }
 
-  /** Which queue a task belongs to that has no row: it is gone. */
+  /** The queue of this number. A queue without a row gets a placeholder marked as gone. */
   #withNumber(number: number): Queue {
     const known = this.#byNumber.get(number);
     if (known !== undefined) return known;
@@ -194,7 +195,7 @@ export class QueueTables {
     const known = this.#byNumber.get(row.number);
     const queue = known ?? this.#make(row);
     queue.row = row;
-    // One that was gone has come back: its deletion was undone.
+    // The queue's deletion was undone.
     if (queue.gone) {
       this.#count(queue, 1);
       this.#gone.delete(row.number);
@@ -219,7 +220,7 @@ export class QueueTables {
     if (this.#latest === queue) this.#latest = undefined;
     this.#count(queue, -1);
     queue.gone = true;
-    // Whoever waits for its tasks is to be told.
+    // Wake its waiters.
     this.onReady?.(queue.name);
     this.onEvent?.(queue.name);
     if (queue.isEmpty) this.#byNumber.delete(number);
@@ -297,7 +298,7 @@ export class QueueTables {
     this.#regroup(queue, task, from, to);
   }
 
-  /** Its deadline, and who holds it. */
+  /** Indexes a delivery's deadline and owner. */
   #noteDelivery(address: number, number: number): void {
     const { deliveries } = this;
     const state = deliveries.stateAt(address);

@@ -1,4 +1,4 @@
-/** A queue in memory: what its row says, how many tasks it has in each state, and in which order they are. All of it can be made from the tables again. */
+/** A queue in memory: its row, task counts and order. All can be rebuilt from the tables. */
 import type { Int64 } from "../../protocol/requests.ts";
 import { NumberSet } from "../number-set.ts";
 import { delayed, dead, leased, waiting } from "./delivery-row.ts";
@@ -41,7 +41,7 @@ export class Queue {
     return this.#row;
   }
 
-  /** What an alteration made of it; what is structural is as it was. */
+  /** Takes an altered row; type, order and priority range never change. */
   set row(row: QueueRow) {
     this.#row = row;
   }
@@ -58,7 +58,7 @@ export class Queue {
     return this.counts[state] as number;
   }
 
-  /** What its greatest size bounds. */
+  /** The tasks that count towards `maxSize`. */
   get size(): number {
     return this.count(waiting) + this.count(delayed) + this.count(leased);
   }
@@ -130,7 +130,7 @@ export class Queue {
     });
   }
 
-  /** Calls `visit` for the tasks in a state other than waiting, by number, above `after`, until it returns false. */
+  /** Visits a non-waiting state's tasks above `after`, by number, until `visit` returns false. */
   walk(state: number, after: number, visit: (number: number) => boolean): void {
     this.#numbersIn(state).each(after, visit);
   }

@@ -1,10 +1,11 @@
 /**
- * The queues machine (docs/queues-and-sessions.md#queues): tasks with payloads in named queues, handed out in the order of priority and, within a priority, of their numbers, that is in the order in
- * which they were pushed; for the time of a lease, after which they are at their old place again. Its tables are drawn in `queue-row.ts`, `task-row.ts`, `delivery-row.ts` and
- * the files `*-rows.ts`; what lies beside them in memory is in `queue-tables.ts`.
+ * The queues machine (docs/queues-and-sessions.md#queues). Tasks are handed out by priority, then
+ * by number, which is push order. When a lease ends, the task returns to its old place. The tables
+ * are drawn in `queue-row.ts`, `task-row.ts`, `delivery-row.ts` and `*-rows.ts`; their indexes are
+ * in `queue-tables.ts`.
  *
- * What a deadline means does not depend on when it is handled, with one exception that hides it: a task that has expired is not handed out, whether its row is there still or not.
- * A lease holds until the `due` operation that ends it.
+ * A deadline has the same effect however late it is handled. An expired task is never handed out,
+ * even while its row remains. A lease holds until the `due` operation that ends it.
  */
 import { limits } from "../../base/limits.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/requests.ts";
@@ -55,7 +56,10 @@ export class Queues implements Machine, Holder {
     this.#reader = new QueueReader(this.#tables);
   }
 
-  /** Told while an operation is applied that a task of a queue can be handed out now; must only take a note. It may be told of what a failed group takes back again. */
+  /**
+   * Called during apply when a queue has a task to hand out, so it must only take a note. A failed
+   * group may undo the change afterwards.
+   */
   get onReady(): ((queue: string) => void) | undefined {
     return this.#tables.onReady;
   }
@@ -72,7 +76,7 @@ export class Queues implements Machine, Holder {
     this.#tables.onEvent = listener;
   }
 
-  /** Tasks that a pop would hand out now: 0 for a queue that is paused or not there. Those that have expired and not gone yet are among them. */
+  /** Tasks ready for a pop, including expired ones not yet removed; 0 if paused or missing. */
   readyCount(queue: string): number {
     const found = this.#tables.named(queue);
     if (found === undefined) return 0;
@@ -148,7 +152,7 @@ export class Queues implements Machine, Holder {
     );
   }
 
-  /** Ends of leases first, then of delays, expiries, dedup ids, rate windows, events; then what is left of queues that are gone. */
+  /** In order: leases, delays, expiries, dedup ids, rate windows, events, deleted queues. */
   handleDue(moment: Moment, maxRows: number): number {
     const tables = this.#tables;
     const { timestamp } = moment;

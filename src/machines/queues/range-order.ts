@@ -1,6 +1,6 @@
 /**
- * Order of a queue of type range: an array with a {@link Fifo} for each priority of a narrow range. Which of them is next is found in a few steps, whatever the width, and
- * nothing is made for a priority before its first task.
+ * Order of a range queue: an array with a {@link Fifo} for each priority, created on first use.
+ * Finding the next takes a few steps, however wide the range is.
  */
 import { must } from "../../base/assert.ts";
 import type { Int64, QueueOrder } from "../../protocol/requests.ts";
@@ -75,7 +75,7 @@ export class RangeOrder implements Order {
     return must(this.#pages[Math.floor(place / pageCount)]?.[place % pageCount]);
   }
 
-  /** The next place where tasks stand, after `place` in the order; -1 as an argument begins, as an answer ends. */
+  /** The next non-empty place after `place`. Pass -1 to begin; a result of -1 is the end. */
   #next(place: number): number {
     if (this.#lowestFirst) return this.#busy.atLeast(place + 1);
     const from = place < 0 ? this.#width - 1 : place - 1;

@@ -1,4 +1,4 @@
-/** Deliveries are acknowledged, given back, extended, checked or reported on, each by its task and lease. */
+/** Ack, nack, extend, check and progress. Each names a delivery by its task and lease. */
 import { must } from "../../base/assert.ts";
 import type { Moment } from "../machine.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";

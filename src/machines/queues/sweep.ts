@@ -1,4 +1,4 @@
-/** What takes many rows away, or changes them, in slices: purge, revive, and the tasks of queues that are gone. */
+/** Bulk changes, done in slices: purge, revive, and dropping the tasks of deleted queues. */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { Moment } from "../machine.ts";
@@ -13,8 +13,9 @@ import { announceEnd, cancelled, endTask } from "./task-end.ts";
 const none: CountOutcome = { kind: "count", count: 0 };
 
 /**
- * Body: name, u8 1 for the dead, f64 number of the last task that may go, 0 = any up to this operation. At most `limits.sweepMaxRows` go: those that wait, in the order in which
- * they would be handed out, then those that are delayed, by number; or the dead, by number.
+ * Body: name, u8 1 for dead tasks, f64 highest task number (0 = this operation's). Drops at most
+ * `limits.sweepMaxRows`: waiting tasks in delivery order, then delayed tasks by number; or dead
+ * tasks by number.
  */
 export function purgeTasks(
   tables: QueueTables,
@@ -38,7 +39,10 @@ export function purgeTasks(
   return { kind: "count", count: numbers.length };
 }
 
-/** Body: name, f64 the task or 0 for all, f64 number of the last task, as of a purge. Revived tasks are not held back by the greatest size: whoever revives them wants them all. */
+/**
+ * Body: name, f64 task (0 = all), f64 highest task number as in a purge. Ignores the queue's size
+ * limit, because the caller wants all the tasks back.
+ */
 export function reviveTasks(
   tables: QueueTables,
   operation: OperationReader,
@@ -84,7 +88,7 @@ function revive(tables: QueueTables, moment: Moment, queue: Queue, number: numbe
   );
 }
 
-/** Drops up to `maxRows` tasks of queues that are gone: of the oldest such queue, the lowest number first. Returns how many. */
+/** Drops up to `maxRows` tasks of deleted queues, oldest queue and task first. Gives the count. */
 export function dropGone(tables: QueueTables, moment: Moment, maxRows: number): number {
   let rows = 0;
   for (; rows < maxRows; rows++) {

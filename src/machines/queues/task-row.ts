@@ -1,5 +1,6 @@
 /**
- * Tasks as rows, which never change: what becomes of a task is in its delivery row (`delivery-row.ts`), so that handing it out does not copy its payload.
+ * Tasks as immutable rows. The changing state is in `delivery-row.ts`, so a delivery does not
+ * rewrite the payload.
  *
  *     key    f64 number of the operation that pushed it
  *     body    0  f64  number of its queue

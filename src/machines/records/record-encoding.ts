@@ -1,4 +1,7 @@
-/** Operations on records as bytes. Each body begins with u8 flags, u8 key bytes and the key of the row; what follows is drawn above each function. */
+/**
+ * Record operations as bytes. Each body begins with u8 flags, u8 key bytes and the row's key; the
+ * rest is drawn above each function.
+ */
 import { type OperationReader, type OperationWriter, operationCodes } from "../operation.ts";
 import { type RecordKey, isHashedKey, recordKeyBytes, recordKeyMinBytes } from "./record-key.ts";
 
@@ -36,14 +39,14 @@ export interface SetOptions {
 
 /** When a record expires. */
 export interface Expiry {
-  /** From the batch's log time on, in ms, or a moment of it; `undefined` = never. A record whose time has gone by is gone. */
+  /** Ms after the batch, or a log time; `undefined` = never. A past time removes the record. */
   readonly ms: number | undefined;
   readonly isMoment: boolean;
-  /** `flagNx`: only without an expiry; `flagXx`: only with one; `flagLater`, `flagSooner`, `flagOld`. */
+  /** `flagNx` (only without an expiry), `flagXx` (with), `flagLater`, `flagSooner`, `flagOld`. */
   readonly flags: number;
 }
 
-/** What a DELETE takes; at most one of the first two. */
+/** Options of a DELETE; at most one of the first two. */
 export interface DeleteOptions {
   readonly version?: number | undefined;
   /** Only a record of this value; else the outcome is `missing`. */
@@ -62,7 +65,10 @@ const conditionFlags = {
   equal: flagIfEqual,
 } as const;
 
-/** Writes a SET's body, between `begin` and `end` of the writer: u8 flags, u8 key bytes, key, [f64 version], [f64 expiry ms], [u32 bytes, required value], [whole key], value. */
+/**
+ * Writes a SET's body, between `begin` and `end` of the writer: u8 flags, u8 key bytes, key, [f64
+ * version], [f64 expiry ms], [u32 bytes, required value], [whole key], value.
+ */
 export function encodeRecordSet(
   writer: OperationWriter,
   key: RecordKey,
@@ -114,7 +120,7 @@ export function encodeRecordExpire(writer: OperationWriter, key: RecordKey, expi
   encodeWhole(writer, key);
 }
 
-/** Writes a CHECK's body: u8 0, u8 key bytes, key, f64 version that the record must have, 0 = none, [whole key]. */
+/** A CHECK's body: u8 0, u8 key bytes, key, f64 required version (0 = no record), [whole key]. */
 export function encodeRecordCheck(writer: OperationWriter, key: RecordKey, version: number): void {
   writer.u8(0);
   encodeKey(writer, key);

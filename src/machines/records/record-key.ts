@@ -1,10 +1,11 @@
 /**
- * Keys of records: 1 to 512 bytes. A UUID of version 4 in its text form, perhaps with a `{tag}` before it, is kept as its bytes, so one in capitals names the same record as
- * in small letters. Any other key names what is written so, byte for byte. A `{tag}` decides the slot, as in Redis Cluster. The key of a row is one of
+ * Record keys: 1 to 512 bytes. A version 4 UUID, with an optional `{tag}` before it, is stored in
+ * binary, so its letter case does not matter. Other keys compare byte for byte. A `{tag}` decides
+ * the slot, as in Redis Cluster. The key of a row is one of
  *
  *     16 bytes of the UUID, then the {tag} without braces, if the key has one
- *     7 bytes, all 0, then the key                      what is no such UUID, up to 248 bytes
- *     7 bytes, 1 and then 0, then the key's SHA-256     what is longer; the key itself stands in front of the value
+ *     7 bytes, all 0, then the key                      any other key, up to 248 bytes
+ *     7 bytes, 1 and then 0, then the key's SHA-256     a longer key, stored before the value
  *
  * No UUID of version 4 has a 0 as its seventh byte.
  */
@@ -25,7 +26,7 @@ const hashedMark = 1;
 /** Of a row's key. */
 export const recordKeyMinBytes = markBytes + 1;
 
-/** A key as a row has it: bytes start..start+length of a buffer that the caller may reuse afterwards. */
+/** A row's key: the first `bytes` bytes of a buffer that the caller may reuse afterwards. */
 export interface RecordKey {
   readonly buffer: Buffer;
   readonly bytes: number;
@@ -44,7 +45,7 @@ export class RecordKeyParser implements RecordKey {
   slot = 0;
   whole: Buffer | undefined;
 
-  /** Reads the key from `start` to `end`; says why not. `source` must stay as it is while the key is in use. */
+  /** Reads the key, or returns an error. `source` must not change while the key is in use. */
   parse(source: Buffer, start: number, end: number): ErrorOutcome | undefined {
     if (this.#parseUuid(source, start, end)) return undefined;
     const bytes = end - start;
@@ -101,7 +102,10 @@ export function isHashedKey(buffer: Buffer, start: number, bytes: number): boole
   return bytes === hashedKeyBytes && buffer[start] === hashedMark && buffer[start + 6] === 0;
 }
 
-/** The record's key by the key of its row, as it was given but for capitals of a UUID. Not for one that {@link isHashedKey}. Good until `buffer` changes. */
+/**
+ * The record's key from its row's key, with a UUID in lower case. Not for a key that
+ * {@link isHashedKey}. Valid until `buffer` changes.
+ */
 export function recordKeyBytes(buffer: Buffer, start: number, bytes: number): Buffer {
   if (buffer[start + 6] === 0) return buffer.subarray(start + markBytes, start + bytes);
   const uuid = Buffer.from(formatUuid(buffer, start), "latin1");

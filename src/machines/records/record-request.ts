@@ -50,7 +50,10 @@ export function recordOperation(verb: RecordVerb, request: RequestOf<RecordVerb>
   }
 }
 
-/** `outcome` is not an error. A condition that did not hold is a status, but for `record.check`, where it is an error. Throws TrubaError VERSIONCONFLICT or NOTFOUND. */
+/**
+ * `outcome` is not an error. A failed condition is a status, except that `record.check` throws
+ * TrubaError VERSIONCONFLICT or NOTFOUND.
+ */
 export function recordResponse(verb: RecordVerb, outcome: Outcome, copies = 1): object {
   if (outcome.kind === "value") {
     const response: ResponseOf<"record.get"> = {

@@ -2,12 +2,13 @@
  * The records machine: values of bytes under keys, each with a version and perhaps an expiry.
  *
  *     key of a row     see record-key.ts
- *     body of a row    f64 version = number of the operation that wrote it, f64 expiry (log time in ms, 0 = never), [whole key], value
+ *     body of a row    f64 version = number of the operation that wrote it,
+ *                      f64 expiry (log time in ms, 0 = never), [whole key], value
  *
- * The whole key, u16 bytes and the key, stands where the key of the row is only its hash; in operations too.
+ * Rows and operations carry the whole key (u16 bytes, key) only if the row's key is a hash.
  *
- * A record is gone for everyone from the first batch whose log time has reached its expiry, or from the `due` operation that the leader
- * proposes at that time.
+ * A record is gone from the first batch whose log time has reached its expiry. The leader proposes
+ * a `due` operation at that time.
  */
 import type { State } from "../../state/state.ts";
 import { OrderedMap } from "../../state/ordered-map.ts";
@@ -228,7 +229,7 @@ export class Records implements Machine {
     return old ?? recordOutcome("updated", moment.number);
   }
 
-  /** A copy of what the row at an address holds; 0 = there is none. */
+  /** A copy of the record at an address; 0 = none. */
   #valueAt(address: number): ValueOutcome {
     const seen = this.view(address);
     return seen.value === undefined ? seen : { ...seen, value: Buffer.from(seen.value) };
@@ -300,7 +301,7 @@ export class Records implements Machine {
   }
 }
 
-/** Log time at which a record expires; 0 = never. What is not after the batch is gone at once. */
+/** The log time of an expiry; 0 = never. A time at or before the batch's expires at once. */
 function expiryAt(flags: number, ms: number, { timestamp }: Moment): number {
   if ((flags & flagExpiry) === 0) return 0;
   return Math.max(1, (flags & flagMoment) !== 0 ? ms : timestamp + ms);

@@ -3,7 +3,8 @@
  *
  *     create                       the definition (schedule-row.ts)
  *     pause, resume, run, delete   key
- *     step                         f64 version, f64 due time, f64 next due time, f64 retry time, key
+ *     step                         f64 version, f64 due time, f64 next due time,
+ *                                  f64 retry time, key
  *
  * A schedule is on the partition of its queue, so that a firing is one operation. The schedule of
  * a kind is placed by its own name, which also gives its sessions their tag.

@@ -53,7 +53,8 @@ function list(
       if (name > after && key.endsWith(target)) found.push({ key, name, table });
     });
   found.sort((a, b) => (a.key < b.key ? -1 : 1));
-  // Targets may share a name. A page has all schedules of its last name, or `after` would skip some.
+  // Targets may share a name. A page has all schedules of its last name, or `after` would skip
+  // some.
   const last = found[count - 1]?.name;
   return found
     .filter(({ name }, index) => index < count || name === last)

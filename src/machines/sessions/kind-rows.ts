@@ -1,14 +1,17 @@
 /**
- * The kinds that the state knows, so that an operation depends on the log alone and not on the configuration of the node that applies it. A node names the kinds of
- * its configuration: it adds and changes them, and *closes* those that it alone had named before and now leaves out. A kind that another node has named is closed by a
- * command only. A closed kind has no new sessions; those that are there stay and are delivered.
+ * Session kinds as state, so that applying depends on the log and not on a node's configuration. A
+ * node names its configured kinds: this adds and changes them, and *closes* omitted kinds that it
+ * alone had named. Only a command closes a kind that another node has named. A closed kind takes no
+ * new sessions; existing sessions are still delivered.
  *
  *     key of a row     u32 number of the kind
- *     body of a row    f64 delay, f64 spread, f64 greatest number of repeats, f64 greatest bytes, f64 silence, u8 flags (1 closed, 2 named), [f64 node], name
+ *     body of a row    f64 delay, f64 spread, f64 greatest number of repeats, f64 greatest bytes,
+ *                      f64 silence, u8 flags (1 closed, 2 named), [f64 node], name
  *
- * `node` is the only node that has named the kind, or {@link severalNodes}. Rows of released versions have none: the first node that names kinds takes them over.
+ * `node` is the only node that has named the kind, or {@link severalNodes}. Rows of released
+ * versions have none: the first node that names kinds takes them over.
  *
- * Two rows may have one name: that of a kind which got another number, and of the closed one that still has sessions under the old one.
+ * Two rows may share a name: after a renumbering, the closed old kind keeps its sessions.
  */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
@@ -29,11 +32,14 @@ export interface Kind extends KindSettings {
 }
 
 interface KindRow extends Kind {
-  /** The only node that has named it, {@link severalNodes}, or `undefined` in rows of released versions. */
+  /** The only node that has named it, or {@link severalNodes}; `undefined` in released rows. */
   readonly node: number | undefined;
 }
 
-/** Kinds in the body of an operation: u16 count, for each u32 number, f64 delay, f64 spread, f64 repeats, f64 bytes, f64 silence, u8 bytes of the name, name. */
+/**
+ * Kinds in the body of an operation: u16 count, for each u32 number, f64 delay, f64 spread, f64
+ * repeats, f64 bytes, f64 silence, u8 bytes of the name, name.
+ */
 export function encodeKinds(writer: OperationWriter, kinds: readonly KindSettings[]): void {
   writer.u16(kinds.length);
   for (const kind of kinds) {
@@ -110,7 +116,7 @@ export class KindRows {
     return [...this.#byNumber.values()].sort((a, b) => a.number - b.number);
   }
 
-  /** Whether {@link name} with these kinds would change anything, but for forgetting closed ones. */
+  /** Whether {@link name} would change anything, apart from forgetting closed kinds. */
   differ(node: number, kinds: readonly KindSettings[]): boolean {
     return (
       this.#leftOut(node, kinds).length > 0 ||
@@ -118,7 +124,7 @@ export class KindRows {
     );
   }
 
-  /** A node names its kinds. A closed kind that `isUsed` denies is forgotten when there are many. */
+  /** A node names its kinds. Unused closed kinds are forgotten when there are too many. */
   name(node: number, kinds: readonly KindSettings[], isUsed: (number: number) => boolean): void {
     for (const kind of this.#leftOut(node, kinds)) this.#put({ ...kind, closed: true });
     for (const kind of kinds) {
@@ -136,7 +142,7 @@ export class KindRows {
     return closing.length > 0;
   }
 
-  /** Makes these the kinds, and closes all others, as released versions wrote it into their logs. */
+  /** Sets these kinds and closes all others. For the logs of released versions. */
   set(kinds: readonly KindSettings[], isUsed: (number: number) => boolean): void {
     const numbers = new Set(kinds.map(({ number }) => number));
     for (const kind of this.all())
@@ -148,7 +154,7 @@ export class KindRows {
     this.#forgetClosed(isUsed);
   }
 
-  /** Open kinds that are not among `kinds`, and that this node alone has named or now names with another number. */
+  /** Open kinds missing from `kinds` that this node alone has named, or has now renumbered. */
   #leftOut(node: number, kinds: readonly KindSettings[]): KindRow[] {
     return this.all().filter(
       (row) =>

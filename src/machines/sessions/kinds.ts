@@ -1,6 +1,4 @@
-/**
- * Kinds of sessions as the configuration names them. A kind is known by its number for ever; its name may change.
- */
+/** Session kinds as configured. A kind's number identifies it for ever; its name may change. */
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 
@@ -12,9 +10,9 @@ export interface KindSettings {
   readonly name: string;
   /** 0 to 4,294,967,295; no other kind's. Sessions remember it. */
   readonly number: number;
-  /** How long a session is put off unless whoever puts it off says otherwise, in ms. */
+  /** The default delay of a stored session, in ms. */
   readonly delayMs: number;
-  /** To that delay a random time from 0 to this is added, in ms, so that what failed together does not come back together. */
+  /** The most jitter added to it, in ms, so that sessions that failed together return apart. */
   readonly spreadMs: number;
   /** Deliveries after which a session that is put off again is dead; 0 = never. */
   readonly maxRepeats: number;
@@ -24,7 +22,7 @@ export interface KindSettings {
   readonly silenceMs: number;
 }
 
-/** What a kind has unless the configuration says otherwise. */
+/** The default settings of a kind. */
 export const kindDefaults = {
   delayMs: limits.repeatDelayDefaultMs,
   spreadMs: limits.repeatSpreadDefaultMs,
@@ -40,7 +38,7 @@ export function isKindName(name: unknown): name is string {
   return typeof name === "string" && name.length <= limits.kindNameMaxBytes && nameForm.test(name);
 }
 
-/** What is wrong with a kind. */
+/** An error in a kind's settings. */
 export interface KindProblem {
   /** Its name; "" where all kinds together are wrong. */
   readonly kind: string;

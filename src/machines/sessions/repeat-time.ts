@@ -1,14 +1,14 @@
 /**
- * When a session that is put off comes back: an absolute log time, reckoned once, when the operation is applied, from the batch's time and seed. So a log that is
- * applied again, on whatever node and however late, has the same times.
+ * The due time of a stored session: an absolute log time, computed from the batch's time and seed.
+ * So a replay of the log gives the same times, on any node and however late.
  */
 import type { Moment } from "../machine.ts";
 import type { Kind } from "./kind-rows.ts";
 
-/** Due times are whole seconds, so that sessions of one second come back in the order in which they were stored. */
+/** Due times are whole seconds, so sessions of one second return in the order of storing. */
 const roundMs = 1_000;
 
-/** Log time `afterMs` behind the moment, rounded up to a second, so never early; 0 = the moment itself. */
+/** The log time `afterMs` after the moment, rounded up to a second; 0 = the moment itself. */
 export function dueAfter(moment: Moment, afterMs: number): number {
   if (afterMs === 0) return moment.timestamp;
   return Math.ceil((moment.timestamp + afterMs) / roundMs) * roundMs;
@@ -21,7 +21,7 @@ export function kindDelayMs(kind: Kind, moment: Moment, session: number): number
   return kind.delayMs + Math.floor(part * (kind.spreadMs + 1));
 }
 
-/** 32 bits that the batch's seed scatters; one operation may put off several sessions (finisher of MurmurHash3). */
+/** A seeded 32-bit hash (MurmurHash3 finalizer) per session: one operation may store several. */
 function mixed(seed: number, number: number, session: number): number {
   let hash = seed | 0;
   for (const value of [number, Math.floor(number / 0x1_0000_0000), session]) {

@@ -1,6 +1,6 @@
 /**
- * Ids of sessions: `{tag}` and 16 small hexadecimal digits of the number of the operation that opened the session. The tag decides the slot, as in keys of records,
- * so whatever names the same tag is on the same partition; the number tells the sessions of a partition apart.
+ * Session ids: `{tag}`, then the number of the opening operation in 16 lower-case hex digits. The
+ * tag decides the slot, as in record keys. The number is unique within the partition.
  */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -8,7 +8,7 @@ import { shown } from "../../base/shown-value.ts";
 import { slotOf } from "../../placement/slots.ts";
 
 const digits = 16;
-/** What may stand between the braces; its bytes are counted apart. */
+/** The characters allowed in a tag; its length in bytes is checked separately. */
 const tagForm = /^[^}\p{Cc}]+$/u;
 const numberForm = /^[0-9a-f]{16}$/;
 
@@ -60,7 +60,7 @@ export function checkedTag(tag: string): Buffer {
   );
 }
 
-/** `undefined` if the text cannot be a tag; also for what UTF-8 has no bytes for. */
+/** `undefined` if the text cannot be a tag, or cannot be encoded as UTF-8. */
 function tagBytes(tag: string): Buffer | undefined {
   if (tag.length > limits.tagMaxBytes || !tagForm.test(tag)) return undefined;
   const bytes = Buffer.from(tag, "utf8");

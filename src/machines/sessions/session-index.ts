@@ -1,6 +1,6 @@
 /**
- * What is kept beside the rows of sessions: deadlines, the order of the stored, what owners hold, the numbers of each kind and state. All of it follows from the rows, is changed by their
- * hook only, which also runs when a group is undone, and is built anew after a checkpoint was loaded.
+ * Indexes of sessions: deadlines, due order, holdings, and numbers by kind and state. Only the
+ * rows' hook changes them, also when a group is undone. They are rebuilt after a checkpoint load.
  */
 import { must } from "../../base/assert.ts";
 import type { SessionState } from "../../protocol/requests.ts";
@@ -23,7 +23,7 @@ interface OfKind {
   readonly active: NumberSet;
   readonly stored: NumberSet;
   readonly dead: NumberSet;
-  /** The stored in the order in which they come back: due time, epoch, number; one operation may put off several. */
+  /** Stored sessions by due time, epoch and number; one operation may store several. */
   readonly order: SortedRows;
 }
 
@@ -64,7 +64,7 @@ export class SessionIndex {
     return { active: found.active.size, stored: found.stored.size, dead: found.dead.size };
   }
 
-  /** Calls `visit` with the numbers above `after`, rising, until it returns false: of one state or of all, of some kinds or of all. */
+  /** Visits the matching numbers above `after`, ascending, until `visit` returns false. */
   each(
     { state, kinds }: { state: SessionState | undefined; kinds: readonly number[] | undefined },
     after: number,
@@ -154,7 +154,7 @@ export class SessionIndex {
   }
 }
 
-/** Of orders of the stored, the one whose first session goes first; `undefined`: there is none in any. */
+/** The order whose first session goes first; `undefined` if all are empty. */
 export function firstOf(orders: readonly SortedRows[]): SortedRows | undefined {
   let first: SortedRows | undefined;
   for (const order of orders)

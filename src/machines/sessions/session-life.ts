@@ -116,7 +116,7 @@ export class SessionLife {
       this.#tables.notes.addSignal(session.number, record);
       return outcomeOf("touched", session);
     }
-    // One that is due already keeps its place.
+    // A session that is already due keeps its place.
     const dueAtMs = Math.min(session.dueAtMs, moment.timestamp);
     return this.#wake(session, record === undefined ? [] : [record], dueAtMs);
   }

@@ -2,19 +2,21 @@
  * Requests for sessions as operations, checked completely, with the bytes of their bodies.
  *
  *     id               u8 bytes of the tag, tag, f64 number
- *     new              owner, u8 flags (1 data, 2 detached), u8 bytes of the tag, tag, u8 bytes of the kind, kind, [data]
+ *     new              owner, u8 flags (1 data, 2 detached), u8 bytes of the tag, tag,
+ *                      u8 bytes of the kind, kind, [data]
  *     open             as new, with u8 bytes and a traceparent behind the owner;
  *                      with flag 4 it begins stored, and f64 after ms stands before the data
  *     append, replace  id, f64 epoch, data
  *     touch, delete    id, f64 epoch
- *     store            id, f64 epoch, f64 after ms (-1 = as the kind says, -2 = at once, not handled), [reason]
+ *     store            id, f64 epoch, f64 after ms
+ *                      (-1 = as the kind says, -2 = at once, not handled), [reason]
  *     signal           id, u8 flags (1 data), [data]
  *     take             owner, u16 count, u16 kinds, for each u8 bytes, name
  *     revive           id
  *     name kinds       f64 node, kinds: see kind-rows.ts
  *     close kind       u8 bytes of the kind, kind
  *
- * The owner of `new` stands first, where `once` leaves it out when it compares: whoever repeats a request may come by another connection.
+ * The owner comes first in `new`, where `once` skips it: a repeat may use another connection.
  */
 import { assert } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -42,8 +44,8 @@ export const flagDetached = 2;
 export const flagStored = 4;
 
 /**
- * The operation of a write, take or admin verb. `tag`: for a session that is opened without one. Throws TrubaError BADVALUE, BADSESSION, TOOLARGE, and NOTSUPPORTED for a verb
- * that reads.
+ * The operation of a write, take or admin verb. `tag` is the default for a new session. Throws
+ * TrubaError BADVALUE, BADSESSION or TOOLARGE; NOTSUPPORTED for a read.
  */
 export function sessionOperation<V extends SessionVerb>(
   verb: V,
@@ -94,7 +96,10 @@ export function sessionOperation(
   }
 }
 
-/** Gives back a session that nobody has seen: it is due at once, as if it had never been taken. Throws TrubaError as {@link sessionOperation}. */
+/**
+ * Gives back a session that nobody has seen: it is due at once, as if it had never been taken.
+ * Throws TrubaError as {@link sessionOperation}.
+ */
 export function giveBackOperation(handle: SessionHandle): Operation {
   return new StoreOperation(handle, notHandled);
 }
@@ -119,7 +124,7 @@ function signalOperation(request: RequestOf<"session.signal">): Operation {
   return { code: operationCodes.sessionSignal, slot: slotOf(id.tag), encode };
 }
 
-/** A node names its kinds of sessions: see `kind-rows.ts`. They must have passed {@link checkKinds}. */
+/** A node names its kinds (see `kind-rows.ts`). They must have passed {@link checkKinds}. */
 export function kindsOperation(kinds: readonly KindSettings[], node: number): Operation {
   assert(checkKinds(kinds).length === 0, "the kinds of sessions were not checked");
   const encode = (writer: OperationWriter): void => {
@@ -180,7 +185,7 @@ class NewSession implements Operation {
   }
 }
 
-/** An operation of whoever has the session. */
+/** An operation by the session's owner. */
 class HeldOperation implements Operation {
   readonly code: number;
   readonly slot: number;
@@ -218,7 +223,7 @@ class StoreOperation extends HeldOperation {
   readonly #afterMs: number;
   readonly #reason: Buffer;
 
-  /** `afterMs`: checked, or one of store-times.ts. */
+  /** `afterMs`: a checked duration, or a special value from repeat-time.ts. */
   constructor(handle: { session: string; epoch: number }, afterMs: number, reason = "") {
     super(operationCodes.sessionStore, handle);
     this.#afterMs = afterMs;

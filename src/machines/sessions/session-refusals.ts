@@ -1,4 +1,4 @@
-/** Why an operation on a session is refused, in words. `once` remembers them, so they depend on the state alone. */
+/** Errors of session operations. `once` stores the texts, so they depend on the state alone. */
 import { limits } from "../../base/limits.ts";
 import { type ErrorOutcome, errorOutcome } from "../outcome.ts";
 import type { Kind } from "./kind-rows.ts";

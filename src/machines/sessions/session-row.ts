@@ -1,13 +1,17 @@
 /**
- * Rows of sessions: what a session is but for its records.
+ * Sessions as rows, without their records.
  *
  *     key of a row     f64 number of the operation that opened the session
- *     body of a row    0  f64 epoch        24  u32 number of the kind        40  u8  state: 0 active, 1 stored, 2 dead
- *                      8  f64 due          28  u32 repeats                   41  u8  bytes of the tag
- *                     16  f64 opened at    32  u32 records                   42      tag, then the owner if it is active and not detached:
- *                                          36  u32 bytes of all records              f64 node, f64 run, f64 connection
+ *     body of a row    0  f64 epoch                  28  u32 repeats
+ *                      8  f64 due                    32  u32 records
+ *                     16  f64 opened at              36  u32 bytes of all records
+ *                     24  u32 number of the kind     40  u8  state: 0 active, 1 stored, 2 dead
+ *                     41  u8  bytes of the tag
+ *                     42      tag, then the owner if it is active and not detached:
+ *                             f64 node, f64 run, f64 connection
  *
- * `due` is log time in ms: of an active session when it counts as hung, of a stored one when it comes back, of a dead one 0.
+ * `due` is log time in ms: when an active session counts as hung, or a stored session comes back.
+ * It is 0 for a dead session.
  */
 import { must } from "../../base/assert.ts";
 import type { SessionState } from "../../protocol/requests.ts";

@@ -1,12 +1,14 @@
 /**
- * The sessions machine: what gathers records in the hands of one owner and ends in `delete`, or is put off and delivered again until it does (P4). It is
+ * The sessions machine. A session collects records under one owner at a time, and is redelivered
+ * until it is deleted (P4). It is
  *
  *     active   in the hands of an owner, until it deletes or stores it, falls silent, or is gone
  *     stored   until its due time, and then until somebody takes it
  *     dead     kept after the repeat limit of its kind, until it is revived
  *
- * Each change of hands gives it a new *epoch*, the number of the operation, so whoever had it before is FENCED. See `session-row.ts`, `session-records.ts` and `kind-rows.ts`
- * for the tables and `session-operation.ts` for the bytes of operations.
+ * Each change of owner sets a new *epoch*, the operation's number, so the former owner is FENCED.
+ * See `session-row.ts`, `session-records.ts` and `kind-rows.ts` for the tables, and
+ * `session-operation.ts` for the operations.
  */
 import { limits } from "../../base/limits.ts";
 import type { DeliveredSession, RequestOf, ResponseOf } from "../../protocol/requests.ts";
@@ -51,7 +53,7 @@ export class Sessions implements Machine, Holder {
     operationCodes.sessionNameKinds,
     operationCodes.sessionCloseKind,
   ];
-  /** A session was stored or revived, or is stored for another time. Called while an operation is applied: it may only take a note. */
+  /** A session was stored, revived or rescheduled. Runs during apply: only take a note. */
   onReady: (() => void) | undefined;
   readonly #kinds: KindRows;
   readonly #rows: SessionRows;
@@ -91,7 +93,7 @@ export class Sessions implements Machine, Holder {
     return sum;
   }
 
-  /** Log time at which the first stored session of these kinds is due; Infinity if there is none. */
+  /** The earliest due log time among stored sessions of these kinds; Infinity if none. */
   nextStored(kinds: readonly string[]): number {
     let next = Infinity;
     for (const name of kinds) {
