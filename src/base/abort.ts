@@ -1,6 +1,6 @@
 /**
- * Listeners of abort signals. Node warns of a leak when a signal has more than ten, and many calls with one signal, or many handlers of one worker, have more. So each signal gets one of ours,
- * which tells all others.
+ * Node warns of a leak when an abort signal has over ten listeners, as a shared signal often does.
+ * So each signal gets one real listener, which calls all the others.
  */
 const listenersOf = new WeakMap<AbortSignal, Set<() => void>>();
 

@@ -1,6 +1,6 @@
 /**
- * Asserts are for bugs of ours, coded errors (`errors.ts`) for the world: bad input, a full disk, a lost peer.
- * They stay on in production: a process that has broken its own invariant must not acknowledge anything more.
+ * Asserts are for our bugs; coded errors (`errors.ts`) are for bad input, a full disk or a lost
+ * peer. Asserts stay on in production: after a broken invariant nothing more may be acknowledged.
  */
 
 /** Thrown when an invariant of the program itself is broken. Never caught to go on. */
@@ -13,7 +13,7 @@ export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new AssertionError(message);
 }
 
-/** The value, which the program knows to be there. Throws {@link AssertionError} on `undefined` and `null`. */
+/** Returns the value. Throws {@link AssertionError} on `undefined` and `null`. */
 export function must<T>(
   value: T | undefined | null,
   message = "a value that must exist is missing",

@@ -19,7 +19,7 @@ export class BrowserClock implements Clock, TimerHost {
     return setTimeout(ring, stepMs);
   }
 
-  /** Browsers have no `setImmediate`, and `setTimeout` waits 4 ms when nested: a message is their next turn. */
+  /** Uses a message: browsers lack `setImmediate`, and a nested `setTimeout` waits 4 ms. */
   soon(task: () => void): void {
     const { port1, port2 } = new MessageChannel();
     // By name, because the types are Node's, whose ports are made differently.

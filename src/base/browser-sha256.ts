@@ -1,8 +1,11 @@
-/** SHA-256 (FIPS 180-4) without parts of Node, for the client in browsers, whose own is asynchronous and missing on pages that came by plain HTTP. */
+/** SHA-256 (FIPS 180-4) for browsers, whose own is asynchronous and missing over plain HTTP. */
 
 const blockBytes = 64;
 
-/** The first 32 bits of the fractional parts of the cube roots of the first 64 primes (§4.2.2), and of the square roots of the first 8 (§5.3.3). */
+/**
+ * The first 32 bits of the fractional parts of the cube roots of the first 64 primes (§4.2.2), and
+ * of the square roots of the first 8 (§5.3.3).
+ */
 const { rounds, initial } = constants();
 
 /** In hexadecimal, of the text in UTF-8. A lone surrogate counts as U+FFFD. */

@@ -1,8 +1,8 @@
 import { assert } from "./assert.ts";
 
 /**
- * Whole numbers up to 2^53 - 1 as 8 bytes, little-endian. Log positions, versions and times are such numbers; where a full 64 bits
- * are needed (priorities) `bigint` is used instead.
+ * Integers up to 2^53 - 1 as 8 bytes, little-endian: log positions, versions and times. Priorities
+ * need all 64 bits and use `bigint` instead.
  */
 export function writeU64(target: Buffer, value: number, offset: number): void {
   assert(value >= 0, "a u64 must not be negative");
@@ -11,7 +11,7 @@ export function writeU64(target: Buffer, value: number, offset: number): void {
   target.writeUInt32LE(Math.floor(value / 0x1_0000_0000), offset + 4);
 }
 
-/** The number at `offset`; more than 2^53 - 1 reads as Infinity, which no check against a limit lets pass. */
+/** A value above 2^53 - 1 reads as Infinity, which fails every limit check. */
 export function readU64(source: Buffer, offset: number): number {
   const high = source.readUInt32LE(offset + 4);
   if (high > 0x1f_ffff) return Infinity;

@@ -1,6 +1,6 @@
 /**
- * Time, as everything below the surfaces sees it. The real one is `SystemClock`; the simulator brings one whose time
- * moves only when nothing is left to run.
+ * Time for all code below the surfaces. `SystemClock` is the real clock; the simulator's clock
+ * advances only when nothing is left to run.
  */
 export interface Clock {
   /** Milliseconds since 1970-01-01 UTC, whole. May jump either way. */
@@ -8,26 +8,24 @@ export interface Clock {
   /** Milliseconds since an arbitrary start, with a fraction. Never goes back. */
   monotonicMs(): number;
   /**
-   * Runs `task` once, not before `delayMs` milliseconds from now, however many those are. If the process stood still meanwhile, the input that has come is read first. The timer
-   * keeps a process alive only with `keepsAlive`.
+   * Runs `task` once, after at least `delayMs`, which may be any length. After a stall of the
+   * process, pending input is read first. The timer keeps the process alive only with `keepsAlive`.
    */
   after(delayMs: number, task: () => void, keepsAlive?: boolean): Timer;
-  /** Runs `task` once, after the input that is ready now has been read: one turn of the event loop later. */
+  /** Runs `task` once in the next turn of the event loop, after ready input has been read. */
   soon(task: () => void): void;
 }
 
-/** What `Clock.after` answers. */
+/** The result of `Clock.after`. */
 export interface Timer {
   /** The task will not run; nothing happens if it has run. */
   cancel(): void;
 }
 
-/** A timer that is so late has come after a standstill of the process: SIGSTOP, a paused container, a machine that is moved. */
+/** A timer this late means that the process stalled: SIGSTOP, a paused container, a migration. */
 export const standstillMs = 1_000;
 
-/**
- * As {@link Clock.after}, for what ends because nothing came: after a standstill, in which nothing could have come, the time begins anew.
- */
+/** As {@link Clock.after}, for idle timeouts. It restarts after a stall, which blocks input. */
 export function afterSilence(clock: Clock, maxMs: number, task: () => void): Timer {
   const dueMs = clock.monotonicMs() + maxMs;
   let timer = clock.after(maxMs, () => {
@@ -44,7 +42,7 @@ export function nextTurn(clock: Clock): Promise<void> {
   });
 }
 
-/** Resolves after `delayMs` milliseconds. Work goes on behind it, so the process lives until then. */
+/** Resolves after `delayMs`, and keeps the process alive until then. */
 export function delay(clock: Clock, delayMs: number): Promise<void> {
   return new Promise((resolve) => {
     clock.after(delayMs, resolve, true);

@@ -1,4 +1,4 @@
-/** The log of a program that brings none: what its writer ought to know goes to the console, which in Node is standard error. */
+/** The default logger: warnings and errors go to the console, in Node to standard error. */
 import type { Logger } from "./logger.ts";
 
 export const consoleLogger: Logger = {

@@ -1,6 +1,6 @@
 /**
- * The one reader of durations. Every surface takes them with their units, `500ms`, `30s`, `1m30s`, `2h`, `7d`, each unit once and the larger ones first, and may take a
- * plain number in the unit of its place.
+ * The duration parser of all surfaces: `500ms`, `30s`, `1m30s`, `2h`, `7d`. Each unit appears at
+ * most once, larger units first. A caller may also allow plain numbers in a default unit.
  */
 
 /** Larger ones first. `ms` stands behind `s` and `m`, which its letters are. */
@@ -13,7 +13,7 @@ const units = Object.keys(unitsMs) as readonly DurationUnit[];
 const number = String.raw`(\d+(?:\.\d+)?)`;
 const plainNumber = new RegExp(`^${number}$`);
 
-/** Of text with units; what it takes is a duration, unless it is beyond 2^53 - 1 ms. */
+/** Matches text with units. Every match is a valid duration, up to 2^53 - 1 ms. */
 export const durationPattern = `^(?=\\d)${units.map((unit) => `(?:${number}${unit})?`).join("")}$`;
 
 const withUnits = new RegExp(durationPattern);
@@ -25,8 +25,8 @@ export const durationExamples = "500ms, 30s, 1m30s, 2h or 7d";
 const textMaxLength = 64;
 
 /**
- * Text as whole milliseconds; `undefined` if it is no duration. What is finer is rounded up, so that nothing is due early. A number without a unit is counted in `plain`;
- * without that it is refused.
+ * Whole milliseconds, or `undefined` for invalid text. Fractions round up, so nothing is due early.
+ * A number without a unit counts in `plain`, and is refused if `plain` is absent.
  */
 export function readDuration(text: string, plain?: DurationUnit): number | undefined {
   if (text.length > textMaxLength) return undefined;
@@ -62,7 +62,10 @@ const spelledUnits: readonly (readonly [RegExp, string])[] = [
   [/days?/g, "d"],
 ];
 
-/** `; did you mean 30s?` for text that says a duration in another way, such as `30 sec`, `1,5h` or `PT30S`; else nothing. `plain`: as {@link readDuration} has it. */
+/**
+ * `; did you mean 30s?` for spellings such as `30 sec`, `1,5h` or `PT30S`; else empty. `plain` is
+ * as in {@link readDuration}.
+ */
 export function meantDuration(given: string, plain?: DurationUnit): string {
   if (given.length > textMaxLength) return "";
   let text = given
@@ -76,6 +79,6 @@ export function meantDuration(given: string, plain?: DurationUnit): string {
     .replace(/^(\d+)w(?:eeks?)?$/, (_, weeks: string) => `${Number(weeks) * 7}d`);
   for (const [spelled, unit] of spelledUnits) text = text.replace(spelled, unit);
   if (plain === undefined && plainNumber.test(text)) return `; did you mean ${text}s or ${text}ms?`;
-  // What stays the same is a duration, and refused for its size.
+  // Unchanged text needs no hint: it was refused for its size.
   return text === given || readDuration(text, plain) === undefined ? "" : `; did you mean ${text}?`;
 }

@@ -4,7 +4,7 @@ import type { Logger } from "./logger.ts";
 import type { Network } from "./network.ts";
 import type { Random } from "./random.ts";
 
-/** The four seams to the world, and where to tell what happens. Passed in, never reached for. */
+/** The four seams to the world, and the logger. Always passed in, never global. */
 export interface Environment {
   readonly clock: Clock;
   readonly random: Random;

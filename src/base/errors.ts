@@ -1,11 +1,12 @@
 /**
  * Errors of the world as programs meet them. Which there are: `error-table.ts`.
  *
- * On the wire: `-CODE text; retry after N ms` (RESP), `Error: text` (line protocol), RFC 9457 with `code` (HTTP).
+ * On the wire: `-CODE text; retry after N ms` (RESP), `Error: text` (line protocol), RFC 9457 with
+ * `code` (HTTP).
  */
 import { type ErrorKind, errorKinds } from "./error-table.ts";
 
-/** A code of the table: what programs branch on. */
+/** A code of the error table, for programs to branch on. */
 export type ErrorCode = keyof typeof errorKinds;
 
 export const errorTable: Readonly<Record<ErrorCode, ErrorKind>> = errorKinds;
@@ -19,7 +20,7 @@ export class TrubaError extends Error {
   readonly code: ErrorCode;
   /** When to come back, in milliseconds from now, if the server knows. */
   readonly retryAfterMs: number | undefined;
-  /** Whether the same call may succeed later without being changed, and cannot be done twice by that. */
+  /** Whether the same call may succeed later, without the risk of taking effect twice. */
   readonly retryable: boolean;
 
   constructor(
@@ -34,7 +35,8 @@ export class TrubaError extends Error {
   }
 }
 
-// Each door of the package is a file with a class of its own. `instanceof` holds between them all the same, by a mark that they share.
+// Each entry point of the package bundles its own class. A shared mark makes `instanceof` work
+// across them.
 const mark = Symbol.for("truba.TrubaError");
 const isInstance = Function.prototype[Symbol.hasInstance];
 Object.defineProperty(TrubaError.prototype, mark, { value: true });

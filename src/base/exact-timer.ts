@@ -1,12 +1,13 @@
 /**
- * One timer over `setTimeout`, whose own hold 2^31 - 1 ms, fire at once beyond that, and may come a little early. After a standstill (SIGSTOP, a paused machine) all timers
- * are late at once, and whoever looks for silence would look before the sockets have been read: so a task that is that late runs one turn later.
+ * A timer over `setTimeout`, which may fire a little early, and fires at once beyond 2^31 - 1 ms.
+ * After a stall (SIGSTOP, a paused machine) a late task waits one more turn. Otherwise an idle
+ * timeout would fire before the sockets were read.
  */
 import { type Timer, standstillMs } from "./clock.ts";
 
 const stepMaxMs = 2 ** 31 - 1;
 
-/** What the timers of a clock have in common. */
+/** The clock functions that its timers use. */
 export interface TimerHost {
   monotonicMs(): number;
   soon(task: () => void): void;

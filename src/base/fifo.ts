@@ -1,4 +1,4 @@
-/** First in, first out, in constant time and without garbage: a ring that grows. What was taken is not kept alive. */
+/** A FIFO on a growing ring: constant time, no garbage, no references to removed items. */
 import { must } from "./assert.ts";
 
 const roomAtFirst = 8;

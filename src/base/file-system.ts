@@ -1,15 +1,15 @@
 /**
- * Files, as everything below the surfaces sees them. The real one is `NodeFileSystem`; the simulator's disk keeps apart what
- * was written from what was synced, and loses, tears and damages as disks do.
+ * Files for all code below the surfaces. `NodeFileSystem` is the real implementation. The
+ * simulator's disk separates written from synced data, and loses, tears and damages it.
  *
- * Durability: bytes written to a file last a power loss only after a sync of that file; a created, renamed or removed name
- * only after `syncDirectorySync` of its directory. What was not synced may be there afterwards in whole, in part, or not at all,
- * each 512-byte sector by itself.
+ * Durability: written bytes survive a power loss only after a sync of the file. A created, renamed
+ * or removed name survives only after `syncDirectorySync` of its directory. Each unsynced 512-byte
+ * sector may survive or not, independently.
  *
- * Errors of the operating system are thrown as they are (`code` = ENOENT, ENOSPC, EIO, …); who calls decides what they mean.
+ * System errors are thrown unchanged (`code` = ENOENT, ENOSPC, EIO, …) for the caller to handle.
  */
 export interface FileSystem {
-  /** Opens a file. `read`: must exist. `write`: must exist, reads too. `create`: must not exist, reads and writes. */
+  /** For `read` and `write` the file must exist; for `create` it must not. All modes can read. */
   openSync(path: string, mode: "read" | "write" | "create"): FileHandle;
   /** Names in a directory, sorted. */
   listSync(directory: string): string[];
@@ -30,33 +30,34 @@ export interface FileSystem {
   /** Size of that disk in bytes, with all that is on it. */
   totalBytesSync(path: string): number;
   /**
-   * Makes this process the only one that may use the directory, until released or until the process ends however it ends.
-   * Throws TrubaError DATALOCKED when another process holds it.
+   * Locks the directory for this process, until release or any kind of exit. Throws TrubaError
+   * DATALOCKED if another process holds it.
    */
   lock(directory: string, listener?: LockListener): Promise<{ release(): void }>;
 }
 
-/** Told what happens to a lock. */
+/** Receives the events of a lock. */
 export interface LockListener {
-  /** What a person should know while the lock is taken. */
+  /** A message for the operator while the lock is being acquired. */
   note(text: string): void;
   /** Another machine has taken the directory: nothing may be written any more. */
   lost(error: Error): void;
 }
 
 /**
- * An open file. All positions and lengths are bytes. No two calls on one handle may overlap in time, except reads with reads.
- * A buffer handed over belongs to the file system until the call returns or its promise settles.
+ * An open file. All positions and lengths are bytes. No two calls on one handle may overlap in
+ * time, except reads with reads. A buffer handed over belongs to the file system until the call
+ * returns or its promise settles.
  */
 export interface FileHandle {
   sizeSync(): number;
-  /** Fills `target` from `position` on; returns how many bytes there were: fewer than `target.length` only at the end of the file. */
+  /** Fills `target` from `position`. Returns the count, which is short only at the file's end. */
   readSync(target: Uint8Array, position: number): number;
   read(target: Uint8Array, position: number): Promise<number>;
   /** Writes all of `bytes`, or throws. */
   writeSync(bytes: Uint8Array, position: number): void;
   write(bytes: Uint8Array, position: number): Promise<void>;
-  /** Makes written bytes durable, with the metadata needed to read them (fdatasync). After it failed once the handle is useless. */
+  /** Makes data and needed metadata durable (fdatasync). After a failure the handle is useless. */
   syncDataSync(): void;
   syncData(): Promise<void>;
   closeSync(): void;

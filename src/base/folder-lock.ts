@@ -1,14 +1,16 @@
 /**
- * One process owns a data folder, whatever stands between the candidates. Three locks, taken in this order:
+ * Ensures that one process owns a data folder. Three locks are taken in this order:
  *
- * 1. **The system's, on the folder itself.** Linux: `flock` on the open folder. Node cannot ask for it, but the command `flock` (util-linux, BusyBox) can,
- *    for a descriptor that it is handed; the lock belongs to the open folder, so it stays with this process when the command has ended, and goes with this
- *    process however it ends. macOS: `O_EXLOCK` on the owner's file. Bind mounts, links, containers and another TMPDIR make no difference: it is the same folder.
- *    Where there is neither, a listening socket named by device and inode, which is seen within one network namespace.
- * 2. **The socket of earlier versions**, named by the path, so that they and this one keep each other out.
- * 3. **The owner's file** (folder-owner.ts), for two machines on one network volume, which may not see each other's locks.
+ * 1. **The system's lock on the folder itself.** Linux: `flock` on the open folder. Node lacks that
+ *    call, so the command `flock` (util-linux, BusyBox) locks an inherited descriptor. The lock
+ *    outlives the command and ends with this process, however it exits. macOS: `O_EXLOCK` on the
+ *    owner's file. Bind mounts, links, containers and another TMPDIR make no difference. The
+ *    fallback is a listening socket named by device and inode, visible in one network namespace.
+ * 2. **The socket of earlier versions**, named by the path, so that old and new exclude each other.
+ * 3. **The owner's file** (folder-owner.ts), for two machines on one network volume, which may not
+ *    see each other's locks.
  *
- * No lock is a file that lies about its owner when it is left behind, and none is lifted by deleting a file.
+ * A leftover file never holds a lock, and deleting a file never lifts a lock.
  */
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -23,10 +25,10 @@ import type { LockListener } from "./file-system.ts";
 import { claimFolder, ownerFile, ownerText, usualPaces } from "./folder-owner.ts";
 import type { Paces } from "./folder-owner.ts";
 
-/** Lets go of what was taken; `busy`: another process has it; `missing`: this machine has no such lock. */
+/** A release function; `busy`: another process has the lock; `missing`: not available here. */
 type Taken = (() => void) | "busy" | "missing";
 
-/** A process that was just killed is still being taken apart, and a command that looks at the folder holds its lock for a moment. */
+/** A killed process takes time to exit, and an inspecting command holds the lock briefly. */
 const patienceMs = 500;
 
 const silent: LockListener = { note() {}, lost() {} };
@@ -57,7 +59,7 @@ export async function lockFolder(
   }
 }
 
-/** Who uses the folder, for a text; `undefined`: nobody that this machine can see. Changes nothing in it. */
+/** A message naming the folder's user; `undefined` if this machine sees none. Changes nothing. */
 export async function userOfFolder(directory: string): Promise<string | undefined> {
   const held: (() => void)[] = [];
   try {
@@ -157,8 +159,9 @@ async function holdInode(directory: string, platform: NodeJS.Platform): Promise<
 }
 
 /**
- * Two folders may have one path: containers with the host's network, each with a volume of its own. So who holds a name and has locked the folder itself
- * holds a second one as a sign; whoever sees it goes on without the first. Earlier versions have no sign.
+ * Two folders may share a path: containers on the host's network, each with its own volume. So a
+ * process that has locked the folder itself holds a second socket as a sign. A process that sees
+ * the sign goes on without the path's socket. Earlier versions set no sign.
  */
 async function holdPath(directory: string, platform: NodeJS.Platform): Promise<Taken> {
   const name = socketName(fs.realpathSync(directory), platform);
@@ -178,7 +181,7 @@ function socketName(text: string, platform: NodeJS.Platform): string {
   // An abstract socket, which the kernel frees when the process ends.
   if (platform === "linux") return `\0truba-${hash}`;
   if (platform === "win32") return `\\\\.\\pipe\\truba-${hash}`;
-  // The path of a unix socket must fit in 103 bytes, and a temporary directory of macOS takes half of them.
+  // A unix socket's path must fit in 103 bytes, and macOS's temporary directory takes half.
   return join(tmpdir(), `truba-${hash.slice(0, 32)}`);
 }
 
@@ -194,7 +197,7 @@ function listen(name: string): Promise<Server | undefined> {
       if (systemErrorCode(error) === "EADDRINUSE") resolve(undefined);
       else reject(error);
     });
-    // Workers of a cluster share what they listen on, unless it is exclusive.
+    // Workers of `node:cluster` share a listening socket unless it is exclusive.
     server.listen({ path: name, exclusive: true }, () => {
       server.unref();
       resolve(server);
@@ -203,8 +206,9 @@ function listen(name: string): Promise<Server | undefined> {
 }
 
 /**
- * Removes a socket file that a killed process left behind, and says whether it did. Two processes that start at once after such a
- * death can both get here; the later one may remove the name that the earlier one has just made. Linux and Windows have no such file.
+ * Removes the socket file of a killed process; true if it did. Two processes that start together
+ * can race here, and the later may remove the other's new socket. Linux and Windows have no such
+ * file.
  */
 async function removeStale(name: string): Promise<boolean> {
   if (name.startsWith("\0") || name.startsWith("\\\\") || (await answers(name))) return false;

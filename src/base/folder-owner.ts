@@ -1,9 +1,11 @@
 /**
- * `owner.json` in a data folder: who owns it, for the texts of those who are refused, and a sign of life every few seconds for other machines. One line of
- * JSON, always of one length and written in place, so that copies of the folder never miss it; empty when nobody owns the folder.
+ * `owner.json` names a data folder's owner for error messages, and gives other machines a heartbeat
+ * every few seconds. It is one JSON line of fixed length, written in place so that a copy of the
+ * folder never misses it. It is empty without an owner.
  *
- * Where the locks of the system decide, the file decides nothing. It does for who cannot see the owner's lock: another machine on a network
- * volume, or a container without the command `flock` beside one that has it. They wait for a sign of life, and take the folder when there is none.
+ * The file decides only for processes that cannot see the owner's lock: another machine on a
+ * network volume, or a container that lacks `flock`. They wait for a heartbeat, and take the folder
+ * if none comes.
  */
 import * as fs from "node:fs";
 import { randomUUID } from "node:crypto";
@@ -17,7 +19,7 @@ export interface Paces {
   readonly beatMs: number;
   /** How long an owner may give none. */
   readonly silentMs: number;
-  /** Two machines that come at once each write their name; the one whose name stands after this time has the folder. */
+  /** If two machines write their names at once, the name that remains after this time wins. */
   readonly settleMs: number;
 }
 
@@ -52,7 +54,7 @@ export function ownerFile(directory: string): string {
   return `${directory}/owner.json`;
 }
 
-/** Who owns the folder, as far as its file tells. */
+/** Describes the folder's owner, according to the file. */
 export function ownerText(directory: string): string {
   const owner = ownerIn(read(ownerFile(directory)));
   if (owner === undefined) return "another process";
@@ -62,7 +64,10 @@ export function ownerText(directory: string): string {
   return `process ${pid} on ${host}, since ${since}`;
 }
 
-/** Writes the file and keeps it alive; the locks are held. Throws TrubaError DATALOCKED when another machine lives in the folder. */
+/**
+ * Writes the file and starts the heartbeat; the locks must be held. Throws TrubaError DATALOCKED if
+ * another machine is using the folder.
+ */
 export async function claimFolder(claim: Claim): Promise<() => void> {
   const { directory, platform, system, listener, paces } = claim;
   const path = ownerFile(directory);
@@ -120,7 +125,7 @@ function keepAlive(
   };
 }
 
-/** Whether the former owner cannot be there any more: what it held is ours now, and no other machine could have held the same. */
+/** Whether the former owner is surely gone: we hold its lock, and no other machine could have. */
 function isGone(former: Owner | undefined, own: Owner, volume: Volume): boolean {
   if (former === undefined) return own.system && volume === "local";
   const sameLock = former.system ? own.system : !own.system && former.network === own.network;
@@ -140,7 +145,7 @@ async function nextText(path: string, before: string, forMs: number): Promise<st
 
 type Volume = "local" | "shared" | "unknown";
 
-/** File systems that one machine alone can have mounted, by their magic numbers (statfs(2)): ext, XFS, Btrfs, tmpfs, overlay, ZFS, F2FS, bcachefs. */
+/** Single-machine types in statfs(2): ext, XFS, Btrfs, tmpfs, overlay, ZFS, F2FS, bcachefs. */
 const localTypes: ReadonlySet<number> = new Set([
   0xef53, 0x58465342, 0x9123683e, 0x01021994, 0x794c7630, 0x2fc12fc1, 0xf2f52010, 0xca451a4e,
 ]);
@@ -192,7 +197,10 @@ function read(path: string): string {
   }
 }
 
-/** A full disk, a folder that was removed: the file is missed by texts only, or by machines that will find out by themselves. */
+/**
+ * Ignores failures (a full disk, a removed folder). Only messages need the file, and other
+ * machines, which will notice by themselves.
+ */
 function write(path: string, owner: Owner, mode: "w" | "r+", beats = 0): void {
   const text = JSON.stringify({ ...owner, beats });
   ignoringFailure(() => {

@@ -1,9 +1,9 @@
 /**
- * Paths as people and programs give them: typed, from a variable, from a file, as a URL. What clings to a path and is plainly not part of it is taken
- * off: blanks and invisible characters at its ends (the carriage return of a file from Windows), quotes around it, `~` for the home directory.
- * What cannot be meant as it stands is refused: it would become a folder of that very name in the working directory.
+ * Paths as users give them: typed, from a variable or file, or as a URL. Quotes, blanks and
+ * invisible characters (a Windows carriage return) are trimmed, and `~` is expanded. An obvious
+ * mistake is refused, since it would become a folder of that name in the working directory.
  *
- * What is there under the very name as it stands is taken as it stands: earlier versions made such folders, and files may have any name.
+ * An existing path is taken literally: earlier versions made such folders, and any name is legal.
  */
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
@@ -26,11 +26,11 @@ const machine: PathSurroundings = { platform: process.platform, home: homedir, e
 
 const range = `must be a path of 1 to ${limits.pathMaxBytes.toLocaleString("en-US")} bytes`;
 
-/** Characters that cannot be seen and change which folder it is; joiners belong to some scripts and stay. */
+/** Invisible characters that would name another folder. Joiners stay: some scripts need them. */
 const invisible =
   /[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\u00ad\u200b\u200e\u200f\u202a-\u202e\u2060-\u206f\ufeff]/u;
 
-/** Reads what was given as a path: text, or a `file:` URL as text or as an object. Never throws. */
+/** Reads a path from text, or from a `file:` URL as text or object. Never throws. */
 export function readPath(given: unknown, surroundings = machine): PathReading {
   const text = isUrl(given) ? given.href : given;
   if (typeof text !== "string") return { problem: `${range}, or a file: URL` };
@@ -38,7 +38,7 @@ export function readPath(given: unknown, surroundings = machine): PathReading {
   return meantPath(text, surroundings);
 }
 
-/** As `readPath`, without a look at what is there. */
+/** As `readPath`, without checking whether the literal path exists. */
 export function meantPath(given: string, surroundings = machine): PathReading {
   const text = bareText(given);
   if (/^file:/i.test(text)) return fromUrl(text, surroundings);
@@ -59,7 +59,7 @@ function isUrl(given: unknown): given is URL {
 }
 
 function fromUrl(text: string, surroundings: PathSurroundings): PathReading {
-  // `new URL("file:data")` is /data; who writes that means a folder beside him.
+  // `new URL("file:data")` is /data, but the user means a relative path.
   if (!/^file:\/\//i.test(text))
     return { problem: "must be a path, or a URL that begins with file:///" };
   if (/[?#]/.test(text))

@@ -1,6 +1,6 @@
 /**
- * The one reader of text that people bring in files and on standard input: UTF-8, with or without a byte-order mark. Anything else is refused by name: read as UTF-8 it would
- * become other letters, or none.
+ * Reads users' text from files and standard input: UTF-8, with an optional byte-order mark. Other
+ * encodings are refused by name, since they would be garbled.
  */
 
 /** The text, or why there is none: to finish "it …". */
@@ -12,7 +12,7 @@ export const quotePairs: readonly string[] = ['""', "''", "``", "“”", "„�
 /** Blanks and characters that cannot be seen, at the ends. */
 const clinging = /^[\s\p{Cc}\p{Cf}]+|[\s\p{Cc}\p{Cf}]+$/gu;
 
-/** A short value without what clings to it and is plainly no part of it: blanks and invisible characters at its ends (the carriage return of a file from Windows), and quotes around it. */
+/** Trims quotes, blanks and invisible characters (a Windows carriage return) off a short value. */
 export function bareText(given: string): string {
   const text = given.replace(clinging, "");
   const [first = "", last = ""] = [text.at(0), text.at(-1)];

@@ -1,8 +1,8 @@
-/** A histogram in plain cells: counting is two additions and a short search, and nothing is allocated. Metrics read it as Prometheus has histograms. */
+/** A histogram for Prometheus. An observation is two additions and a search, with no allocation. */
 import { must } from "./assert.ts";
 
 export class Histogram {
-  /** Upper bounds, rising; what is above the last counts only in the sum and the count. */
+  /** Upper bounds, ascending. A value above the last adds only to `sum` and `count`. */
   readonly bounds: readonly number[];
   /** How many were at most the bound and above the one before. */
   readonly counts: number[];

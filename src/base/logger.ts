@@ -1,4 +1,4 @@
-/** Structured log lines. The command line brings pino; the library and tests bring what they like. */
+/** Structured logging. The command line uses pino; programs and tests may pass any logger. */
 export interface Logger {
   debug(fields: object, message: string): void;
   info(fields: object, message: string): void;
@@ -9,7 +9,7 @@ export interface Logger {
 /** Says nothing. */
 export const silentLogger: Logger = { debug() {}, info() {}, warn() {}, error() {} };
 
-/** The same logger, but its calls never throw: a line that cannot be written is lost, and the work that it tells of goes on. */
+/** Wraps a logger so that it never throws: a failed line is lost, and the work goes on. */
 export function unfailingLogger(logger: Logger): Logger {
   const safely =
     (level: keyof Logger) =>

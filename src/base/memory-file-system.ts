@@ -1,4 +1,4 @@
-/** Files that live and die with the process: for the tests of those who use Truba, and wherever nothing needs to last. Nothing is ever slow, full or damaged. */
+/** Files in memory, for users' tests and other temporary data. Never slow, full or damaged. */
 import { assert } from "./assert.ts";
 import { TrubaError } from "./errors.ts";
 import type { FileHandle, FileSystem } from "./file-system.ts";
@@ -164,7 +164,7 @@ function parentOf(path: string): string {
   return slash === 0 ? "/" : path.slice(0, slash);
 }
 
-/** As the operating system's: what reads `code` sees no difference. */
+/** An error with the same `code` as the operating system's. */
 function systemError(code: string, path: string): Error {
   return Object.assign(new Error(`${code}: ${path}`), { code });
 }

@@ -1,8 +1,6 @@
-/**
- * Byte streams between processes. The real one is `NodeNetwork` (TCP); the simulator's network delays, cuts and loses.
- */
+/** Byte streams between processes. `NodeNetwork` is TCP; the simulator delays, cuts and loses. */
 export interface Network {
-  /** Listens. `port` 0 picks a free one. Throws the operating system's error (EADDRINUSE, EACCES, …). */
+  /** `port` 0 picks a free port. Throws the system's error (EADDRINUSE, EACCES, …). */
   listen(address: Address, accept: (connection: Connection) => void): Promise<Listener>;
   connect(address: Address): Promise<Connection>;
 }
@@ -18,27 +16,27 @@ export interface Listener {
   close(): Promise<void>;
 }
 
-/** What a connection tells its owner. Set at once when the connection is accepted or made. */
+/** A connection's callbacks. Bind them as soon as it is accepted or made. */
 export interface ConnectionEvents {
   /** Bytes arrived. The chunk belongs to the receiver. */
   data(chunk: Uint8Array): void;
-  /** What was written has left this process's buffers after they were over their mark. */
+  /** The write buffers have emptied after exceeding their high-water mark. */
   drained(): void;
   /**
-   * The peer will send no more and may still read: `printf … | nc -N` shuts its sending side and waits for the answers. Told at most once,
-   * after the last `data`. The connection stays open until its owner calls `end` or `destroy`, so the owner must.
+   * The peer has half-closed and may still read, as `printf … | nc -N` does. Called at most once,
+   * after the last `data`. The owner must still call `end` or `destroy`.
    */
   ended(): void;
   /** The connection is over, both ways; told once, also after an error. */
   closed(): void;
 }
 
-/** Encrypts connections that were accepted as they came: one port takes both kinds. The real one is `NodeTls`. */
+/** Upgrades accepted connections, so one port serves plain and TLS. Implemented by `NodeTls`. */
 export interface Encryption {
   /**
-   * Goes on with a connection whose peer has begun a handshake; `first` is all that it has sent. The plain connection tells its owner nothing
-   * more and must not be used any more. The one that is returned stands for it, is to be bound in the same turn, and hands out what the peer
-   * sends once the handshake is done. If the handshake fails or takes too long, it is closed, and that is all that its owner is told.
+   * Takes over a connection whose peer has begun a handshake; `first` is all its bytes so far.
+   * `plain` emits no more events and must not be used. Bind the result in the same turn; it
+   * delivers data after the handshake. A failed or slow handshake shows only as `closed`.
    */
   accept(plain: Connection, first: Uint8Array): Connection;
 }
@@ -51,19 +49,19 @@ export interface Connection {
   readonly bufferedBytes: number;
   /** Must be called once, in the turn in which the connection came. */
   bind(events: ConnectionEvents): void;
-  /** Sends text whose characters are bytes (latin1): the cheapest way for short answers. Ignored after `end` and `destroy`. */
+  /** Sends latin1 text, the cheapest way for short answers. Ignored after `end` and `destroy`. */
   writeText(text: string): void;
   /** Sends bytes. They belong to the connection from now on. Ignored after `end` and `destroy`. */
   writeBytes(bytes: Uint8Array): void;
-  /** Holds what is written until `uncork`, so that it leaves in one system call. */
+  /** Buffers writes until `uncork`, so that they leave in one system call. */
   cork(): void;
   uncork(): void;
   /** Stops and restarts `data`, to push back on a peer that sends too fast. */
   pause(): void;
   resume(): void;
-  /** Sends what was written, then closes the sending side. `closed` comes when the peer has ended too. */
+  /** Flushes, then closes the sending side. `closed` follows when the peer has ended too. */
   end(): void;
-  /** Closes now; what was not sent is lost. */
+  /** Closes now; unsent bytes are lost. */
   destroy(): void;
 }
 

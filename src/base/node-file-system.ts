@@ -1,4 +1,4 @@
-/** The file system of the machine, over `node:fs`: one system call per method, no buffering of its own. */
+/** The real file system, over `node:fs`: one system call per method, and no buffering. */
 import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { dirname } from "node:path";
@@ -10,7 +10,7 @@ import { type Logger, silentLogger } from "./logger.ts";
 
 const openFlags = { read: "r", write: "r+", create: "wx+" } as const;
 
-/** What file systems say that have no sync of directories: shared folders of virtual machines, some network mounts. */
+/** Errors of file systems without directory sync: shared VM folders, some network mounts. */
 const noDirectorySync: ReadonlySet<string | undefined> = new Set([
   "EINVAL",
   "ENOTSUP",
@@ -30,7 +30,9 @@ export class NodeFileSystem implements FileSystem {
   /** By transfer size: the size that blocks are counted in. */
   readonly #blockBytes = new Map<number, number>();
 
-  /** `platform` decides how a directory is locked; tests set it to try the ways of the others. `logger` is told what the file system cannot do. */
+  /**
+   * `platform` selects the locking method, for tests. `logger` gets warnings of missing features.
+   */
   constructor(platform: NodeJS.Platform = process.platform, logger: Logger = silentLogger) {
     this.#platform = platform;
     this.#logger = logger;
@@ -49,7 +51,7 @@ export class NodeFileSystem implements FileSystem {
   }
 
   makeDirectorySync(path: string): void {
-    // Not by Node's `recursive`: it tries for ever, in growing memory, where there is no such place, as in /proc.
+    // Node's `recursive` loops for ever, with growing memory, in places such as /proc.
     try {
       fs.mkdirSync(path);
     } catch (error) {
@@ -103,7 +105,7 @@ export class NodeFileSystem implements FileSystem {
     }
   }
 
-  /** Where directories cannot be synced, names are as safe as the file system makes them by itself. */
+  /** Without directory sync, names are only as durable as the file system makes them. */
   #unsynced(path: string, error: unknown): void {
     if (!noDirectorySync.has(systemErrorCode(error))) throw named(error, path);
     if (this.#warned) return;
@@ -125,8 +127,9 @@ export class NodeFileSystem implements FileSystem {
   }
 
   /**
-   * The size of the blocks that a file system counts, which Node tells from version 24.21 on. Before, it tells only the size of a good transfer. They are the same on
-   * local disks; on mounts of virtual machines the second is up to 256 times the first, so there `stat` is asked. Without that program the transfer size is taken.
+   * The unit of block counts, which Node reports from version 24.21 on. Earlier it gives only the
+   * transfer size: equal on local disks, but up to 256 times larger on VM mounts. There `stat` is
+   * asked, with the transfer size as fallback.
    */
   #countedBytes(path: string, found: { bsize: number; frsize?: number }): number {
     if (found.frsize !== undefined) return found.frsize;
@@ -233,7 +236,7 @@ class NodeFileHandle implements FileHandle {
     fs.closeSync(this.#descriptor);
   }
 
-  /** The system gives the number of a closed file to the next one that is opened: a late write would land there. */
+  /** Descriptors are reused, so a late write would land in another file. */
   #mustBeOpen(): void {
     assert(this.#open, `file "${this.#path}" is used after it was closed`);
   }
@@ -246,7 +249,7 @@ function named(error: unknown, path: string): unknown {
   return error;
 }
 
-/** What `stat` says, of coreutils or BusyBox. */
+/** Asks `stat`, from coreutils or BusyBox. */
 function fundamentalBlockBytes(path: string): number | undefined {
   try {
     const told = execFileSync("stat", ["-f", "-c", "%S", path], {

@@ -1,6 +1,4 @@
-/**
- * TCP, over `node:net`. Connections are half-open: a peer that shuts its sending side still gets its answers.
- */
+/** TCP over `node:net`. Half-open: a peer that shuts its sending side still gets its answers. */
 import { limits } from "./limits.ts";
 import { createServer, Socket } from "node:net";
 import type { Server } from "node:net";
@@ -24,7 +22,7 @@ export class NodeNetwork implements Network {
       server.once("error", reject);
       server.listen({ host: address.host, port: address.port, backlog }, () => {
         server.off("error", reject);
-        // A connection that could not be accepted (no file descriptors left) is the peer's loss, not the end of the process.
+        // A failed accept (no file descriptors left) must not end the process.
         server.on("error", () => {});
         resolve(new NodeListener(server));
       });
@@ -58,7 +56,7 @@ class NodeListener implements Listener {
     this.#server = server;
   }
 
-  /** The port is free on return. `close` of Node also waits for the open connections: its callback is of no use here. */
+  /** The port is free on return. Node's callback would also wait for open connections. */
   close(): Promise<void> {
     this.#server.close();
     return Promise.resolve();
@@ -104,7 +102,7 @@ export class NodeConnection implements Connection {
     socket.on("data", this.#data);
   }
 
-  /** Gives the socket to another owner. This connection tells nothing more and must not be used any more. */
+  /** Hands the socket over. This connection emits no more events and must not be used. */
   release(): Socket {
     const socket = this.#socket;
     socket.off("close", this.#closed);

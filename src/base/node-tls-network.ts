@@ -1,11 +1,11 @@
-/** Outgoing connections over TLS, over `node:tls`: the client's side of what `node-tls.ts` accepts. */
+/** Outgoing TLS connections, over `node:tls`. The server's side is `node-tls.ts`. */
 import { isIP } from "node:net";
 import { connect } from "node:tls";
 import type { ConnectionOptions } from "node:tls";
 import type { Address, Connection, Listener, Network } from "./network.ts";
 import { NodeConnection } from "./node-network.ts";
 
-/** What a client trusts and shows, in PEM. */
+/** A client's trusted authorities and own certificate, in PEM. */
 export interface TlsTrust {
   /** Authorities of the node's certificate. Default: those that Node comes with. */
   readonly authorities?: string | undefined;
@@ -16,7 +16,7 @@ export interface TlsTrust {
   readonly serverName?: string | undefined;
 }
 
-/** Makes encrypted connections, to servers whose certificate is good and names them. Connects only. */
+/** Connects over TLS, and verifies the server's certificate and name. Cannot listen. */
 export class NodeTlsNetwork implements Network {
   readonly #trust: TlsTrust;
 
@@ -28,10 +28,10 @@ export class NodeTlsNetwork implements Network {
     return Promise.reject(new Error("connections over TLS are accepted by NodeTls"));
   }
 
-  /** Resolves after the handshake. Rejects with the operating system's error, or OpenSSL's when the server's certificate is not trusted. */
+  /** Waits for the handshake. Rejects with a system error, or OpenSSL's for a bad certificate. */
   connect({ host, port }: Address): Promise<Connection> {
     const { authorities, certificate, key } = this.#trust;
-    // Names only may be asked for (RFC 6066 §3); an address is compared with the certificate all the same.
+    // SNI takes only names (RFC 6066 §3). An IP address is still checked against the certificate.
     const serverName = this.#trust.serverName ?? (isIP(host) === 0 ? host : undefined);
     const options: ConnectionOptions & { allowHalfOpen: boolean } = {
       host,

@@ -1,6 +1,6 @@
 /**
- * TLS for connections that were accepted in the clear, over `node:tls`. `tls.Server` does the work, because its events are the only documented way to have the
- * peer's certificate checked; it listens nowhere and is handed sockets.
+ * TLS for connections accepted in the clear. It hands sockets to a `tls.Server` that never listens,
+ * because its events are the only documented way to verify the peer's certificate.
  */
 import type { Socket } from "node:net";
 import { createServer } from "node:tls";
@@ -12,14 +12,14 @@ import { NodeConnection } from "./node-network.ts";
 
 /** Certificates and keys, in PEM. */
 export interface TlsFiles {
-  /** This node's certificate, and what is between it and its authority. */
+  /** This node's certificate, with its intermediate certificates. */
   readonly certificate: string;
   readonly key: string;
   /** Authorities whose certificates clients must have; `undefined`: clients need none. */
   readonly clientAuthorities: string | undefined;
 }
 
-/** What servers of `node:tls` and `node:https` are to be made with: TLS 1.2 at least, and clients' certificates checked if there are authorities for them. */
+/** For TLS and HTTPS servers: TLS 1.2 or later, and client certificates if authorities are set. */
 export function tlsOptions({ certificate, key, clientAuthorities }: TlsFiles): TlsOptions {
   return {
     cert: certificate,
@@ -46,7 +46,7 @@ export class NodeTls implements Encryption {
       if (connection === undefined) socket.destroy();
       else connection.encrypted(socket);
     });
-    // Node leaves it to whoever listens to close it; the plain socket's end tells the owner.
+    // Node leaves closing to this listener. The owner learns of it from the plain socket.
     this.#server.on("tlsClientError", (_error, socket) => socket.destroy());
   }
 
@@ -58,7 +58,7 @@ export class NodeTls implements Encryption {
       this.#handshakes.delete(ends);
     });
     this.#handshakes.set(ends, connection);
-    // A peer that ends in the middle of its handshake is closed at once, not when the handshake takes too long.
+    // Close at once, not on timeout, if the peer ends during the handshake.
     socket.allowHalfOpen = false;
     socket.unshift(first);
     this.#server.emit("connection", socket);
@@ -71,7 +71,7 @@ function endsOf(socket: Socket | TLSSocket): string {
   return `${socket.remoteAddress} ${socket.remotePort} ${socket.localAddress} ${socket.localPort}`;
 }
 
-/** A connection from the start of its handshake on. What its owner does before the end of the handshake is done then, in the same order. */
+/** A TLS connection. Calls made during the handshake are queued and run after it, in order. */
 class TlsConnection implements Connection {
   readonly remote: Address;
   readonly localHost: string | undefined;

@@ -1,6 +1,6 @@
 /**
- * The bytes of one file in memory, kept in pages of which those full of zeros are not stored: a zero-filled log segment costs nothing.
- * A clone shares the pages until one of the two writes to them, so a copy of a whole disk costs one map entry per stored page.
+ * A sparse file in memory: pages of zeros are not stored, so an empty log segment costs nothing.
+ * Clones are copy-on-write, so cloning a disk costs one map entry per stored page.
  */
 import { assert } from "./assert.ts";
 
@@ -9,7 +9,7 @@ const zeroPage = new Uint8Array(pageBytes);
 
 interface Page {
   readonly bytes: Uint8Array;
-  /** Who may write to it in place; everyone else copies it first. */
+  /** Only this owner may write in place; others copy the page first. */
   readonly owner: symbol;
 }
 
@@ -33,12 +33,12 @@ export class PagedBytes {
   }
 
   clone(): PagedBytes {
-    // From now on neither owns what both hold.
+    // From now on neither side owns the shared pages.
     this.#owner = Symbol("owner of pages");
     return new PagedBytes(new Map(this.#pages), this.#size);
   }
 
-  /** Copies what there is from `position` on into `target`; returns how many bytes there were. */
+  /** Copies the bytes from `position` on into `target`; returns how many. */
   read(target: Uint8Array, position: number): number {
     const count = Math.max(0, Math.min(target.length, this.#size - position));
     for (let done = 0; done < count;) {
@@ -71,7 +71,7 @@ export class PagedBytes {
     this.#size = Math.max(this.#size, size);
   }
 
-  /** Cuts it to `size` bytes if it is longer. What is written behind the cut later stands among zeros. */
+  /** Cuts it to at most `size` bytes. If it grows again, the cut part reads as zeros. */
   truncate(size: number): void {
     if (size >= this.#size) return;
     this.#clear(size, this.#size);
@@ -107,7 +107,7 @@ export class PagedBytes {
     }
   }
 
-  /** Clears what of the page lies in the range. */
+  /** Zeroes the part of the page that lies in the range. */
   #clearPage(index: number, start: number, end: number): void {
     const page = this.#pages.get(index);
     const from = Math.max(0, start - index * pageBytes);

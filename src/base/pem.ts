@@ -1,6 +1,7 @@
 /**
- * Certificates and keys in PEM (RFC 7468), as people save and join them: with byte-order marks, without line ends between two of them, a chain in any order, text around them. What is
- * taken is written anew, so that OpenSSL reads all of it: it passes over what it cannot read, without a word.
+ * Reads PEM certificates and keys (RFC 7468). Tolerates byte-order marks, missing line ends, chains
+ * in any order and surrounding text. The blocks are rewritten, because OpenSSL silently skips
+ * unreadable parts.
  */
 import { type KeyObject, createPrivateKey, X509Certificate } from "node:crypto";
 import { errorText } from "./errors.ts";
@@ -48,7 +49,10 @@ export function readKey(bytes: Uint8Array): PemReading {
   return { pem: key.text };
 }
 
-/** The certificate of the key first, then those that vouch for it, each behind the one that it has signed (RFC 8446 §4.4.2); `undefined`: none is the key's. Both are PEM that was read here. */
+/**
+ * Orders a chain: the key's certificate, then each issuer in turn (RFC 8446 §4.4.2). `undefined` if
+ * no certificate matches the key. Both arguments must come from this file's readers.
+ */
 export function chainOf(certificates: string, key: string): string | undefined {
   const secret: KeyObject = createPrivateKey(key);
   const left = [...certificates.matchAll(blocks)].map(([text]) => new X509Certificate(text));
@@ -61,7 +65,7 @@ export function chainOf(certificates: string, key: string): string | undefined {
     chain.push(one);
     next = left.findIndex((other) => one.checkIssued(other));
   }
-  // What belongs to nothing may be of a second chain to another authority.
+  // The remaining certificates may form a second chain to another authority.
   return [...chain, ...left].map((one) => one.toString()).join("");
 }
 
@@ -72,7 +76,7 @@ function certificatesIn(bytes: Uint8Array): readonly Block[] | { readonly proble
   if (certificates.length === 0) return { problem: `holds no certificate, but ${labelsOf(found)}` };
   for (const [at, { text }] of certificates.entries()) {
     try {
-      // What it cannot read it throws at.
+      // Throws if the certificate is unreadable.
       void new X509Certificate(text).serialNumber;
     } catch (error) {
       const which = certificates.length === 1 ? "a certificate" : `certificate ${at + 1}`;
@@ -84,7 +88,7 @@ function certificatesIn(bytes: Uint8Array): readonly Block[] | { readonly proble
 
 function blocksIn(bytes: Uint8Array): readonly Block[] | { readonly problem: string } {
   const reading = readText(bytes);
-  // Comments around certificates may be in any encoding; UTF-16 is none that a certificate can be read in.
+  // Comments around certificates may be in any encoding, but UTF-16 garbles the certificate too.
   if ("problem" in reading && reading.problem.includes("UTF-16")) return reading;
   const text = Buffer.from(bytes).toString("latin1");
   const found = [...text.matchAll(blocks)].map(([, label = "", body = ""]) => ({

@@ -1,6 +1,6 @@
 /**
- * Keeps the process while something is under way in it: timers of the clock do not, so that a forgotten one never holds up an exit. What is open and idle does not
- * keep it either, so a script ends when it is done, whether it has closed everything or not.
+ * Keeps the process alive while work is in progress. The clock's timers and idle resources do not,
+ * so a finished script exits even if it has not closed everything.
  */
 export class ProcessHold {
   readonly #timer = setInterval(() => {}, 2 ** 30);

@@ -1,4 +1,4 @@
-/** Randomness. The real one is `SystemRandom`; tests and the simulator use `SeededRandom`, so that a run can be repeated. */
+/** Randomness: `SystemRandom`, or `SeededRandom` for repeatable tests and simulations. */
 export interface Random {
   /** A whole number from 0 to 2^32 - 1, each as likely as any other. */
   u32(): number;

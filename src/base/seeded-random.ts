@@ -1,8 +1,8 @@
 import type { Random } from "./random.ts";
 
 /**
- * A generator whose draws follow from a 32-bit seed and will do so for years: sfc32 (Chris Doty-Humphrey, PractRand),
- * the first twelve draws thrown away so that near seeds part.
+ * sfc32 (Chris Doty-Humphrey, PractRand) from a 32-bit seed; its sequence must stay stable. The
+ * first twelve draws are discarded, so that similar seeds diverge.
  */
 export class SeededRandom implements Random {
   readonly seed: number;

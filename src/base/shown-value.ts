@@ -1,9 +1,9 @@
-/** Values of the world in the texts of errors and problems: short, on one line, and safe for a terminal. */
+/** Outside values in error messages: short, on one line, and safe for a terminal. */
 
 /** Characters of a value that an error shows; the rest is an ellipsis. */
 const shownMaxLength = 64;
 
-/** Text in quotes, what cannot be seen escaped; of what has parts only what it is; all else as it is written. Never throws. */
+/** Quotes and escapes text, names the type of objects, and prints the rest. Never throws. */
 export function shown(value: unknown): string {
   if (typeof value === "string") return shownText(value);
   if (Array.isArray(value)) return `a list of ${value.length}`;

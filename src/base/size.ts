@@ -1,6 +1,6 @@
 /**
- * The one reader of sizes. Every surface takes a whole number of bytes, also with its groups of three parted by commas as texts show them, and sizes with units:
- * `64MiB` (of 1,024) and `64MB` (of 1,000).
+ * The size parser of all surfaces. It takes whole bytes (`1024` or `1,024`) and sizes with units:
+ * `64MiB` (powers of 1,024) and `64MB` (powers of 1,000).
  */
 
 const unitsBytes = {
@@ -38,7 +38,7 @@ export function readSize(text: string): number | undefined {
   return Number.isSafeInteger(bytes) ? bytes : undefined;
 }
 
-/** `; did you mean 64MiB?` for text that says a size in another way, such as `64 mb`, `64M` or `64m`; else nothing. */
+/** `; did you mean 64MiB?` for spellings such as `64 mb`, `64M` or `64m`; else empty. */
 export function meantSize(given: string): string {
   const [, number = "", prefix = ""] =
     /^\W*(\d+(?:\.\d+)?)\W*([kmgt])?(?:i?b|i|bytes?)?\W*$/i.exec(given.slice(0, textMaxLength)) ??

@@ -1,11 +1,11 @@
-/** Names that are nearly right: of an option, a field, a command. One measure for every surface, so that all of them name the same one. */
+/** Suggestions for misspelled options, fields and commands, the same on every surface. */
 
 /** `; did you mean "x"?` when one of the known words is near, else nothing. */
 export function suggestion(given: string, known: readonly string[]): string {
   const wanted = plain(given);
   if (wanted.length > 64) return "";
   let best: string | undefined;
-  // Of three letters any two others are near: SET of DEL.
+  // Short words allow one edit only, or SET would suggest DEL.
   let bestDistance = wanted.length <= 3 ? 2 : Math.max(2, Math.floor(wanted.length / 3)) + 1;
   for (const word of known) {
     const candidate = plain(word);
@@ -27,7 +27,7 @@ function plain(name: string): string {
     .replaceAll("_", "-");
 }
 
-/** How many letters must be added, dropped, changed or swapped with a neighbour (optimal string alignment). */
+/** Counts insertions, deletions, substitutions and adjacent swaps (optimal string alignment). */
 function editDistance(a: string, b: string): number {
   let beforeLast: number[] = [];
   let last = Array.from({ length: b.length + 1 }, (_, j) => j);

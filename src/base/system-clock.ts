@@ -5,7 +5,7 @@ import { ExactTimer, type TimerHost } from "./exact-timer.ts";
 export class SystemClock implements Clock, TimerHost {
   readonly #keepsAlive: boolean;
 
-  /** `keepsAlive`: timers that have not run keep the process alive, as a client's must that waits for its node to come back. */
+  /** `keepsAlive`: pending timers keep the process alive, as a reconnecting client needs. */
   constructor(options: { readonly keepsAlive?: boolean } = {}) {
     this.#keepsAlive = options.keepsAlive ?? false;
   }

@@ -1,6 +1,6 @@
 /**
- * UUIDs (RFC 9562) as 16 bytes and as the 36 characters of their text. Every request carries one as a key and often one as its id, so
- * parsing goes from the bytes of the wire to the bytes of the log by table, without a string between them.
+ * UUIDs (RFC 9562) as 16 bytes and as 36 characters. Many keys and request ids are UUIDs, so
+ * parsing goes from bytes to bytes by table, without making a string.
  */
 
 import type { Random } from "./random.ts";
@@ -21,15 +21,15 @@ for (let value = 0; value < 16; value++) {
   digitValues[digit.toUpperCase().charCodeAt(0)] = value;
 }
 
-/** Where in the text the first digit of each byte stands: `xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx`. */
+/** The offset of each byte's first digit in `xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx`. */
 const digitOffsets = Uint8Array.of(0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34);
 
 /** Two lowercase digits for each byte. */
 const byteTexts = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
 
 /**
- * Reads the 36 characters at `offset` of `source`, digits of either case, into the 16 bytes at `targetOffset` of `target`. False if they
- * are not a UUID's text or `source` ends before; the 16 bytes of the target are then of no meaning. Any version and variant passes.
+ * Parses 36 characters of `source` into 16 bytes of `target`. Accepts any letter case, version and
+ * variant. False for invalid or truncated text; the target bytes are then undefined.
  */
 export function parseUuid(
   source: Uint8Array,
@@ -40,7 +40,7 @@ export function parseUuid(
   if (source.length - offset < uuidTextBytes) return false;
   if (source[offset + 8] !== hyphen || source[offset + 13] !== hyphen) return false;
   if (source[offset + 18] !== hyphen || source[offset + 23] !== hyphen) return false;
-  // A digit that is none makes its byte negative, and the sign survives the union of all bytes.
+  // An invalid digit makes its byte negative, and the sign survives the OR of all bytes.
   let union = 0;
   for (let i = 0; i < uuidBytes; i++) {
     const at = offset + (digitOffsets[i] ?? 0);
@@ -63,24 +63,24 @@ export function formatUuid(bytes: Uint8Array, offset = 0): string {
   return text;
 }
 
-/** Whether the 16 bytes at `offset` are of version 4 (random) and of the variant of RFC 9562 (§5.4, §4.1). */
+/** Whether the UUID has version 4 (random) and the variant of RFC 9562 (§5.4, §4.1). */
 export function isUuidV4(bytes: Uint8Array, offset = 0): boolean {
   return hasVersion(bytes, offset, 4);
 }
 
-/** Whether the 16 bytes at `offset` are of version 7 (time-ordered) and of the variant of RFC 9562 (§5.7, §4.1). */
+/** Whether the UUID has version 7 (time-ordered) and the variant of RFC 9562 (§5.7, §4.1). */
 export function isUuidV7(bytes: Uint8Array, offset = 0): boolean {
   return hasVersion(bytes, offset, 7);
 }
 
-/** The `unix_ts_ms` of the version 7 UUID at `offset`: milliseconds since 1970-01-01 UTC, 48 bits (§5.7). */
+/** The `unix_ts_ms` of a version 7 UUID: ms since 1970-01-01 UTC, 48 bits (§5.7). */
 export function uuidV7Ms(bytes: Uint8Array, offset = 0): number {
   let ms = 0;
   for (let i = 0; i < 6; i++) ms = ms * 256 + (bytes[offset + i] ?? 0);
   return ms;
 }
 
-/** A new UUID of version 7 for the time `ms` (milliseconds since 1970-01-01 UTC, below 2^48), the other 74 bits random (§5.7). */
+/** A version 7 UUID for `ms` (since 1970-01-01 UTC, below 2^48), with 74 random bits (§5.7). */
 export function makeUuidV7(ms: number, random: Random): Uint8Array {
   const bytes = randomUuidBytes(random, 7);
   let rest = ms;

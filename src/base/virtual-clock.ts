@@ -1,6 +1,6 @@
 /**
- * A clock that stands still until it is told to go on: for tests of programs that use Truba. Delays, leases, expiries and repeats of hours pass in no time, and nothing is due
- * by accident.
+ * A manual clock for tests of programs that use Truba. Hours of delays, leases, expiries and
+ * repeats pass instantly, and nothing falls due by accident.
  *
  *     const clock = new VirtualClock();
  *     await using db = await open({ memory: true, clock });
@@ -16,7 +16,7 @@ interface PendingTimer {
   readonly task: () => void;
 }
 
-/** Turns of the event loop without anything new after which everything is taken to have come to rest. */
+/** After so many idle turns of the event loop, all work counts as finished. */
 const quietTurns = 3;
 
 /** A clock for tests, which moves by {@link VirtualClock.advance} only. */
@@ -28,12 +28,12 @@ export class VirtualClock implements Clock {
   #soon = 0;
   readonly #timers = new Set<PendingTimer>();
 
-  /** `startMs`: what it shows at first, milliseconds since 1970. */
+  /** `startMs`: the initial wall time, in milliseconds since 1970. */
   constructor(startMs = Date.UTC(2026, 0, 1)) {
     this.#startMs = startMs;
   }
 
-  /** What it shows: milliseconds since 1970. */
+  /** The wall time, in milliseconds since 1970. */
   wallMs(): number {
     return Math.floor(this.#startMs + this.#shiftMs + this.#elapsedMs);
   }
@@ -59,7 +59,7 @@ export class VirtualClock implements Clock {
     });
   }
 
-  /** Lets so many milliseconds pass: everything that falls due meanwhile happens, each thing at its time, and what it sets going comes to rest. */
+  /** Advances by `ms`. Runs each due timer at its time, and waits for the work that it starts. */
   async advance(ms: number): Promise<void> {
     assert(ms >= 0, "time does not go back");
     const end = this.#elapsedMs + ms;
@@ -74,9 +74,7 @@ export class VirtualClock implements Clock {
     await this.#rest();
   }
 
-  /**
-   * Its wall time alone goes forward or back by so many milliseconds, as when the machine slept or somebody set its clock. Nothing happens until it is advanced.
-   */
+  /** Shifts only the wall time, as sleep or a clock change does. Nothing runs until `advance`. */
   shiftWall(ms: number): void {
     this.#shiftMs += ms;
   }
