@@ -1,4 +1,4 @@
-/** The one text of a JSON value (RFC 8785): members sorted by the UTF-16 code units of their names, no blanks, numbers as ECMAScript writes them. */
+/** Canonical JSON (RFC 8785): names sorted by UTF-16 code units, no blanks, ECMAScript numbers. */
 import type { Json, JsonArray, JsonObject } from "../base/json.ts";
 
 /** Equal values have equal texts. `-0` is written `0`; half a surrogate pair is escaped. */
@@ -9,7 +9,10 @@ export function canonicalText(value: Json): string {
   return isArray(value) ? arrayText(value) : objectText(value);
 }
 
-/** RFC 6902 §4.6: numbers by value, objects whatever the order of their members. What it costs goes with the size of `a`, but for the names of one object of `b`. */
+/**
+ * RFC 6902 §4.6: numbers compare by value, and member order does not matter. The cost is linear in
+ * `a`, plus listing the names of one object of `b`.
+ */
 export function jsonEqual(a: Json, b: Json): boolean {
   if (a === b) return true;
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
@@ -64,7 +67,7 @@ function sortedNames(value: JsonObject): string[] {
   return names;
 }
 
-/** What has nothing to escape is not given to `JSON.stringify`, which takes twice as long for short strings. */
+/** Avoids `JSON.stringify` if nothing needs escaping: it is twice as slow for short strings. */
 function stringText(text: string): string {
   return needsEscapes.test(text) ? JSON.stringify(text) : `"${text}"`;
 }

@@ -1,4 +1,4 @@
-/** Objects and arrays of a document, as their owner changes them. All names are names: what objects inherit is never seen, and `__proto__` is a member like any other. */
+/** Mutable objects and arrays. Inherited members are ignored; `__proto__` is an ordinary name. */
 import { isArray } from "./canonical.ts";
 import type { Json, JsonArray, JsonObject } from "../base/json.ts";
 

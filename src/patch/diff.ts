@@ -1,4 +1,4 @@
-/** A patch that leads from one value to another: right, and small where parts are equal; not the smallest. */
+/** A patch from one value to another. It skips equal parts, but is not minimal. */
 import { limits } from "../base/limits.ts";
 import { isArray, jsonEqual } from "./canonical.ts";
 import { isContainer } from "./container.ts";
@@ -7,9 +7,9 @@ import type { Operation } from "./patch.ts";
 import { isLighter, weightOf } from "./weight.ts";
 
 /**
- * Strict, and empty for equal values. A part whose changes would be much longer than the part itself is replaced whole (not what is a little longer: changes
- * of single members leave those of others alone), and so is the document if it took more than `documentPatchMaxOperations`. Values of the operations
- * are those of `to`, not copies.
+ * A strict patch, empty for equal values. A part is replaced whole only if its changes would be
+ * much longer, since changing single members leaves other edits alone. The whole document is
+ * replaced above `documentPatchMaxOperations`. The operations share their values with `to`.
  */
 export function diffPatch(from: Json, to: Json): Operation[] {
   const operations: Operation[] = [];
@@ -19,13 +19,13 @@ export function diffPatch(from: Json, to: Json): Operation[] {
     : [{ op: "replace", path: [], value: to }];
 }
 
-/** What an operation without its path and value takes as text. */
+/** The text length of an operation without its path and value. */
 const operationWeight = 24;
 
 /** A part is replaced whole when its changes are more than twice as long, and longer by so much. */
 const toleratedWeight = 512;
 
-/** Adds what leads there. Answers about how long that is, as text. */
+/** Appends the operations from `from` to `to`. Returns their approximate text length. */
 function compare(from: Json, to: Json, path: readonly string[], operations: Operation[]): number {
   if (from === to) return 0;
   if (!isContainer(from) || !isContainer(to) || isArray(from) !== isArray(to))
@@ -60,7 +60,7 @@ function compareObjects(
   return weight;
 }
 
-/** What is equal at both ends stays; what is between is changed in place as far as both go, and the rest added or removed. */
+/** Keeps the common prefix and suffix, changes the overlap in place, adds or removes the rest. */
 function compareArrays(
   from: JsonArray,
   to: JsonArray,

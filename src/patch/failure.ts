@@ -1,13 +1,13 @@
-/** Why a patch cannot be done on a document. Plain data: it travels, is compared, and is shown to people. */
+/** Why a patch fails on a document. Plain data, to be sent, compared and shown. */
 import type { Json } from "../base/json.ts";
 
 /**
  * - `missing`: the target, or a part of the way to it, does not exist
  * - `not-container`: the way leads through a value that has no members or elements
- * - `bad-index`: a part of the way is no array index (RFC 6901 §4), or is `-` where an element must exist
+ * - `bad-index`: a token is not an array index (RFC 6901 §4), or is `-` where an element must exist
  * - `out-of-range`: an index behind the end of its array
  * - `test-failed`: another value is there
- * - `into-itself`: a move into a part of what is moved (RFC 6902 §4.4)
+ * - `into-itself`: a value is moved into its own child (RFC 6902 §4.4)
  * - `too-large`, `too-deep`: the document would go over its limits
  */
 export type FailureReason =
@@ -29,7 +29,7 @@ export interface PatchFailure {
   readonly reason: FailureReason;
   /** For people. */
   readonly text: string;
-  /** Of a failed test: what it wanted and what is there. Left out where they are long. */
+  /** For a failed test: the expected and the actual value. Long values are left out. */
   readonly expected?: Json;
   readonly actual?: Json;
 }

@@ -1,12 +1,16 @@
 /**
- * JSON as text that somebody sends: bounded before it is parsed, since `JSON.parse` takes depth as it comes and code that walks the value later would run out of stack.
+ * Untrusted JSON text, bounded before parsing. `JSON.parse` accepts any depth, and code that walks
+ * the value later would overflow the stack.
  */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { isFiniteJson } from "./json-value.ts";
 import type { Json } from "../base/json.ts";
 
-/** `what` names the text in errors. Throws TrubaError BADJSON, or TOOLARGE for what is longer than `documentMaxBytes` or nests deeper than `documentDepthMaxCount` (by two levels, so that it may be a patch). A member `__proto__` is a member like any other. */
+/**
+ * `what` names the text in errors. Throws TrubaError BADJSON, or TOOLARGE beyond `documentMaxBytes`
+ * or `documentDepthMaxCount` (plus two levels for a patch). `__proto__` is an ordinary member.
+ */
 export function parseJson(text: string, what: string): Json {
   const maxBytes = limits.documentMaxBytes;
   if (text.length > maxBytes)
@@ -32,13 +36,16 @@ export function parseJson(text: string, what: string): Json {
   return value;
 }
 
-/** What stands before many texts that are nearly JSON, and cannot be seen in the parser's words. */
+/** A hint for common prefixes that the parser's message does not explain. */
 function causeOf(text: string): string {
   if (text.startsWith("\ufeff")) return "; it begins with a byte-order mark";
   return /^\s*(?:\/[/*]|#)/.test(text) ? "; it begins with a comment, and JSON has none" : "";
 }
 
-/** The first name that one object of a JSON text has twice: of its values all but the last would be lost (RFC 7493 §2.3). `undefined`: none. The text must be JSON. */
+/**
+ * The first duplicate name within an object, or `undefined`. Parsing would keep only its last value
+ * (RFC 7493 §2.3). The text must be JSON.
+ */
 export function repeatedName(text: string): string | undefined {
   const outer: Set<string>[] = [];
   let names = new Set<string>();
@@ -57,8 +64,9 @@ export function repeatedName(text: string): string | undefined {
 }
 
 /**
- * The first number of a JSON text that an IEEE 754 double does not hold: whose value is not that of the shortest decimal that stands for its double (RFC 8259 §6). `undefined`: none.
- * `0.1` and `1.0` are held, `12345678901234567890` and `1e400` are not. The text must be JSON.
+ * The first number that does not survive a round trip through an IEEE 754 double (RFC 8259 §6), or
+ * `undefined`. `0.1` and `1.0` survive; `12345678901234567890` and `1e400` do not. The text must be
+ * JSON.
  */
 export function inexactNumber(text: string): string | undefined {
   // Strings are skipped whole, so digits in them are not met.
@@ -99,13 +107,13 @@ function decimalOf(text: string): Decimal {
   const digits = all.replace(/^0+/, "");
   const exponent = whole.length - (all.length - digits.length) + Number(power);
   let { length } = digits;
-  // Not by an expression, which would try each run of zeros anew at each of its zeros.
+  // A regular expression would take quadratic time on runs of zeros.
   while (length > 0 && digits.charCodeAt(length - 1) === zero) length--;
   return { negative, digits: digits.slice(0, length), exponent };
 }
 
 function isDeeper(text: string, max: number): boolean {
-  // What is short cannot be deep, and most texts are.
+  // Most texts are too short to be too deep.
   if (text.length <= max) return false;
   let depth = 0;
   for (let at = 0; at < text.length; at++) {
@@ -120,7 +128,7 @@ function isDeeper(text: string, max: number): boolean {
   return false;
 }
 
-/** Index of the quote that ends the string that begins at `start`; the end of the text if none does. */
+/** The index of the closing quote of the string at `start`, or the end of the text. */
 function endOfString(text: string, start: number): number {
   for (let at = text.indexOf('"', start + 1); at !== -1; at = text.indexOf('"', at + 1)) {
     let slashes = 0;
@@ -133,7 +141,7 @@ function endOfString(text: string, start: number): number {
 /** Around the values of a patch there are the operation and the list of them. */
 const patchLevels = 2;
 
-/** Of what does not have this no number can be over 1.8e308. */
+/** Text without a match has no number above 1.8e308. */
 const mayBeInfinite = /\d[eE]|\d{300}/;
 
 const zero = 0x30;

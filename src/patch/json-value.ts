@@ -1,4 +1,4 @@
-/** What a program hands over as JSON: checked, and copied, since it may be changed by whoever holds it. */
+/** JSON values from programs: checked, and copied because the caller may change them later. */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
@@ -6,8 +6,9 @@ import { setMember, type MutableObject } from "./container.ts";
 import type { Json } from "../base/json.ts";
 
 /**
- * The value as its JSON text would come back: members that are `undefined` are left out, as `JSON.stringify` does. `what` names it in errors. Throws TrubaError BADPATCH for what JSON cannot hold
- * (`JSON.stringify` would make `null` of NaN in silence), TOOLARGE for what nests deeper than `documentDepthMaxCount`.
+ * A deep copy without `undefined` members, as from `JSON.stringify`. `what` names it in errors.
+ * Throws TrubaError BADPATCH for non-JSON values such as NaN, which would silently become `null`,
+ * and TOOLARGE beyond `documentDepthMaxCount`.
  */
 export function copiedJson(value: unknown, what: string): Json {
   return copied(value, what, limits.documentDepthMaxCount);
@@ -49,7 +50,7 @@ function deeper(what: string, levels: number): number {
   );
 }
 
-/** Also of another realm. Dates, maps and instances of classes are not what their JSON would be. */
+/** Works across realms. Dates, maps and class instances would not survive as JSON. */
 function isPlain(value: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(value);
   return prototype === null || Object.getPrototypeOf(prototype) === null;

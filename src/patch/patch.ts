@@ -22,7 +22,10 @@ export interface Operation {
 
 export type Patch = readonly Operation[];
 
-/** Throws TrubaError BADPATCH, naming operation and member. or TOOLARGE for too many and too deep ones. Members that RFC 6902 does not define are passed over (§4). The patch shares nothing with the value. */
+/**
+ * Throws TrubaError BADPATCH, naming the operation and member, or TOOLARGE for too many or too deep
+ * operations. Ignores unknown members (RFC 6902 §4). The patch shares nothing with `value`.
+ */
 export function decodePatch(value: unknown): Patch {
   if (!Array.isArray(value)) throw bad(`it is ${shown(value)}, and must be an array of operations`);
   const max = limits.documentPatchMaxOperations;

@@ -15,7 +15,7 @@ export function pointerText(tokens: readonly string[]): string {
   return text;
 }
 
-/** The number that an array index stands for (RFC 6901 §4: no sign, no leading zeros), or -1 when it is none. */
+/** Parses an array index (RFC 6901 §4: no sign, no leading zeros); -1 if it is invalid. */
 export function arrayIndex(token: string): number {
   if (token === "0") return 0;
   const { length } = token;

@@ -1,4 +1,4 @@
-/** Why an operation cannot be done, in words. Worked out only when it fails, and bounded: a failure is kept with its transaction. */
+/** Messages for failed operations. Built on failure only, and bounded: transactions keep them. */
 import { limits } from "../base/limits.ts";
 import { isArray } from "./canonical.ts";
 import { copyOf, isContainer, member } from "./container.ts";
@@ -15,7 +15,7 @@ export interface PatchProblem {
   readonly actual?: Json;
 }
 
-/** Values of a failed test that are heavier are left out of what is said of it. */
+/** Heavier values are left out of the report of a failed test. */
 const shownMaxWeight = 1_024;
 
 /** Characters of a pointer or a name that a text shows. */

@@ -1,10 +1,11 @@
 /**
- * A document that patches change in place (RFC 6902): all operations of a patch, or none. Nothing is copied but what a patch brings in, so a patch on an object of 23,000 members costs what
- * one on an object of three does.
+ * A document that patches change in place, atomically (RFC 6902). Only inserted values are copied,
+ * so a patch costs the same on an object of 23,000 members as on an object of three.
  *
- * The outcome depends on the document's value and the patch alone: not on the order of members, on time, or on what was undone before. Replicas rely on it.
+ * The outcome depends only on the document's value and the patch, not on member order, time or
+ * earlier undos. Replicas rely on this.
  *
- * What RFC 6902 leaves open: the root can be replaced, not removed; a move to where the value is does nothing.
+ * Where RFC 6902 is silent: the root can be replaced but not removed; a move in place does nothing.
  */
 import { must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
@@ -29,7 +30,7 @@ import { depthOf, elementWeight, nameWeight, weightOf } from "./weight.ts";
 export interface ApplyOptions {
   /** A `replace` of a missing member of an object makes it. */
   readonly upsert: boolean;
-  /** An operation that makes the document heavier fails, and so does one by which the patch has copied and moved more than that. */
+  /** Limits both the document's weight and the amount that one patch copies and moves. */
   readonly maxWeight: number;
   /** Gets the numbers of the operations for which `upsert` was needed. */
   readonly upserted?: number[];
@@ -37,14 +38,14 @@ export interface ApplyOptions {
 
 const rootKey = "root";
 
-/** Elements that make way for another one, in the work of a patch: so many are as much as one byte copied. */
+/** Shifting so many array elements counts as the work of copying one byte. */
 const shiftedPerByte = 16;
 
 export class Tree {
   /** The document is a member of this, so that it is changed as all else. */
   readonly #holder: MutableObject;
   #weight: number;
-  /** Of the patch at hand: what it has copied from the document, looked through, and made way for. A patch of some bytes could ask for hours of it. */
+  /** Copying, scanning and shifting by the current patch. A tiny patch could ask for hours. */
   #work = 0;
 
   /** The value belongs to the tree from now on. It nests at most `documentDepthMaxCount` levels. */
@@ -68,12 +69,12 @@ export class Tree {
     this.#weight = weight;
   }
 
-  /** What is at the pointer's tokens, not to be changed; `undefined`: nothing. */
+  /** The value at the path, or `undefined`. Do not modify it. */
   find(path: readonly string[]): Json | undefined {
     return this.#walk(path, path.length);
   }
 
-  /** Does all of the patch, so that `undo`, a fresh one, takes it back; or nothing of it, and answers why. */
+  /** Applies the whole patch, recorded in a fresh `undo`; or changes nothing and returns why. */
   apply(patch: Patch, undo: Undo | undefined, options: ApplyOptions): PatchFailure | undefined {
     const steps = undo ?? new Undo();
     steps.begin(this.#weight);
@@ -125,7 +126,7 @@ export class Tree {
     return this.#add(path, copyOf(value), weightOf(value), undo, options);
   }
 
-  /** Puts a value that nothing else holds at its place; `weight` is what it adds to the document. */
+  /** Inserts an unshared value, which adds `weight` to the document. */
   #add(
     path: readonly string[],
     value: Json,
@@ -233,7 +234,7 @@ export class Tree {
     return this.#takeOut(from, value, undo, options) ?? this.#add(path, value, 0, undo, options);
   }
 
-  /** Takes a value out that is there and is not the root; its own weight is for the caller to count. */
+  /** Removes an existing value other than the root. The caller accounts for the value's weight. */
   #takeOut(
     path: readonly string[],
     value: Json,
@@ -257,7 +258,7 @@ export class Tree {
     return undefined;
   }
 
-  /** Makes room for so much, or says that there is none. What is over its limit may still shrink. */
+  /** Adds weight, or returns a problem. A document over its limit may still shrink. */
   #grow(
     more: number,
     path: readonly string[],
@@ -278,7 +279,7 @@ export class Tree {
     return this.#work > maxWeight ? tooMuchWork(path, maxWeight) : undefined;
   }
 
-  /** What holds the last token's value, if it is an object or array. */
+  /** The parent of the path's target, if it is an object or array. */
   #containerOf(path: readonly string[]): Container | undefined {
     if (path.length === 0) return this.#holder;
     const container = this.#walk(path, path.length - 1);

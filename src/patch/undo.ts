@@ -1,7 +1,8 @@
 /**
- * What it takes to take a patch back: the steps that were done, each with what stood there before. One step is one object, so a patch of one operation costs some 150 bytes.
+ * The undo log of a patch: its steps, each with the previous value. A step is one object, so a
+ * patch of one operation costs about 150 bytes.
  *
- * Values that a step has taken out belong to the step; they share nothing with the document, but for what a `move` has put elsewhere.
+ * A step owns the value that it removed. Only a moved value is still shared with the document.
  */
 import { assert } from "../base/assert.ts";
 import { isArray } from "./canonical.ts";
@@ -9,7 +10,7 @@ import { type Container, copyOf, type MutableArray, setMember } from "./containe
 import type { Json } from "../base/json.ts";
 import type { Operation } from "./patch.ts";
 
-/** What was done to the container at the key. */
+/** The change made to the container at the key. */
 export type StepKind =
   /** Another value stood there. */
   | "changed"
@@ -22,9 +23,9 @@ export interface Step {
   readonly kind: StepKind;
   readonly container: Container;
   readonly key: string | number;
-  /** What stood there; of `added` `undefined`. */
+  /** The previous value; `undefined` for `added`. */
   readonly old: Json | undefined;
-  /** Pointer of the operation; what is before its last token leads to the container. Empty: the whole document. */
+  /** The operation's pointer; its parent is the container. Empty: the whole document. */
   readonly path: readonly string[];
   readonly before: Step | undefined;
 }
@@ -59,7 +60,7 @@ export class Undo {
     this.size++;
   }
 
-  /** Takes the patch back. It must be what was done to the tree last, of all that was not taken back. */
+  /** Reverts the patch. All later patches must have been reverted first. */
   revert(tree: Weighed): void {
     for (let step = this.#last; step !== undefined; step = step.before) takeBack(step);
     if (this.#last !== undefined) tree.setWeight(this.#weight);
@@ -67,10 +68,10 @@ export class Undo {
     this.size = 0;
   }
 
-  /** A patch that leads back, and never fails; while the patch is what was done to the tree last. */
+  /** The inverse patch, which never fails. Valid while this is the tree's latest patch. */
   inverse(): Operation[] {
     const operations: Operation[] = [];
-    // A value is copied as it was at its step, so the steps are taken back one by one, and done again.
+    // Each value must be copied as of its step, so undo the steps one by one, then redo them.
     const again: { step: Step; value: Json | undefined }[] = [];
     for (let step = this.#last; step !== undefined; step = step.before) {
       again.push({ step, value: step.kind === "removed" ? undefined : valueAt(step) });

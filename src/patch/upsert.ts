@@ -1,12 +1,13 @@
-/** Makes a patch strict that counts on `replace` making what is missing, as the patch libraries of some nodes do. */
+/** Makes a lenient patch strict. Some nodes' libraries let `replace` create a missing member. */
 import { limits } from "../base/limits.ts";
 import type { Patch } from "./patch.ts";
 import type { Tree } from "./tree.ts";
 import { Undo } from "./undo.ts";
 
 /**
- * The patch in which a `replace` of a member that its object does not have, after the operations before it, is an `add`. On this document it does strictly what the given one does leniently, or fails at the
- * same operation. The very patch given where there is no such `replace`. The tree is as before.
+ * Turns each `replace` of a member that is missing at that point into an `add`. On this document
+ * the result acts as the lenient patch does, or fails at the same operation. Returns `patch` itself
+ * if there is no such `replace`. The tree is unchanged.
  */
 export function upsertPatch(tree: Tree, patch: Patch): Patch {
   const [first] = patch;

@@ -1,18 +1,19 @@
 /**
- * How heavy a value is: the bytes of its canonical text in UTF-8, and one for each container that is not empty (a comma too many). So a limit on it is one on memory, disk and network; it is a function of
- * the value alone, and what a change adds to it is found without looking at the rest of the document.
+ * A value's weight: the UTF-8 bytes of its canonical text, plus one spare comma per non-empty
+ * container. Limiting it limits memory, disk and network use. It depends on the value alone, so a
+ * change is weighed without reading the rest of the document.
  *
  *     null, true, false, numbers, strings    the bytes of their canonical text
  *     an array                               2 + for each element 1 + its weight
- *     an object                              2 + for each member 2 + the weights of its name and its value
+ *     an object                              2 + for each member 2 + name weight + value weight
  */
 import { isArray } from "./canonical.ts";
 import type { Json } from "../base/json.ts";
 
-/** What an element adds beside its own weight. */
+/** The overhead of an array element. */
 export const elementWeight = 1;
 
-/** What a member adds beside its value's weight. */
+/** The overhead of an object member. */
 export function nameWeight(name: string): number {
   return 2 + textWeight(name);
 }
@@ -29,7 +30,7 @@ export function weightOf(value: Json): number {
   return weight;
 }
 
-/** Says whether the value is at most so heavy; looks at no more of it than it takes, but for the names of one object. */
+/** Whether the weight is at most `max`. Stops early, but may list all names of one object. */
 export function isLighter(value: Json, max: number): boolean {
   return remainder(value, max) >= 0;
 }
@@ -43,7 +44,7 @@ export function depthOf(value: Json): number {
   return depth + 1;
 }
 
-/** What is left of `max`, negative when it is not enough. */
+/** `max` minus the weight; negative if the value is heavier. */
 function remainder(value: Json, max: number): number {
   if (typeof value !== "object" || value === null) return max - weightOf(value);
   let left = max - 2;
@@ -66,12 +67,12 @@ function numberWeight(value: number): number {
   return String(value).length;
 }
 
-/** What is not one byte of its own in JSON. */
+/** Characters that take more than one byte in JSON. */
 const unplain = /[^ !#-[\]-~]/;
 
 /** A string between its quotes, as `JSON.stringify` writes it. */
 function textWeight(text: string): number {
-  // Most long ones are plain, and to look for anything else costs a third of going through them.
+  // Most long strings are plain, and this test costs a third of the loop below.
   if (text.length >= 32 && !unplain.test(text)) return 2 + text.length;
   let weight = 2 + text.length;
   for (let at = 0; at < text.length; at++) {
