@@ -1,9 +1,9 @@
 /**
  * Brings due sessions and tasks to the handlers of the configuration: see docs/handlers.md.
  *
- * Delivery is an ordinary client of its own node, and every node runs it. The log hands an epoch or
- * a lease out once, so nodes need no agreement about who delivers. Its life is `run`, then `stop`,
- * which comes before the node drains.
+ * Delivery is an ordinary client of its own node, and every node runs it. The log hands out each
+ * epoch or lease once, so nodes need no coordination. Call `run`, then `stop` before the node
+ * drains.
  */
 import type { Environment } from "../base/environment.ts";
 import { TrubaError } from "../base/errors.ts";

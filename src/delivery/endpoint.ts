@@ -1,4 +1,4 @@
-/** The port through which requests reach one handler. The server brings HTTP, the simulator its own. */
+/** The transport to one handler: HTTP in the server, a stand-in in the simulator. */
 
 export interface Post {
   /** Names are in lower case. */

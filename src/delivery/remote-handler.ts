@@ -1,4 +1,4 @@
-/** One handler as this node sees it: requests with a time limit, the breaker, back-off, counters. */
+/** One handler as this node sees it: timed requests, the breaker, back-off and counters. */
 import { errorText, systemErrorCode } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
