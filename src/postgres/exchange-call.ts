@@ -11,7 +11,7 @@ import { type Row, bytesOf, jsonOf } from "./session.ts";
 const sumBytes = 4;
 
 type Head = [state: LogAnswer["cursor"], oldEnd: number, newEnd: number, stampMs: number];
-/** The list has five numbers for each entry: index of its request, position, mark, stamp, length. */
+/** The list has five numbers per entry: index of its request, position, mark, stamp, length. */
 type Answer = [server: number, isStandby: boolean, wallMs: number, heads: Head[], list: number[]];
 
 export function exchangeArguments({ node, mark, floorMs, isBarrier, logs }: Exchange): unknown[] {
