@@ -34,7 +34,7 @@ export interface RaftLogsOptions {
   /** Whether entries that a member lacks stay behind a checkpoint; absent: they do not. */
   readonly keepsLog?: (() => boolean) | undefined;
   readonly stamp?: Stamp | undefined;
-  /** Largest batch; at most what a segment of this WAL can hold. */
+  /** Largest batch; it must fit a segment of this WAL. */
   readonly entryMaxBytes?: number | undefined;
 }
 
