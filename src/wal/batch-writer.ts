@@ -191,7 +191,7 @@ export class BatchWriter {
     done();
   }
 
-  /** No write may be under way, but for one that failed. */
+  /** No write may be under way, except a failed one. */
   close(): void {
     this.#stopped = true;
     this.#retiring?.closeSync();

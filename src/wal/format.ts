@@ -14,6 +14,8 @@
  *                                                   32  u64  segment id  } where it stands
  *     Record = header, body, zeros up to 8          40  u32  offset      }
  *     Batch  = records, commit record               44  u32  checksum of the body
+ *     Commit body = bytes 4..55 of each header;     48  u32  zero
+ *     whole bodies of hard states and removals      52  u32  checksum of 0..51, xor salt
  */
 import { asBuffer, readU64, roundUp, writeU64 } from "../base/bytes.ts";
 import { checksum } from "../base/checksum.ts";

@@ -219,7 +219,7 @@ export class Wal {
     return this.#reader.read(owner, fromIndex, maxBytes);
   }
 
-  /** Proves that the last batch was synced, by an empty one behind it, if that is still unproved. Nothing may be staged, and not while busy. */
+  /** Proves the last batch synced by an empty one, if needed. Only when idle, nothing staged. */
   seal(done: () => void): void {
     this.#mustRun();
     assert(!this.busy, "a flush is under way");
@@ -237,7 +237,7 @@ export class Wal {
     });
   }
 
-  /** The group that keeps the oldest segment alive, and how many segments there are. Undefined when only the last one is needed. */
+  /** The group pinning the oldest segment (none if it is the last), and the segment count. */
   pinning(): { group: number; segments: number } | undefined {
     let pinning: GroupLog | undefined;
     for (const group of this.#groups.values()) {
@@ -303,7 +303,7 @@ export class Wal {
     files.makeDirectorySync(directory);
     // Also when it was there: an earlier start may have been killed between making and syncing it.
     files.syncDirectorySync(dirname(directory));
-    // Spares without a log may be of one that was lost, with ids that are about to be used again.
+    // Spares without a log may come from a lost log, with ids that are about to be used again.
     this.#pool.adopt(false);
     await this.#pool.prepare();
     this.#writer.begin(must(this.#pool.take()), 1, 0);
