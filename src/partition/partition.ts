@@ -1,12 +1,14 @@
 /**
- * One full copy of a partition: the way of an operation from gather to answer, over a log and a state. What the stages do stands in gather.ts, outbox.ts,
- * apply.ts and answer.ts; here is their order, and what refuses an operation before the log.
+ * One copy of a partition: an operation's path from gather to answer, over a log and a state. The
+ * stages are in gather.ts, outbox.ts, apply.ts and answer.ts. This file orders them, and refuses
+ * operations before the log.
  *
- *     loads     applies what is in the log, until this run of the node has begun to write (writers.ts)
- *     serves    takes operations, also while nobody is known who orders: then they gather, for a while
- *     leads     its log does; then it also proposes what no client asks for (leadership.ts)
+ *     loads     applies the log, until this run of the node has begun to write (writers.ts)
+ *     serves    takes operations; without a known leader they gather, for a while
+ *     leads     its log leads; it also proposes the leader's own operations (leadership.ts)
  *
- * One object is one state that only grows: when a peer's checkpoint replaces it, another object takes its place, and with it all who wait here.
+ * One object holds one state, which only moves forward. When a peer's checkpoint replaces the
+ * state, a new object takes over, with all waiters.
  */
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
@@ -74,7 +76,7 @@ export interface PartitionParts {
   readonly watch?: NodeWatch | undefined;
   /** The kinds of sessions that the configuration has; absent: those that the state has stay. */
   readonly kinds?: readonly KindSettings[] | undefined;
-  /** The others take this node for dead (`isDone`), or soon will: its clients lose their leases and sessions. */
+  /** This node is declared dead (`isDone`), or soon will be: clients lose leases and sessions. */
   readonly onCutOff?: (partition: number, isDone: boolean) => void;
   /** Asks for a turn of the node: something was gathered. */
   readonly wake: () => void;
@@ -121,14 +123,14 @@ export class Partition implements Proposing {
   readonly #followedLine: TimeLine;
   /** While it leads. */
   #leadership: Leadership | undefined;
-  /** The log's role or term may be another one than what {@link #observe} saw last. */
+  /** The log's role or term may have changed since the last {@link #observe}. */
   #changed = true;
   #stopped = false;
-  /** Another object has its place, or will have it soon: this one applies and proposes nothing more. */
+  /** Another object replaces it, now or soon: this one applies and proposes nothing more. */
   #replaced = false;
-  /** This run of the node has begun to write, and has done what comes first. */
+  /** This run of the node has begun to write, and its initial operations are done. */
   #hasBegun = false;
-  /** Looks in a row that found nobody who orders. */
+  /** Consecutive looks that found no leader. */
   #leaderlessLooks = 0;
   readonly #onTimeChange = (): void => {
     this.#leadership?.timeChanged();
@@ -142,7 +144,7 @@ export class Partition implements Proposing {
     },
   };
 
-  /** `before` had the place until now: those who wait there wait here. */
+  /** `before`: the replaced object, whose waiters move here. */
   constructor(parts: PartitionParts, before?: Partition) {
     this.id = parts.id;
     this.log = parts.log;
@@ -203,7 +205,7 @@ export class Partition implements Proposing {
   set refusal(refusal: Refusal | undefined) {
     this.#refusal = refusal;
     this.hasNews = true;
-    // What has gathered while the log found no room would wait as long as there is none.
+    // Gathered operations would otherwise wait for as long as the disk is full.
     if (refusal?.outcome.code === "DISKFULL" && !refusal.takesRoomMakers)
       this.#gather.refuse(refusal.outcome);
   }
@@ -248,13 +250,13 @@ export class Partition implements Proposing {
     return this.#leadership !== undefined && this.#outbox.count > 0;
   }
 
-  /** Whether it takes operations; or may not begin to write now, and reads are right without it. */
+  /** Whether it takes operations, or at least serves correct reads while it may not write. */
   get serves(): boolean {
     if (this.#hasBegun) return true;
     return this.#leadership !== undefined && !this.admitsOwn && this.#newKinds === undefined;
   }
 
-  /** The term of its leadership, which ends only when it has noticed that its log leads no more; 0 = it has none. */
+  /** The term that it leads, until it notices that its log has stopped leading; 0 = none. */
   get ledTerm(): number {
     return this.#leadership?.term ?? 0;
   }
@@ -267,19 +269,19 @@ export class Partition implements Proposing {
     return this.#leadership === undefined ? unstamped : this.#parts.logClock;
   }
 
-  /** Kinds of sessions of the configuration that the state does not have as this node names them. */
+  /** The configured kinds of sessions, if they differ from the state's for this node. */
   get #newKinds(): readonly KindSettings[] | undefined {
     const { kinds, node } = this.#parts;
     return kinds !== undefined && this.stack.sessions.kindsDiffer(kinds, node) ? kinds : undefined;
   }
 
-  /** Takes the state from the checkpoint; the log goes on from there. Throws TrubaError DATADAMAGED. */
+  /** Loads the checkpoint; the log goes on from there. Throws TrubaError DATADAMAGED. */
   async load(): Promise<void> {
     const loaded = await this.checkpointer.load();
     this.log.readFrom(this.#moment.position, loaded?.token, loaded?.installed);
   }
 
-  /** As {@link load}, for a checkpoint of a peer that the log, which is running, does not know yet: it begins anew behind it. */
+  /** As {@link load}, for a peer's checkpoint: the running log is reset to continue after it. */
   async loadInstalled(): Promise<void> {
     const loaded = must(await this.checkpointer.load(), "a peer's checkpoint has a token");
     await this.log.resetTo(this.#moment.position, loaded.token);
@@ -295,7 +297,7 @@ export class Partition implements Proposing {
     await this.log.resetTo(this.#moment.position, loaded?.token ?? new Uint8Array(0));
   }
 
-  /** Whether the node's own operations may be proposed: on a full disk too, for they end what waits. */
+  /** Whether the node's own operations are allowed: on a full disk too, since they end waits. */
   get admitsOwn(): boolean {
     return this.#refusal === undefined || this.#refusal.takesRoomMakers;
   }
@@ -305,7 +307,9 @@ export class Partition implements Proposing {
   }
 
   /**
-   * Why an operation cannot be taken now; `undefined` if it can. Must be asked before one is written; whether the node has room for more in hand is asked before (node/room.ts). `isRoomMaker`: it is one that is done in the reserve of a full disk. `requestId`: of the operation, if it has one.
+   * Why an operation is refused now, or `undefined`. Call it before writing the operation, and
+   * after checking the node's room (node/room.ts). `isRoomMaker`: it may use the reserve of a full
+   * disk.
    */
   admit(isRoomMaker = false, requestId?: Buffer): ErrorOutcome | undefined {
     if (this.#refusal !== undefined && !(isRoomMaker && this.#refusal.takesRoomMakers))
@@ -319,8 +323,9 @@ export class Partition implements Proposing {
   }
 
   /**
-   * A linearizable read: resolves when the state holds all that was acknowledged before the call. The state may be another object's by then. Rejects with TrubaError NOTLEADER, NOQUORUM
-   * or STOPPED.
+   * A linearizable read: resolves when the state holds every write acknowledged before the call.
+   * Another object may hold the state by then. Rejects with TrubaError NOTLEADER, NOQUORUM or
+   * STOPPED.
    */
   async barrier(): Promise<void> {
     if (this.#stopped) throw errorOf(stopped);
@@ -328,13 +333,13 @@ export class Partition implements Proposing {
     await this.#barriers.wait(await this.log.barrier());
   }
 
-  /** Has the node's own operation done as soon as that may be. */
+  /** Queues one of the node's own operations. */
   propose(operation: OwnOperation): void {
     this.#own.add(operation);
     this.wake();
   }
 
-  /** The one road of a request, whatever the surface: the outcome of the operation goes to `sink`, a refusal at once. */
+  /** The entry point for every surface: the outcome goes to `sink`, a refusal at once. */
   submit(operation: Operation, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
     const refusal = this.admit(makesRoom(operation.code), requestId);
     if (refusal !== undefined) {
@@ -359,7 +364,7 @@ export class Partition implements Proposing {
     this.enqueue(sink, tag);
   }
 
-  /** Where to write an operation that {@link admit} let in; {@link enqueue} must follow in the same turn. */
+  /** The writer for an operation after {@link admit}; {@link enqueue} must follow in this turn. */
   open(): OperationWriter {
     this.#gather.open();
     return this.#gather.writer;
@@ -380,11 +385,14 @@ export class Partition implements Proposing {
     this.#outbox.send(this.#gather.seal(header));
   }
 
-  /** Applies what the log has confirmed, as long as another entry like the last would end before `deadlineMs` (monotonic). Returns whether everything is applied. */
+  /**
+   * Applies committed entries while another one like the last would end before `deadlineMs`
+   * (monotonic). Returns whether all are applied.
+   */
   applyConfirmed(deadlineMs: number): boolean {
     this.hasNews = false;
     if (this.#replaced) return true;
-    // While it leads one by one, so that an entry with much to do does not bring others along.
+    // A leader takes entries one by one, so that a slow entry does not bring others along.
     const maxBytes = this.#leadership === undefined ? limits.batchMaxBytes : 1;
     const { clock } = this.#parts;
     for (let sinceMs = clock.monotonicMs(), nowMs = sinceMs; ; sinceMs = nowMs) {
@@ -403,7 +411,7 @@ export class Partition implements Proposing {
     return true;
   }
 
-  /** Called every second: what is lost on its way is sent again, and what nobody orders is refused. */
+  /** Called every second: resends lost batches, and refuses operations that find no leader. */
   look(): void {
     if (this.#stopped || this.#replaced) return;
     this.#outbox.look(this.#leadership !== undefined, this.#stamps);
@@ -428,7 +436,7 @@ export class Partition implements Proposing {
     this.#barriers.rejectAll(errorOf(stopped));
   }
 
-  /** The node has stopped: answers all that is in hand. What has gathered was not done; what the log had, nobody knows. */
+  /** The node has stopped: gathered operations get STOPPED, those in the log UNKNOWNOUTCOME. */
   fail(): void {
     this.stop();
     this.#gather.refuse(
@@ -439,7 +447,7 @@ export class Partition implements Proposing {
     );
   }
 
-  /** Another object is about to take the place of this one, with a state that is a peer's. Until then operations gather. */
+  /** Pauses until an object with a peer's state replaces this one. Operations gather meanwhile. */
   freeze(): void {
     this.#replaced = true;
     this.#parts.logClock.unwatch(this.#onTimeChange);
@@ -467,7 +475,7 @@ export class Partition implements Proposing {
     );
   }
 
-  /** Asks for a turn, in which {@link applyConfirmed} proposes what may be proposed. */
+  /** Asks for a turn, in which {@link applyConfirmed} makes the pending proposals. */
   wake(): void {
     this.hasNews = true;
     this.#parts.wake();
@@ -482,7 +490,7 @@ export class Partition implements Proposing {
     return format > 2 && writer > 0 && writer === this.#outbox.writer;
   }
 
-  /** What follows from entries that were applied. */
+  /** Bookkeeping after entries were applied. */
   #applied(): void {
     const { idRoom } = this.#parts;
     idRoom.note(this.id, this.stack.once.bytes);
@@ -505,7 +513,7 @@ export class Partition implements Proposing {
     this.#leadership?.propose();
   }
 
-  /** Compares what the log says of who leads with what was so. Called when all that the log has given out is applied. */
+  /** Reacts to a change of leadership. Called once all entries given by the log are applied. */
   #observe(): void {
     this.#changed = false;
     if (this.#stopped) return;
@@ -534,7 +542,7 @@ export class Partition implements Proposing {
     else this.#changed = true;
   }
 
-  /** What a node does before it serves anybody: what earlier runs of it hold goes back; it names the kinds of sessions of its configuration. */
+  /** Before a node serves: releases its earlier runs' holdings, and sets its kinds of sessions. */
   #beginnings(): OwnOperation[] {
     const { node, run } = this.#parts;
     const kinds = this.#newKinds;

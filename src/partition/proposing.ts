@@ -1,11 +1,13 @@
-/** A partition, as its own parts see it that propose operations. */
+/** A partition, as seen by its parts that propose operations. */
 import type { ErrorOutcome } from "../machines/outcome.ts";
 import type { OperationWriter } from "../machines/operation.ts";
 import type { OutcomeSink } from "./answer.ts";
 import type { TimeLine } from "./log-alarm.ts";
 
 export interface Proposing {
-  /** Throws TrubaError NOTLEADER, LOADING or STOPPED if nobody can wait here. Without a leader one waits. */
+  /**
+   * Throws TrubaError NOTLEADER, LOADING or STOPPED if waiters are refused. No leader is needed.
+   */
   mustTake(): void;
   /** Operations may be proposed now, and go to the log at once. */
   readonly mayPropose: boolean;
@@ -13,15 +15,15 @@ export interface Proposing {
   readonly time: TimeLine;
   open(): OperationWriter;
   enqueue(sink: OutcomeSink, tag: number): void;
-  /** What comes now goes into another entry: one with much to do must not hold up others. */
+  /** Ends the entry, so that a slow operation does not hold up later ones. */
   seal(): void;
-  /** Asks for a turn, in which what may be proposed is. */
+  /** Asks for a turn, in which pending proposals are made. */
   wake(): void;
 }
 
 /** Why a partition takes no operations, as its node says. */
 export interface Refusal {
   readonly outcome: ErrorOutcome;
-  /** What makes room is done nevertheless: see `makesRoom` of operations. */
+  /** Operations that make room are still done: see `makesRoom` of operations. */
   readonly takesRoomMakers: boolean;
 }

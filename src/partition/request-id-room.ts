@@ -1,8 +1,9 @@
 /**
- * The memory that one node gives to request ids. None is forgotten before its time, so when it is full new requests with ids wait, and are refused when it has been full for long:
- * before the log, where they were surely not done.
+ * A node's memory budget for request ids. No id is forgotten early, so when it is full, new
+ * requests with ids wait. If it stays full they are refused before the log, surely not done.
  *
- * An eighth of it is for ids of Truba's library, which need little and are made anew all the time. So workers go on acknowledging when others have filled the rest.
+ * An eighth is reserved for the ids of Truba's library, which are small and made all the time. So
+ * workers go on acknowledging when other clients have filled the rest.
  */
 import type { Clock } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
@@ -32,7 +33,7 @@ export class RequestIdRoom {
     return this.#fullSinceMs < Infinity;
   }
 
-  /** Whether a request of this id must {@link wait}, unless the id is known. What is in hand when the room fills up is taken still. */
+  /** Whether this id, if new, must {@link wait}. Requests already admitted are still taken. */
   isFull(id: string | Buffer): boolean {
     if (!this.isTight) return false;
     if (this.#bytes >= this.#maxBytes) return true;
@@ -41,7 +42,7 @@ export class RequestIdRoom {
     return this.#id.counter === 0;
   }
 
-  /** So much the ids of a partition take now. */
+  /** Records the bytes that a partition's ids take now. */
   note(partition: number, bytes: number): void {
     this.#bytes += bytes - (this.#parts[partition] ?? 0);
     this.#parts[partition] = bytes;
@@ -56,7 +57,7 @@ export class RequestIdRoom {
     for (const go of waiting) go();
   }
 
-  /** Resolves when there is room, or when there has been none for {@link limits.requestIdWaitMaxMs}. */
+  /** Resolves when there is room, or after {@link limits.requestIdWaitMaxMs} without any. */
   wait(): Promise<void> {
     const leftMs = this.#fullSinceMs + limits.requestIdWaitMaxMs - this.#clock.monotonicMs();
     if (!this.isTight || leftMs <= 0) return Promise.resolve();

@@ -1,6 +1,7 @@
 /**
- * Which nodes the leader of a partition takes for dead: those of which nothing was heard in so many looks in a row, one a second, and nothing came into the log. Looks are counted,
- * not time: a leader that stood still has looked once. A new leader counts anew.
+ * A leader's failure detector. A node is declared dead after enough consecutive looks, one a
+ * second, with no message and no log entry from it. Looks are counted rather than time, so a stall
+ * of the leader counts once. A new leader counts anew.
  */
 import type { Silent, Writer } from "./writers.ts";
 
@@ -31,7 +32,7 @@ export class Silence {
     this.#own = own;
   }
 
-  /** Called once a second. Returns those whose time is over; who is still there comes again when it is over another time. */
+  /** Called every second. Returns timed-out writers, and again after each further timeout. */
   look(living: Iterable<Writer>): Silent[] {
     const silent = new Map<number, Watched>();
     const dead: Silent[] = [];

@@ -1,10 +1,14 @@
 /**
- * Who waits for work of a partition: pops and takes that found nothing, and subscriptions. They wait here, in the memory of the node where their client is, and cost the log nothing;
- * when there is something for them, their pops are proposed, and those of one turn are one entry with one sync, however many wait (docs/ARCHITECTURE.md#whoever-waits-costs-the-log-nothing).
+ * A partition's waiters: subscriptions, and pops and takes that found nothing. They wait in the
+ * memory of their client's node and cost the log nothing. When work arrives their pops are
+ * proposed, and all pops of a turn share one entry and one sync
+ * (docs/ARCHITECTURE.md#whoever-waits-costs-the-log-nothing).
  *
- * Waiters of one source stand in a line, first come first served. No more is asked for than there is: what was proposed and not applied yet counts as gone.
+ * Each source has a wait queue, first come first served. No more items are requested than exist:
+ * those of proposed but unapplied pops count as gone.
  *
- * {@link Waiters.enter} is the one way in, for pops, takes and subscriptions alike. Every copy asks for those who stand at it: whoever is slower gets nothing and goes on waiting.
+ * All waiters come in by {@link Waiters.enter}. Every copy proposes for its own waiters; a waiter
+ * that loses the race gets nothing and keeps waiting.
  */
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
@@ -18,19 +22,19 @@ import type { Proposing } from "./proposing.ts";
 import { Watchers } from "./watchers.ts";
 
 export interface Waiter {
-  /** How many it would take now; 0 = none, it stays in the line. */
+  /** How many items it would take now; with 0 it stays in the wait queue. */
   wanted(): number;
   /** The pop or take of so many. */
   operation(count: number): Operation;
   /** So many were asked for on its behalf. */
   asked(count: number): void;
-  /** What became of that: `tasks`, `sessions` or an error. Returns whether it goes on waiting. */
+  /** The request's outcome: `tasks`, `sessions` or an error. Returns whether it keeps waiting. */
   settled(count: number, outcome: Outcome): boolean;
   /** It waits in vain: nobody will ask on its behalf any more. */
   refused(outcome: ErrorOutcome): void;
 }
 
-/** What waiters wait for. */
+/** The queue, or kinds of sessions, that a waiter takes from. */
 export type Source = { readonly queue: string } | { readonly kinds: readonly string[] };
 
 interface WaitQueue {
@@ -55,7 +59,7 @@ export class Waiters implements OutcomeSink {
   /** Rings when sessions are due that somebody waits for. */
   readonly #due: LogAlarm;
   readonly #lines = new Map<string, WaitQueue>();
-  /** Lines of queues in which something may have changed. */
+  /** Wait queues whose source may have changed. */
   readonly #noted = new Set<WaitQueue>();
   readonly #asked = new Map<number, Asked>();
   #nextTag = 1;
@@ -71,7 +75,7 @@ export class Waiters implements OutcomeSink {
     this.standAt(partition, stack);
   }
 
-  /** The state is another one: whoever waits goes on doing so. */
+  /** The state was replaced; the waiters keep waiting. */
   standAt(partition: Proposing, stack: MachineStack): void {
     this.#partition = partition;
     this.#stack = stack;
@@ -89,14 +93,14 @@ export class Waiters implements OutcomeSink {
     return this.#lines.size > 0 || this.watchers.isStale;
   }
 
-  /** Waiters that wait. */
+  /** The number of waiters. */
   get count(): number {
     return this.#count;
   }
 
   /**
-   * A waiter stands at the end of the line of `source`, and is asked for in its name until it leaves: at once if there is something for it. Throws TrubaError
-   * NOTLEADER or STOPPED if nothing is taken here.
+   * Adds a waiter to the end of the wait queue of `source`. It is served until it leaves, at once
+   * if items are ready. Throws TrubaError NOTLEADER or STOPPED if waiters are refused here.
    */
   enter(source: Source, waiter: Waiter): void {
     this.#partition.mustTake();
@@ -119,12 +123,12 @@ export class Waiters implements OutcomeSink {
     this.#partition.wake();
   }
 
-  /** Log time at which the first stored session of these kinds is due; Infinity if there is none. */
+  /** Log time at which the first stored session of these kinds is due; Infinity if none. */
   nextStored(kinds: readonly string[]): number {
     return this.#stack.sessions.nextStored(kinds);
   }
 
-  /** It waits no more. What was asked on its behalf is still settled. */
+  /** Removes a waiter. Requests already made for it are still settled. */
   leave(source: Source, waiter: Waiter): void {
     const key = keyOf(source);
     const line = this.#lines.get(key);
@@ -140,7 +144,7 @@ export class Waiters implements OutcomeSink {
     this.#partition.wake();
   }
 
-  /** Asks for what there is. Called when all that is confirmed is applied. */
+  /** Proposes pops and takes for ready items. Called when all committed entries are applied. */
   serve(): void {
     if (this.watchers.isStale) this.watchers.wakeAll();
     const nowMs = this.#partition.time.now();
@@ -160,7 +164,7 @@ export class Waiters implements OutcomeSink {
     this.#setDue();
   }
 
-  /** Nobody is to wait any more: those who do are told `outcome`. */
+  /** Ends all waiting with `outcome`. */
   refuseAll(outcome: ErrorOutcome): void {
     this.watchers.wakeAll(outcome);
     this.#due.clear();
@@ -211,12 +215,12 @@ export class Waiters implements OutcomeSink {
     this.#noted.delete(line);
   }
 
-  /** Not while nothing may be proposed: what is due would ring again at once, and again; {@link serve} is called when it may. */
+  /** No alarm while proposing is barred, or it would ring in a loop; {@link serve} comes later. */
   #setDue(): void {
     this.#due.set(this.#partition.mayPropose ? this.#nextDue() : Infinity);
   }
 
-  /** Log time at which there will be something for a waiter of sessions, as far as is known now; Infinity = not by time alone. */
+  /** Log time at which an awaited session is next due, as known now; Infinity = none. */
   #nextDue(): number {
     let next = Infinity;
     for (const line of this.#lines.values()) {
@@ -232,7 +236,7 @@ export class Waiters implements OutcomeSink {
     if (!partition.mayPropose) return;
     let available = this.#available(line, nowMs);
     for (let turns = line.waiters.size; turns > 0 && available > 0; turns--) {
-      // To the end of the line, whatever becomes of its turn.
+      // To the end of the wait queue, whatever its turn brings.
       const waiter = must(line.waiters.values().next().value);
       line.waiters.delete(waiter);
       line.waiters.add(waiter);

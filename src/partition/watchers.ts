@@ -1,6 +1,6 @@
 /**
- * Reads that wait at this copy for an event of a queue or of one task. They are only woken, and read
- * again once the apply turn is over. So a wake-up by a group that is undone does no harm.
+ * Reads that wait at this copy for an event of a queue or of one task. They are only woken, and
+ * read again once the apply turn is over. So a wake-up by a group that is undone does no harm.
  */
 import type { ErrorOutcome } from "../machines/outcome.ts";
 import type { Queues } from "../machines/queues/queues.ts";
@@ -9,7 +9,7 @@ export interface Watcher {
   readonly queue: string;
   /** 0 = any event of the queue. */
   readonly task: number;
-  /** Called while an operation is applied: must only take a note. With a refusal, waiting is over. */
+  /** Called while an operation is applied: must only take a note. A refusal ends the wait. */
   wake(refusal?: ErrorOutcome): void;
 }
 

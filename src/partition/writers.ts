@@ -1,9 +1,12 @@
 /**
- * Who writes to the log, and how far each has come: so that a batch is applied once, whatever the way does to it. Part of the state, and the same on every copy.
+ * The log's writers and their sequences, so that each batch is applied once despite loss,
+ * duplication and reordering. Part of the state, and the same on every copy.
  *
- *     begin   a copy that runs gets the position of that entry as its writer number, which nobody else ever has; earlier ones of its node end
- *     take    a batch is applied if it is the next of its writer: not one that was applied before, not one behind a lost one, none of a writer that has ended
- *     end     a node is taken for dead; if it was only silent, it begins anew
+ *     begin   a running copy gets this entry's position as its unique writer number;
+ *             earlier writers of its node end
+ *     take    a batch is applied only if it is the next one of a living writer:
+ *             after sequence 7, batch 8 is applied, and 7 or 9 is skipped
+ *     end     a node is declared dead; if it was only silent, it begins anew
  */
 import { TrubaError } from "../base/errors.ts";
 import type { OperationReader, OperationWriter } from "../machines/operation.ts";
@@ -12,7 +15,7 @@ export interface Writer {
   /** Position of the entry with which it began. */
   readonly number: number;
   readonly node: number;
-  /** By which it knows itself: a random number. */
+  /** A random number by which the writer recognizes itself. */
   readonly name: number;
   /** Of its last batch that was applied; 0 = none. */
   sequence: number;
@@ -23,12 +26,12 @@ export type Silent = Pick<Writer, "number" | "node" | "sequence">;
 
 export class Writers {
   readonly #writers = new Map<number, Writer>();
-  /** Of the last batch: mostly the next one is of the same. */
+  /** The last batch's writer, cached: it usually writes the next one too. */
   #last: Writer | undefined;
   /** Changes whenever somebody begins or ends. */
   changes = 0;
 
-  /** Who has begun already keeps its number. */
+  /** A writer that has already begun keeps its number. */
   begin(operation: OperationReader, number: number): void {
     const node = operation.f64();
     const name = operation.f64();
@@ -49,9 +52,7 @@ export class Writers {
     return true;
   }
 
-  /**
-   * Its node is taken for dead, unless it has written since `sequence`. Returns whether the node has no writer now.
-   */
+  /** Ends a writer unless it wrote since `sequence`. Returns whether its node has none now. */
   end({ number, node, sequence }: Silent): boolean {
     const writer = this.#writers.get(number);
     if (writer?.sequence === sequence) {
@@ -62,12 +63,12 @@ export class Writers {
     return ![...this.#writers.values()].some((each) => each.node === node);
   }
 
-  /** Everybody who has begun and not ended. */
+  /** All writers that have begun and not ended. */
   get living(): Iterable<Writer> {
     return this.#writers.values();
   }
 
-  /** How many of them there are: a copy of the partition that runs is one. */
+  /** The number of living writers: one per running copy of the partition. */
   get count(): number {
     return this.#writers.size;
   }
