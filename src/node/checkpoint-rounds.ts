@@ -1,6 +1,7 @@
 /**
- * When checkpoints are written: whenever the log holds enough segments, every partition in turn, so that the segments before it can be recycled. On a full disk sooner: what
- * was taken away gives its space back only with the checkpoint after it.
+ * Schedules checkpoints. When the log has enough segments, each partition writes one in turn, so
+ * that old segments can be recycled. A full disk starts a round sooner, because deleted data frees
+ * its space only with the next checkpoint.
  */
 import { must } from "../base/assert.ts";
 import { type Clock, nextTurn } from "../base/clock.ts";
@@ -12,7 +13,7 @@ import type { Copies } from "./copies.ts";
 /** After a failed round, and on a full disk after each: how long the next waits. */
 const retryAfterMs = 1_000;
 
-/** Whatever else keeps the log from being trimmed. */
+/** Another user of the log that keeps it from being trimmed. */
 export interface CheckpointedGuest {
   /** Resolves with whether all is durable. */
   checkpoint(): Promise<boolean>;
@@ -49,13 +50,15 @@ export class CheckpointRounds {
 
   /** Set by the node. */
   isDiskFull = false;
-  /** Rounds that ended with every partition durable, and when the last of them did (wall clock, ms); until then the start. */
+  /** Fully durable rounds, and the end of the last (wall clock, ms; at first the node's start). */
   completed = 0;
   completedMs: number;
   /** Whether the last round ended with every partition durable. */
   durable = true;
 
-  /** Starts a round if the log holds `checkpointSegmentsCount` segments, or the disk is full and something was done, and none is under way. */
+  /**
+   * Starts a round, unless one runs: at `checkpointSegmentsCount`, or on changes to a full disk.
+   */
   maybeRun(): void {
     const isDue = this.#wal.liveSegments >= limits.checkpointSegmentsCount;
     if (!isDue && !this.isDiskFull) return;
@@ -79,7 +82,7 @@ export class CheckpointRounds {
     );
   }
 
-  /** Checkpoints every partition; resolves with whether all are durable. Joins a round under way. */
+  /** Checkpoints every partition, or joins a round. Resolves with whether all are durable. */
   run(): Promise<boolean> {
     this.#running ??= this.#round().finally(() => {
       this.#running = undefined;

@@ -1,8 +1,8 @@
 /**
- * What a node has of each partition while it runs: a copy, or nothing. `partitions` has an object for every partition, so that whoever goes
- * through them needs no special case; where this node has no full copy it is empty and takes nothing.
+ * A running node's copies. `partitions` has an object for every partition, so loops need no special
+ * case; without a local copy it is empty and takes nothing.
  *
- * A full copy's state is replaced as a whole when a checkpoint of a peer is installed: then another {@link Partition} stands in its place.
+ * Installing a peer's checkpoint replaces a copy's whole state, and its {@link Partition} object.
  */
 import { must } from "../base/assert.ts";
 import { delay } from "../base/clock.ts";
@@ -36,7 +36,7 @@ export class CopyDamage extends Error {
   }
 }
 
-/** What all partitions of a node have in common. */
+/** The parts that all partitions of a node share. */
 export type SharedParts = Omit<
   PartitionParts,
   "id" | "log" | "store" | "logClock" | "releasedMaxBytes"
@@ -74,13 +74,16 @@ export class Copies {
     }
   }
 
-  /** Takes the states of all full copies from their checkpoints. Throws {@link CopyDamage}. */
+  /** Loads the states of all copies from their checkpoints. Throws {@link CopyDamage}. */
   async load(): Promise<void> {
     await Promise.all(this.partitions.map((partition) => this.#load(partition)));
     for (const partition of this.partitions) this.#mustMeet(partition);
   }
 
-  /** Applies what is committed, while the node starts. Says whether that is all. Throws {@link CopyDamage} when the log cannot be read. */
+  /**
+   * Applies committed entries during the start; returns whether it has finished. Throws
+   * {@link CopyDamage} when the log cannot be read.
+   */
   replay(partition: Partition, deadlineMs: number): boolean {
     try {
       return partition.applyConfirmed(deadlineMs);
@@ -105,8 +108,8 @@ export class Copies {
   }
 
   /**
-   * Puts the state of a peer in the place of this copy's. Resolves with whether it was: a message that has become old changes nothing. A crash at any moment
-   * leaves the old state or the new one. Rejects when the node can go on no longer.
+   * Replaces this copy's state with a peer's. Resolves with `false`, changing nothing, for a stale
+   * message. A crash leaves the old state or the new one. A rejection is fatal for the node.
    */
   async install(id: number, received: ReceivedCheckpoint, message: Message): Promise<boolean> {
     if (this.#changing.has(id) || this.#logs[id] === undefined) return false;
@@ -114,8 +117,9 @@ export class Copies {
   }
 
   /**
-   * A copy comes to this node. `checkpoint` is what it starts from, if it is not to get everything from its peers. Throws TrubaError BADCHANGE when there is a copy of the partition
-   * here. Rejects otherwise when the node can go on no longer.
+   * Adds a copy, which starts from `checkpoint` or gets everything from its peers. Throws
+   * TrubaError BADCHANGE if the partition has a copy here. Any other rejection is fatal for the
+   * node.
    */
   async add(id: number, plan: CopyPlan, checkpoint?: ReceivedCheckpoint): Promise<void> {
     if (this.#changing.has(id) || this.groups[id] !== undefined)
@@ -123,7 +127,7 @@ export class Copies {
     await this.#change(id, () => this.#add(id, plan, checkpoint));
   }
 
-  /** The copy of a partition leaves this node, for good. Throws TrubaError BADCHANGE when there is none. */
+  /** Removes the partition's copy for good. Throws TrubaError BADCHANGE when there is none. */
   async remove(id: number): Promise<void> {
     if (this.#changing.has(id) || this.groups[id] === undefined)
       throw new TrubaError("BADCHANGE", `this node has no copy of partition ${id} to remove`);
@@ -222,7 +226,7 @@ export class Copies {
     this.#put(new Partition({ ...this.#partsOf(partition.id), log: new AbsentLog() }));
   }
 
-  /** Waits until what was staged in the log is durable, as `isDone` sees. */
+  /** Waits until `isDone` sees the staged records as durable. */
   async #durable(isDone: () => boolean): Promise<void> {
     const { clock, wake } = this.#parts.shared;
     while (!isDone()) {

@@ -1,15 +1,16 @@
 /**
- * What the disk holds of each partition, brought together with what it is to hold, before anything is read into memory: log and checkpoints are two places, and
- * a copy is in both or in neither.
+ * Reconciles the copies on disk with the wanted ones, before anything is loaded. A copy is either
+ * in both the log and the checkpoints, or in neither.
  *
- *     on disk              wanted          what is done
+ *     on disk              wanted          action
  *     nothing              a copy          it begins
  *     a copy               the same        it goes on; if it is damaged it is retired
  *     a copy               another, none   it is removed; the other begins
- *     a retired copy       the same        stays retired: it has promised what it no longer knows (P7)
+ *     a retired copy       the same        stays retired: it has forgotten its promises (P7)
  *     a retired copy       another, none   the other begins
  *
- * A copy is removed in the log first (its last term and vote stay for ever), with the mark of who it was behind it; then its checkpoints go.
+ * A copy is removed from the log first, which keeps its last term and vote for ever, followed by a
+ * mark with its id. Then its checkpoints go.
  */
 import { assert, must } from "../base/assert.ts";
 import type { Environment } from "../base/environment.ts";
@@ -30,10 +31,13 @@ const noMembers: Configuration = {
   autoLeave: false,
 };
 
-/** Stands for a copy of which the damaged log does not tell the name, where none was wanted: whoever is wanted later is another one, for ids are not used again. */
+/**
+ * A placeholder id for an unwanted copy whose damaged log does not name it. Any copy wanted later
+ * is a different one, since ids are never reused.
+ */
 const noneWanted: ReplicaId = Number.MAX_SAFE_INTEGER;
 
-/** Who the copy in a log is; `retired`: what is left is only the mark of one that was. */
+/** The copy found in a log; `retired`: only its mark is left. */
 interface FoundCopy {
   readonly replica: ReplicaId;
   readonly retired: boolean;
@@ -53,7 +57,7 @@ export class DiskCopies {
     this.#directory = directory;
   }
 
-  /** Opens the checkpoints of all partitions. With `keepOn` one that is damaged is noted, otherwise TrubaError DATADAMAGED is thrown. */
+  /** Opens all checkpoints. Damage is noted with `keepOn`, else throws TrubaError DATADAMAGED. */
   async openStores(partitions: number, keepOn: boolean): Promise<void> {
     for (let partition = 0; partition < partitions; partition++) {
       try {
@@ -70,8 +74,8 @@ export class DiskCopies {
   }
 
   /**
-   * Does what the table says. `damage`: partitions whose copies are known to be damaged, and why. Returns the plans of those that may be opened. `flush` makes
-   * durable what is staged in the log.
+   * Carries out the table above, and returns the plans of the copies that may be opened. `damage`:
+   * reasons by partition, for copies known to be damaged. `flush` syncs the log's staged records.
    */
   async settle(parts: {
     wal: Wal;
@@ -84,19 +88,20 @@ export class DiskCopies {
     const dropped: number[] = [];
     for (const [partition, plan] of plans.entries()) {
       const group = wal.group(partition);
-      // Only now: of a group that the log has forgotten it knows the damage when it is asked for.
+      // After `wal.group`: the log reports a forgotten group's damage only once asked for it.
       const lost = wal.damaged.get(partition);
       const found = foundIn(group, lost !== undefined);
       const damage = parts.damage.get(partition) ?? lost ?? this.#damage.get(partition);
       if (found === undefined && damage === undefined) continue;
-      // A damaged log may name an earlier copy: what said that another one came may be what is damaged. Then whoever is wanted may have been here.
+      // A damaged log may name an earlier copy, if its successor's record is the damaged one. Then
+      // the wanted copy may have been here.
       const isNamed = lost === undefined && found !== undefined && found.replica !== nobody;
       const known = isNamed ? found.replica : undefined;
       const replica = known ?? plan?.bootstrap.replica ?? noneWanted;
       const isSame = plan?.bootstrap.replica === replica;
       if (isSame && found?.retired !== true && damage === undefined) continue;
       if (found?.retired !== true || lost !== undefined) stageRetired(wal, partition, replica);
-      // Whoever it was, it may have been the one that is wanted.
+      // The unknown copy may have been the wanted one.
       else if (known === undefined) stageMark(wal, partition, replica);
       dropped.push(partition);
       if (!isSame) continue;
@@ -124,7 +129,7 @@ export class DiskCopies {
     }
   }
 
-  /** Removes what crashes have left beside the checkpoints. For later than opening: a start that is refused changes nothing. */
+  /** Removes the leftovers of crashes. Not part of opening: a refused start changes nothing. */
   async removeLeftovers(): Promise<void> {
     for (const store of this.#stores) await store?.removeLeftovers();
   }
@@ -133,7 +138,7 @@ export class DiskCopies {
     for (const store of this.#stores) await store?.close();
   }
 
-  /** Removes the checkpoints of a partition, durably, and begins with none. The log has removed the copy. */
+  /** Durably empties a partition's checkpoint store, once the log has removed the copy. */
   async drop(partition: number): Promise<void> {
     await this.#stores[partition]?.close();
     await removeFiles(this.#environment.files, this.#path(partition));
@@ -159,7 +164,7 @@ function stageRetired(wal: Wal, partition: number, replica: ReplicaId): void {
   stageMark(wal, partition, replica);
 }
 
-/** Who was here, behind the record of its removal: it has no members. */
+/** Stages a removed copy's id after its removal record, as a token without members. */
 export function stageMark(wal: Wal, partition: number, replica: ReplicaId): void {
   const mark = { replica, term: 0, configuration: noMembers, configurationIndex: 0 };
   wal.stageReset(partition, 0, 0, encodeToken(mark));
@@ -170,7 +175,7 @@ export function stageBeginning(wal: Wal, partition: number, identity: CopyIdenti
   wal.stageReset(partition, 0, 0, encodeToken({ ...identity, term: 0, configurationIndex: 0 }));
 }
 
-/** Whether what a start has met is damage at rest, or of a form that makes no sense. */
+/** Whether an error at the start means damaged or malformed data. */
 export function isDamage(error: unknown): error is TrubaError {
   return error instanceof TrubaError && error.code === "DATADAMAGED";
 }
@@ -178,7 +183,7 @@ export function isDamage(error: unknown): error is TrubaError {
 function foundIn(group: WalGroup, damaged: boolean): FoundCopy | undefined {
   const { reset, hardState, lastIndex, removed } = group;
   if (reset === undefined) {
-    // A node alone has made it; or its damaged log does not say who it is.
+    // A lone node has made it, or its damaged log does not name the copy.
     if (hardState !== undefined || lastIndex > 0)
       return damaged ? undefined : { replica: 1, retired: false };
     return removed === undefined ? undefined : { replica: nobody, retired: true };

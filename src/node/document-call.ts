@@ -18,7 +18,7 @@ export interface DocumentNode {
 /** A day: timers go no further than some weeks. */
 const waitMaxMs = 86_400_000;
 
-/** Rejects with TrubaError, or with the signal's reason. What was begun then may still be done. */
+/** Rejects with TrubaError, or with the signal's reason. A begun change may still be done. */
 export async function callDocument(
   { documents, clock }: DocumentNode,
   asked: AnyDocumentRequest,
@@ -57,7 +57,7 @@ export async function callDocument(
   }
 }
 
-/** Waits only so long; what was asked for goes on. */
+/** Waits at most `waitMs`; the eviction goes on regardless. */
 async function evict(
   { documents, clock }: DocumentNode,
   { document, source, waitMs = 0 }: DocumentRequestOf<"doc.evict">,

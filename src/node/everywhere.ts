@@ -1,4 +1,7 @@
-/** One operation for every partition: answered once by the greatest count, or by the first refusal. Sent again, it does what is left. */
+/**
+ * One operation on every partition, answered once: with the greatest count, or the first refusal. A
+ * retry does the remaining work.
+ */
 import type { Outcome } from "../machines/outcome.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
 

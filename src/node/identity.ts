@@ -1,8 +1,10 @@
 /**
- * What a data directory is: made once, kept for ever in `node.json`. One line of JSON and its checksum, as the manifests have it.
+ * A data directory's identity, made once and kept in `node.json`: one line of JSON and its
+ * checksum, like a manifest.
  *
- * It is first written as `node.json.new`, and gets its name only when the log has begun. So a directory with a `node.json` and without a log has lost
- * it, one without either was never used, and a first start that was cut off anywhere is done again.
+ * It is written as `node.json.new`, and renamed only once the log has begun. So `node.json` without
+ * a log means a lost log, and a directory with neither was never used. An interrupted first start
+ * is simply repeated.
  */
 import { dirname } from "node:path";
 import { must } from "../base/assert.ts";
@@ -53,7 +55,7 @@ export interface Identity extends IdentityFacts {
   storeMembership(membership: Membership): void;
 }
 
-/** What may be chosen when the directory is new; afterwards it must agree or be left out. */
+/** Choices for a new directory; later they must agree or be left out. */
 export interface BootstrapOptions {
   readonly clusterName?: string | undefined;
   readonly name?: string | undefined;
@@ -64,8 +66,9 @@ export interface BootstrapOptions {
 export const identityDefaults = { clusterName: "Truba", partitions: 4 } as const;
 
 /**
- * Reads the directory's identity, or makes it: {@link confirmIdentity} must follow. Throws TrubaError DATADAMAGED, DATAVERSION, or BADCONFIG when an option
- * differs from what was chosen. `joined`: the cluster that a new directory is to belong to.
+ * Reads or makes the directory's identity; {@link confirmIdentity} must follow. `joined`: the
+ * cluster for a new directory. Throws TrubaError DATADAMAGED, DATAVERSION, or BADCONFIG when an
+ * option differs from the stored choice.
  */
 export function readOrMakeIdentity(
   environment: Environment,
@@ -100,7 +103,7 @@ export function readOrMakeIdentity(
   return identity;
 }
 
-/** The cluster's part of a new identity. Throws TrubaError BADCONFIG when an option contradicts it. */
+/** The cluster's part of a new identity. Throws TrubaError BADCONFIG on a conflicting option. */
 function joining(cluster: Welcome, options: BootstrapOptions): Partial<StoredIdentity> {
   const { clusterId, clusterName, partitions, roster } = cluster;
   for (const name of ["clusterName", "partitions"] as const) {
@@ -177,7 +180,9 @@ export function confirmIdentity(
   };
 }
 
-/** Makes the data directory, and those above it that are missing, so that they last a power loss. Throws TrubaError BADCONFIG where a file is in the way. */
+/**
+ * Durably makes the directory and its parents. Throws TrubaError BADCONFIG if a file is in the way.
+ */
 export function makeDataDirectory(files: FileSystem, directory: string): void {
   try {
     makeDirectory(files, directory);
@@ -198,17 +203,17 @@ function makeDirectory(files: FileSystem, directory: string): void {
   }
 }
 
-/** For a directory that was there: an earlier start may have been killed before it synced the name, or an operator made it. */
+/** An existing directory's name may be unsynced: made by a killed start, or by an operator. */
 function syncParent(files: FileSystem, directory: string): void {
   try {
     files.syncDirectorySync(dirname(directory));
   } catch (error) {
-    // Who may not read the parent has not made the directory.
+    // A user without read access to the parent has not made the directory.
     if (systemErrorCode(error) !== "EACCES") throw error;
   }
 }
 
-/** What a first start left that did not come to its end; `undefined` if there was none. */
+/** The identity left by an interrupted first start; `undefined` if there was none. */
 function readUnconfirmed(files: FileSystem, directory: string): StoredIdentity | undefined {
   const path = `${directory}/node.json.new`;
   let damage: TrubaError | undefined;
@@ -283,7 +288,7 @@ function isIdentity(value: unknown): value is StoredIdentity {
   );
 }
 
-/** Names may be written in two forms of Unicode that look the same, and earlier versions took quotes around them for a part. */
+/** Ignores Unicode forms that look alike, and quotes that earlier versions kept in a name. */
 function isSame(wanted: string | number, stored: string | number): boolean {
   return plain(wanted) === plain(stored);
 }

@@ -1,4 +1,4 @@
-/** The channel to the node in this very process: requests go straight to it, without a connection in between. */
+/** The channel to the node in this process: requests go straight to it, without a connection. */
 import { offAbort, onAbort } from "../base/abort.ts";
 import { type Clock, nextTurn } from "../base/clock.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -58,12 +58,12 @@ export class LocalChannel implements Channel {
   readonly #onClose: () => Promise<void>;
   /** Has the process live until a call is answered. */
   readonly #hold: ProcessHold | undefined;
-  /** Calls since other things last had their turn: a loop of reads, each answered at once, must not keep them out. */
+  /** Calls since the last yield: a loop of instant reads must not starve the event loop. */
   #inTurn = 0;
   readonly #lossListeners: (() => void)[] = [];
   #closed = false;
 
-  /** `onClose` ends what the channel is to: the node, if it was opened for it. */
+  /** `onClose` stops the node, if it was opened for this channel. */
   constructor(node: LocalNode, clock: Clock, onClose: () => Promise<void>, hold?: ProcessHold) {
     const { requests, documents } = node;
     this.#node = node;
@@ -90,7 +90,7 @@ export class LocalChannel implements Channel {
     try {
       return await this.#do(verb, request, options);
     } finally {
-      // The answer waits, not the request: what is called at once is done in the order of the calls.
+      // Delay the answer, not the request, so that concurrent calls keep their order.
       if (isLast) await nextTurn(this.#clock);
       this.#hold?.give();
     }
@@ -178,7 +178,7 @@ export class LocalChannel implements Channel {
     this.#mustBeOpen();
     const watch = this.#documents.watch(document, {
       event: (event) => sink.items([event]),
-      // Whoever follows here bounds what waits for him by himself.
+      // A local watcher bounds its own backlog.
       ready: () => true,
       ended: (error) => {
         this.#watches.delete(watch);

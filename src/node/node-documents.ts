@@ -1,4 +1,4 @@
-/** The documents of a node: opened with it, served by its turns, refused and stopped as everything of it. */
+/** A node's documents: they open, take turns, refuse writes and stop with the node. */
 import type { Environment } from "../base/environment.ts";
 import { Documents } from "../documents/documents.ts";
 import type { OpenedDirectory } from "./node-start.ts";

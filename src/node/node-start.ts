@@ -1,4 +1,4 @@
-/** Opening a data directory: its lock, its identity, its checkpoints and its log, brought together; nothing is read into memory yet. */
+/** Opens a data directory: its lock, identity, checkpoints and log. No state is loaded yet. */
 import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import type { Environment } from "../base/environment.ts";
 import { delay } from "../base/clock.ts";
@@ -32,11 +32,14 @@ export interface NodeOptions extends BootstrapOptions {
   readonly dataDirectory: string;
   /** Absent: `walSegmentBytes` of the limits, on a small disk `walSegmentMinBytes`. */
   readonly walSegmentBytes?: number | undefined;
-  /** Free space of the disk that new data must leave; absent: `diskReserveBytes` of the limits, or less on a small disk. */
+  /**
+   * Disk space that new data must leave free. Default `limits.diskReserveBytes`; less on small
+   * disks.
+   */
   readonly diskReserveBytes?: number | undefined;
   /** How long another process may go on using the directory before this one gives up. Default 0. */
   readonly waitForDataMs?: number | undefined;
-  /** The kinds of sessions; absent: those that the state has stay as they are. Throws BADCONFIG when they are not right. */
+  /** The kinds of sessions; absent: the state's kinds stay. Invalid ones throw BADCONFIG. */
   readonly kinds?: readonly KindSettings[] | undefined;
   readonly documents?: DocumentOptions | undefined;
   /** Memory for request ids. Default `limits.requestIdsBytes`. */
@@ -49,7 +52,7 @@ export interface NodeOptions extends BootstrapOptions {
   readonly replication?: Replication | undefined;
 }
 
-/** What a record of the log takes beside its entry, at most. */
+/** A log record's largest overhead beside its entry. */
 const recordExtraBytes = 1_024;
 
 function entryMaxBytesOf(segmentBytes: number): number {
@@ -81,13 +84,13 @@ export interface OpenedDirectory {
   readonly mayRetire: boolean;
   /** `undefined` on the own log. */
   readonly store: OpenedStore | undefined;
-  /** Told what happens to the disk, and at once what has happened already. One listener. */
+  /** Told of disk events, and at once of those that came earlier. One listener. */
   watch(listener: (event: DiskEvent) => void): void;
   /** Lets the directory go without writing anything. */
   abandon(): Promise<void>;
 }
 
-/** What the disk says, kept until somebody listens. */
+/** Keeps disk events until there is a listener. */
 class DiskEvents {
   #failure: Error | undefined;
   #space: DiskSpace | undefined;
@@ -115,8 +118,8 @@ class DiskEvents {
 }
 
 /**
- * Throws TrubaError DATALOCKED, DATADAMAGED, DATAVERSION or BADCONFIG, and has let the directory go. `damage`: copies that are known to be damaged; only with
- * replication.
+ * Throws TrubaError DATALOCKED, DATADAMAGED, DATAVERSION or BADCONFIG, after releasing the
+ * directory. `damage`: copies known to be damaged; only where they can be replaced.
  */
 export async function openDirectory(
   environment: Environment,
@@ -287,7 +290,7 @@ function openWal(
   });
 }
 
-/** Makes durable what is staged in the log. */
+/** Makes the log's staged records durable. */
 function flusher(wal: Wal, { clock }: Environment, events: DiskEvents): () => Promise<void> {
   return async () => {
     wal.flush(() => {});
@@ -296,7 +299,7 @@ function flusher(wal: Wal, { clock }: Environment, events: DiskEvents): () => Pr
   };
 }
 
-/** Every node that has served has a log; one that is gone must not be taken for one that never was. */
+/** Every node that has served has a log; a lost log must not be mistaken for a new one. */
 function mustHoldLog(files: FileSystem, directory: string): void {
   if (listLog(files, `${directory}/wal`).segments.length > 0) return;
   throw new TrubaError(

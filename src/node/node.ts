@@ -1,8 +1,9 @@
 /**
- * One node composed: a WAL, its copies of the partitions, and the turns that serve them all (turns.ts).
+ * One node: a WAL, its copies of the partitions, and the turns that serve them all (turns.ts).
  *
- * Life: `open` recovers (node-start.ts) and, alone, leads; `drain` refuses new operations and waits for those in hand; `stop` makes all durable and lets the
- * directory go. A node among others opens as soon as it has recovered: who leads is decided as time passes.
+ * `open` recovers (node-start.ts), and a lone node then leads. A cluster member opens as soon as it
+ * has recovered; elections follow. `drain` refuses new operations and waits for pending ones.
+ * `stop` makes all durable and releases the directory.
  */
 import { assert, must } from "../base/assert.ts";
 import { delay, nextTurn } from "../base/clock.ts";
@@ -53,7 +54,7 @@ export class Node {
   /** Does requests, for every surface. */
   readonly requests: Requests;
   readonly load: PipelineLoad = { bytes: 0, operations: 0, confirmed: 0 };
-  /** Copies that were here and are gone for good: others, under other ids, must take their places. */
+  /** Copies that are gone from here for good: new ones, under other ids, must replace them. */
   readonly retired: readonly RetiredCopy[];
   /** The nodes that share the log, as the surfaces show them. */
   readonly cluster: ClusterView;
@@ -158,8 +159,9 @@ export class Node {
   }
 
   /**
-   * Opens the data directory and recovers what is in it. Alone it serves when this resolves. Throws TrubaError DATALOCKED, DATADAMAGED, DATAVERSION
-   * or BADCONFIG; a node alone that refuses to start changes nothing. Among others a damaged copy is retired instead: see {@link retired}.
+   * Opens and recovers the data directory. A lone node serves when this resolves, and changes
+   * nothing if it refuses to start. Throws TrubaError DATALOCKED, DATADAMAGED, DATAVERSION or
+   * BADCONFIG. In a cluster a damaged copy is retired instead: see {@link retired}.
    */
   static async open(environment: Environment, options: NodeOptions): Promise<Node> {
     const damage = new Map<number, string>();
@@ -200,14 +202,14 @@ export class Node {
   }
 
   /**
-   * One for every partition, by its number; where this node has no full copy it is empty and does not lead. Another object takes the place of one when its
-   * state is replaced, so it is asked for each time.
+   * By partition number; without a local copy the object is empty and does not lead. Do not keep an
+   * object: it is replaced together with its state.
    */
   get partitions(): readonly Partition[] {
     return this.#copies.partitions;
   }
 
-  /** What membership and transport see of the copies, by partition; `undefined` where this node has none. */
+  /** The copies for membership and transport, by partition; `undefined` where there is none. */
   get groups(): readonly (RaftGroup | undefined)[] {
     return this.#copies.groups;
   }
@@ -222,13 +224,16 @@ export class Node {
     return must(this.partitions[partitionOfSlot(slot, this.partitions.length)]);
   }
 
-  /** Told at the end of every turn, when outcomes have been settled: the time to write answers out. What it returns ends that. */
+  /** Told after each turn has settled its outcomes: the time to send answers. Returns a remover. */
   onTurnEnd(listener: () => void): () => void {
     this.#turnEnded.add(listener);
     return () => void this.#turnEnded.delete(listener);
   }
 
-  /** Told once when the node can no longer make writes durable or has found its state wrong; it has stopped acknowledging. */
+  /**
+   * Told once when writes can no longer be made durable, or the state is found wrong. The node has
+   * stopped acknowledging by then.
+   */
   onFatal(listener: (error: Error) => void): void {
     this.#fatal = listener;
     if (this.#failure !== undefined) listener(this.#failure);
@@ -238,7 +243,7 @@ export class Node {
     return this.#condition.current;
   }
 
-  /** What the disk of the data has left: new data is refused while that is not enough, and everything once the log cannot go on. */
+  /** New data is refused while space is short, and every write once the log cannot go on. */
   setDiskSpace(space: DiskSpace): void {
     this.#condition.setDiskSpace(space);
     this.#rounds.isDiskFull = this.#condition.diskFull;
@@ -265,7 +270,7 @@ export class Node {
     }
   }
 
-  /** Makes all durable and lets the directory go. What is in hand, if it was not drained, is answered. */
+  /** Makes all durable and releases the directory. Undrained operations are answered. */
   async stop(): Promise<void> {
     this.peers.stop();
     this.#turns.end();
@@ -282,7 +287,7 @@ export class Node {
       }
       for (const partition of this.partitions) partition.fail();
       this.#documents?.fail(new Error("the node has stopped"));
-      // Ends what waits for it: a copy that is being changed is found by the next start.
+      // Releases the logs' waiters; the next start finds a half-changed copy.
       this.#logs.fail(new Error("the node has stopped"));
       await this.#copies.settled();
       await this.#directory.disk.close();
@@ -291,7 +296,7 @@ export class Node {
     }
   }
 
-  /** What became of its checkpoints. */
+  /** The results of its checkpoint rounds. */
   get checkpoints(): Pick<CheckpointRounds, "completed" | "completedMs" | "durable"> {
     return this.#rounds;
   }
@@ -301,7 +306,10 @@ export class Node {
     return this.#rounds.run();
   }
 
-  /** The newest checkpoint of a full copy that is here, to be sent; one is made if there is none yet. Throws TrubaError NOTLEADER if no full copy is here. */
+  /**
+   * Exports the newest checkpoint, making a first one if needed. Throws TrubaError NOTLEADER
+   * without a local copy.
+   */
   async exportCheckpoint(partition: number): Promise<ExportedCheckpoint> {
     return this.#copies.exportCheckpoint(partition);
   }
@@ -312,8 +320,9 @@ export class Node {
   }
 
   /**
-   * Puts a fetched checkpoint in the place of a copy's state; `message` is the snapshot message that announced it. Resolves with whether it was: one that has
-   * become old changes nothing. What waits on this copy then has an unknown outcome. Meanwhile the copy applies and checkpoints nothing.
+   * Replaces a copy's state with a fetched checkpoint, which the snapshot `message` announced.
+   * Resolves with `false`, changing nothing, if it is stale. Pending writes that the checkpoint may
+   * hold get an unknown outcome. Meanwhile the copy applies and checkpoints nothing.
    */
   installCheckpoint(
     partition: number,
@@ -324,19 +333,20 @@ export class Node {
   }
 
   /**
-   * A copy comes to this node while it runs, as a learner under an id that no copy ever had; who takes part is told by `RaftGroup.propose` of its leader. It starts from
-   * `checkpoint`, fetched from a peer, or gets everything from its leader. Throws TrubaError BADCHANGE when there is a copy of the partition here.
+   * Adds a copy to the running node, as a learner with a fresh id; its leader's `RaftGroup.propose`
+   * makes it a member. It starts from a peer's `checkpoint`, or gets everything from its leader.
+   * Throws TrubaError BADCHANGE if the partition has a copy here.
    */
   addCopy(partition: number, plan: CopyPlan, checkpoint?: ReceivedCheckpoint): Promise<void> {
     return this.#changed(this.#copies.add(partition, plan, checkpoint));
   }
 
-  /** The copy of a partition leaves this node, for good: log and state go. Throws TrubaError BADCHANGE when there is none. */
+  /** Removes a copy's log and state for good. Throws TrubaError BADCHANGE when there is none. */
   removeCopy(partition: number): Promise<void> {
     return this.#changed(this.#copies.remove(partition));
   }
 
-  /** The node can go on no longer. What is in hand has an unknown outcome. */
+  /** The node cannot go on. Writes in flight have an unknown outcome. */
   fail(error: Error): void {
     if (this.#failure !== undefined) return;
     this.#failure = error;
@@ -357,7 +367,10 @@ export class Node {
     });
   }
 
-  /** A copy changes. When that fails for another reason than that it may not be, half of it may be done, and the next start finds out. */
+  /**
+   * Awaits a change of a copy. Any failure but a refusal stops the node: the change may be half
+   * done, and the next start finds out.
+   */
   async #changed<T>(change: Promise<T>): Promise<T> {
     try {
       return await change;
@@ -426,7 +439,7 @@ export class Node {
     logger.info({ rows, partitions, ms: Math.round(clock.monotonicMs() - started) }, "recovered");
   }
 
-  /** Until every partition serves, which for the only voter is as soon as the disk has its word, and has done what comes first. */
+  /** Runs until every partition serves: a sole voter needs only its disk and initial operations. */
   async #lead(): Promise<void> {
     const { clock } = this.#environment;
     for (;;) {
@@ -435,7 +448,7 @@ export class Node {
         for (const partition of this.partitions) if (partition.gathered) partition.seal();
       if (!this.#logs.busy && this.#logs.ready) this.#logs.flush();
       else if (this.#logs.busy) await delay(clock, 1);
-      // What is confirmed from here on may come too late for this replay.
+      // Entries committed from here on may come too late for this replay.
       const idle = !this.#logs.busy && !this.#logs.ready;
       for (const partition of this.partitions) await this.#replay(partition);
       if (this.partitions.every(({ serves }) => serves)) return;
@@ -458,7 +471,7 @@ export class Node {
     return this.#failure !== undefined || this.#condition.stopped;
   }
 
-  /** What its turns see of the node. */
+  /** The node as its turns see it. */
   static #seenByTurns(node: Node): TurningNode {
     return {
       get ended() {

@@ -1,4 +1,4 @@
-/** The connections of this node as owners of leases and sessions, and the partitions where they hold some. */
+/** This node's connections as owners of leases and sessions, and the partitions holding these. */
 import { assert, must } from "../base/assert.ts";
 import { type Owner, isDetached } from "../machines/owner.ts";
 import { disconnected } from "../partition/own-operations.ts";

@@ -1,6 +1,6 @@
 /**
- * How many full copies the cluster keeps of each partition. As long as nobody has named a number it grows with the nodes that join, up to three; so one node alone is
- * no cluster that lacks something.
+ * How many copies the cluster keeps of each partition. Unless a number was named, it grows with the
+ * nodes that join, up to three. So a lone node does not count as under-replicated.
  */
 import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
@@ -8,16 +8,16 @@ import { shown } from "../base/shown-value.ts";
 
 const unnamedMax = limits.replicationFactorUnnamedMax;
 
-/** What `node.json` has of it. Folders of the first version have the number alone, which was 3 if nobody had named one. */
+/** As stored in `node.json`. The first version stored only the number, 3 if none was named. */
 export interface StoredReplicationFactor {
   readonly replicationFactor: number;
   /** Whether somebody has named it. */
   readonly replicationFactorNamed?: boolean;
-  /** The last option that was taken. It may go on saying so at each start after the number was changed while the node ran. */
+  /** The last accepted option. It stays accepted after the number was changed at run time. */
   readonly replicationFactorOption?: number;
 }
 
-/** What a folder stores whose first option this is. */
+/** The stored form of a folder's first option. */
 export function firstReplicationFactor(option: number | undefined): StoredReplicationFactor {
   if (option === undefined) return { replicationFactor: unnamedMax, replicationFactorNamed: false };
   return {
@@ -28,7 +28,8 @@ export function firstReplicationFactor(option: number | undefined): StoredReplic
 }
 
 /**
- * What the folder stores from a later start on: an option names the number if nobody has. Throws TrubaError BADCONFIG when it contradicts the one that was named.
+ * The stored form after a later start: the option names the number if none was named. Throws
+ * TrubaError BADCONFIG when it contradicts the named one.
  */
 export function laterReplicationFactor(
   stored: StoredReplicationFactor,

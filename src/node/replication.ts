@@ -1,4 +1,4 @@
-/** What a node needs to know to have copies of partitions that other nodes have too. */
+/** A node's settings for partitions that have copies on other nodes too. */
 import type { CopyIdentity } from "../log/raft-group.ts";
 import type { NodeWatch } from "../partition/silence.ts";
 import type { PeerSender } from "../raft/peer-sender.ts";
@@ -6,7 +6,7 @@ import type { ReplicaId } from "../raft/vocabulary.ts";
 
 /** One copy that a node is to have. */
 export interface CopyPlan {
-  /** Who it is, and who took part when the partition began: where a copy without a log starts. */
+  /** Its id, and the partition's first members: the starting point of a copy without a log. */
   readonly bootstrap: CopyIdentity;
   /** 0 = campaigns first. */
   readonly priority: number;
@@ -14,13 +14,13 @@ export interface CopyPlan {
 
 export interface Replication {
   readonly sender: PeerSender;
-  /** By which nodes are taken for dead, so that what their clients hold goes back; absent: none ever is before it starts again. */
+  /** Detects dead nodes, to release their clients' holdings; absent: only their restart does. */
   readonly watch?: NodeWatch;
-  /** The copy of a partition that this node is to have; `undefined` = none: what the disk still holds of one is removed. */
+  /** The copy that this node is to have; `undefined` = none, and any on disk is removed. */
   copy(partition: number): CopyPlan | undefined;
 }
 
-/** A copy that this node had, and that is gone for good (P7): another one, under another id, must take its place. */
+/** A copy that is gone from here for good (P7): a new one, under another id, must replace it. */
 export interface RetiredCopy {
   readonly partition: number;
   readonly replica: ReplicaId;

@@ -11,12 +11,15 @@ import { sessionResponse } from "../machines/sessions/session-response.ts";
 import type { AnyRequest, Verb, VerbOf } from "../protocol/requests.ts";
 import { verbs } from "../protocol/verbs.ts";
 
-/** What a verb does: see `VerbFacts`. Reads of records may stand in a group. */
+/** A verb's kind: see `VerbFacts`. Reads of records may stand in a group. */
 export function kindOf(verb: Verb): "write" | "admin" | "take" | "read" {
   return verbs[verb].kind;
 }
 
-/** `tag`: for a session that is opened without one. Throws TrubaError for a request that is not right, and for reads other than of one record. */
+/**
+ * `tag`: for a session opened without one. Throws TrubaError for a bad request, and for any read
+ * but that of one record.
+ */
 export function operationOf(
   asked: AnyRequest,
   context: { owner: Owner; tag: string; upTo?: number },

@@ -1,4 +1,4 @@
-/** Requests that change nothing, answered from the state as it is here now; and what a request touches. */
+/** Answers read requests from the current local state, and finds a request's slot. */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
@@ -29,7 +29,7 @@ export function slotOfRequest(asked: AnyRequest): number | "all" {
   return "queue" in request ? queueSlot(request.queue) : "all";
 }
 
-/** Throws TrubaError: what is asked for is not there, or the request is not right. */
+/** Throws TrubaError if the item is missing or the request is bad. */
 export function readOf(asked: AnyRequest, partitions: readonly Partition[]): object {
   if (!isRead(asked)) throw new TrubaError("NOTSUPPORTED", `${asked.verb} does not only read`);
   if (isRequestOf("schedule.", asked)) {

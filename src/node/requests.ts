@@ -1,6 +1,7 @@
 /**
- * Does requests on a node, for every surface: writes through the log, reads behind a barrier, takes that wait without polling, groups. HTTP and the embedded library
- * `call`; RESP, which answers in order, `submit`s.
+ * Runs requests on a node, for every surface: writes through the log, reads behind a barrier, takes
+ * that wait without polling, groups. HTTP and the embedded library use `call`; RESP, which answers
+ * in order, uses `submit`.
  */
 import { offAbort, onAbort } from "../base/abort.ts";
 import { must } from "../base/assert.ts";
@@ -34,7 +35,7 @@ export interface RequestContext {
   readonly owner: Owner;
   /** Of a write: exactly once (P3). */
   readonly requestId?: string | undefined;
-  /** Gives up waiting. What is in the log already is done all the same. */
+  /** Gives up waiting. An operation already in the log is still done. */
   readonly signal?: AbortSignal | undefined;
   /** Of a read: `local` takes no barrier unless it finds nothing. Default `linearizable`. */
   readonly consistency?: "linearizable" | "local" | undefined;
@@ -49,9 +50,9 @@ export interface RequestedNode {
   readonly identity: { readonly nodeId: number };
   readonly run: number;
   readonly idRoom: RequestIdRoom;
-  /** What all partitions have in hand. */
+  /** The pending operations of all partitions. */
   readonly load: PipelineLoad;
-  /** No other node takes writes: what is applied here is all that was acknowledged. */
+  /** No other node takes writes, so the local state has every acknowledged write. */
   isAlone(): boolean;
   /** Nodes that surely hold a confirmed write. */
   replicas(): number;
@@ -61,7 +62,7 @@ export class Requests {
   readonly takes: Takes;
   readonly owners: Owners;
   readonly watches: Watches;
-  /** For operations; whoever submits one by itself asks it before. */
+  /** A caller that submits operations directly must ask it first. */
   readonly room: Room;
   readonly #node: RequestedNode;
 
@@ -102,7 +103,10 @@ export class Requests {
     return this.owners.open(onCutOff);
   }
 
-  /** The connection has ended: what it holds goes back, behind all its requests. Its takes that wait must have been given up. */
+  /**
+   * The connection has ended: its holdings are released, after all its requests. Its waiting takes
+   * must have been given up.
+   */
   closeOwner(owner: Owner): void {
     this.owners.close(owner);
   }
@@ -163,7 +167,10 @@ export class Requests {
     });
   }
 
-  /** Does writes, and reads of single records, as one atomic group. Rejects with TrubaError; EXECABORT with a `GroupRefusal` as cause when nothing was applied. */
+  /**
+   * Runs writes, and reads of single records, as one atomic group. Rejects with TrubaError:
+   * EXECABORT, with a `GroupRefusal` as cause, when nothing was applied.
+   */
   async atomic(
     requests: readonly AnyRequest[],
     context: RequestContext,
@@ -193,7 +200,10 @@ export class Requests {
     return [responseOf(must(requests[0]).verb, outcome, this.#node.replicas())];
   }
 
-  /** As {@link atomic}, without a promise: the outcome is `group`, `aborted` or `error`. Throws TrubaError for a bad request. */
+  /**
+   * As {@link atomic}, without a promise: the outcome is `group`, `aborted` or `error`. Throws
+   * TrubaError for a bad request.
+   */
   submitGroup(
     requests: readonly AnyRequest[],
     context: RequestContext,
@@ -221,8 +231,8 @@ export class Requests {
   }
 
   /**
-   * Does a write or a take; the outcome goes to the sink, a refusal at once. Returns how to give up waiting, of a take that waits. Throws TrubaError for a bad
-   * request.
+   * Runs a write or a take; the outcome goes to the sink, a refusal at once. Returns a cancel
+   * function for a take that waits. Throws TrubaError for a bad request.
    */
   submit(
     verb: Verb,
@@ -263,7 +273,7 @@ export class Requests {
   operation(verb: Verb, request: RequestOf<Verb>, context: RequestContext): Operation {
     return operationOf({ verb, request } as AnyRequest, {
       owner: context.owner,
-      // Made for whom it is needed: nearly every operation goes without.
+      // Made only where needed: nearly every operation goes without.
       tag: verb === "session.new" ? this.newTag(context) : "",
     });
   }
@@ -274,7 +284,8 @@ export class Requests {
   }
 
   /**
-   * When it resolves, the state as it lies here has all that was acknowledged before the call; `undefined`: it has now. Rejects with TrubaError NOTLEADER, NOQUORUM or STOPPED.
+   * Resolves when the local state has every write acknowledged before the call; `undefined`: it has
+   * already. Rejects with TrubaError NOTLEADER, NOQUORUM or STOPPED.
    */
   barrier(slot: number | "all"): Promise<void> | undefined {
     if (this.isAlone) return undefined;

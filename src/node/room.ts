@@ -1,6 +1,7 @@
 /**
- * Room for operations that are gathered or not yet confirmed. Callers that find none wait in line, first come first served: a connection is not read meanwhile, so a burst is slowed and not
- * refused. Room never depends on a client: what is in hand is confirmed, or given up.
+ * Backpressure on gathered and uncommitted operations. Without room, callers wait first come first
+ * served, and their connections are not read: a burst is slowed, not refused. Room never depends on
+ * a client, since pending operations are either committed or given up.
  */
 import { limits } from "../base/limits.ts";
 import type { PipelineLoad } from "../partition/gather.ts";
@@ -27,7 +28,7 @@ export class Room {
     return this.#waiting.size > 0 || this.#isOver();
   }
 
-  /** Whether an operation may come now. If not, `goOn` is called, once, when it may be tried again; it keeps its place in the line until then. */
+  /** Whether an operation may come now. If not, `goOn` is queued and called once, to retry. */
   admits(goOn: () => void): boolean {
     if ((this.#serving || this.#waiting.size === 0) && this.#isFree()) return true;
     this.#waiting.add(goOn);
@@ -39,7 +40,7 @@ export class Room {
     this.#waiting.delete(goOn);
   }
 
-  /** Lets callers go on, as far as there is room. Called after each turn, and when operations are refused from now on. */
+  /** Resumes callers while there is room. Called after each turn, and when refusals begin. */
   serve(): void {
     if (this.#serving || this.#waiting.size === 0) return;
     this.#serving = true;

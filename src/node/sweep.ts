@@ -1,8 +1,9 @@
 /**
- * Purging and reviving: an operation handles a bounded number of rows, so that none holds up the others; this asks until none is left, and answers with the sum.
+ * Purging and reviving. Each operation handles a bounded number of rows, so that it holds up no
+ * others. A sweep repeats it until no row is left, and answers with the sum.
  *
- * With a request id each of them has one, made from it, and all are about what was there at the first. So a repeat answers the same sum, does what is left, and touches nothing
- * that came later (P3).
+ * Each operation gets an id derived from the request id, if any, and covers only rows that existed
+ * at the first. So a retry finishes the work, answers the same sum, and touches no later row (P3).
  */
 import { createHash } from "node:crypto";
 import { plainRequestId } from "../machines/once/request-id.ts";
@@ -25,7 +26,7 @@ interface SweepParts {
 export class Sweep implements OutcomeSink {
   readonly #parts: SweepParts;
   #count = 0;
-  /** Number of the last operation that was applied when the first of ours was: what came later is left alone. 0 = not yet known. */
+  /** The operation number at our first operation; later rows are left alone. 0 = not yet known. */
   #upTo = 0;
   #requestId: string | undefined;
   #operations = 0;
@@ -71,7 +72,9 @@ export class Sweep implements OutcomeSink {
     return Buffer.from(createHash("sha256").update(text).digest("base64url"), "latin1");
   }
 
-  /** The last of its entry: many at once must not be one long piece of work. */
+  /**
+   * Seals the entry after the operation, so that many sweeps do not form one long piece of work.
+   */
   #submit(operation: Operation, requestId: Buffer | undefined): void {
     this.#parts.submit(operation, this, requestId);
     this.#parts.partition.seal();

@@ -16,7 +16,7 @@ import type { DeliveredSession, DeliveredTask, RequestOf } from "../protocol/req
 import { operationOf } from "./request-operation.ts";
 import { CreditWaiter, WaitingTake, type WaitingParts } from "./waiting.ts";
 
-/** What a subscription brings goes here. */
+/** Receives a subscription's items. */
 export interface ItemsSink<Item> {
   items(items: readonly Item[]): void;
   /** It brings nothing more. Told once, unless it was closed. */
@@ -63,7 +63,7 @@ export class Takes {
     const { partition, operation } = this.#queue(request, owner);
     const waitMs = checkedWait(request.waitMs);
     this.#parts.holds(owner, partition.id);
-    // A queue that is not there is an error, which the log decides; `default` is made by its first push.
+    // A missing queue is an error, which the log decides; `default` is made by its first push.
     const { queue } = request;
     if (waitMs === 0 || (queue !== "default" && !partition.stack.queues.has(queue))) {
       this.#parts.submit(operation(request.count ?? 1), sink, tag);
@@ -216,7 +216,7 @@ export class Takes {
     );
   }
 
-  /** What nobody wants any more goes back as if it had never been handed out. */
+  /** Returns unwanted tasks as if they had never been handed out. */
   #nack(queue: string): (outcome: Outcome) => void {
     return (outcome) => {
       if (outcome.kind !== "tasks" || outcome.tasks.length === 0) return;

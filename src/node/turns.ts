@@ -1,9 +1,9 @@
 /**
- * The one turn that serves all partitions of a node, and what makes it come.
+ * The turn that serves all partitions of a node, and its triggers.
  *
- *     turn   seal what has gathered → one write and one fdatasync for all → apply what is confirmed → tell the surfaces
+ *     turn   seal batches → one write and fdatasync for all → apply commits → tell the surfaces
  *
- * While a slow sync is under way operations gather, and messages, reads and what is confirmed meanwhile go on.
+ * During a slow sync operations gather, while messages, reads and applying go on.
  */
 import { must } from "../base/assert.ts";
 import type { Clock, Timer } from "../base/clock.ts";
@@ -27,15 +27,17 @@ export interface TurningNode {
   turnEnded(): void;
 }
 
-/** What else the node's turns serve: it gathers for the same log, and hears when that is durable. */
+/**
+ * Another user of the node's turns: it gathers for the same log, and hears when that is durable.
+ */
 export interface Guest {
   /** There is something that {@link seal} would stage. */
   readonly gathered: boolean;
   /** Nothing is in hand. */
   readonly idle: boolean;
-  /** Stages what has gathered; called while the log is not busy. */
+  /** Stages the gathered records; called while the log is not busy. */
   seal(): void;
-  /** Looks what has become durable; called in every turn. */
+  /** Checks which records have become durable; called in every turn. */
   confirm(): void;
 }
 
@@ -62,7 +64,7 @@ export class Turns {
   readonly #timers = new Map<"second" | "tick", Timer>();
   /** Looks in a row, one a second, that found writes waiting and none confirmed. */
   #silentLooks = 0;
-  /** What was confirmed when the last of them looked. */
+  /** The count of confirmations at the last look. */
   #confirmed = 0;
   /** The partition that goes first. */
   #first = 0;
@@ -140,7 +142,7 @@ export class Turns {
       if (!this.#logs.busy && guest?.gathered === true) guest.seal();
       this.#store?.flush();
       if (this.#logs.ready) {
-        // What a fast disk confirms within this call is applied below, in this same turn.
+        // Entries that a fast disk commits within this call are applied below, in this turn.
         const asked = this.#asked;
         this.#asked = true;
         this.#logs.flush();
@@ -159,7 +161,7 @@ export class Turns {
     this.#node.turnEnded();
   }
 
-  /** Applies what is confirmed, of one partition at least; those whose turn does not come before the deadline go first in the next one. */
+  /** Applies at least one partition's commits; those that miss the deadline go first next turn. */
   #apply(partitions: readonly Partition[], deadline: number): void {
     const first = this.#first;
     let applied = false;
@@ -182,8 +184,9 @@ export class Turns {
   }
 
   /**
-   * Proves an idle log synced, and gives up when nothing is confirmed for too long although a partition that leads has something in hand. That is counted in looks: a process
-   * that stood still has looked once, however long it was, and what the disk did meanwhile is news that it has not read yet.
+   * Seals an idle log, and stops the node when pending writes stay unconfirmed for too long. That
+   * is counted in looks, so a stall of the process counts once: the disk may have finished
+   * meanwhile.
    */
   #everySecond(): void {
     const timer = this.#clock.after(lookEveryMs, () => {
@@ -206,7 +209,7 @@ export class Turns {
         this.#node.fail(new TrubaError("STOPPED", `no write was confirmed for ${silentMs} ms`));
         return;
       }
-      // Wakes for what came meanwhile, and for a checkpoint that failed before.
+      // Wakes for work that came meanwhile, and for a checkpoint that failed before.
       if (!this.#logs.busy && !this.#logs.ready) this.#wal.seal(() => this.wake());
       this.#everySecond();
     });

@@ -1,8 +1,9 @@
 /**
- * Those who wait for tasks or sessions: a pop that waits for one answer, and a subscription that goes on. Both may stand in the lines of several partitions at once, as
- * whoever takes sessions does; what is asked for in one line is not asked for in another.
+ * Waiters for tasks or sessions: a pop that waits for one answer, and a lasting subscription. A
+ * waiter for sessions is in the wait queues of several partitions at once; a count requested in one
+ * is not requested in another.
  *
- * What arrives for somebody who is gone is given back at once.
+ * Items that arrive after their waiter has left are given back at once.
  */
 import type { Clock, Timer } from "../base/clock.ts";
 import type { Operation } from "../machines/operation.ts";
@@ -10,13 +11,13 @@ import type { ErrorOutcome, Outcome } from "../machines/outcome.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Source, Waiter } from "../partition/waiters.ts";
 
-/** Where somebody waits, and what is done in his name. */
+/** Where a waiter waits, and the operations made on its behalf. */
 export interface WaitingParts {
   readonly partitions: readonly Partition[];
   readonly source: Source;
   /** The pop or take of so many. */
   operation(count: number): Operation;
-  /** Gives back what an outcome handed out; nobody wants it any more. */
+  /** Gives back an outcome's items when the waiter has left. */
   giveBack(outcome: Outcome): void;
 }
 
@@ -26,7 +27,7 @@ export function itemsCount(outcome: Outcome): number {
   return outcome.kind === "sessions" ? outcome.sessions.length : 0;
 }
 
-/** The partition with the oldest due session first: in a fixed order, a backlog would starve the others. */
+/** The partition with the oldest due session first: in a fixed order, a backlog starves others. */
 function oldestFirst({ partitions, source }: WaitingParts): readonly Partition[] {
   if (!("kinds" in source)) return partitions;
   const dueMs = ({ waiters }: Partition): number =>
@@ -47,7 +48,7 @@ function leaveLines(parts: WaitingParts, waiter: Waiter): void {
   for (const { waiters } of parts.partitions) waiters.leave(parts.source, waiter);
 }
 
-/** Waits for the first it can have, up to `count`, until `waitMs` have passed: then the answer is none. */
+/** Waits for the first available items, up to `count`. After `waitMs` the answer is empty. */
 export class WaitingTake implements Waiter {
   readonly #parts: WaitingParts;
   readonly #count: number;
@@ -55,11 +56,11 @@ export class WaitingTake implements Waiter {
   readonly #none: Outcome;
   #timer: Timer | undefined;
   #asked = false;
-  /** The time to wait is over: what is asked for still counts. */
+  /** The wait has timed out; a pending request still counts. */
   #late = false;
   #over = false;
 
-  /** Throws TrubaError NOTLEADER or STOPPED. `answer` is told once, unless it is given up before. */
+  /** Throws TrubaError NOTLEADER or STOPPED. `answer` is told once, unless given up before. */
   constructor(
     parts: WaitingParts,
     wait: {
@@ -120,7 +121,7 @@ export class WaitingTake implements Waiter {
   }
 
   refused(outcome: ErrorOutcome): void {
-    // What was asked for is settled by itself.
+    // A pending request gets its own outcome.
     if (!this.#over && !this.#asked) this.#finish(outcome);
   }
 
@@ -137,7 +138,7 @@ export class WaitingTake implements Waiter {
   }
 }
 
-/** Takes what comes, as far as there is credit. */
+/** Takes items as they come, as far as there is credit. */
 export class CreditWaiter implements Waiter {
   readonly #parts: WaitingParts;
   readonly #items: (outcome: Outcome) => void;

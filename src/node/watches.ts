@@ -23,7 +23,7 @@ interface Wait<Response> {
   isAnswer(response: Response): boolean;
 }
 
-/** The caller takes the barrier first. Reads reject with TrubaError, or with the signal's reason. */
+/** The caller takes the barrier first. Reads reject with TrubaError, or the signal's reason. */
 export class Watches {
   readonly #clock: Clock;
   readonly #partitions: () => readonly Partition[];

@@ -125,7 +125,7 @@ export class StoreEngine {
     return this.nodes.beat();
   }
 
-  /** Returns all that this node's clients hold, so that the others need not wait for its silence. */
+  /** Releases the holdings of this node's clients, so that others need not await its silence. */
   giveBack(): void {
     for (const partition of this.#host.copies().partitions) {
       const { queues, sessions } = partition.stack;
@@ -154,7 +154,7 @@ export class StoreEngine {
     this.#opened.store.close();
   }
 
-  /** Short-lived processes never see a whole silence, so their writers would pile up in the state. */
+  /** Short-lived processes never see a whole silence, so their writers would pile up. */
   async #endUnlisted(): Promise<void> {
     const found = this.#host
       .copies()

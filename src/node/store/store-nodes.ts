@@ -64,7 +64,7 @@ export class StoreNodes implements ClusterView, NodeWatch {
     return this.#beating;
   }
 
-  /** A node that cannot read the rows accuses nobody; after an outage the others get time to return. */
+  /** A node that cannot read the rows accuses nobody; after an outage others get time to return. */
   heard(node: number): boolean {
     if (this.#sinceReadMs > overdueMs || this.#readAtMs - this.#steadySinceMs < overdueMs)
       return true;

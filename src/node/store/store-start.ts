@@ -18,7 +18,7 @@ export interface StoreOptions {
   readonly store: LogStore;
   /** Default `limits.deadAfterMs`. */
   readonly deadAfterMs?: number | undefined;
-  /** The operator knows that documents are on this node's disk alone. Otherwise they are refused. */
+  /** The operator accepts that documents are only on this disk. Otherwise they are refused. */
   readonly keepsDocuments?: boolean | undefined;
 }
 
@@ -27,7 +27,7 @@ export interface OpenedStore extends StoreOptions {
   readonly clock: StoreClock;
 }
 
-/** Rejects with TrubaError BADCONFIG when options, directory and store disagree; see `LogStore.open`. */
+/** Rejects as `LogStore.open` does, and with BADCONFIG if options, directory and store disagree. */
 export async function openStore(
   environment: Environment,
   options: BootstrapOptions & { readonly dataDirectory: string },

@@ -53,7 +53,9 @@ export async function upload({
   }
 }
 
-/** `undefined`: the store has no checkpoint, so it has the whole log. Rejects with TrubaError DATADAMAGED. */
+/**
+ * `undefined`: no checkpoint, so the store has the whole log. Rejects with TrubaError DATADAMAGED.
+ */
 export async function download(
   store: LogStore,
   log: number,
