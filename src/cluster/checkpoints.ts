@@ -15,7 +15,7 @@ import { sectionKinds } from "./frames.ts";
 import type { Link } from "./link.ts";
 
 const pieceBytes = 1_048_576;
-/** Told at once, a failure would be tried again in a circle. */
+/** A failure is reported after this delay, or Raft would retry in a tight loop. */
 const failureToldAfterMs = 500;
 
 interface Section {

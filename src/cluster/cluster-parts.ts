@@ -27,7 +27,7 @@ export interface Membership {
   readonly isReplaceable: boolean;
 }
 
-/** `Node` says what these do. */
+/** These members are documented at `Node`. */
 export interface ClusterNode {
   readonly identity: {
     readonly clusterId: string;

@@ -1,4 +1,4 @@
-/** A node's knowledge of the nodes that share its log, on any engine. It is answered from memory, without a quorum. */
+/** A node's view of the nodes sharing its log, on any engine: from memory, without a quorum. */
 import type { Address } from "../base/network.ts";
 
 export interface KnownNode {
@@ -44,8 +44,8 @@ export interface ClusterView {
   /** Nodes that are up and hold a partition, its leader first; at most the replication factor. */
   holders(partition: number): readonly KnownNode[];
   /**
-   * Waits until `count` nodes, this one included, hold all that this node has answered, or until the
-   * time is over. Resolves with their number.
+   * Waits until `count` nodes, this one included, hold every write that this node has answered, or
+   * until the time is over. Resolves with their number.
    */
   replicated(wanted: { readonly count: number; readonly timeoutMs: number }): Promise<number>;
   /** Resolves when the factor is durable. Rejects with a TrubaError. */

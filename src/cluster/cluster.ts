@@ -264,8 +264,8 @@ export class Cluster implements PeerSender, NodeWatch {
   }
 
   /**
-   * Nobody waits for a timeout. The followers of a process that has ended campaign. A leader without
-   * a majority steps down, so that the next write is refused instead of left undecided in its log.
+   * Reacts without a timeout. The followers of an ended process campaign. A leader without a
+   * majority steps down, so that the next write is refused instead of left undecided in its log.
    */
   #down(node: number, byPeer: boolean): void {
     const { roster, facts } = this.#seats;

@@ -26,7 +26,7 @@ export interface Seating {
   /** In the order of joining. */
   readonly seats: readonly Seat[];
   readonly voters: number;
-  /** Copies on the voters of the first partition, its leader first: all partitions want the same. */
+  /** Copies on the first partition's voters, its leader first: all partitions prefer these. */
   readonly preferred: readonly ReplicaId[];
   /** Ids from here on belong to a later roster. */
   readonly nextReplica: ReplicaId;

@@ -12,7 +12,7 @@ import { addressText } from "../client/addresses.ts";
 import { Link, dial } from "./link.ts";
 import { type Hello, PeerRefusal, type Welcome, helloStart, readHello } from "./messages.ts";
 
-/** The means by which nodes know each other as their like. */
+/** The means by which nodes authenticate each other. */
 export interface Credentials {
   /** Of Truba: all nodes have the same. */
   readonly version: string;

@@ -1,5 +1,5 @@
 /**
- * The members of a cluster, and the ids of their copies. Every member has a copy of every partition.
+ * A cluster's members, and the ids of their copies. Every member has a copy of every partition.
  *
  * A roster is committed in the first partition before any node acts on it. So of two rosters the
  * one with the higher version holds, whether it came by the log, from a peer or from `node.json`.
