@@ -1,6 +1,7 @@
 /**
- * Which partition a key is on: key → slot → partition. Slots are those of Redis Cluster, to the bit, so that its clients and ours
- * compute them alike; partitions own equal ranges of them. This is pure arithmetic that anyone can repeat (`truba where KEY`).
+ * A key's partition: key → slot → partition. Slots are exactly those of Redis Cluster, so its
+ * clients and ours agree; partitions own equal ranges of them. This is pure arithmetic that anyone
+ * can repeat (`truba where KEY`).
  */
 
 import { assert } from "../base/assert.ts";
@@ -30,8 +31,9 @@ export function crc16(bytes: Uint8Array, start = 0, end = bytes.length): number 
 }
 
 /**
- * The slot of the key that stands in `bytes` from `start` up to `end`. If the key has a `{` and a `}` after it with something between the
- * first of each, only what is between counts (the *tag*); so keys with one tag are on one partition.
+ * The slot of the key in `bytes` from `start` up to `end`. Any text between the first `{` and the
+ * next `}` is the *tag*, and only it counts. So `a{x}` and `b{x}` share a partition, and `a{}` has
+ * no tag.
  */
 export function slotOf(bytes: Uint8Array, start = 0, end = bytes.length): number {
   let crc = 0;
@@ -44,8 +46,8 @@ export function slotOf(bytes: Uint8Array, start = 0, end = bytes.length): number
 }
 
 /**
- * The slot of a UUID's text, 36 characters from `start` on, as if its letters were small: one record has one slot, however its key is written. Digits and hyphens
- * have the bit already that tells small letters from capitals.
+ * The slot of a UUID's text (36 characters from `start`) in lower case, so that every spelling has
+ * the same slot. Digits and hyphens already have the lower-case bit.
  */
 export function slotOfUuid(bytes: Uint8Array, start: number): number {
   let crc = 0;
@@ -65,7 +67,10 @@ export interface SlotRange {
   readonly last: number;
 }
 
-/** The slots that `partition` of `partitions` owns. Ranges differ by one slot at most; with more partitions than slots some would be empty. */
+/**
+ * The slots that `partition` of `partitions` owns. Ranges differ by one slot at most; with more
+ * partitions than slots some would be empty.
+ */
 export function slotRange(partition: number, partitions: number): SlotRange {
   assert(partitions <= slotsCount, "there must not be more partitions than slots");
   assert(partition >= 0, "a partition's number must not be negative");

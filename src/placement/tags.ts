@@ -1,4 +1,7 @@
-/** Tags of keys: the part in braces that decides the slot, as in Redis Cluster. What names no key goes to the slot of others by their tag. */
+/**
+ * A key's tag: the part in braces that decides the slot, as in Redis Cluster. A request without a
+ * key reaches the slot of other requests by their tag.
+ */
 import { limits } from "../base/limits.ts";
 
 /** The tag of a key, or a tag of the same slot; `undefined` if there may be none. */
@@ -17,7 +20,7 @@ export function tagOfRecordKey(key: string): string | undefined {
 
 const uuidV4 = /^[\da-f]{8}-[\da-f]{4}-4[\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{12}$/i;
 
-/** A record's key as its slot counts it: a UUID of version 4 in small letters, all else as it is. */
+/** A record's key as hashed for its slot: a version 4 UUID in lower case, all else unchanged. */
 export function placedRecordKey(key: string): string {
   return uuidV4.test(key) ? key.toLowerCase() : key;
 }
