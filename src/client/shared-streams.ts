@@ -92,7 +92,7 @@ class Connection {
   async #begin(id: string, path: string, signal: AbortSignal): Promise<Response | undefined> {
     const number = ++this.#last;
     const close = (): void => {
-      offAbort(signal, close);
+      offAbort(signal, abort);
       if (!this.#streams.delete(number)) return;
       // If all streams end together, closing the connection is enough.
       queueMicrotask(() => {

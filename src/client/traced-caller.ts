@@ -116,7 +116,7 @@ export class TracedCaller extends Caller {
   }
 
   /** Runs a handler. Ignores the active context, which belongs to the call that woke the worker. */
-  process<T>(work: Traced & Omit<SpanFacts, "operation">, run: () => Promise<T>): Promise<T> {
+  consume<T>(work: Traced & Omit<SpanFacts, "operation">, run: () => Promise<T>): Promise<T> {
     const { ROOT_CONTEXT: root, trace } = this.#api;
     const stored = spanContextOf(work);
     const parent = stored === undefined ? root : trace.setSpanContext(root, stored);
@@ -165,10 +165,10 @@ export class TracedCaller extends Caller {
 /** Runs the handler of a task or a session, within a span if the caller traces. */
 export function processing<T>(
   caller: Caller,
-  work: Parameters<TracedCaller["process"]>[0],
+  work: Parameters<TracedCaller["consume"]>[0],
   run: () => Promise<T>,
 ): Promise<T> {
-  return caller instanceof TracedCaller ? caller.process(work, run) : run();
+  return caller instanceof TracedCaller ? caller.consume(work, run) : run();
 }
 
 /** Throws TrubaError BADVALUE. */

@@ -97,7 +97,7 @@ export class Copies {
     const { checkpointer } = must(this.partitions[id]);
     const log = this.#logs[id];
     if (log === undefined)
-      throw new TrubaError("NOTLEADER", `this node has no full copy of partition ${id}`);
+      throw new TrubaError("NOTLEADER", `this node has no copy of partition ${id}`);
     const store = this.#parts.disk.store(id);
     await checkpointer.makeFirst();
     const { token } = readManifestState(must(store.state), id);

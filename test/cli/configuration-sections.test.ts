@@ -70,6 +70,7 @@ suite("tokens in the file", () => {
       assert.deepEqual(load({ file }).sections, {
         tokens: [],
         sessions: [],
+        handlers: [],
       });
     }
   });

@@ -118,6 +118,10 @@ suite("the browser's door", () => {
     assert.deepEqual(missing.toSorted(), [
       "Clock",
       "ConnectOptions",
+      "EmbeddedTruba",
+      "ListenOptions",
+      "ListenToken",
+      "Listening",
       "MemoryOptions",
       "OpenOptions",
       "Timer",

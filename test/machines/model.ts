@@ -147,6 +147,7 @@ export class Model {
         kind: "value",
         version,
         value: row === undefined ? undefined : Buffer.from(row.value),
+        ...(row !== undefined && row.expiry !== 0 ? { expiresAtMs: row.expiry } : {}),
       };
     }
     if (request.kind === "delete") {

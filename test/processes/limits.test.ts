@@ -93,7 +93,7 @@ suite("bad input", { skip: notBuilt }, () => {
     );
     assert.equal(textOf(await client.call("PING")), "PONG");
     for (const bytes of [
-      encodeRequest(["DEL", ...Array.from({ length: 10_000 }, () => key)]),
+      encodeRequest(["DEL", ...Array.from({ length: 32_768 }, () => key)]),
       "*3\r\n$3\r\nSET\r\n$99999999999\r\n",
       "*99999999999\r\n",
       "*-5\r\n$3\r\nSET\r\n",

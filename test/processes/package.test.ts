@@ -324,14 +324,14 @@ suite("the package", { skip: notBuilt }, () => {
     });
   });
 
-  test("each door is one file, which loads nothing but what Node itself has, and the servers for listen()", (t) => {
+  test("each door is one file, which loads only Node's modules, and on demand pg and the servers", (t) => {
     const sizes = { "index.js": 1_500_000, "browser.js": 250_000, "truba.browser.js": 120_000 };
     for (const [door, maxBytes] of Object.entries(sizes)) {
       const { files, others } = graphOf(join(packageRoot, "dist", door));
       const foreign = others.filter(
         (one) =>
           door !== "index.js" ||
-          !/: (node:[\w/]+|import\("\.\/cli\/embedded-ports\.js"\))$/.test(one),
+          !/: (node:[\w/]+|import\("(pg|\.\/cli\/embedded-ports\.js)"\))$/.test(one),
       );
       assert.deepEqual([files.size, foreign], [1, []], door);
       const bytes = readFileSync([...files][0] ?? "").length;
