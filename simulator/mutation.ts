@@ -2,7 +2,7 @@
  * A mutant: a small textual patch that plants one bug in a copy of the source, so that the shipped code carries no switch for it.
  *
  *     what is wrong with it, in a line
- *     === src/raft/copy.ts
+ *     === src/raft/replica.ts
  *     --- find
  *     the lines that are there, exactly once in that file
  *     --- replace

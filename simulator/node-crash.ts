@@ -123,7 +123,7 @@ class Run {
     } else {
       await this.#comeUp();
     }
-    if (chance(random, 0.3)) await this.#compareCopies();
+    if (chance(random, 0.3)) await this.#compareReplicas();
     if (chance(random, 0.85))
       files.failAfter(randomBelow(random, must([10, 60, 400][randomBelow(random, 3)])));
     const alive = await this.#work(10 + randomBelow(random, 60));
@@ -206,7 +206,7 @@ class Run {
   }
 
   /** Two copies of the disk, started apart, have the same digests. That they are right, `open` compares with the model. */
-  async #compareCopies(): Promise<void> {
+  async #compareReplicas(): Promise<void> {
     const found: string[] = [];
     const copies = [this.#simulation.fork(), this.#simulation.fork()];
     for (const copy of copies) {

@@ -1,6 +1,6 @@
 /**
- * What must be so after every event: the invariants of Raft over all copies of a partition, equal state at equal positions (P5), and the order of what is
- * trimmed, checkpointed and applied. Only what the event may have changed is looked at: the copies on one host.
+ * What must be so after every event: the invariants of Raft over all replicas of a partition, equal state at equal positions (P5), and the order of what is
+ * trimmed, checkpointed and applied. Only what the event may have changed is looked at: the replicas on one host.
  */
 import { must } from "../../src/base/assert.ts";
 import type { RaftGroup } from "../../src/log/raft-group.ts";
@@ -32,7 +32,7 @@ interface RoleSeen {
 }
 
 export class Checks {
-  /** Times that a copy has become leader. */
+  /** Times that a replica has become leader. */
   elections = 0;
   /** Configurations that took effect, counted once per partition. */
   configurations = 0;
@@ -44,7 +44,7 @@ export class Checks {
   readonly #states: readonly Map<number, StateSeen>[];
   readonly #configurationAt: number[];
   readonly #seen = new Map<number, RoleSeen[]>();
-  /** The last node that each copy was seen on, by partition and replica. */
+  /** The last node that each replica was seen on, by partition and replica. */
   readonly #nodes = new Map<string, Node>();
 
   constructor(trace: Trace, partitions: number) {
@@ -96,7 +96,7 @@ export class Checks {
     this.look(host, node);
     for (const [partition, invariants] of this.#invariants.entries()) {
       const group = host.group(partition);
-      if (group !== undefined) invariants.copyRestarted(group.replica);
+      if (group !== undefined) invariants.replicaRestarted(group.replica);
     }
     this.#seen.delete(host.number);
   }
@@ -146,7 +146,7 @@ export class Checks {
     const copy = must(node.partitions[partition]);
     const { position, number, state, checkpointer, log } = copy;
     if (position === seen.position) return;
-    // Its state is being replaced by a checkpoint of another copy.
+    // Its state is being replaced by a checkpoint of another replica.
     if (log instanceof AbsentLog) return;
     seen.position = position;
     this.times.note(partition, number, copy.timestamp);
@@ -181,7 +181,7 @@ function isOnDisk(node: Node, partition: number, index: number, term: number | u
   return lastIndex >= index && (terms.base > index || terms.termAt(index) === term);
 }
 
-/** What a copy takes for durable is what its log has on disk (thesis 3.8). */
+/** What a replica takes for durable is what its log has on disk (thesis 3.8). */
 function compareDisk(node: Node, partition: number, raft: RaftGroup["raft"]): void {
   if (raft.role === roles.leader) checkLeader(node, partition, raft);
   const { durable, baseIndex } = raft;

@@ -27,7 +27,7 @@ export interface ClusterPort {
 }
 
 export interface Oracle {
-  /** Up to here entries of a partition are known to be committed, by any of its copies: a read that is asked for now must see them. */
+  /** Up to here entries of a partition are known to be committed, by any of its replicas: a read that is asked for now must see them. */
   committed(partition: number): number;
   /** Log time by the numbers of operations. */
   readonly times: LogTimes;

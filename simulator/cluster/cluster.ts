@@ -110,11 +110,11 @@ export class Cluster implements ClusterPort, HostWorld {
       hosts: this.machines,
       network: this.network,
       mayLose: (host) => this.joined?.mayLose(host) !== false && this.membership.mayLose(host),
-      loseCopies: (host) => this.#eachCopy(host, (copy) => (copy.state = "lost")),
-      doubtCopies: (host) => {
+      loseReplicas: (host) => this.#eachReplica(host, (copy) => (copy.state = "lost")),
+      doubtReplicas: (host) => {
         host.doubtful = true;
         host.rots++;
-        this.#eachCopy(host, (copy) => (copy.doubtful = true));
+        this.#eachReplica(host, (copy) => (copy.doubtful = true));
       },
     });
   }
@@ -192,7 +192,7 @@ export class Cluster implements ClusterPort, HostWorld {
   opened(host: Host): void {
     const node = must(host.node);
     this.joined?.opened(host, node);
-    this.#eachCopy(host, (copy) => {
+    this.#eachReplica(host, (copy) => {
       const damage = node.retired.find(
         ({ partition, replica }) => partition === copy.partition && replica === copy.replica,
       )?.reason;
@@ -272,7 +272,7 @@ export class Cluster implements ClusterPort, HostWorld {
     });
   }
 
-  #eachCopy(host: Host, visit: (copy: NonNullable<ReturnType<Directory["on"]>>) => void): void {
+  #eachReplica(host: Host, visit: (copy: NonNullable<ReturnType<Directory["on"]>>) => void): void {
     for (let partition = 0; partition < this.partitions; partition++) {
       const copy = this.directory.on(partition, host.number);
       if (copy !== undefined) visit(copy);

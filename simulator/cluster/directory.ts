@@ -1,6 +1,6 @@
 /**
- * Which copy of which partition is on which host: what in a real cluster stands in its metadata. The operator (membership.ts) writes it, the transport and
- * the hosts read it. Ids of replicas are given out once, whatever becomes of the copy.
+ * Which replica of which partition is on which host: what in a real cluster stands in its metadata. The operator (membership.ts) writes it, the transport and
+ * the hosts read it. Ids of replicas are given out once, whatever becomes of the replica.
  */
 import { assert, must } from "../../src/base/assert.ts";
 import { randomBelow } from "../../src/base/random.ts";
@@ -8,7 +8,7 @@ import type { Random } from "../../src/base/random.ts";
 import type { Configuration, ReplicaId } from "../../src/raft/vocabulary.ts";
 import type { Swarm } from "./swarm.ts";
 
-export interface Copy {
+export interface PlacedReplica {
   readonly partition: number;
   readonly replica: ReplicaId;
   readonly host: number;
@@ -28,12 +28,12 @@ export interface Copy {
 }
 
 export class Directory {
-  readonly #copies: Copy[][] = [];
+  readonly #copies: PlacedReplica[][] = [];
   readonly #initial: Configuration[] = [];
 
   constructor(swarm: Swarm, random: Random) {
     for (let partition = 0; partition < swarm.partitions; partition++) {
-      const copies: Copy[] = [];
+      const copies: PlacedReplica[] = [];
       this.#copies.push(copies);
       const hosts = swarm.network === "streams" ? [0] : shuffled(random, swarm.hosts);
       for (const host of hosts.slice(0, swarm.replicationFactor))
@@ -58,25 +58,25 @@ export class Directory {
     return must(this.#initial[partition]);
   }
 
-  /** All copies that there ever were of a partition, oldest first. */
-  copies(partition: number): readonly Copy[] {
+  /** All replicas that there ever were of a partition, oldest first. */
+  copies(partition: number): readonly PlacedReplica[] {
     return must(this.#copies[partition]);
   }
 
-  copy(partition: number, replica: ReplicaId): Copy | undefined {
+  copy(partition: number, replica: ReplicaId): PlacedReplica | undefined {
     return this.#copies[partition]?.find((copy) => copy.replica === replica);
   }
 
-  /** The copy that a host is to have, if any. */
-  on(partition: number, host: number): Copy | undefined {
+  /** The replica that a host is to have, if any. */
+  on(partition: number, host: number): PlacedReplica | undefined {
     return this.copies(partition).find((copy) => copy.host === host && copy.state === "alive");
   }
 
-  /** Another copy, under an id that no copy of the partition ever had. */
-  add(partition: number, host: number, replica = this.copies(partition).length + 1): Copy {
+  /** Another replica, under an id that no replica of the partition ever had. */
+  add(partition: number, host: number, replica = this.copies(partition).length + 1): PlacedReplica {
     const copies = must(this.#copies[partition]);
     assert(this.on(partition, host) === undefined, "a host has one copy of a partition");
-    const copy: Copy = {
+    const copy: PlacedReplica = {
       partition,
       replica,
       host,

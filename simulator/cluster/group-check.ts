@@ -1,6 +1,6 @@
 /**
  * What a partition promises across its keys, by its versions: they are numbers of its operations, so they tell one order of all its writes. Writes stand in
- * the order in which they were asked for and answered; what one group saw was so at one moment; and a copy that is read locally does not go back.
+ * the order in which they were asked for and answered; what one group saw was so at one moment; and a replica that is read locally does not go back.
  */
 import { must } from "../../src/base/assert.ts";
 import { SimulationError } from "../node-state.ts";
@@ -104,7 +104,7 @@ function seenVersion(told: ActionAnswer): number {
   return told.status === "deleted" ? told.version : 0;
 }
 
-/** Local reads of one life of one copy see ever later states. */
+/** Local reads of one life of one replica see ever later states. */
 function checkLocalReads(calls: readonly RecordCall[]): void {
   const reads = calls
     .filter(({ way }) => way === "local")

@@ -34,7 +34,7 @@ const jobEveryMs = 150;
 /** Twice the longest back-off. */
 const finishMaxMs = 600_000;
 
-/** A cluster in which every node has a copy of every partition, and keeps it. */
+/** A cluster in which every node has a replica of every partition, and keeps it. */
 export function handlerSwarm(swarm: Swarm): Swarm {
   const hosts = Math.min(swarm.hosts, 3);
   const { rot: _rot, wipe: _wipe, ...faultEveryMs } = swarm.faultEveryMs;

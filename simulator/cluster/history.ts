@@ -55,7 +55,7 @@ export interface TimedAnswer {
   readonly answer: CallAnswer;
   /** When the client had it; of a local read: when it was made. */
   readonly moment: number;
-  /** One copy in one life of its host: {@link RecordCall.way} `local` answers of one place never go back. */
+  /** One replica in one life of its host: {@link RecordCall.way} `local` answers of one place never go back. */
   readonly place: string;
 }
 
@@ -68,7 +68,7 @@ export type Fate = "open" | "answered" | "refused" | "unknown";
 export interface RecordCall {
   readonly client: number;
   readonly partition: number;
-  /** `log`: an operation in the log; `barrier`: a read of a state that holds all that was acknowledged; `local`: a read of whatever a copy holds. */
+  /** `log`: an operation in the log; `barrier`: a read of a state that holds all that was acknowledged; `local`: a read of whatever a replica holds. */
   readonly way: "log" | "barrier" | "local";
   readonly requestId: string | undefined;
   /** In their order; more than one only in a group. */

@@ -54,7 +54,7 @@ export interface HostWorld {
   /** It has an empty disk now. */
   diskReplaced(host: Host): void;
   checkpointInstalled(): void;
-  /** A message of a copy leaves. */
+  /** A message of a replica leaves. */
   sent(host: Host, partition: number, message: Message): void;
   /** Something is as it must never be. */
   violate(error: SimulationError): void;
@@ -71,7 +71,7 @@ export class Host {
   rots = 0;
   /** Those among them that the process has found, if there is anything to find: all from before its start. */
   rotsAtStart = 0;
-  /** Something on its disk was damaged since its node opened: copies may be retired, also those that came meanwhile. */
+  /** Something on its disk was damaged since its node opened: replicas may be retired, also those that came meanwhile. */
   doubtful = false;
   /** The disk of this process was made to fail: it may stop for that. */
   troubled = false;
@@ -84,7 +84,7 @@ export class Host {
   #node: Node | undefined;
   #transport: Transport | undefined;
   #sockets: SimulatedHost | undefined;
-  /** Partitions whose copy is coming or going. */
+  /** Partitions whose replica is coming or going. */
   readonly #following = new Set<number>();
   readonly #pathNumbers = new Map<string, number>();
 
@@ -108,7 +108,7 @@ export class Host {
     return this.#clock;
   }
 
-  /** The copy of a partition that is here; not while it comes or goes. */
+  /** The replica of a partition that is here; not while it comes or goes. */
   group(partition: number): RaftGroup | undefined {
     const group = this.#following.has(partition) ? undefined : this.node?.groups[partition];
     return group?.started === true ? group : undefined;
@@ -209,7 +209,7 @@ export class Host {
     this.#world.diskReplaced(this);
   }
 
-  /** Has the node that runs add or remove its copy of a partition, if the directory says so; the next node would find it so from the start. */
+  /** Has the node that runs add or remove its replica of a partition, if the directory says so; the next node would find it so from the start. */
   followDirectory(partition: number): void {
     const { node } = this;
     if (node === undefined || this.#following.has(partition)) return;
@@ -218,10 +218,10 @@ export class Host {
     if (group?.replica === plan?.bootstrap.replica) return;
     if (group !== undefined) {
       const what = `loses its copy r${group.replica}`;
-      this.#tellOutcome(partition, what, node.removeCopy(partition));
+      this.#tellOutcome(partition, what, node.removeReplica(partition));
     } else if (plan !== undefined) {
       const what = `gets a copy r${plan.bootstrap.replica}`;
-      this.#tellOutcome(partition, what, node.addCopy(partition, plan));
+      this.#tellOutcome(partition, what, node.addReplica(partition, plan));
     }
   }
 
@@ -336,7 +336,7 @@ export class Host {
     this.#world.violate(new SimulationError(text, { cause: error }));
   }
 
-  /** Whether the disk may have been damaged: then its copies are lost. */
+  /** Whether the disk may have been damaged: then its replicas are lost. */
   #giveUpDoubtful(): boolean {
     const { directory, swarm } = this.#world;
     let doubtful = false;

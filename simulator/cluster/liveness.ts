@@ -1,6 +1,6 @@
 /**
  * The second phase of a run: when everything is healed the cluster must serve again within a bounded time, whatever was done to it before. One leader per
- * partition, every pending operation answered, new writes taken, all copies equal.
+ * partition, every pending operation answered, new writes taken, all replicas equal.
  */
 import { must } from "../../src/base/assert.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
@@ -112,7 +112,7 @@ export class Liveness {
     }
   }
 
-  /** One configuration without lost members, whose copies hold the same log and state. */
+  /** One configuration without lost members, whose replicas hold the same log and state. */
   #isConverged(partition: number): boolean {
     const { machines, directory, membership } = this.#cluster;
     const leader = membership.copies.leader(partition)?.raft;

@@ -19,7 +19,7 @@ export interface MachineWorkload {
 
 /** What is so when everything is over. */
 export interface EndState {
-  /** The full copies of a partition that have applied most. */
+  /** The full replicas of a partition that have applied most. */
   replicas(partition: number): readonly Partition[];
   /** Log time by number, as it was seen; absent where nobody saw. */
   readonly times: LogTimes | undefined;

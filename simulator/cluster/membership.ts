@@ -3,7 +3,7 @@
  * and does the next thing, so it does not matter which of its proposals got lost:
  *
  *     lost learner           remove it
- *     lost or unwanted voter a copy elsewhere joins as learner → catches up → takes the voter's place by one joint change
+ *     lost or unwanted voter a replica elsewhere joins as learner → catches up → takes the voter's place by one joint change
  *     joint                  wait, or leave it if the leader does not by itself
  */
 import { must } from "../../src/base/assert.ts";
@@ -17,9 +17,9 @@ import type { ConfigurationChange, MemberChange } from "../../src/raft/membershi
 import type { Configuration } from "../../src/raft/vocabulary.ts";
 import { textOfChange } from "./change-text.ts";
 import { membersOf } from "./directory.ts";
-import type { Copy, Directory } from "./directory.ts";
+import type { PlacedReplica, Directory } from "./directory.ts";
 import type { Host } from "./host.ts";
-import { RunningCopies } from "./running-copies.ts";
+import { RunningReplicas } from "./running-replicas.ts";
 import { drawInterval, pick } from "./swarm.ts";
 import type { Trace } from "./trace.ts";
 
@@ -39,7 +39,7 @@ const touchEveryMs = 1_500;
 interface Plan {
   proposedMs: number;
   /** A voter that is to be replaced although nothing is wrong with it. */
-  victim: Copy | undefined;
+  victim: PlacedReplica | undefined;
   waitedRounds: number;
   nextWhimMs: number;
   nextTouchMs: number;
@@ -53,7 +53,7 @@ export class Membership {
   readonly #trace: Trace;
   readonly #directory: Directory;
   readonly #hosts: readonly Host[];
-  readonly copies: RunningCopies;
+  readonly copies: RunningReplicas;
   readonly #plans: readonly Plan[];
   #whimEveryMs: number;
   #hasty: boolean;
@@ -75,7 +75,7 @@ export class Membership {
     this.#trace = parts.trace;
     this.#directory = parts.directory;
     this.#hosts = parts.hosts;
-    this.copies = new RunningCopies(parts.directory, parts.hosts);
+    this.copies = new RunningReplicas(parts.directory, parts.hosts);
     this.#whimEveryMs = parts.whimEveryMs;
     this.#hasty = parts.hasty;
     this.#plans = Array.from({ length: parts.partitions }, () => ({
@@ -192,7 +192,7 @@ export class Membership {
   /** Does the next thing that must be done; whether there was one. */
   #repair(partition: number, plan: Plan, group: RaftGroup): boolean {
     const { voters, learners } = group.raft.configuration;
-    const copies = (ids: readonly number[]): Copy[] =>
+    const copies = (ids: readonly number[]): PlacedReplica[] =>
       ids.flatMap((id) => this.#directory.copy(partition, id) ?? []);
     const lostLearner = copies(learners).find(({ state }) => state === "lost");
     if (lostLearner !== undefined) {
@@ -207,7 +207,7 @@ export class Membership {
     return true;
   }
 
-  #replace(partition: number, plan: Plan, group: RaftGroup, leaving: Copy): void {
+  #replace(partition: number, plan: Plan, group: RaftGroup, leaving: PlacedReplica): void {
     const [id] = group.raft.configuration.learners;
     if (id === undefined) {
       this.#join(partition, plan, group);
@@ -225,7 +225,7 @@ export class Membership {
     }
   }
 
-  /** A new copy begins as a learner. */
+  /** A new replica begins as a learner. */
   #join(partition: number, plan: Plan, group: RaftGroup): void {
     const spare = this.#spare(partition);
     if (spare === undefined) {
@@ -237,8 +237,8 @@ export class Membership {
     this.#change(partition, plan, group, [added]);
   }
 
-  /** A copy that is no member yet: one that was placed before, or a new one on a host that runs. */
-  #spare(partition: number): Copy | undefined {
+  /** A replica that is no member yet: one that was placed before, or a new one on a host that runs. */
+  #spare(partition: number): PlacedReplica | undefined {
     const waiting = this.#directory
       .copies(partition)
       .find((copy) => copy.state === "alive" && copy.memberAt === 0);
@@ -259,7 +259,7 @@ export class Membership {
     if (chance(this.#random, 0.2)) host.die("kill");
   }
 
-  /** A copy whose disk has just been damaged must not become a voter: that it is lost is known soon. */
+  /** A replica whose disk has just been damaged must not become a voter: that it is lost is known soon. */
   #hasCaughtUp(partition: number, group: RaftGroup, replica: number): boolean {
     const copy = this.#directory.copy(partition, replica);
     if (copy?.state !== "alive" || copy.doubtful) return false;
@@ -355,6 +355,6 @@ export class Membership {
   }
 }
 
-function remove({ replica }: Copy): MemberChange {
+function remove({ replica }: PlacedReplica): MemberChange {
   return { kind: changeKinds.remove, replica };
 }

@@ -79,7 +79,7 @@ export class MessageNetwork<Packet> {
     if (lost) return;
     this.#plan(path, from, to, packet, lagMs, number);
     if (duplication > 0 && chance(this.#random, duplication)) {
-      // A second copy may come long after the first.
+      // A second replica may come long after the first.
       const late = chance(this.#random, 0.1) ? randomBelow(this.#random, 2_000) : 0;
       this.#plan(path, from, to, packet, lagMs + late, number);
     }

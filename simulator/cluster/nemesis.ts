@@ -26,9 +26,9 @@ export interface NemesisWorld {
   readonly network: MessageNetwork<Packet>;
   /** Whether a disk may go without breaking what Raft promises. */
   mayLose(host: Host): boolean;
-  /** Marks the copies on a host: their disk is gone, or may be damaged. */
-  loseCopies(host: Host): void;
-  doubtCopies(host: Host): void;
+  /** Marks the replicas on a host: their disk is gone, or may be damaged. */
+  loseReplicas(host: Host): void;
+  doubtReplicas(host: Host): void;
 }
 
 export class Nemesis {
@@ -237,7 +237,7 @@ export class Nemesis {
     this.#say(`h${host.number} loses its disk`);
     host.die("kill");
     host.replaceDisk();
-    this.#world.loseCopies(host);
+    this.#world.loseReplicas(host);
     return true;
   }
 
@@ -250,7 +250,7 @@ export class Nemesis {
     if (path === undefined) return false;
     const { from, to } = rottingRange(host, path);
     if (to <= from) return false;
-    this.#world.doubtCopies(host);
+    this.#world.doubtReplicas(host);
     host.troubled = true;
     const flips = 1 + randomBelow(random, 8);
     for (let flip = 0; flip < flips; flip++)
@@ -296,7 +296,7 @@ const isSegment = /\/wal\/[0-9a-f]{16}\.wal$/;
 function rottingRange(host: Host, path: string): { from: number; to: number } {
   const { length } = host.files.contents(path);
   if (!isSegment.test(path)) return { from: 0, to: length };
-  // On a copy of the disk: looking is no operation of the node.
+  // On a replica of the disk: looking is no operation of the node.
   const nodeId = host.node?.identity.nodeId ?? 0;
   const { segments, position } = readLog(
     host.files.clone(),

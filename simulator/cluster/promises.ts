@@ -1,6 +1,6 @@
 /**
- * What a copy says to others must be on its disk (thesis 3.8): a vote, or it could forget it and vote twice in a term; the entries that it acknowledges. Looked at as the message
- * leaves. And a copy grants its vote to one in a term, however often it restarts: its disk cannot show that, for the second vote is written over the first. (A candidate that
+ * What a replica says to others must be on its disk (thesis 3.8): a vote, or it could forget it and vote twice in a term; the entries that it acknowledges. Looked at as the message
+ * leaves. And a replica grants its vote to one in a term, however often it restarts: its disk cannot show that, for the second vote is written over the first. (A candidate that
  * restarts before its own vote is on disk may vote for another: it has not counted its own.)
  */
 import type { Node } from "../../src/node/node.ts";
@@ -9,7 +9,7 @@ import type { Message, ReplicaId } from "../../src/raft/vocabulary.ts";
 import { Violation } from "./violation.ts";
 
 export class Promises {
-  /** By partition, copy and term. */
+  /** By partition, replica and term. */
   readonly #votes = new Map<string, ReplicaId>();
 
   /** Throws Violation. */

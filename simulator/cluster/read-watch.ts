@@ -1,5 +1,5 @@
 /**
- * Asks every copy, every now and then, for a linearizable read, and checks that it sees all that was committed before (P2): also those that lead no more and do not know it.
+ * Asks every replica, every now and then, for a linearizable read, and checks that it sees all that was committed before (P2): also those that lead no more and do not know it.
  */
 import type { Clock } from "../../src/base/clock.ts";
 import { TrubaError } from "../../src/base/errors.ts";

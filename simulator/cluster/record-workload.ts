@@ -91,7 +91,7 @@ export class RecordWorkload implements MachineWorkload {
     return request;
   }
 
-  /** It is sent no more, but for a copy that the network has kept. */
+  /** It is sent no more, but for a replica that the network has kept. */
   #settle(request: RecordRequest): void {
     const number = this.#withIds.get(request);
     if (number !== undefined) this.#ids.settle(number);

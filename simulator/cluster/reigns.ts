@@ -18,7 +18,7 @@ class Line {
   mostMs: number;
   #seenMs: number;
   /** Terms in which it leads, by partition. */
-  readonly #terms = new Map<number, { readonly copy: Partition; readonly term: number }>();
+  readonly #terms = new Map<number, { readonly replica: Partition; readonly term: number }>();
 
   constructor(clock: HostClock) {
     this.clock = clock;
@@ -32,19 +32,19 @@ class Line {
     this.#seenMs = nowMs;
   }
 
-  /** Whether the copy leads in a term in which it was not seen yet. Then log time goes on from what others have stamped. */
-  begins(partition: number, copy: Partition): boolean {
-    const term = termOf(copy);
+  /** Whether the replica leads in a term in which it was not seen yet. Then log time goes on from what others have stamped. */
+  begins(partition: number, replica: Partition): boolean {
+    const term = termOf(replica);
     const known = this.#terms.get(partition);
     if (term === 0) this.#terms.delete(partition);
-    if (term === 0 || (known?.copy === copy && known.term === term)) return false;
-    this.#terms.set(partition, { copy, term });
-    this.mostMs = Math.max(this.mostMs, copy.timestamp);
+    if (term === 0 || (known?.replica === replica && known.term === term)) return false;
+    this.#terms.set(partition, { replica, term });
+    this.mostMs = Math.max(this.mostMs, replica.timestamp);
     return true;
   }
 }
 
-/** The term in which a copy leads; 0 = it does not, or has not applied yet what earlier leaders have stamped. */
+/** The term in which a replica leads; 0 = it does not, or has not applied yet what earlier leaders have stamped. */
 function termOf({ log, ledTerm }: Partition): number {
   return log.leadingTerm === ledTerm ? ledTerm : 0;
 }
@@ -52,24 +52,24 @@ function termOf({ log, ledTerm }: Partition): number {
 export class Reigns {
   readonly #lines = new Map<number, Line>();
 
-  /** A process was seen, whether it has a copy or not: its log time goes on. */
+  /** A process was seen, whether it has a replica or not: its log time goes on. */
   pass(host: Host): void {
     if (host.clock !== undefined) this.#lineOf(host, host.clock).pass();
   }
 
-  /** A copy was seen. Throws Violation. */
+  /** A replica was seen. Throws Violation. */
   look(host: Host, node: Node, partition: number): void {
-    const copy = node.partitions[partition];
+    const replica = node.partitions[partition];
     const { clock } = host;
-    if (copy === undefined || clock === undefined) return;
+    if (replica === undefined || clock === undefined) return;
     const line = this.#lineOf(host, clock);
     // Of all partitions, for they share it.
     const began = node.partitions.filter((each, number) => line.begins(number, each));
-    if (termOf(copy) === 0 || began.includes(copy)) return;
-    if (copy.timestamp <= line.mostMs + slackMs) return;
+    if (termOf(replica) === 0 || began.includes(replica)) return;
+    if (replica.timestamp <= line.mostMs + slackMs) return;
     throw new Violation(
       partition,
-      `log time: partition ${partition} on host ${host.number} is at ${copy.timestamp}, ${copy.timestamp - line.mostMs} ms ahead of all that its clocks have shown`,
+      `log time: partition ${partition} on host ${host.number} is at ${replica.timestamp}, ${replica.timestamp - line.mostMs} ms ahead of all that its clocks have shown`,
     );
   }
 

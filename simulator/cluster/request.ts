@@ -1,4 +1,4 @@
-/** What simulated clients ask for: a look at a copy, an operation of the log, or a request to a node; and what its outcomes mean to them. */
+/** What simulated clients ask for: a look at a replica, an operation of the log, or a request to a node; and what its outcomes mean to them. */
 import type { ErrorCode } from "../../src/base/errors.ts";
 import type { OperationWriter } from "../../src/machines/operation.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
@@ -16,13 +16,13 @@ interface RequestBase {
   /** May be sent again although nobody knows whether it was done. */
   readonly repeatable: boolean;
   sent(moment: number): void;
-  /** An outcome that is no refusal, for the first time or again. `place`: which life of which host gave it, and which copy. */
+  /** An outcome that is no refusal, for the first time or again. `place`: which life of which host gave it, and which replica. */
   answered(outcome: Outcome, moment: number, place: string): void;
   /** What is known now; told once the client has stopped waiting, and again if an answer comes late and changes it. */
   ended(fate: Fate): void;
 }
 
-/** A look at the state of a copy. */
+/** A look at the state of a replica. */
 export interface LookRequest extends RequestBase {
   readonly way: "barrier" | "local";
   read(partition: Partition): Outcome;

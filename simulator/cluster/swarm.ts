@@ -34,7 +34,7 @@ export type FaultName = (typeof faultNames)[number];
 
 export interface Swarm {
   /**
-   * `datagrams`: messages are lost, doubled and reordered, and the simulator's operator moves copies.
+   * `datagrams`: messages are lost, doubled and reordered, and the simulator's operator moves replicas.
    * `streams`: the shipped transport and roster, over TCP.
    */
   readonly network: "datagrams" | "streams";

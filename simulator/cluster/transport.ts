@@ -133,7 +133,7 @@ export class Transport implements PeerSender {
 
   #step(partition: number, message: Message, from: number): void {
     const group = this.#node?.group(partition);
-    // It was for a copy that was here before, or will be.
+    // It was for a replica that was here before, or will be.
     if (group === undefined || group.replica !== message.to) return;
     if (message.type === messageTypes.snapshot) this.#fetch(partition, message, from);
     else group.step(message);

@@ -35,7 +35,7 @@ export class StoreCluster implements ClusterPort, StoreWorld {
   readonly counts = { deaths: 0, snapshots: 0, losses: 0 };
   /** Digests by partition, position and mark. */
   readonly #digests = new Map<string, number>();
-  readonly #seen = new WeakMap<Node, { copy: Partition; position: number }[]>();
+  readonly #seen = new WeakMap<Node, { replica: Partition; position: number }[]>();
   readonly #downListeners: ((host: number) => void)[] = [];
   #violation: SimulationError | undefined;
   #isHealed = false;
@@ -98,12 +98,12 @@ export class StoreCluster implements ClusterPort, StoreWorld {
     if (node === undefined) return;
     const seen = this.#seen.get(node) ?? [];
     this.#seen.set(node, seen);
-    for (const copy of node.partitions) {
-      const { id, position } = copy;
-      if (seen[id] !== undefined && seen[id].copy !== copy) this.counts.snapshots++;
+    for (const replica of node.partitions) {
+      const { id, position } = replica;
+      if (seen[id] !== undefined && seen[id].replica !== replica) this.counts.snapshots++;
       else if (seen[id]?.position === position) continue;
-      seen[id] = { copy, position };
-      this.#check(number, copy);
+      seen[id] = { replica, position };
+      this.#check(number, replica);
     }
   }
 

@@ -64,7 +64,8 @@ interface Bounds {
 /** A write that waits for its turn. */
 interface WaitingWrite {
   readonly sinceMs: number;
-  begin(): void;
+  /** False if the write was aborted and takes no place. */
+  begin(): boolean;
   refuse(error: Error): void;
 }
 
@@ -184,8 +185,8 @@ export class Caller {
         sinceMs: this.clock.monotonicMs(),
         begin: () => {
           offAbort(signal, stop);
-          if (signal?.aborted === true) this.#leave();
-          else resolve();
+          resolve();
+          return signal?.aborted !== true;
         },
         refuse: (error) => {
           offAbort(signal, stop);
@@ -217,9 +218,9 @@ export class Caller {
 
   /** Passes the place of a finished write to the oldest waiter. */
   #leave(): void {
-    const next = this.#waiting.shift();
-    if (next === undefined) this.#writes--;
-    else next.begin();
+    for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift())
+      if (next.begin()) return;
+    this.#writes--;
   }
 
   /**

@@ -1,5 +1,5 @@
 /**
- * A checkpoint on its way from a leader to a copy that the log cannot bring up to date. It has a
+ * A checkpoint on its way from a leader to a replica that the log cannot bring up to date. It has a
  * connection of its own, so that no heartbeat waits behind it. The receiver answers each section
  * with `taken`, which is the flow control. Any failure ends the connection, and Raft begins anew.
  *
@@ -29,7 +29,7 @@ export class Checkpoints {
   installed = 0;
   readonly #environment: Environment;
   readonly #node: ClusterNode;
-  /** By partition and receiving copy. */
+  /** By partition and receiving replica. */
   readonly #sending = new Set<string>();
   readonly #receiving = new Set<number>();
   readonly #links = new Set<Link>();

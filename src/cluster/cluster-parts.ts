@@ -9,7 +9,7 @@ import type {
   ReceivedCheckpoint,
 } from "../state/checkpoint-transfer.ts";
 import type { Credentials } from "./peers.ts";
-import type { LostCopy, Roster } from "./roster.ts";
+import type { LostReplica, Roster } from "./roster.ts";
 
 export interface ClusterOptions extends Credentials {
   /** Nodes of the cluster to begin with. */
@@ -23,7 +23,7 @@ export interface ClusterOptions extends Credentials {
 /** The part of `node.json` that a node has from its first contact with another one. */
 export interface Membership {
   readonly roster: Roster;
-  /** The others can go on without this node's copies, so damaged ones may be retired. */
+  /** The others can go on without this node's replicas, so damaged ones may be retired. */
   readonly isReplaceable: boolean;
 }
 
@@ -44,20 +44,20 @@ export interface ClusterNode {
   readonly wal: { readonly busy: boolean; readonly flushes: number; readonly liveSegments: number };
   readonly partitions: readonly Partition[];
   readonly groups: readonly (RaftGroup | undefined)[];
-  readonly retired: readonly LostCopy[];
+  readonly retired: readonly LostReplica[];
   exportCheckpoint(partition: number): Promise<ExportedCheckpoint>;
   receiveCheckpoint(partition: number): CheckpointReceiver;
   installCheckpoint(partition: number, it: ReceivedCheckpoint, message: Message): Promise<boolean>;
-  removeCopy(partition: number): Promise<void>;
+  removeReplica(partition: number): Promise<void>;
   fail(error: Error): void;
 }
 
 export interface ClusterParts {
   readonly node: ClusterNode;
-  /** The node has others from now on: its copies need ticks, its reads barriers. */
+  /** The node has others from now on: its replicas need ticks, its reads barriers. */
   joined(): void;
-  /** A new copy begins here, empty. `order`: the node's place in the order of joining. */
-  addCopy(partition: number, seat: { replica: ReplicaId; order: number }): Promise<void>;
+  /** A new replica begins here, empty. `order`: the node's place in the order of joining. */
+  addReplica(partition: number, seat: { replica: ReplicaId; order: number }): Promise<void>;
   /** See `LogClock.bound`. */
   boundClock(wallMs: number): void;
 }

@@ -14,7 +14,7 @@ export interface KnownNode {
   readonly role: "leader" | "follower";
   /** Whether it counts towards a majority. */
   readonly votes: boolean;
-  /** The highest term of its copies, as it last said. */
+  /** The highest term of its replicas, as it last said. */
   readonly term: number;
   /** Committed entries, of all partitions, that it had not applied when it last said so. */
   readonly lag: number;

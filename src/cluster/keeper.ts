@@ -2,7 +2,7 @@
  * Brings the Raft configuration of a partition to the roster, one change at a time. Pure: it
  * remembers no proposal, so a lost one is made again.
  *
- *     1. A new copy learns first, and votes only when it is level.
+ *     1. A new replica learns first, and votes only when it is level.
  *     2. Voters are odd in number: from one to three in one joint change, never two. They grow
  *        only when all of the new number are sound.
  *     3. A dead or lost voter is replaced, never merely removed.
@@ -15,7 +15,7 @@ import {
 import type { RaftStatus } from "../raft/options.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
 
-/** A copy that the roster names. */
+/** A replica that the roster names. */
 export interface Seat {
   readonly replica: ReplicaId;
   /** `silent`: its node is not heard, and `dead-after` is not over yet. */
@@ -26,13 +26,13 @@ export interface Seating {
   /** In the order of joining. */
   readonly seats: readonly Seat[];
   readonly voters: number;
-  /** Copies on the first partition's voters, its leader first: all partitions prefer these. */
+  /** Replicas on the first partition's voters, its leader first: all partitions prefer these. */
   readonly preferred: readonly ReplicaId[];
   /** Ids from here on belong to a later roster. */
   readonly nextReplica: ReplicaId;
 }
 
-/** A copy that lacks no more committed entries than these counts as level. */
+/** A replica that lacks no more committed entries than these counts as level. */
 const levelEntries = 16;
 
 /** `status` is the leader's. */
@@ -61,23 +61,23 @@ export function isLevel({ progress, hard }: RaftStatus, replica: ReplicaId): boo
 
 function chooseVoters(status: RaftStatus, seating: Seating): ReplicaId[] {
   const { voters } = status.configuration;
-  const copies = (state: Seat["state"]): ReplicaId[] =>
+  const replicas = (state: Seat["state"]): ReplicaId[] =>
     seating.seats.filter((seat) => seat.state === state).map(({ replica }) => replica);
   const votes = (id: ReplicaId): boolean => voters.includes(id);
   const isSound = (id: ReplicaId): boolean =>
-    copies("up").includes(id) && (votes(id) || isLevel(status, id));
+    replicas("up").includes(id) && (votes(id) || isLevel(status, id));
   const ranked = new Set([
     status.id,
     ...seating.preferred.filter(isSound),
-    ...copies("up").filter(votes),
-    ...copies("silent").filter(votes),
-    ...copies("up").filter(isSound),
-    ...copies("dead").filter(votes),
+    ...replicas("up").filter(votes),
+    ...replicas("silent").filter(votes),
+    ...replicas("up").filter(isSound),
+    ...replicas("dead").filter(votes),
     ...voters,
   ]);
   // An only voter cannot hand over, so only the leader of all partitions makes the voters fewer.
   const least = seating.preferred[0] === status.id ? 1 : voters.length;
-  const most = Math.max(voters.length, copies("up").filter(isSound).length);
+  const most = Math.max(voters.length, replicas("up").filter(isSound).length);
   const count = Math.min(most, Math.max(least, seating.voters));
   return [...ranked].slice(0, count % 2 === 1 ? count : count - 1);
 }

@@ -1,5 +1,5 @@
 /**
- * A cluster's members, and the ids of their copies. Every member has a copy of every partition.
+ * A cluster's members, and the ids of their replicas. Every member has a replica of every partition.
  *
  * A roster is committed in the first partition before any node acts on it. So of two rosters the
  * one with the higher version holds, whether it came by the log, from a peer or from `node.json`.
@@ -18,7 +18,7 @@ export interface NodeFacts {
 }
 
 export interface Member extends NodeFacts {
-  /** By partition. An id belongs to one node for ever; a lost copy returns under a new one. */
+  /** By partition. An id belongs to one node for ever; a lost replica returns under a new one. */
   readonly replicas: readonly ReplicaId[];
 }
 
@@ -33,7 +33,7 @@ export interface Roster {
   readonly members: readonly Member[];
 }
 
-export interface LostCopy {
+export interface LostReplica {
   readonly partition: number;
   readonly replica: ReplicaId;
 }
@@ -41,7 +41,7 @@ export interface LostCopy {
 /** The part of a node's status that the roster follows. */
 export interface Claim {
   readonly facts: NodeFacts;
-  readonly lost: readonly LostCopy[];
+  readonly lost: readonly LostReplica[];
 }
 
 export const noAddress: Address = { host: "", port: 0 };
@@ -67,7 +67,7 @@ export function votersWanted(roster: Roster): number {
   return factorOf(roster) | 1;
 }
 
-/** The next roster: with new nodes, new addresses and new ids for lost copies, if there are any. */
+/** The next roster: with new nodes, new addresses and new ids for lost replicas, if there are any. */
 export function nextRoster(roster: Roster, claims: readonly Claim[]): Roster | undefined {
   const members = [...roster.members];
   let { nextReplica } = roster;

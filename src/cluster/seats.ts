@@ -1,6 +1,6 @@
 /**
- * This node's roster, and its own copies. A roster is on disk before anything follows from it.
- * Copies come and go because the roster names them, never because a message came.
+ * This node's roster, and its own replicas. A roster is on disk before anything follows from it.
+ * Replicas come and go because the roster names them, never because a message came.
  */
 import { must } from "../base/assert.ts";
 import { type TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
@@ -12,7 +12,7 @@ import type { ReplicaId } from "../raft/vocabulary.ts";
 import type { ClusterNode, ClusterParts } from "./cluster-parts.ts";
 import { readRoster } from "./messages.ts";
 import {
-  type LostCopy,
+  type LostReplica,
   type Member,
   type NodeFacts,
   type Roster,
@@ -25,12 +25,12 @@ import {
 export class Seats {
   /** It has addresses from when the node listens. */
   facts: NodeFacts;
-  /** Copies that were here and have lost entries or votes: they never take part again. */
-  readonly lost: LostCopy[];
+  /** Replicas that were here and have lost entries or votes: they never take part again. */
+  readonly lost: LostReplica[];
   readonly #parts: ClusterParts;
   readonly #node: ClusterNode;
   readonly #logger: Logger;
-  /** Partitions whose copy is coming or going. */
+  /** Partitions whose replica is coming or going. */
   readonly #changing = new Set<number>();
   #hasWarned = false;
 
@@ -54,7 +54,7 @@ export class Seats {
     return membership?.roster ?? loneRoster(this.facts, { partitions, factor });
   }
 
-  /** The copy that is here, unless it is coming or going. */
+  /** The replica that is here, unless it is coming or going. */
   group(partition: number): RaftGroup | undefined {
     const group = this.#node.groups[partition];
     return group?.started === true && !this.#changing.has(partition) ? group : undefined;
@@ -83,9 +83,9 @@ export class Seats {
     for (const [partition, replica] of self.replicas.entries()) {
       const here = this.#node.groups[partition]?.replica;
       if (here === replica || this.#changing.has(partition)) continue;
-      if (here !== undefined) this.#change(partition, this.#node.removeCopy(partition));
+      if (here !== undefined) this.#change(partition, this.#node.removeReplica(partition));
       else if (!this.lost.some((copy) => copy.partition === partition && copy.replica === replica))
-        this.#change(partition, this.#parts.addCopy(partition, { replica, order }));
+        this.#change(partition, this.#parts.addReplica(partition, { replica, order }));
     }
   }
 
@@ -99,11 +99,11 @@ export class Seats {
     return outcome.kind === "count" && outcome.count === 1;
   }
 
-  /** The copy has less than it has promised, as in a folder that came back from a backup. */
-  retire(copy: LostCopy, why: TrubaError): void {
+  /** The replica has less than it has promised, as in a folder that came back from a backup. */
+  retire(copy: LostReplica, why: TrubaError): void {
     this.#logger.error({ ...copy, reason: why.message }, "a copy is retired");
     this.lost.push(copy);
-    this.#change(copy.partition, this.#node.removeCopy(copy.partition));
+    this.#change(copy.partition, this.#node.removeReplica(copy.partition));
   }
 
   /** Returns whether the roster is on disk. */

@@ -1,5 +1,5 @@
 /**
- * Gives a started copy's committed entries in order, from the reader's position. Entries taken
+ * Gives a started replica's committed entries in order, from the reader's position. Entries taken
  * before are read back from the WAL. New ones come from memory and count as applied when taken; a
  * configuration takes effect then.
  */
@@ -18,7 +18,7 @@ import {
 import type { Wal } from "../wal/wal.ts";
 import { type ConfigurationPoints, isMember } from "./configuration-points.ts";
 import type { PendingEntries } from "./pending-entries.ts";
-import { trimmed } from "./recovered-copy.ts";
+import { trimmed } from "./recovered-replica.ts";
 import type { LogEntry, Position } from "./shared-log.ts";
 import { fromStoredBody } from "./stored-entry.ts";
 
@@ -107,7 +107,7 @@ export class CommittedReader {
   /** Returns the batch that the reader sees. */
   #apply({ index, term, kind, data }: RaftEntry): Buffer {
     const { raft, changes, points, replica, onRemoved } = this.#parts;
-    const waiter = changes.count > 0 ? changes.confirmed(index, term) : undefined;
+    const waiter = changes.count > 0 ? changes.committed(index, term) : undefined;
     if (kind === entryKinds.normal) {
       waiter?.reject(new TrubaError("BADCHANGE", "another change of the configuration came first"));
       return data;

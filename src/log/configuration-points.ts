@@ -25,7 +25,7 @@ export class ConfigurationPoints {
     return must(this.#points.at(-1));
   }
 
-  /** Returns whether it is new: a copy may begin with a configuration later than its log. */
+  /** Returns whether it is new: a replica may begin with a configuration later than its log. */
   add(point: ConfigurationPoint): boolean {
     if (point.index <= this.newest.index) return false;
     this.#points.push(point);
@@ -71,7 +71,7 @@ export function isMember(configuration: Configuration, replica: ReplicaId): bool
   return [voters, outgoing, learners, learnersNext].some((members) => members.includes(replica));
 }
 
-/** Whether this copy alone decides. */
+/** Whether this replica alone decides. */
 export function isSoleVoter({ voters, outgoing }: Configuration, replica: ReplicaId): boolean {
   return voters.length === 1 && voters[0] === replica && outgoing.length === 0;
 }

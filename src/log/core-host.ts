@@ -1,5 +1,5 @@
 /**
- * Holds the core of a started copy, and carries out its Readies.
+ * Holds the core of a started replica, and carries out its Readies.
  *
  *     Ready: messages          at once, with the turn
  *            entries, hard     staged in the WAL; the next flush makes them durable
@@ -7,9 +7,9 @@
  *            committed         to the reader, which applies the entries that it takes
  *
  * Records are staged in the core's order, so a Ready is durable when its flush is. A Ready with
- * nothing to stage waits for the disk only if an earlier one of this copy does.
+ * nothing to stage waits for the disk only if an earlier one of this replica does.
  *
- * `raft-log.ts` calls the host, which calls back only when the copy is no longer a member.
+ * `raft-log.ts` calls the host, which calls back only when the replica is no longer a member.
  */
 import { assert, must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -34,7 +34,7 @@ import { type ConfigurationPoints, pointsOf } from "./configuration-points.ts";
 import { type LogToken, decodeToken, encodeToken } from "./log-token.ts";
 import type { PendingEntries } from "./pending-entries.ts";
 import type { CheckpointPoint } from "./raft-group.ts";
-import type { RecoveredCopy } from "./recovered-copy.ts";
+import type { RecoveredReplica } from "./recovered-replica.ts";
 import type { Position } from "./shared-log.ts";
 import { Staging } from "./staging.ts";
 import { fromStoredBody } from "./stored-entry.ts";
@@ -45,17 +45,17 @@ export interface CoreHostParts {
   readonly group: number;
   readonly random: Random;
   readonly sender: PeerSender | undefined;
-  /** Place in the order in which the copies of the group campaign, from 0. */
+  /** Place in the order in which the replicas of the group campaign, from 0. */
   readonly priority: number;
   readonly entryMaxBytes: number;
   /** Whether entries that a member lacks stay in the log, although a checkpoint holds them. */
   readonly keepsLog: () => boolean;
   readonly changes: PendingEntries<Configuration>;
-  /** This copy is no member of its group any more. */
+  /** This replica is no member of its group any more. */
   readonly onRemoved: () => void;
 }
 
-/** A part of this copy that is not known to be durable. */
+/** A part of this replica that is not known to be durable. */
 interface Unsynced {
   /** The number of the flush that it waits for: see `Wal.flushes`. */
   readonly flush: number;
@@ -98,8 +98,8 @@ export class CoreHost {
   /** The flush that carries the newest staged record. */
   #flush = 0;
 
-  /** Stages the records needed before the copy's first message. A sole voter campaigns at once. */
-  constructor(parts: CoreHostParts, recovered: RecoveredCopy) {
+  /** Stages the records needed before the replica's first message. A sole voter campaigns at once. */
+  constructor(parts: CoreHostParts, recovered: RecoveredReplica) {
     const { wal, group } = parts;
     const { replica, points } = recovered;
     this.#parts = parts;
@@ -178,7 +178,7 @@ export class CoreHost {
     this.trim();
   }
 
-  /** Trims as far as other copies allow now. */
+  /** Trims as far as other replicas allow now. */
   trim(): void {
     if (this.checkpoint.position <= this.#raft.baseIndex) return;
     this.#trimming.trim(this.#raft, this.#points, this.#parts.keepsLog());

@@ -1,5 +1,5 @@
 /**
- * The Raft engine's token: the copy's id and the members as of one position. Checkpoints and the
+ * The Raft engine's token: the replica's id and the members as of one position. Checkpoints and the
  * WAL's reset records carry it. All little-endian.
  *
  *     0   u8   format (1)
@@ -7,7 +7,7 @@
  *     2   u16  zero
  *     4   u16  voters   6 u16 outgoing   8 u16 learners   10 u16 learners next
  *     12  u16  witnesses of earlier versions (written as 0)   14 u16 zero
- *     16  u64  replica: the copy that made the token
+ *     16  u64  replica: the replica that made the token
  *     24  u64  term of the entry at the position
  *     32  u64  the configuration is the one after this entry
  *     40  u64  … the members, in the order of the counts

@@ -11,7 +11,7 @@ export class MemoryLog implements SharedLog {
   #base: Position = 0;
   #committed: Position = 0;
   #read: Position = 0;
-  #confirming = false;
+  #committing = false;
   #failure: Error | undefined;
   #listener: () => void = () => {};
 
@@ -22,9 +22,9 @@ export class MemoryLog implements SharedLog {
   append(batch: Buffer): TrubaError | undefined {
     if (this.#failure !== undefined) return this.#stopped();
     this.#entries.push(batch);
-    if (!this.#confirming) {
-      this.#confirming = true;
-      this.#clock.soon(() => this.#confirm());
+    if (!this.#committing) {
+      this.#committing = true;
+      this.#clock.soon(() => this.#commit());
     }
     return undefined;
   }
@@ -97,7 +97,7 @@ export class MemoryLog implements SharedLog {
     this.#listener = listener;
   }
 
-  /** Confirms nothing any more. */
+  /** Commits nothing any more. */
   fail(error: Error): void {
     if (this.#failure !== undefined) return;
     this.#failure = error;
@@ -109,8 +109,8 @@ export class MemoryLog implements SharedLog {
     return new TrubaError("STOPPED", `the log has stopped: ${errorText(cause)}`, { cause });
   }
 
-  #confirm(): void {
-    this.#confirming = false;
+  #commit(): void {
+    this.#committing = false;
     if (this.#failure !== undefined) return;
     this.#committed = Math.max(this.#committed, this.#base + this.#entries.length);
     this.#listener();

@@ -1,5 +1,5 @@
 /**
- * Waiters for entries that this copy appended as leader, by position and term.
+ * Waiters for entries that this replica appended as leader, by position and term.
  *
  * Terms never decrease along a log. So when an entry of a later term commits at or below a pending
  * entry's position, the pending entry can never commit (thesis 3.6.2). Nothing else proves that.
@@ -33,7 +33,7 @@ export class PendingEntries<T> {
    * Called for committed entries, in order. Returns the entry's waiter. Waiters for replaced
    * entries, here or later in the log, are rejected with TrubaError NOTLEADER (not done).
    */
-  confirmed(position: Index, term: Term): PendingEntry<T> | undefined {
+  committed(position: Index, term: Term): PendingEntry<T> | undefined {
     const entries = this.#entries;
     for (;;) {
       const entry = entries.first;

@@ -1,5 +1,5 @@
 /**
- * The membership interface of a copy (docs/raft.md), for `cluster/` and the simulator only. Data
+ * The membership interface of a replica (docs/raft.md), for `cluster/` and the simulator only. Data
  * goes through `SharedLog`.
  */
 import type { RaftStatus } from "../raft/options.ts";
@@ -8,13 +8,13 @@ import type { Raft } from "../raft/raft.ts";
 import type { Configuration, Message, ReplicaId } from "../raft/vocabulary.ts";
 import type { Position } from "./shared-log.ts";
 
-/** A copy's identity until its log records one. */
-export interface CopyIdentity {
+/** A replica's identity until its log records one. */
+export interface ReplicaIdentity {
   readonly replica: ReplicaId;
   readonly configuration: Configuration;
 }
 
-/** The starting point of a copy with a checkpoint but no log. */
+/** The starting point of a replica with a checkpoint but no log. */
 export interface CheckpointPoint {
   readonly position: Position;
   readonly token: Uint8Array;
@@ -22,12 +22,12 @@ export interface CheckpointPoint {
 
 export interface RaftGroup {
   readonly replica: ReplicaId;
-  /** Whether there is a core: not while the copy is still being recovered or joins. */
+  /** Whether there is a core: not while the replica is still being recovered or joins. */
   readonly started: boolean;
   /** The core, for inspection only: invariants in tests and in the simulator. */
   readonly raft: Raft;
   /**
-   * Handles another copy's message; answers leave in the node's next turn. A `snapshot` goes to the
+   * Handles another replica's message; answers leave in the node's next turn. A `snapshot` goes to the
    * listener of `RaftLog.onSnapshot`, which fetches the checkpoint. Messages before the start or
    * after the end are lost.
    */
@@ -38,15 +38,15 @@ export interface RaftGroup {
    * or STOPPED (not done), or UNKNOWNOUTCOME.
    */
   propose(change: ConfigurationChange): Promise<Configuration>;
-  /** Asks the leader, which may be this copy, to hand over. {@link status} shows the result. */
+  /** Asks the leader, which may be this replica, to hand over. {@link status} shows the result. */
   transferLeadership(to: ReplicaId): void;
   /** How a `snapshot` message ended: the checkpoint has arrived, or it has not. */
   snapshotSent(to: ReplicaId, ok: boolean): void;
-  /** A message to this copy was lost. */
+  /** A message to this replica was lost. */
   unreachable(to: ReplicaId): void;
-  /** The leader's process has ended. `rank`: this copy's place among the successors, from 0. */
+  /** The leader's process has ended. `rank`: this replica's place among the successors, from 0. */
   leaderEnded(rank: number): void;
-  /** This copy leads no more, if it did. */
+  /** This replica leads no more, if it did. */
   stepDown(): void;
   status(): RaftStatus;
   /** The newest durable checkpoint; position 0 when there is none. */

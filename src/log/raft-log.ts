@@ -1,12 +1,12 @@
 /**
- * One copy's Raft log over the node's WAL. The core decides (raft/), its host carries out
+ * One replica's Raft log over the node's WAL. The core decides (raft/), its host carries out
  * (core-host.ts), and this file keeps the waiters.
  *
  *     append    gives a batch to the core, which passes it on to the leader, and asks for a turn
  *     collect   the turn: the host carries out the Readies; readers hear of committed entries
- *     durable   a flush has ended: the core hears of it, and may confirm more in the next turn
+ *     durable   a flush has ended: the core hears of it, and may commit more in the next turn
  *
- * A copy is first recovered (read-only, recovered-copy.ts), then started (it has a core), and
+ * A replica is first recovered (read-only, recovered-replica.ts), then started (it has a core), and
  * stopped by a failure. While a peer's checkpoint is being installed, no Ready is taken.
  */
 import { assert, must } from "../base/assert.ts";
@@ -24,13 +24,13 @@ import {
   nobody,
   roles,
 } from "../raft/vocabulary.ts";
-import { CopyGroup, type GroupCopy, type Stamp, announcing } from "./copy-group.ts";
+import { ReplicaGroup, type GroupReplica, type Stamp, announcing } from "./replica-group.ts";
 import { CoreHost, type CoreHostParts } from "./core-host.ts";
 import { encodeToken } from "./log-token.ts";
 import { PendingEntries } from "./pending-entries.ts";
 import { PendingReads } from "./pending-reads.ts";
-import type { CheckpointPoint, CopyIdentity, RaftGroup } from "./raft-group.ts";
-import { RecoveredCopy } from "./recovered-copy.ts";
+import type { CheckpointPoint, ReplicaIdentity, RaftGroup } from "./raft-group.ts";
+import { RecoveredReplica } from "./recovered-replica.ts";
 import { notLeading, refusedBy, unknownOutcome } from "./refusals.ts";
 import type { LogEntry, LogStatus, Position, SharedLog } from "./shared-log.ts";
 
@@ -38,7 +38,7 @@ export interface RaftLogParts extends Pick<
   CoreHostParts,
   "wal" | "group" | "random" | "sender" | "priority" | "entryMaxBytes" | "keepsLog"
 > {
-  readonly bootstrap: CopyIdentity | undefined;
+  readonly bootstrap: ReplicaIdentity | undefined;
   readonly stamp: Stamp | undefined;
   /** The log has work for the node's next turn. `soon`: that turn may not be scheduled yet. */
   readonly onWork: (soon: boolean) => void;
@@ -61,18 +61,18 @@ interface Leadership {
 
 const noEntries: readonly LogEntry[] = [];
 
-export class RaftLog implements SharedLog, GroupCopy {
+export class RaftLog implements SharedLog, GroupReplica {
   /** Has something to do in the node's next turn; kept by `RaftLogs`. */
   marked = false;
   /** The membership interface. */
   readonly group: RaftGroup;
   readonly changes = new PendingEntries<Configuration>();
   readonly #parts: RaftLogParts;
-  readonly #recovered: RecoveredCopy;
+  readonly #recovered: RecoveredReplica;
   readonly #reads: PendingReads;
   /** From the start on. */
   #host: CoreHost | undefined;
-  /** Ticks that undecided changes have waited without this copy leading. */
+  /** Ticks that undecided changes have waited without this replica leading. */
   #undecidedTicks = 0;
   /** The checkpoint that the core has taken, until {@link resetTo}. */
   #installing: Ready | undefined;
@@ -86,12 +86,12 @@ export class RaftLog implements SharedLog, GroupCopy {
   #told: Leadership = { role: roles.follower, leader: nobody, term: 0 };
   #token: { term: Term; configurationIndex: Position; bytes: Buffer } | undefined;
 
-  /** Throws TrubaError BADCONFIG for another copy's log; DATADAMAGED or DATAVERSION if unclear. */
+  /** Throws TrubaError BADCONFIG for another replica's log; DATADAMAGED or DATAVERSION if unclear. */
   constructor(parts: RaftLogParts) {
     this.#parts = parts;
     this.#reads = new PendingReads(parts.random);
-    this.#recovered = new RecoveredCopy(parts.wal, parts.group, parts.bootstrap);
-    this.group = new CopyGroup(this, parts.stamp);
+    this.#recovered = new RecoveredReplica(parts.wal, parts.group, parts.bootstrap);
+    this.group = new ReplicaGroup(this, parts.stamp);
   }
 
   // SharedLog
@@ -136,7 +136,7 @@ export class RaftLog implements SharedLog, GroupCopy {
   barrier(): Promise<Position> {
     if (this.#stopped !== undefined) return Promise.reject(this.#stopped);
     const raft = this.#host?.raft;
-    // No other copy can lead while this one is the only voter.
+    // No other replica can lead while this one is the only voter.
     if (raft?.isAlone === true && raft.hasCommittedInTerm) return Promise.resolve(raft.committed);
     const answer = this.#reads.ask();
     this.touch();
@@ -213,7 +213,7 @@ export class RaftLog implements SharedLog, GroupCopy {
 
   /**
    * Told when a needed checkpoint is announced. The one listener fetches it, calls
-   * {@link installing}, durably replaces this copy's state, and calls {@link resetTo}.
+   * {@link installing}, durably replaces this replica's state, and calls {@link resetTo}.
    */
   onSnapshot(listener: (message: Message) => void): void {
     this.#onSnapshot = listener;
@@ -221,7 +221,7 @@ export class RaftLog implements SharedLog, GroupCopy {
 
   /**
    * The checkpoint that `message` announced has arrived, or the later `checkpoint`. Returns whether
-   * the core accepted it. If so the copy pauses until {@link resetTo}, which must follow.
+   * the core accepted it. If so the replica pauses until {@link resetTo}, which must follow.
    */
   installing(message: Message, checkpoint?: CheckpointPoint): boolean {
     const host = this.#host;
@@ -238,7 +238,7 @@ export class RaftLog implements SharedLog, GroupCopy {
     return this.#installing !== undefined;
   }
 
-  /** Told when this copy finds that it is no member of its group any more. One listener. */
+  /** Told when this replica finds that it is no member of its group any more. One listener. */
   onRemoved(listener: () => void): void {
     this.#onRemoved = listener;
   }
@@ -326,7 +326,7 @@ export class RaftLog implements SharedLog, GroupCopy {
     return raft.hasReady() || host.waits || this.#reads.isAsking;
   }
 
-  /** Confirms nothing any more. */
+  /** Commits nothing any more. */
   fail(error: Error): void {
     if (this.#stopped !== undefined) return;
     this.#stopped = new TrubaError("STOPPED", `the log has stopped: ${errorText(error)}`, {

@@ -18,8 +18,8 @@ import { limits } from "../base/limits.ts";
 import type { Random } from "../base/random.ts";
 import type { PeerSender } from "../raft/peer-sender.ts";
 import type { Wal } from "../wal/wal.ts";
-import type { Stamp } from "./copy-group.ts";
-import type { CopyIdentity } from "./raft-group.ts";
+import type { Stamp } from "./replica-group.ts";
+import type { ReplicaIdentity } from "./raft-group.ts";
 import { RaftLog } from "./raft-log.ts";
 
 export interface RaftLogsOptions {
@@ -29,7 +29,7 @@ export interface RaftLogsOptions {
   readonly sender?: PeerSender | undefined;
   /** Asks for {@link RaftLogs.flush} soon: a flush ended, a message came, or a reader made room. */
   readonly onFlushed?: (() => void) | undefined;
-  /** A copy's place in the order in which those of its group campaign, from 0; absent: 0. */
+  /** A replica's place in the order in which those of its group campaign, from 0; absent: 0. */
   readonly priorityOf?: ((group: number) => number) | undefined;
   /** Whether entries that a member lacks stay behind a checkpoint; absent: they do not. */
   readonly keepsLog?: (() => boolean) | undefined;
@@ -55,11 +55,11 @@ export class RaftLogs {
   }
 
   /**
-   * Opens a group's log for reading. `bootstrap` is the copy's identity until its log records one;
-   * the default is replica 1, sole voter. Throws TrubaError BADCONFIG for another copy's log, and
+   * Opens a group's log for reading. `bootstrap` is the replica's identity until its log records one;
+   * the default is replica 1, sole voter. Throws TrubaError BADCONFIG for another replica's log, and
    * DATADAMAGED or DATAVERSION if its identity is unreadable.
    */
-  open(group: number, bootstrap?: CopyIdentity): RaftLog {
+  open(group: number, bootstrap?: ReplicaIdentity): RaftLog {
     assert(!this.#logs.has(group), "a log is opened twice");
     const { wal, random, sender, priorityOf, entryMaxBytes, stamp } = this.#options;
     const log: RaftLog = new RaftLog({
@@ -94,7 +94,7 @@ export class RaftLogs {
     }
   }
 
-  /** Stops the copy; the next flush records its removal. The group may reopen as another copy. */
+  /** Stops the replica; the next flush records its removal. The group may reopen as another replica. */
   remove(group: number): void {
     const log = must(this.#logs.get(group), "a log is removed that is not open");
     const { term = 0, vote = 0 } = log.core ?? {};

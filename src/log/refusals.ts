@@ -1,4 +1,4 @@
-/** Why a copy does not take an entry or a read, in the words of the error table. */
+/** Why a replica does not take an entry or a read, in the words of the error table. */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Refusal } from "../raft/options.ts";

@@ -2,7 +2,7 @@
  * An ordered, durable log of opaque batches: the interface between state machines and replication.
  * Positions are contiguous from 1; an engine's own entries read as empty batches.
  *
- * Every copy accepts batches and gives out the batches of all copies. State machines, exactly-once
+ * Every replica accepts batches and gives out the batches of all replicas. State machines, exactly-once
  * and checkpoints sit above this interface and are the same on every engine.
  */
 import type { TrubaError } from "../base/errors.ts";
@@ -19,10 +19,10 @@ export interface LogStatus {
   /**
    * `leader` once {@link SharedLog.committed} has given an entry of the leader's own term, and so
    * all entries that earlier leaders committed. A state that has applied them is up to date. On a
-   * database all copies lead at once.
+   * database all replicas lead at once.
    */
   readonly role: "leader" | "follower" | "stopped";
-  /** The engine's name for the leading copy, if known. */
+  /** The engine's name for the leading replica, if known. */
   readonly leader: string | undefined;
   readonly term: number;
   /** The first readable position, and the log's last. When it is empty, `last` = `first` - 1. */
@@ -40,7 +40,7 @@ export interface LogStatus {
 
 export interface SharedLog {
   /**
-   * Submits a non-empty batch to the copy that orders the log. The log owns the batch from now on,
+   * Submits a non-empty batch to the replica that orders the log. The log owns the batch from now on,
    * and returns it by {@link committed}. Batches may be lost or reordered on the way: the writer
    * must notice gaps and resend. Returns an error if the batch was surely not taken: TrubaError
    * NOTLEADER, OVERLOADED, TOOLARGE or STOPPED.
@@ -52,7 +52,7 @@ export interface SharedLog {
    * checkpoint, if it has one.
    *
    * `installed`: the checkpoint came from a peer. If the log ends before it or conflicts with it,
-   * the log begins anew after it. A conflict with the copy's own checkpoint throws TrubaError
+   * the log begins anew after it. A conflict with the replica's own checkpoint throws TrubaError
    * DATADAMAGED.
    */
   readFrom(position: Position, token?: Uint8Array, installed?: boolean): void;
@@ -66,13 +66,13 @@ export interface SharedLog {
    */
   committed(maxBytes: number): readonly LogEntry[];
   /**
-   * Resolves with a position that covers every write acknowledged before the call, by any copy.
+   * Resolves with a position that covers every write acknowledged before the call, by any replica.
    * Rejects with TrubaError NOQUORUM after a timeout, or STOPPED.
    */
   barrier(): Promise<Position>;
   /**
    * Releases the entries up to `upTo`: all were read, and a checkpoint of exactly these is durable.
-   * They may reappear after a crash, and an engine may keep them for other copies. Does nothing if
+   * They may reappear after a crash, and an engine may keep them for other replicas. Does nothing if
    * the log has stopped.
    */
   trim(upTo: Position): void;

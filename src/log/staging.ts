@@ -35,7 +35,7 @@ export class Staging {
    *
    * A commit index alone is not worth a record: it is a hint, and the leader knows it. But it must
    * be durable before a configuration entry, which implies that the previous change is committed. A
-   * copy that forgot this could campaign on a configuration two changes old, whose majority need
+   * replica that forgot this could campaign on a configuration two changes old, whose majority need
    * not overlap the current one.
    */
   stage({ hard, entries }: Ready): boolean {

@@ -8,7 +8,7 @@ import { type Clock, nextTurn } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Wal } from "../wal/wal.ts";
-import type { Copies } from "./copies.ts";
+import type { Replicas } from "./replicas.ts";
 
 /** After a failed round, and on a full disk after each: how long the next waits. */
 const retryAfterMs = 1_000;
@@ -20,7 +20,7 @@ export interface CheckpointedGuest {
 }
 
 export class CheckpointRounds {
-  readonly #copies: Copies;
+  readonly #replicas: Replicas;
   readonly #wal: Wal;
   readonly #clock: Clock;
   readonly #logger: Logger;
@@ -31,7 +31,7 @@ export class CheckpointRounds {
   #stopped = false;
 
   constructor(parts: {
-    copies: Copies;
+    replicas: Replicas;
     wal: Wal;
     clock: Clock;
     logger: Logger;
@@ -39,7 +39,7 @@ export class CheckpointRounds {
     /** `undefined` until it has been opened. */
     guest: () => CheckpointedGuest | undefined;
   }) {
-    this.#copies = parts.copies;
+    this.#replicas = parts.replicas;
     this.#wal = parts.wal;
     this.#clock = parts.clock;
     this.#logger = parts.logger;
@@ -69,7 +69,7 @@ export class CheckpointRounds {
 
   /** The log is kept for a member that lags: another round would free nothing. */
   get #isLogKept(): boolean {
-    const { groups } = this.#copies;
+    const { groups } = this.#replicas;
     return groups.some(
       (group) => group?.started === true && group.raft.baseIndex < group.checkpointToken().position,
     );
@@ -77,7 +77,7 @@ export class CheckpointRounds {
 
   /** Something was done since the last checkpoints. */
   get #hasNews(): boolean {
-    return this.#copies.partitions.some(
+    return this.#replicas.partitions.some(
       ({ position, checkpointer }) => position > checkpointer.position,
     );
   }
@@ -100,9 +100,9 @@ export class CheckpointRounds {
     const started = this.#clock.monotonicMs();
     let durable = true;
     // By number: another object may take the place of one meanwhile.
-    for (let id = 0; id < this.#copies.partitions.length; id++) {
+    for (let id = 0; id < this.#replicas.partitions.length; id++) {
       if (this.#stopped) return false;
-      const partition = must(this.#copies.partitions[id]);
+      const partition = must(this.#replicas.partitions[id]);
       if (!(await partition.checkpointer.run())) durable = false;
       this.#wake();
       await nextTurn(this.#clock);

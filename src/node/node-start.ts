@@ -10,7 +10,7 @@ import { type KindSettings, checkKinds } from "../machines/sessions/kinds.ts";
 import { listLog } from "../wal/segment.ts";
 import type { DiskSpace } from "../wal/wal-options.ts";
 import { Wal } from "../wal/wal.ts";
-import { DiskCopies } from "./disk-copies.ts";
+import { DiskReplicas } from "./disk-replicas.ts";
 import {
   type BootstrapOptions,
   type Identity,
@@ -20,7 +20,7 @@ import {
   makeDataDirectory,
   readOrMakeIdentity,
 } from "./identity.ts";
-import { type CopyPlan, type Replication, memberCopy, soleCopy } from "./replication.ts";
+import { type ReplicaPlan, type Replication, memberReplica, soleReplica } from "./replication.ts";
 import { type OpenedStore, type StoreOptions, openStore } from "./store/store-start.ts";
 
 export interface DocumentOptions {
@@ -48,7 +48,7 @@ export interface NodeOptions extends BootstrapOptions {
   readonly cluster?: ClusterOptions | undefined;
   /** The log is in a database, and the directory is a cache. Then there is no `cluster`. */
   readonly log?: StoreOptions | undefined;
-  /** Copies and their transport by the caller, in the place of a cluster: for the simulator. */
+  /** Replicas and their transport by the caller, in the place of a cluster: for the simulator. */
   readonly replication?: Replication | undefined;
 }
 
@@ -73,14 +73,14 @@ export interface OpenedDirectory {
   readonly identity: Identity;
   readonly lock: { release(): void };
   readonly wal: Wal;
-  readonly disk: DiskCopies;
+  readonly disk: DiskReplicas;
   /** The largest entry of the log: two fit into a segment. */
   readonly entryMaxBytes: number;
   /** How long documents keep their history. */
   readonly historyDays: number | undefined;
-  /** The copies that may be opened, by partition. */
-  readonly plans: readonly (CopyPlan | undefined)[];
-  /** Other nodes can replace a damaged copy: it is retired, and the node starts. */
+  /** The replicas that may be opened, by partition. */
+  readonly plans: readonly (ReplicaPlan | undefined)[];
+  /** Other nodes can replace a damaged replica: it is retired, and the node starts. */
   readonly mayRetire: boolean;
   /** `undefined` on the own log. */
   readonly store: OpenedStore | undefined;
@@ -119,7 +119,7 @@ class DiskEvents {
 
 /**
  * Throws TrubaError DATALOCKED, DATADAMAGED, DATAVERSION or BADCONFIG, after releasing the
- * directory. `damage`: copies known to be damaged; only where they can be replaced.
+ * directory. `damage`: replicas known to be damaged; only where they can be replaced.
  */
 export async function openDirectory(
   environment: Environment,
@@ -154,7 +154,7 @@ async function openWritable(
   makeDataDirectory(files, path);
   const events = new DiskEvents();
   const lock = await lockWhenFree(environment, options, events);
-  const disk = new DiskCopies(environment, path);
+  const disk = new DiskReplicas(environment, path);
   let wal: Wal | undefined;
   const abandon = async (): Promise<void> => {
     await wal?.abandon();
@@ -172,7 +172,7 @@ async function openWritable(
     const segmentBytes = segmentBytesOf(files, options);
     wal = await openWal(environment, { ...options, segmentBytes, mayRetire }, stored, events);
     const identity = confirmIdentity(files, path, stored);
-    let plans: (CopyPlan | undefined)[] = Array.from(
+    let plans: (ReplicaPlan | undefined)[] = Array.from(
       { length: identity.partitions },
       (_, partition) => planOf(partition, stored, options),
     );
@@ -233,14 +233,14 @@ function planOf(
   partition: number,
   { membership, nodeId, log }: StoredIdentity,
   { replication }: NodeOptions,
-): CopyPlan | undefined {
+): ReplicaPlan | undefined {
   if (log !== undefined) return undefined;
   if (replication !== undefined) return replication.copy(partition);
-  if (membership === undefined) return soleCopy;
+  if (membership === undefined) return soleReplica;
   const { members } = membership.roster;
   const order = members.findIndex(({ node }) => node === nodeId);
   const replica = members[order]?.replicas[partition];
-  return replica === undefined ? undefined : memberCopy({ replica, order });
+  return replica === undefined ? undefined : memberReplica({ replica, order });
 }
 
 /** Takes the directory, if need be when its owner has gone. Throws TrubaError DATALOCKED. */

@@ -1,5 +1,5 @@
 /**
- * One node: a WAL, its copies of the partitions, and the turns that serve them all (turns.ts).
+ * One node: a WAL, its replicas of the partitions, and the turns that serve them all (turns.ts).
  *
  * `open` recovers (node-start.ts), and a lone node then leads. A cluster member opens as soon as it
  * has recovered; elections follow. `drain` refuses new operations and waits for pending ones.
@@ -33,17 +33,17 @@ import type {
 import type { DiskSpace, Wal } from "../wal/wal.ts";
 import { CheckpointRounds } from "./checkpoint-rounds.ts";
 import { type Condition, NodeCondition } from "./condition.ts";
-import { Copies, CopyDamage } from "./copies.ts";
+import { Replicas, ReplicaDamage } from "./replicas.ts";
 import type { Identity } from "./identity.ts";
 import { openDocuments } from "./node-documents.ts";
 import { type NodeOptions, type OpenedDirectory, openDirectory } from "./node-start.ts";
-import { type CopyPlan, type RetiredCopy, memberCopy } from "./replication.ts";
+import { type ReplicaPlan, type RetiredReplica, memberReplica } from "./replication.ts";
 import { Requests } from "./requests.ts";
 import { StoreEngine } from "./store/store-engine.ts";
 import { type TurningNode, Turns } from "./turns.ts";
 
 export type { NodeOptions } from "./node-start.ts";
-export type { CopyPlan, RetiredCopy } from "./replication.ts";
+export type { ReplicaPlan, RetiredReplica } from "./replication.ts";
 
 export class Node {
   readonly identity: Identity;
@@ -53,9 +53,9 @@ export class Node {
   readonly run: number;
   /** Does requests, for every surface. */
   readonly requests: Requests;
-  readonly load: PipelineLoad = { bytes: 0, operations: 0, confirmed: 0 };
-  /** Copies that are gone from here for good: new ones, under other ids, must replace them. */
-  readonly retired: readonly RetiredCopy[];
+  readonly load: PipelineLoad = { bytes: 0, operations: 0, committed: 0 };
+  /** Replicas that are gone from here for good: new ones, under other ids, must replace them. */
+  readonly retired: readonly RetiredReplica[];
   /** The nodes that share the log, as the surfaces show them. */
   readonly cluster: ClusterView;
   /** The links to the other nodes; the owner of the client port starts them. */
@@ -64,10 +64,10 @@ export class Node {
   readonly store: StoreEngine | undefined;
   readonly #environment: Environment;
   readonly #directory: OpenedDirectory;
-  /** Other nodes have copies too. */
+  /** Other nodes have replicas too. */
   #replicated: boolean;
   readonly #logs: RaftLogs;
-  readonly #copies: Copies;
+  readonly #replicas: Replicas;
   readonly #turns: Turns;
   readonly #rounds: CheckpointRounds;
   readonly #condition: NodeCondition;
@@ -114,7 +114,7 @@ export class Node {
       onFlushed: wake,
       priorityOf: (group) => plans[group]?.priority ?? 0,
     });
-    this.#copies = new Copies({
+    this.#replicas = new Replicas({
       plans,
       storeLogs: this.store?.logs,
       logs: this.#logs,
@@ -145,23 +145,30 @@ export class Node {
       clock,
       logs: this.#logs,
       wal,
-      copies: this.#copies,
+      replicas: this.#replicas,
       load: this.load,
       node: Node.#seenByTurns(this),
       guest,
     });
-    this.#rounds = new CheckpointRounds({ copies: this.#copies, wal, clock, logger, wake, guest });
+    this.#rounds = new CheckpointRounds({
+      replicas: this.#replicas,
+      wal,
+      clock,
+      logger,
+      wake,
+      guest,
+    });
     const { run, identity, load } = this;
     const shared = { clock, random, load, idRoom, identity, run };
     const isAlone = (): boolean => !this.#replicated;
-    const replicas = (): number => this.cluster.replicas;
-    this.requests = new Requests({ ...shared, copies: this.#copies, isAlone, replicas });
+    const replicaCount = (): number => this.cluster.replicas;
+    this.requests = new Requests({ ...shared, replicas: this.#replicas, isAlone, replicaCount });
   }
 
   /**
    * Opens and recovers the data directory. A lone node serves when this resolves, and changes
    * nothing if it refuses to start. Throws TrubaError DATALOCKED, DATADAMAGED, DATAVERSION or
-   * BADCONFIG. In a cluster a damaged copy is retired instead: see {@link retired}.
+   * BADCONFIG. In a cluster a damaged replica is retired instead: see {@link retired}.
    */
   static async open(environment: Environment, options: NodeOptions): Promise<Node> {
     const damage = new Map<number, string>();
@@ -169,11 +176,11 @@ export class Node {
       try {
         return await Node.#open(environment, options, damage);
       } catch (error) {
-        if (!(error instanceof CopyDamage)) {
+        if (!(error instanceof ReplicaDamage)) {
           options.log?.store.close();
           throw error;
         }
-        // Begins again without the copy.
+        // Begins again without the replica.
         assert(!damage.has(error.partition), "a copy is retired once");
         damage.set(error.partition, error.message);
       }
@@ -197,21 +204,21 @@ export class Node {
       return node;
     } catch (error) {
       await directory.abandon();
-      throw error instanceof CopyDamage && !directory.mayRetire ? error.damage : error;
+      throw error instanceof ReplicaDamage && !directory.mayRetire ? error.damage : error;
     }
   }
 
   /**
-   * By partition number; without a local copy the object is empty and does not lead. Do not keep an
+   * By partition number; without a local replica the object is empty and does not lead. Do not keep an
    * object: it is replaced together with its state.
    */
   get partitions(): readonly Partition[] {
-    return this.#copies.partitions;
+    return this.#replicas.partitions;
   }
 
-  /** The copies for membership and transport, by partition; `undefined` where there is none. */
+  /** The replicas for membership and transport, by partition; `undefined` where there is none. */
   get groups(): readonly (RaftGroup | undefined)[] {
-    return this.#copies.groups;
+    return this.#replicas.groups;
   }
 
   /** The documents, which are not partitioned: this node writes them by itself. */
@@ -259,7 +266,7 @@ export class Node {
     this.store?.giveBack();
     const isIdle = (): boolean =>
       this.partitions.every((partition) => partition.idle) && this.#documents?.idle !== false;
-    // Without a majority nothing is confirmed any more: `stop` gives it up.
+    // Without a majority nothing is committed any more: `stop` gives it up.
     const endMs = clock.monotonicMs() + (this.#replicated ? limits.peerSilenceMaxMs : Infinity);
     while (this.#failure === undefined && !isIdle() && clock.monotonicMs() < endMs) {
       // A write that waits for space would wait for ever: `stop` gives it up.
@@ -282,14 +289,14 @@ export class Node {
       await this.store?.stop();
       await this.wal.close();
       if (this.#failure === undefined) {
-        for (const partition of this.partitions) partition.applyConfirmed(Infinity);
+        for (const partition of this.partitions) partition.applyCommitted(Infinity);
         this.#documents?.confirm();
       }
       for (const partition of this.partitions) partition.fail();
       this.#documents?.fail(new Error("the node has stopped"));
-      // Releases the logs' waiters; the next start finds a half-changed copy.
+      // Releases the logs' waiters; the next start finds a half-changed replica.
       this.#logs.fail(new Error("the node has stopped"));
-      await this.#copies.settled();
+      await this.#replicas.settled();
       await this.#directory.disk.close();
     } finally {
       this.#directory.lock.release();
@@ -308,10 +315,10 @@ export class Node {
 
   /**
    * Exports the newest checkpoint, making a first one if needed. Throws TrubaError NOTLEADER
-   * without a local copy.
+   * without a local replica.
    */
   async exportCheckpoint(partition: number): Promise<ExportedCheckpoint> {
-    return this.#copies.exportCheckpoint(partition);
+    return this.#replicas.exportCheckpoint(partition);
   }
 
   /** Where a checkpoint of a peer is put while it arrives. */
@@ -320,30 +327,30 @@ export class Node {
   }
 
   /**
-   * Replaces a copy's state with a fetched checkpoint, which the snapshot `message` announced.
+   * Replaces a replica's state with a fetched checkpoint, which the snapshot `message` announced.
    * Resolves with `false`, changing nothing, if it is stale. Pending writes that the checkpoint may
-   * hold get an unknown outcome. Meanwhile the copy applies and checkpoints nothing.
+   * hold get an unknown outcome. Meanwhile the replica applies and checkpoints nothing.
    */
   installCheckpoint(
     partition: number,
     received: ReceivedCheckpoint,
     message: Message,
   ): Promise<boolean> {
-    return this.#changed(this.#copies.install(partition, received, message));
+    return this.#changed(this.#replicas.install(partition, received, message));
   }
 
   /**
-   * Adds a copy to the running node, as a learner with a fresh id; its leader's `RaftGroup.propose`
+   * Adds a replica to the running node, as a learner with a fresh id; its leader's `RaftGroup.propose`
    * makes it a member. It starts from a peer's `checkpoint`, or gets everything from its leader.
-   * Throws TrubaError BADCHANGE if the partition has a copy here.
+   * Throws TrubaError BADCHANGE if the partition has a replica here.
    */
-  addCopy(partition: number, plan: CopyPlan, checkpoint?: ReceivedCheckpoint): Promise<void> {
-    return this.#changed(this.#copies.add(partition, plan, checkpoint));
+  addReplica(partition: number, plan: ReplicaPlan, checkpoint?: ReceivedCheckpoint): Promise<void> {
+    return this.#changed(this.#replicas.add(partition, plan, checkpoint));
   }
 
-  /** Removes a copy's log and state for good. Throws TrubaError BADCHANGE when there is none. */
-  removeCopy(partition: number): Promise<void> {
-    return this.#changed(this.#copies.remove(partition));
+  /** Removes a replica's log and state for good. Throws TrubaError BADCHANGE when there is none. */
+  removeReplica(partition: number): Promise<void> {
+    return this.#changed(this.#replicas.remove(partition));
   }
 
   /** The node cannot go on. Writes in flight have an unknown outcome. */
@@ -368,7 +375,7 @@ export class Node {
   }
 
   /**
-   * Awaits a change of a copy. Any failure but a refusal stops the node: the change may be half
+   * Awaits a change of a replica. Any failure but a refusal stops the node: the change may be half
    * done, and the next start finds out.
    */
   async #changed<T>(change: Promise<T>): Promise<T> {
@@ -391,7 +398,7 @@ export class Node {
         this.#replicated = true;
         this.#turns.beginTicks();
       },
-      addCopy: (partition, seat) => this.addCopy(partition, memberCopy(seat)),
+      addReplica: (partition, seat) => this.addReplica(partition, memberReplica(seat)),
       boundClock: (wallMs) => logClock.bound(wallMs),
     });
   }
@@ -402,7 +409,7 @@ export class Node {
     return new StoreEngine(this.#environment, store, {
       logClock,
       disk,
-      copies: () => this.#copies,
+      replicas: () => this.#replicas,
       wake: () => this.#turns.wake(),
       fail: (error) => {
         if (!this.#ended) this.fail(error);
@@ -419,7 +426,7 @@ export class Node {
   async #start(): Promise<void> {
     const { clock, logger } = this.#environment;
     const started = clock.monotonicMs();
-    await this.#copies.load();
+    await this.#replicas.load();
     for (const partition of this.partitions) await this.#replay(partition);
     this.#logs.start();
     if (!this.#replicated) await this.#lead();
@@ -431,7 +438,7 @@ export class Node {
     this.#turns.begin(this.#replicated && this.store === undefined);
     await this.store?.serving().catch(async (error: unknown) => {
       this.fail(error instanceof Error ? error : new Error(String(error)));
-      await this.#copies.settled();
+      await this.#replicas.settled();
       throw error;
     });
     const rows = this.partitions.reduce((sum, partition) => sum + partition.state.rows, 0);
@@ -463,7 +470,7 @@ export class Node {
 
   async #replay(partition: Partition): Promise<void> {
     const { clock } = this.#environment;
-    while (!this.#copies.replay(partition, clock.monotonicMs() + limits.applyTurnMaxMs))
+    while (!this.#replicas.replay(partition, clock.monotonicMs() + limits.applyTurnMaxMs))
       await nextTurn(clock);
   }
 

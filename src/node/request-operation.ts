@@ -30,7 +30,7 @@ export function operationOf(
   return queueOperation(asked.verb, asked.request, context.owner);
 }
 
-/** `copies`: the nodes that hold a confirmed write, which answers about records tell. */
+/** `copies`: the nodes that hold a committed write, which answers about records tell. */
 export function responseOf(verb: Verb, outcome: Outcome, copies?: number): object {
   if (outcome.kind === "error") throw errorOf(outcome);
   if (isVerbOf("record.", verb)) return recordResponse(verb, outcome, copies);

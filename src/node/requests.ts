@@ -44,7 +44,7 @@ export interface RequestContext {
 /** The node, as requests see it. */
 export interface RequestedNode {
   /** Partitions by number; objects may be replaced, so they are asked for each time. */
-  readonly copies: { readonly partitions: readonly Partition[]; readonly logClock: LogClock };
+  readonly replicas: { readonly partitions: readonly Partition[]; readonly logClock: LogClock };
   readonly clock: Clock;
   readonly random: Random;
   readonly identity: { readonly nodeId: number };
@@ -54,8 +54,8 @@ export interface RequestedNode {
   readonly load: PipelineLoad;
   /** No other node takes writes, so the local state has every acknowledged write. */
   isAlone(): boolean;
-  /** Nodes that surely hold a confirmed write. */
-  replicas(): number;
+  /** Nodes that surely hold a committed write. */
+  replicaCount(): number;
 }
 
 export class Requests {
@@ -68,12 +68,15 @@ export class Requests {
 
   constructor(node: RequestedNode) {
     this.#node = node;
-    this.owners = new Owners({ node: node.identity.nodeId, run: node.run }, node.copies.partitions);
-    this.room = new Room(node.load, () => node.copies.partitions[0]?.admitsOwn === false);
-    this.watches = new Watches(node.clock, () => node.copies.partitions);
+    this.owners = new Owners(
+      { node: node.identity.nodeId, run: node.run },
+      node.replicas.partitions,
+    );
+    this.room = new Room(node.load, () => node.replicas.partitions[0]?.admitsOwn === false);
+    this.watches = new Watches(node.clock, () => node.replicas.partitions);
     this.takes = new Takes({
       clock: node.clock,
-      partitions: () => node.copies.partitions,
+      partitions: () => node.replicas.partitions,
       submit: (operation, sink, tag) => this.#submit(operation, sink, tag, undefined),
       holds: (owner, partition) => this.owners.mayHold(owner, partition),
     });
@@ -85,12 +88,12 @@ export class Requests {
 
   /** Log time: by it leases and expiries are measured, and clients are told it. */
   get logTimeMs(): number {
-    return must(this.#node.copies.partitions[0]).time.now();
+    return must(this.#node.replicas.partitions[0]).time.now();
   }
 
   /** Has `listener` told when log time has jumped. */
   onTimeJump(listener: () => void): void {
-    this.#node.copies.logClock.watch(listener);
+    this.#node.replicas.logClock.watch(listener);
   }
 
   /** When it is full, requests with an id should wait before they are submitted. */
@@ -113,7 +116,7 @@ export class Requests {
 
   /** The owner may hold something on this slot from now on. */
   mayHold(owner: Owner, slot: number): void {
-    this.owners.mayHold(owner, partitionOfSlot(slot, this.#node.copies.partitions.length));
+    this.owners.mayHold(owner, partitionOfSlot(slot, this.#node.replicas.partitions.length));
   }
 
   /** Does one request. Rejects with TrubaError, or with the signal's reason. */
@@ -149,7 +152,7 @@ export class Requests {
       const settle = (_tag: number, outcome: Outcome): void => {
         offAbort(signal, abort);
         try {
-          resolve(responseOf(verb, outcome, this.#node.replicas()));
+          resolve(responseOf(verb, outcome, this.#node.replicaCount()));
         } catch (error) {
           reject(error);
         }
@@ -195,9 +198,9 @@ export class Requests {
     }
     if (outcome.kind === "group")
       return outcome.outcomes.map((each, i) =>
-        responseOf(must(requests[i]).verb, each, this.#node.replicas()),
+        responseOf(must(requests[i]).verb, each, this.#node.replicaCount()),
       );
-    return [responseOf(must(requests[0]).verb, outcome, this.#node.replicas())];
+    return [responseOf(must(requests[0]).verb, outcome, this.#node.replicaCount())];
   }
 
   /**
@@ -248,8 +251,8 @@ export class Requests {
     const operation = this.operation(verb, request, context);
     const requestId = requestIdOf(context);
     if (asked.verb === "session.closekind") {
-      const everywhere = new Everywhere(this.#node.copies.partitions.length, sink, tag);
-      for (const partition of this.#node.copies.partitions)
+      const everywhere = new Everywhere(this.#node.replicas.partitions.length, sink, tag);
+      for (const partition of this.#node.replicas.partitions)
         partition.submit(operation, everywhere, 0, requestId);
       return undefined;
     }
@@ -263,7 +266,7 @@ export class Requests {
     if (asked.verb === "session.new" && asked.request.detached !== true)
       this.owners.mayHold(
         context.owner,
-        partitionOfSlot(operation.slot, this.#node.copies.partitions.length),
+        partitionOfSlot(operation.slot, this.#node.replicas.partitions.length),
       );
     this.#submit(operation, sink, tag, requestId);
     return undefined;
@@ -290,16 +293,16 @@ export class Requests {
   barrier(slot: number | "all"): Promise<void> | undefined {
     if (this.isAlone) return undefined;
     if (slot !== "all") return this.#partitionOf(slot).barrier();
-    const barriers = this.#node.copies.partitions.map((partition) => partition.barrier());
+    const barriers = this.#node.replicas.partitions.map((partition) => partition.barrier());
     return Promise.all(barriers).then(() => {});
   }
 
   /** Reads the state as it is here now. Throws TrubaError. */
   read(verb: Verb, request: RequestOf<Verb>): object {
-    return readOf({ verb, request } as AnyRequest, this.#node.copies.partitions);
+    return readOf({ verb, request } as AnyRequest, this.#node.replicas.partitions);
   }
 
-  /** As {@link read}, but `undefined` if this copy lacks the record, queue, task or session. */
+  /** As {@link read}, but `undefined` if this replica lacks the record, queue, task or session. */
   find(verb: Verb, request: RequestOf<Verb>): object | undefined {
     try {
       const response = this.read(verb, request);
@@ -354,7 +357,7 @@ export class Requests {
   }
 
   #partitionOf(slot: number): Partition {
-    const partitions = this.#node.copies.partitions;
+    const partitions = this.#node.replicas.partitions;
     return must(partitions[partitionOfSlot(slot, partitions.length)]);
   }
 

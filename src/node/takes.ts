@@ -134,7 +134,7 @@ export class Takes {
     owner: Owner,
     sink: ItemsSink<DeliveredSession>,
   ): TakeSubscription {
-    // A subscription would leave out for good a copy that is still loading.
+    // A subscription would leave out for good a replica that is still loading.
     for (const partition of this.#parts.partitions())
       if (!(partition.log instanceof AbsentLog)) partition.mustTake();
     return this.#subscribe(this.#sessions({ kinds: request.kinds }, owner), request.credit, {

@@ -14,7 +14,7 @@ import type { PipelineLoad } from "../partition/gather.ts";
 import { logClockLookMs } from "../partition/log-clock.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Wal } from "../wal/wal.ts";
-import type { Copies } from "./copies.ts";
+import type { Replicas } from "./replicas.ts";
 
 /** The node, as its turns see it. */
 export interface TurningNode {
@@ -55,17 +55,17 @@ export class Turns {
   readonly #logs: RaftLogs;
   readonly #store: TurningStore | undefined;
   readonly #wal: Wal;
-  readonly #copies: Copies;
+  readonly #replicas: Replicas;
   readonly #load: PipelineLoad;
   readonly #node: TurningNode;
   readonly #guest: () => Guest | undefined;
   /** No turn before {@link begin}. */
   #asked = true;
   readonly #timers = new Map<"second" | "tick", Timer>();
-  /** Looks in a row, one a second, that found writes waiting and none confirmed. */
+  /** Looks in a row, one a second, that found writes waiting and none committed. */
   #silentLooks = 0;
-  /** The count of confirmations at the last look. */
-  #confirmed = 0;
+  /** The count of commits at the last look. */
+  #committed = 0;
   /** The partition that goes first. */
   #first = 0;
   #isTicking = false;
@@ -77,7 +77,7 @@ export class Turns {
     logs: RaftLogs;
     store?: TurningStore | undefined;
     wal: Wal;
-    copies: Copies;
+    replicas: Replicas;
     load: PipelineLoad;
     node: TurningNode;
     /** `undefined` until it has been opened. */
@@ -87,13 +87,13 @@ export class Turns {
     this.#logs = parts.logs;
     this.#store = parts.store;
     this.#wal = parts.wal;
-    this.#copies = parts.copies;
+    this.#replicas = parts.replicas;
     this.#load = parts.load;
     this.#node = parts.node;
     this.#guest = parts.guest;
   }
 
-  /** `ticking`: the groups have other copies, for which time counts. */
+  /** `ticking`: the groups have other replicas, for which time counts. */
   begin(ticking: boolean): void {
     this.#asked = false;
     this.wake();
@@ -101,7 +101,7 @@ export class Turns {
     if (ticking) this.beginTicks();
   }
 
-  /** The groups have other copies from now on. */
+  /** The groups have other replicas from now on. */
   beginTicks(): void {
     if (!this.#isTicking) this.#everyTick();
     this.#isTicking = true;
@@ -126,12 +126,12 @@ export class Turns {
    * Each tick lets a round pass, so that a stuck partition does not stop the others.
    */
   get #holdsBatches(): boolean {
-    return this.#mayHold && this.#copies.partitions.some(({ isCommitting }) => isCommitting);
+    return this.#mayHold && this.#replicas.partitions.some(({ isCommitting }) => isCommitting);
   }
 
   #turn(): void {
     if (this.#node.ended) return;
-    const { partitions } = this.#copies;
+    const { partitions } = this.#replicas;
     const guest = this.#guest();
     try {
       const holds = this.#holdsBatches;
@@ -179,30 +179,30 @@ export class Turns {
       }
       sinceMs = nowMs;
       applied = true;
-      if (!partition.applyConfirmed(deadline)) this.wake();
+      if (!partition.applyCommitted(deadline)) this.wake();
     }
   }
 
   /**
-   * Seals an idle log, and stops the node when pending writes stay unconfirmed for too long. That
+   * Seals an idle log, and stops the node when pending writes stay uncommitted for too long. That
    * is counted in looks, so a stall of the process counts once: the disk may have finished
    * meanwhile.
    */
   #everySecond(): void {
     const timer = this.#clock.after(lookEveryMs, () => {
       if (this.#node.ended) return;
-      this.#copies.logClock.now();
-      for (const partition of this.#copies.partitions) partition.look();
+      this.#replicas.logClock.now();
+      for (const partition of this.#replicas.partitions) partition.look();
       this.#store?.look();
       // Among others only the own disk counts: their absence is no reason to stop.
       const hasOthers = this.#isTicking || this.#store !== undefined;
       const waiting = hasOthers
         ? this.#logs.busy
-        : this.#copies.partitions.some(({ ledTerm, idle }) => ledTerm > 0 && !idle);
-      const confirmed = hasOthers ? this.#wal.flushes : this.#load.confirmed;
+        : this.#replicas.partitions.some(({ ledTerm, idle }) => ledTerm > 0 && !idle);
+      const committed = hasOthers ? this.#wal.flushes : this.#load.committed;
       // A write that waits for disk space has not failed.
-      const isSilent = confirmed === this.#confirmed && waiting && !this.#node.diskFull;
-      this.#confirmed = confirmed;
+      const isSilent = committed === this.#committed && waiting && !this.#node.diskFull;
+      this.#committed = committed;
       this.#silentLooks = isSilent ? this.#silentLooks + 1 : 0;
       const silentMs = this.#silentLooks * lookEveryMs;
       if (silentMs > limits.confirmSilenceMaxMs) {

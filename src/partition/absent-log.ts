@@ -1,5 +1,5 @@
 /**
- * The log of a partition with no copy on this node. The partition is empty and refuses every
+ * The log of a partition with no replica on this node. The partition is empty and refuses every
  * operation with NOTLEADER, so loops over all partitions need no special case.
  */
 import { TrubaError } from "../base/errors.ts";
@@ -10,7 +10,7 @@ export class AbsentLog implements SharedLog {
   readonly reachedTerm = 0;
 
   append(): TrubaError {
-    return noCopy();
+    return noReplica();
   }
 
   readFrom(): void {}
@@ -20,7 +20,7 @@ export class AbsentLog implements SharedLog {
   }
 
   barrier(): Promise<Position> {
-    return Promise.reject(noCopy());
+    return Promise.reject(noReplica());
   }
 
   trim(): void {}
@@ -44,6 +44,6 @@ export class AbsentLog implements SharedLog {
   onChange(): void {}
 }
 
-function noCopy(): TrubaError {
+function noReplica(): TrubaError {
   return new TrubaError("NOTLEADER", "this node has no copy of the partition");
 }

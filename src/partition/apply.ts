@@ -52,7 +52,7 @@ export class Apply {
     this.#writers = parts.writers;
   }
 
-  /** Of all that copies must agree on. */
+  /** Of all that replicas must agree on. */
   get digest(): number {
     return this.#state.digest + this.#writers.digest;
   }
@@ -106,16 +106,16 @@ export class Apply {
         ? this.#end(reader)
         : this.#stack.apply(reader, this.#moment, header.format === 1);
     const number = ++this.#moment.number;
-    const { node, copies } = this.#writerOf(header);
-    if (code === operationCodes.digestSaid) this.#digest.applySaid(reader, { node, copies });
-    else this.#digest.apply(reader, { node, copies }, { number, digest: this.digest });
+    const { node, replicas } = this.#writerOf(header);
+    if (code === operationCodes.digestSaid) this.#digest.applySaid(reader, { node, replicas });
+    else this.#digest.apply(reader, { node, replicas }, { number, digest: this.digest });
     return done;
   }
 
   /** Batches of formats 1 and 2 have no registered writer: they come from this node. */
-  #writerOf({ writer }: BatchHeader): { node: number; copies: number } {
+  #writerOf({ writer }: BatchHeader): { node: number; replicas: number } {
     const node = this.#writers.nodeOf(writer) ?? this.#node;
-    return { node, copies: this.#writers.count };
+    return { node, replicas: this.#writers.count };
   }
 
   #end(reader: OperationReader): Outcome {

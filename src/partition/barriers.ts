@@ -1,4 +1,4 @@
-/** Reads that wait until this copy has applied all earlier acknowledged writes (thesis 6.4). */
+/** Reads that wait until this replica has applied all earlier acknowledged writes (thesis 6.4). */
 import type { TrubaError } from "../base/errors.ts";
 import type { Position } from "../log/shared-log.ts";
 

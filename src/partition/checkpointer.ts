@@ -135,7 +135,7 @@ export class Checkpointer {
     const { state, store, clock, log, logger, partition } = this.#parts;
     const { position } = this.#parts.moment;
     if (position === this.#position && this.#hasToken && !this.#isDamaged) {
-      // Entries kept for other copies may be free by now.
+      // Entries kept for other replicas may be free by now.
       log.trim(this.#position);
       return true;
     }

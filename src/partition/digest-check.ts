@@ -1,10 +1,10 @@
 /**
- * P5: every 65,536 operations a `digest` operation goes through the log. Each copy notes its own
+ * P5: every 65,536 operations a `digest` operation goes through the log. Each replica notes its own
  * digest there, and compares its previous note with the leader's. Body: f64 number of the previous
  * operation, f64 digest.
  *
- * When two copies differ, either may be wrong, so each reports its digest by an operation of the
- * same form. A copy gives up when a majority of all copies, at least two, agree on another digest.
+ * When two replicas differ, either may be wrong, so each reports its digest by an operation of the
+ * same form. A replica gives up when a majority of all replicas, at least two, agree on another digest.
  * One against one, both go on.
  */
 import { TrubaError } from "../base/errors.ts";
@@ -21,7 +21,7 @@ export interface NotedDigest {
   readonly digest: number;
 }
 
-/** The copies' digests at one operation. */
+/** The replicas' digests at one operation. */
 interface Compared extends NotedDigest {
   /** Reported digests by node, including this node's once its report is applied. */
   readonly words: Map<number, number>;
@@ -34,7 +34,7 @@ export class DigestCheck {
   readonly #onDispute: (own: NotedDigest, text: string) => void;
   #compared: Compared | undefined;
 
-  /** `onDispute` is told once per disputed operation, so that this copy reports its digest. */
+  /** `onDispute` is told once per disputed operation, so that this replica reports its digest. */
   constructor(node: number, onDispute: (own: NotedDigest, text: string) => void) {
     this.#node = node;
     this.#onDispute = onDispute;
@@ -52,8 +52,8 @@ export class DigestCheck {
     writer.end();
   }
 
-  /** Applies a `digest` operation. Throws TrubaError DATADAMAGED if this copy's state is wrong. */
-  apply(reader: OperationReader, from: { node: number; copies: number }, at: NotedDigest): void {
+  /** Applies a `digest` operation. Throws TrubaError DATADAMAGED if this replica's state is wrong. */
+  apply(reader: OperationReader, from: { node: number; replicas: number }, at: NotedDigest): void {
     const number = reader.f64();
     if (number === this.noted.number)
       this.#compared = { ...this.noted, words: new Map(), isDisputed: false };
@@ -61,12 +61,16 @@ export class DigestCheck {
     this.noted = at;
   }
 
-  /** Applies a copy's report in a dispute. Throws as {@link apply}. */
-  applySaid(reader: OperationReader, from: { node: number; copies: number }): void {
+  /** Applies a replica's report in a dispute. Throws as {@link apply}. */
+  applySaid(reader: OperationReader, from: { node: number; replicas: number }): void {
     this.#hear(reader.f64(), reader.f64(), from);
   }
 
-  #hear(number: number, digest: number, { node, copies }: { node: number; copies: number }): void {
+  #hear(
+    number: number,
+    digest: number,
+    { node, replicas }: { node: number; replicas: number },
+  ): void {
     const own = this.#compared;
     if (own?.number !== number) return;
     own.words.set(node, digest);
@@ -80,7 +84,7 @@ export class DigestCheck {
       this.#onDispute({ number, digest: own.digest }, text);
     }
     const same = [...own.words.values()].filter((each) => each === digest).length;
-    if (digest !== own.digest && same >= 2 && same * 2 > copies)
-      throw new TrubaError("DATADAMAGED", `${text}, as ${same} of ${copies} copies did`);
+    if (digest !== own.digest && same >= 2 && same * 2 > replicas)
+      throw new TrubaError("DATADAMAGED", `${text}, as ${same} of ${replicas} copies did`);
   }
 }

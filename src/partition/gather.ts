@@ -10,7 +10,7 @@ export interface PipelineLoad {
   bytes: number;
   operations: number;
   /** Batches that have left the pipeline, ever. */
-  confirmed: number;
+  committed: number;
 }
 
 export interface SealedBatch {

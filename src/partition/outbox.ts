@@ -34,7 +34,7 @@ export interface OutboxParts {
 
 export class Outbox {
   readonly #parts: OutboxParts;
-  /** Unique, because a new copy on this node reads its predecessor's batches in the log. */
+  /** Unique, because a new replica on this node reads its predecessor's batches in the log. */
   #name: number;
   readonly #batches = new Fifo<SealedBatch>();
   /** See {@link Writers}; 0 = has not begun. */
@@ -172,7 +172,7 @@ export class Outbox {
     const { load } = this.#parts;
     load.operations -= waiting.count;
     load.bytes -= waiting.bytes;
-    load.confirmed++;
+    load.committed++;
     return waiting;
   }
 

@@ -110,7 +110,7 @@ export function ended({ node, number, sequence }: Silent): OwnOperation {
   };
 }
 
-/** This copy's digest in a dispute. Body: f64 number of the operation, f64 digest. */
+/** This replica's digest in a dispute. Body: f64 number of the operation, f64 digest. */
 export function digestSaid({ number, digest }: NotedDigest): OwnOperation {
   return {
     code: operationCodes.digestSaid,

@@ -1,5 +1,5 @@
 /**
- * One copy of a partition: an operation's path from gather to answer, over a log and a state. The
+ * One replica of a partition: an operation's path from gather to answer, over a log and a state. The
  * stages are in gather.ts, outbox.ts, apply.ts and answer.ts. This file orders them, and refuses
  * operations before the log.
  *
@@ -104,7 +104,7 @@ export class Partition implements Proposing {
   readonly waiters: Waiters;
   /** Operations in each batch that this object has sealed. */
   readonly batches = new Histogram(batchBounds);
-  /** There may be something to apply, or to propose: {@link applyConfirmed} should be called. */
+  /** There may be something to apply, or to propose: {@link applyCommitted} should be called. */
   hasNews = true;
   #refusal: Refusal | undefined;
   readonly #parts: PartitionParts;
@@ -225,7 +225,7 @@ export class Partition implements Proposing {
     return this.#moment.timestamp;
   }
 
-  /** Equal on all copies that have applied the same. */
+  /** Equal on all replicas that have applied the same. */
   get digest(): number {
     return this.#apply.digest;
   }
@@ -329,7 +329,7 @@ export class Partition implements Proposing {
    */
   async barrier(): Promise<void> {
     if (this.#stopped) throw errorOf(stopped);
-    if (this.log instanceof AbsentLog) throw errorOf(this.#noCopy());
+    if (this.log instanceof AbsentLog) throw errorOf(this.#noReplica());
     await this.#barriers.wait(await this.log.barrier());
   }
 
@@ -389,7 +389,7 @@ export class Partition implements Proposing {
    * Applies committed entries while another one like the last would end before `deadlineMs`
    * (monotonic). Returns whether all are applied.
    */
-  applyConfirmed(deadlineMs: number): boolean {
+  applyCommitted(deadlineMs: number): boolean {
     this.hasNews = false;
     if (this.#replaced) return true;
     // A leader takes entries one by one, so that a slow entry does not bring others along.
@@ -464,7 +464,7 @@ export class Partition implements Proposing {
     this.#barriers.rejectAll(errorOf(this.#noLeader()));
   }
 
-  /** This copy goes: answers all that is in hand, applies and writes nothing any more. */
+  /** This replica goes: answers all that is in hand, applies and writes nothing any more. */
   retire(why: string): void {
     this.stop();
     this.freeze();
@@ -475,7 +475,7 @@ export class Partition implements Proposing {
     );
   }
 
-  /** Asks for a turn, in which {@link applyConfirmed} makes the pending proposals. */
+  /** Asks for a turn, in which {@link applyCommitted} makes the pending proposals. */
   wake(): void {
     this.hasNews = true;
     this.#parts.wake();
@@ -560,7 +560,7 @@ export class Partition implements Proposing {
 
   #whyNotTaken(): ErrorOutcome | undefined {
     if (this.#stopped) return stopped;
-    if (this.log instanceof AbsentLog) return this.#noCopy();
+    if (this.log instanceof AbsentLog) return this.#noReplica();
     if (this.#isLeaderless) return this.#noLeader();
     if (!this.serves)
       return errorOutcome(
@@ -573,7 +573,7 @@ export class Partition implements Proposing {
     return errorOutcome("OVERLOADED", text, limits.overloadedRetryAfterMs);
   }
 
-  #noCopy(): ErrorOutcome {
+  #noReplica(): ErrorOutcome {
     const text = `this node has no copy of partition ${this.id}`;
     return errorOutcome("NOTLEADER", text, limits.notLeaderRetryAfterMs);
   }

@@ -7,7 +7,7 @@
  * Each source has a wait queue, first come first served. No more items are requested than exist:
  * those of proposed but unapplied pops count as gone.
  *
- * All waiters come in by {@link Waiters.enter}. Every copy proposes for its own waiters; a waiter
+ * All waiters come in by {@link Waiters.enter}. Every replica proposes for its own waiters; a waiter
  * that loses the race gets nothing and keeps waiting.
  */
 import { must } from "../base/assert.ts";

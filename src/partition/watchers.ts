@@ -1,5 +1,5 @@
 /**
- * Reads that wait at this copy for an event of a queue or of one task. They are only woken, and
+ * Reads that wait at this replica for an event of a queue or of one task. They are only woken, and
  * read again once the apply turn is over. So a wake-up by a group that is undone does no harm.
  */
 import type { ErrorOutcome } from "../machines/outcome.ts";

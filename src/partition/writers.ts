@@ -1,8 +1,8 @@
 /**
  * The log's writers and their sequences, so that each batch is applied once despite loss,
- * duplication and reordering. Part of the state, and the same on every copy.
+ * duplication and reordering. Part of the state, and the same on every replica.
  *
- *     begin   a running copy gets this entry's position as its unique writer number;
+ *     begin   a running replica gets this entry's position as its unique writer number;
  *             earlier writers of its node end
  *     take    a batch is applied only if it is the next one of a living writer:
  *             after sequence 7, batch 8 is applied, and 7 or 9 is skipped
@@ -68,7 +68,7 @@ export class Writers {
     return this.#writers.values();
   }
 
-  /** The number of living writers: one per running copy of the partition. */
+  /** The number of living writers: one per running replica of the partition. */
   get count(): number {
     return this.#writers.size;
   }

@@ -1,5 +1,5 @@
 /**
- * The terms of all entries ever seen committed, for the invariants: no copy may contradict them.
+ * The terms of all entries ever seen committed, for the invariants: no replica may contradict them.
  */
 import { assert, must } from "../base/assert.ts";
 import type { Index, Term } from "./vocabulary.ts";
@@ -19,7 +19,7 @@ const unseen: Term = -1;
 
 export class CommittedTerms {
   readonly #runs: Run[] = [];
-  /** Up to `last` was committed when the first copy that knew it was in `term`; both rising. */
+  /** Up to `last` was committed when the first replica that knew it was in `term`; both rising. */
   readonly #times: { last: Index; readonly term: Term }[] = [];
   last: Index = 0;
 
@@ -30,7 +30,7 @@ export class CommittedTerms {
     this.last = index;
   }
 
-  /** The next entry, of `term`, is committed; a copy in term `seenIn` says so. */
+  /** The next entry, of `term`, is committed; a replica in term `seenIn` says so. */
   add(term: Term, seenIn: Term): void {
     this.last++;
     if (this.#runs.at(-1)?.term !== term) this.#runs.push({ first: this.last, term });

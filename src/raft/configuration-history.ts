@@ -1,5 +1,5 @@
 /**
- * All configurations of a group, for the invariants. Every copy has the same configuration after
+ * All configurations of a group, for the invariants. Every replica has the same configuration after
  * the same entry, and each is one step from the previous one (thesis chapter 4).
  */
 import type { Configuration, Index, ReplicaId } from "./vocabulary.ts";
@@ -20,18 +20,18 @@ export class ConfigurationHistory {
   }
 
   /**
-   * Records a copy's configuration. Unless `complete`, configurations since the last one may have
+   * Records a replica's configuration. Unless `complete`, configurations since the last one may have
    * been missed. Throws the error made by the constructor's `violated`.
    */
   note(
-    copy: {
+    replica: {
       readonly id: ReplicaId;
       readonly configuration: Configuration;
       readonly configurationIndex: Index;
     },
     complete: boolean,
   ): void {
-    const { id, configuration, configurationIndex: index } = copy;
+    const { id, configuration, configurationIndex: index } = replica;
     const text = textOf(configuration);
     const newest = this.#noted.at(-1);
     if (newest !== undefined && index <= newest.index) {

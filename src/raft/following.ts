@@ -1,25 +1,25 @@
 /** The follower's part: appends, heartbeats, snapshots (thesis 3.5, 5.1). */
 import { TrubaError } from "../base/errors.ts";
-import { type Copy, becomeFollower } from "./copy.ts";
+import { type RaftReplica, becomeFollower } from "./replica.ts";
 import { Members } from "./members.ts";
 import { type Message, type SnapshotMeta, messageTypes, nobody, roles } from "./vocabulary.ts";
 
-export function handleAppend(copy: Copy, message: Message): void {
-  const { log } = copy;
+export function handleAppend(replica: RaftReplica, message: Message): void {
+  const { log } = replica;
   const { index, logTerm, from } = message;
-  copy.toldTrimLimit = message.trimLimit;
+  replica.toldTrimLimit = message.trimLimit;
   if (index < log.committed) {
-    copy.sendDurable(messageTypes.appendResponse, from, { index: log.committed });
+    replica.sendDurable(messageTypes.appendResponse, from, { index: log.committed });
     return;
   }
   const last = log.appendBehind(index, logTerm, message.entries);
   if (last !== undefined) {
     log.commitTo(Math.min(message.commit, last));
-    copy.sendDurable(messageTypes.appendResponse, from, { index: last });
+    replica.sendDurable(messageTypes.appendResponse, from, { index: last });
     return;
   }
   const hint = log.conflictBelow(Math.min(index, log.last), logTerm);
-  copy.sendDurable(messageTypes.appendResponse, from, {
+  replica.sendDurable(messageTypes.appendResponse, from, {
     index,
     reject: true,
     rejectHint: hint.index,
@@ -28,32 +28,32 @@ export function handleAppend(copy: Copy, message: Message): void {
 }
 
 /** Throws TrubaError DATADAMAGED when the leader counts on entries that this log has lost. */
-export function handleHeartbeat(copy: Copy, message: Message): void {
-  const { log } = copy;
-  copy.toldTrimLimit = message.trimLimit;
+export function handleHeartbeat(replica: RaftReplica, message: Message): void {
+  const { log } = replica;
+  replica.toldTrimLimit = message.trimLimit;
   if (message.commit > log.last) {
     throw new TrubaError(
       "DATADAMAGED",
-      `the leader counts entry ${message.commit} as stored by copy ${copy.id}; its log ends at ${log.last}`,
+      `the leader counts entry ${message.commit} as stored by copy ${replica.id}; its log ends at ${log.last}`,
     );
   }
   log.commitTo(message.commit);
-  copy.send(messageTypes.heartbeatResponse, message.from, { context: message.context });
+  replica.send(messageTypes.heartbeatResponse, message.from, { context: message.context });
 }
 
-export function handleSnapshot(copy: Copy, message: Message): void {
+export function handleSnapshot(replica: RaftReplica, message: Message): void {
   const { snapshot, from } = message;
   if (snapshot === undefined) return;
-  const restored = restore(copy, snapshot);
-  const index = restored ? copy.log.last : copy.log.committed;
-  copy.sendDurable(messageTypes.appendResponse, from, { index });
+  const restored = restore(replica, snapshot);
+  const index = restored ? replica.log.last : replica.log.committed;
+  replica.sendDurable(messageTypes.appendResponse, from, { index });
 }
 
-function restore(copy: Copy, snapshot: SnapshotMeta): boolean {
-  const { log } = copy;
+function restore(replica: RaftReplica, snapshot: SnapshotMeta): boolean {
+  const { log } = replica;
   if (snapshot.index <= log.committed) return false;
-  if (copy.role !== roles.follower) {
-    becomeFollower(copy, copy.term + 1, nobody);
+  if (replica.role !== roles.follower) {
+    becomeFollower(replica, replica.term + 1, nobody);
     return false;
   }
   if (log.matches(snapshot.index, snapshot.term)) {
@@ -63,18 +63,18 @@ function restore(copy: Copy, snapshot: SnapshotMeta): boolean {
   }
   let members: Members;
   try {
-    members = Members.fromConfiguration(snapshot.configuration, () => copy.newProgress());
+    members = Members.fromConfiguration(snapshot.configuration, () => replica.newProgress());
   } catch (error) {
     // A correct leader never sends such a configuration.
     if (error instanceof TrubaError) return false;
     throw error;
   }
   log.restore(snapshot);
-  copy.members = members;
-  copy.configurationIndex = snapshot.configurationIndex;
-  // The fetched snapshot may be newer than the announced one. A copy's log is never ahead of its
+  replica.members = members;
+  replica.configurationIndex = snapshot.configurationIndex;
+  // The fetched snapshot may be newer than the announced one. A replica's log is never ahead of its
   // term, so it enters that term, with no known leader.
-  if (snapshot.term > copy.term) becomeFollower(copy, snapshot.term, nobody);
-  copy.self?.maybeUpdate(log.last);
+  if (snapshot.term > replica.term) becomeFollower(replica, snapshot.term, nobody);
+  replica.self?.maybeUpdate(log.last);
   return true;
 }

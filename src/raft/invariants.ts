@@ -1,6 +1,6 @@
 /**
- * The invariants of one group's copies: thesis figure 3.2, and its consequences for configurations,
- * durability and order. The checker observes copies from outside and remembers their history. It
+ * The invariants of one group's replicas: thesis figure 3.2, and its consequences for configurations,
+ * durability and order. The checker observes replicas from outside and remembers their history. It
  * runs after every event of a test or simulation, so it checks only changes.
  *
  * By Log Matching, a term's entries are contiguous and begin at the same index in every log that
@@ -8,8 +8,8 @@
  */
 import { CommittedTerms } from "./committed-terms.ts";
 import { ConfigurationHistory, majorityHolds } from "./configuration-history.ts";
-import { type CopyView, firstOfTerm, termOf } from "./copy-view.ts";
-import { type Seen, changed, isInstalling, seenOf, unchangedTo } from "./seen-copy.ts";
+import { type ReplicaView, firstOfTerm, termOf } from "./replica-view.ts";
+import { type Seen, changed, isInstalling, seenOf, unchangedTo } from "./seen-replica.ts";
 import { roles } from "./vocabulary.ts";
 import type { Index, ReplicaId, Term } from "./vocabulary.ts";
 
@@ -24,32 +24,32 @@ interface TermStart {
   readonly before: Term;
 }
 
-/** Facts that the copies' views do not show. */
+/** Facts that the replicas' views do not show. */
 export interface Witnessed {
   /**
-   * Whether an entry is on a copy's disk although the copy does not count it as durable yet. A core
+   * Whether an entry is on a replica's disk although the replica does not count it as durable yet. A core
    * ignores disk acknowledgements of earlier terms, but their responses are still sent.
    */
   readonly onDisk?: (id: ReplicaId, index: Index, term: Term | undefined) => boolean;
-  /** Every vote is seen: copies are looked at after each of their steps. */
+  /** Every vote is seen: replicas are looked at after each of their steps. */
   readonly seesVotes?: boolean;
 }
 
 export class RaftInvariants {
   readonly #witnessed: Witnessed;
   readonly #seen = new Map<ReplicaId, Seen>();
-  /** Copies whose next observed state comes from disk. */
+  /** Replicas whose next observed state comes from disk. */
   readonly #restarted = new Set<ReplicaId>();
   readonly #leaders = new Map<Term, ReplicaId>();
-  /** The highest term that each copy has led. */
+  /** The highest term that each replica has led. */
   readonly #led = new Map<ReplicaId, Term>();
   readonly #starts = new Map<Term, TermStart>();
   readonly #committed = new CommittedTerms();
   readonly #configurations = new ConfigurationHistory(violated);
   /** Leaders whose commit index grew, with their previous state. */
-  readonly #counted: { readonly view: CopyView; readonly before: Seen }[] = [];
+  readonly #counted: { readonly view: ReplicaView; readonly before: Seen }[] = [];
   /** Newly elected leaders, with their previous state. */
-  readonly #elected: { readonly view: CopyView; readonly before: Seen }[] = [];
+  readonly #elected: { readonly view: ReplicaView; readonly before: Seen }[] = [];
   #begun = false;
 
   constructor(witnessed: Witnessed = {}) {
@@ -57,12 +57,12 @@ export class RaftInvariants {
   }
 
   /**
-   * Compares the copies with each other and with their history. A copy that is down is left out and
+   * Compares the replicas with each other and with their history. A replica that is down is left out and
    * keeps its last observed state, so observe once more after its last step. Throws InvariantError,
    * whose text names the invariant.
    */
-  observe(copies: readonly CopyView[]): void {
-    for (const view of copies) {
+  observe(replicas: readonly ReplicaView[]): void {
+    for (const view of replicas) {
       const before = this.#seen.get(view.id);
       if (before === undefined || this.#restarted.has(view.id)) this.#begin(view, before);
       else if (changed(view, before)) this.#advance(view, before);
@@ -70,7 +70,7 @@ export class RaftInvariants {
     // All disks must have been looked at before.
     for (const { view, before } of this.#counted.splice(0)) this.#checkQuorum(view, before);
     for (const { view, before } of this.#elected.splice(0)) this.#checkElected(view, before);
-    this.#begun ||= copies.length > 0;
+    this.#begun ||= replicas.length > 0;
   }
 
   /** Up to here entries are known to be committed. */
@@ -78,12 +78,12 @@ export class RaftInvariants {
     return this.#committed.last;
   }
 
-  /** The copy's process has ended; its next observed state comes from disk. */
-  copyRestarted(id: ReplicaId): void {
+  /** The replica's process has ended; its next observed state comes from disk. */
+  replicaRestarted(id: ReplicaId): void {
     if (this.#seen.has(id)) this.#restarted.add(id);
   }
 
-  #begin(view: CopyView, before: Seen | undefined): void {
+  #begin(view: ReplicaView, before: Seen | undefined): void {
     this.#restarted.delete(view.id);
     checkOrder(view, false);
     if (before !== undefined) this.#checkDurable(view, before);
@@ -96,7 +96,7 @@ export class RaftInvariants {
     this.#configurations.note(view, this.#begun);
   }
 
-  #advance(view: CopyView, before: Seen): void {
+  #advance(view: ReplicaView, before: Seen): void {
     const installing = isInstalling(view, before);
     checkOrder(view, installing);
     checkMonotonic(view, before);
@@ -123,8 +123,8 @@ export class RaftInvariants {
       this.#configurations.note(view, true);
   }
 
-  /** Durable entries survive a restart, as do the term and vote of a term that the copy led. */
-  #checkDurable(view: CopyView, { durable, durableTerm }: Seen): void {
+  /** Durable entries survive a restart, as do the term and vote of a term that the replica led. */
+  #checkDurable(view: ReplicaView, { durable, durableTerm }: Seen): void {
     const { id, baseIndex, lastIndex, term, vote } = view;
     const led = this.#led.get(id) ?? 0;
     if (term < led || (term === led && led > 0 && vote !== id)) {
@@ -163,7 +163,7 @@ export class RaftInvariants {
   }
 
   /** Log Matching, for the entries above `from`. */
-  #checkLog(view: CopyView, from: Index): void {
+  #checkLog(view: ReplicaView, from: Index): void {
     let end = view.lastIndex;
     while (end > Math.max(from, view.baseIndex)) {
       const term = termOf(view, end);
@@ -173,7 +173,7 @@ export class RaftInvariants {
     }
   }
 
-  #checkRun(view: CopyView, first: Index, end: Index, term: Term): void {
+  #checkRun(view: ReplicaView, first: Index, end: Index, term: Term): void {
     const { id, baseIndex } = view;
     const known = this.#starts.get(term);
     if (first <= baseIndex) {
@@ -200,7 +200,7 @@ export class RaftInvariants {
   }
 
   /** Leader Completeness: a leader holds all that was committed in terms before its own. */
-  #checkComplete(view: CopyView): void {
+  #checkComplete(view: ReplicaView): void {
     const { id, term, lastIndex, baseIndex } = view;
     const complete = this.#committed.before(term);
     if (lastIndex < complete) {
@@ -218,10 +218,10 @@ export class RaftInvariants {
   }
 
   /**
-   * A leader has a majority of votes, in both halves of a joint configuration (thesis 4.3). A copy
+   * A leader has a majority of votes, in both halves of a joint configuration (thesis 4.3). A replica
    * that is in a later term by now may have voted for it.
    */
-  #checkElected(view: CopyView, before: Seen): void {
+  #checkElected(view: ReplicaView, before: Seen): void {
     const { id, term } = view;
     const voted = (member: ReplicaId): boolean => {
       const seen = this.#seen.get(member);
@@ -237,7 +237,7 @@ export class RaftInvariants {
   }
 
   /** A leader commits entries that a majority has on disk, and counts only for its own term. */
-  #checkQuorum(view: CopyView, before: Seen): void {
+  #checkQuorum(view: ReplicaView, before: Seen): void {
     const { id, committed, term } = view;
     const entryTerm = view.termAt(committed);
     if (before.role === roles.leader && before.term === term && entryTerm !== term) {
@@ -292,7 +292,7 @@ function violated(invariant: string, text: string): InvariantError {
 }
 
 /** Compaction, application, commitment and the end of the log stand in this order. */
-function checkOrder(view: CopyView, installing: boolean): void {
+function checkOrder(view: ReplicaView, installing: boolean): void {
   const { id, baseIndex, applied, committed, lastIndex, durable, term } = view;
   if (
     (installing || baseIndex <= applied) &&
@@ -309,7 +309,7 @@ function checkOrder(view: CopyView, installing: boolean): void {
   );
 }
 
-function checkMonotonic(view: CopyView, before: Seen): void {
+function checkMonotonic(view: ReplicaView, before: Seen): void {
   const { id } = view;
   const pairs = [
     ["term", view.term, before.term],
@@ -333,7 +333,7 @@ function checkMonotonic(view: CopyView, before: Seen): void {
   }
 }
 
-function checkAppendOnly(view: CopyView, before: Seen): void {
+function checkAppendOnly(view: ReplicaView, before: Seen): void {
   const kept = Math.max(before.last, view.baseIndex);
   if (
     view.lastIndex >= before.last &&

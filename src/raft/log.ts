@@ -1,5 +1,5 @@
 /**
- * One copy's log in the core: the terms of all entries, the newest entries, and their progress.
+ * One replica's log in the core: the terms of all entries, the newest entries, and their progress.
  *
  *     base < … applied ≤ applying ≤ committed ≤ … last          commit and apply
  *                       durable ≤ writing ≤ last                 disk

@@ -56,7 +56,7 @@ export class Members implements Configuration {
   }
 
   /**
-   * From a checkpoint or the bootstrap; empty for a copy that knows no members yet. All progress
+   * From a checkpoint or the bootstrap; empty for a replica that knows no members yet. All progress
    * begins anew. Throws TrubaError DATADAMAGED on a configuration that no change can make.
    */
   static fromConfiguration(configuration: Configuration, newProgress: NewProgress): Members {

@@ -1,6 +1,6 @@
 /** Changes of the configuration (thesis chapter 4), which take effect when they are applied. */
 import { TrubaError } from "../base/errors.ts";
-import { type Copy, abortTransfer, becomeFollower } from "./copy.ts";
+import { type RaftReplica, abortTransfer, becomeFollower } from "./replica.ts";
 import type { Members } from "./members.ts";
 import {
   type ConfigurationChange,
@@ -12,8 +12,11 @@ import { appendOwn, broadcastAppend, maybeCommit, sendAppend } from "./replicati
 import { type Index, type Proposal, entryKinds, nobody, roles } from "./vocabulary.ts";
 
 /** Why a change may not be proposed now; `undefined` if it may. */
-export function changeRefusal(copy: Copy, change: ConfigurationChange): string | undefined {
-  const { pendingConfigurationIndex, log, members } = copy;
+export function changeRefusal(
+  replica: RaftReplica,
+  change: ConfigurationChange,
+): string | undefined {
+  const { pendingConfigurationIndex, log, members } = replica;
   if (pendingConfigurationIndex > log.applied)
     return `a change may be pending at entry ${pendingConfigurationIndex}; entries are applied up to ${log.applied}`;
   const leaves = change.changes.length === 0;
@@ -29,17 +32,20 @@ export function changeRefusal(copy: Copy, change: ConfigurationChange): string |
 }
 
 /** The proposals as they enter the log: a change that is not allowed now becomes an empty entry. */
-export function admitChanges(copy: Copy, proposals: readonly Proposal[]): readonly Proposal[] {
+export function admitChanges(
+  replica: RaftReplica,
+  proposals: readonly Proposal[],
+): readonly Proposal[] {
   if (proposals.every(({ kind }) => kind !== entryKinds.configuration)) return proposals;
   const admitted: Proposal[] = [];
   for (const proposal of proposals) {
     const isChange = proposal.kind === entryKinds.configuration;
     const refusal =
-      isChange && copy.options.validateChanges
-        ? changeRefusal(copy, decodeChange(proposal.data))
+      isChange && replica.options.validateChanges
+        ? changeRefusal(replica, decodeChange(proposal.data))
         : undefined;
     if (isChange && refusal === undefined)
-      copy.pendingConfigurationIndex = copy.log.last + admitted.length + 1;
+      replica.pendingConfigurationIndex = replica.log.last + admitted.length + 1;
     admitted.push(
       refusal === undefined ? proposal : { kind: entryKinds.normal, data: Buffer.alloc(0) },
     );
@@ -47,35 +53,36 @@ export function admitChanges(copy: Copy, proposals: readonly Proposal[]): readon
   return admitted;
 }
 
-/** Applies a configuration entry. An impossible change has no effect, on every copy alike. */
-export function applyChange(copy: Copy, index: Index, change: ConfigurationChange): void {
-  if (index <= copy.configurationIndex) return;
-  copy.configurationIndex = index;
+/** Applies a configuration entry. An impossible change has no effect, on every replica alike. */
+export function applyChange(replica: RaftReplica, index: Index, change: ConfigurationChange): void {
+  if (index <= replica.configurationIndex) return;
+  replica.configurationIndex = index;
   let members: Members;
   try {
-    members = copy.members.after(change);
+    members = replica.members.after(change);
   } catch (error) {
     if (error instanceof TrubaError && error.code === "BADCHANGE") return;
     throw error;
   }
-  copy.members = members;
-  const { self } = copy;
-  if (copy.role !== roles.leader) return;
+  replica.members = members;
+  const { self } = replica;
+  if (replica.role !== roles.leader) return;
   if (self === undefined || self.isLearner) {
-    if (copy.options.stepDownOnRemoval) becomeFollower(copy, copy.term, nobody);
+    if (replica.options.stepDownOnRemoval) becomeFollower(replica, replica.term, nobody);
     return;
   }
   // The quorum may be smaller now, and new members should hear from the leader.
-  if (maybeCommit(copy)) broadcastAppend(copy);
-  else for (const id of members.ids) if (id !== copy.id) sendAppend(copy, id, false);
-  if (copy.transferee !== nobody && !members.isVoter(copy.transferee)) abortTransfer(copy);
+  if (maybeCommit(replica)) broadcastAppend(replica);
+  else for (const id of members.ids) if (id !== replica.id) sendAppend(replica, id, false);
+  if (replica.transferee !== nobody && !members.isVoter(replica.transferee)) abortTransfer(replica);
 }
 
 /** The leader leaves a joint configuration that asks for it as soon as it is applied. */
-export function maybeLeaveJoint(copy: Copy): void {
-  if (copy.role !== roles.leader || !copy.members.autoLeave) return;
-  if (copy.log.applied < copy.pendingConfigurationIndex || copy.transferee !== nobody) return;
-  copy.pendingConfigurationIndex = copy.log.last + 1;
-  appendOwn(copy, [{ kind: entryKinds.configuration, data: encodeChange(leaveJoint) }]);
-  broadcastAppend(copy);
+export function maybeLeaveJoint(replica: RaftReplica): void {
+  if (replica.role !== roles.leader || !replica.members.autoLeave) return;
+  if (replica.log.applied < replica.pendingConfigurationIndex || replica.transferee !== nobody)
+    return;
+  replica.pendingConfigurationIndex = replica.log.last + 1;
+  appendOwn(replica, [{ kind: entryKinds.configuration, data: encodeChange(leaveJoint) }]);
+  broadcastAppend(replica);
 }

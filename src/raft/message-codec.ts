@@ -1,5 +1,5 @@
 /**
- * One message between two copies of a group, as bytes. All little-endian.
+ * One message between two replicas of a group, as bytes. All little-endian.
  *
  *     0   u8  version (1)      1  u8  type
  *     2   u8  flags: 1 rejected, 2 a snapshot follows      3  u8  zero

@@ -3,7 +3,7 @@ import type { ProgressView } from "./progress.ts";
 import type { TermRun } from "./term-runs.ts";
 import type { Configuration, HardState, Index, ReplicaId, SoftState } from "./vocabulary.ts";
 
-/** A copy's initial state, from its disk. */
+/** A replica's initial state, from its disk. */
 export interface RaftStart {
   readonly configuration: Configuration;
   /** The configuration is the one after this entry: `applied`, or later. */
@@ -21,14 +21,14 @@ export interface RaftStart {
 export interface RaftOptions {
   readonly id: ReplicaId;
   readonly random: Random;
-  /** A leaderless copy campaigns after one to two times this many ticks, at random (thesis 3.4). */
+  /** A leaderless replica campaigns after one to two times this many ticks, at random (thesis 3.4). */
   readonly electionTicks: number;
   /** Ticks between two heartbeats; below `electionTicks`. */
   readonly heartbeatTicks: number;
   /** Ask whether an election could be won before raising the term (thesis 9.6). */
   readonly preVote: boolean;
   /**
-   * A leader that hears from no majority within an election timeout steps down. A copy that hears
+   * A leader that hears from no majority within an election timeout steps down. A replica that hears
    * from a leader grants no vote (thesis 6.2, 4.2.3).
    */
   readonly checkQuorum: boolean;
@@ -77,6 +77,6 @@ export interface RaftStatus {
   readonly applied: Index;
   readonly last: Index;
   readonly configuration: Configuration;
-  /** The leader's view of the members; empty on other copies. */
+  /** The leader's view of the members; empty on other replicas. */
   readonly progress: ReadonlyMap<ReplicaId, ProgressView>;
 }

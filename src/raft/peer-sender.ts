@@ -1,7 +1,7 @@
 import type { Message } from "./vocabulary.ts";
 
 /**
- * The transport between copies. Messages may be lost, duplicated or reordered, and `send` never
+ * The transport between replicas. Messages may be lost, duplicated or reordered, and `send` never
  * calls back before it returns. A `snapshot` message announces a checkpoint that the receiver must
  * fetch; `RaftGroup.snapshotSent` tells the sender the result.
  */

@@ -1,5 +1,5 @@
 /**
- * The leader's view of one member's log, and its flow control. Other copies keep these objects
+ * The leader's view of one member's log, and its flow control. Other replicas keep these objects
  * without using them.
  *
  *   probe      the match is unknown: one append, then wait for an append or heartbeat response

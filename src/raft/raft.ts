@@ -5,13 +5,13 @@
  *
  * The host does this with each {@link Ready}, and may take the next one meanwhile:
  * 1. Send `messages`, and make `snapshot`, `hard` and `entries` durable.
- * 2. Step the `afterAppend` messages addressed to this copy, and send the others.
+ * 2. Step the `afterAppend` messages addressed to this replica, and send the others.
  * 3. Call {@link Raft.appendDone}.
  *
  * It applies `committed` in order, calls {@link Raft.applyChange} for each configuration entry, and
  * then {@link Raft.applyDone}. docs/raft.md maps the thesis's sections to the code.
  */
-import { Copy, abortTransfer, becomeFollower, trimLimitOf } from "./copy.ts";
+import { RaftReplica, abortTransfer, becomeFollower, trimLimitOf } from "./replica.ts";
 import { campaign } from "./election.ts";
 import { broadcastHeartbeat } from "./heartbeats.ts";
 import { applyChange, changeRefusal, maybeLeaveJoint } from "./membership.ts";
@@ -42,67 +42,68 @@ import {
 export type { RaftOptions, RaftStart, RaftStatus, Refusal } from "./options.ts";
 
 export class Raft {
-  readonly #copy: Copy;
+  readonly #replica: RaftReplica;
   readonly #ready: ReadyMaker;
 
   constructor(options: RaftOptions) {
-    this.#copy = new Copy(options);
-    this.#ready = new ReadyMaker(this.#copy);
+    this.#replica = new RaftReplica(options);
+    this.#ready = new ReadyMaker(this.#replica);
   }
 
   // Input
 
   /** The only notion of time. */
   tick(): void {
-    const copy = this.#copy;
-    copy.electionElapsed++;
-    if (copy.role === roles.leader) this.#tickLeader();
-    else if (copy.isPromotable && copy.electionElapsed >= copy.electionTimeout) {
-      copy.electionElapsed = 0;
+    const replica = this.#replica;
+    replica.electionElapsed++;
+    if (replica.role === roles.leader) this.#tickLeader();
+    else if (replica.isPromotable && replica.electionElapsed >= replica.electionTimeout) {
+      replica.electionElapsed = 0;
       this.campaign();
     }
   }
 
   /**
-   * Handles a message from another copy, or from `afterAppend`. Throws TrubaError DATADAMAGED if it
-   * shows that this copy has lost acknowledged entries.
+   * Handles a message from another replica, or from `afterAppend`. Throws TrubaError DATADAMAGED if it
+   * shows that this replica has lost acknowledged entries.
    */
   step(message: Message): void {
-    if (message.to === this.#copy.id) step(this.#copy, message);
+    if (message.to === this.#replica.id) step(this.#replica, message);
   }
 
   /** Appends proposals to the leader's log, all or none. Returns the reason for a refusal. */
   propose(proposals: readonly Proposal[]): Refusal | undefined {
-    return propose(this.#copy, proposals);
+    return propose(this.#replica, proposals);
   }
 
   /** Why {@link propose} would empty the change, or applying it do nothing; else `undefined`. */
   changeRefusal(change: ConfigurationChange): string | undefined {
-    return changeRefusal(this.#copy, change);
+    return changeRefusal(this.#replica, change);
   }
 
   campaign(): void {
-    campaign(this.#copy, this.#copy.options.preVote ? "pre-vote" : "vote");
+    campaign(this.#replica, this.#replica.options.preVote ? "pre-vote" : "vote");
   }
 
   /** Lets a follower vote although it heard from its leader: the caller knows that it is gone. */
   forgetLeader(): void {
-    const copy = this.#copy;
-    if (copy.role === roles.follower && copy.options.readMode === "safe") copy.leader = nobody;
+    const replica = this.#replica;
+    if (replica.role === roles.follower && replica.options.readMode === "safe")
+      replica.leader = nobody;
   }
 
   /** The leader's process has ended: a follower campaigns after `ticks`, unless a leader calls. */
   leaderEnded(ticks: number): void {
-    const copy = this.#copy;
-    if (copy.role !== roles.follower) return;
+    const replica = this.#replica;
+    if (replica.role !== roles.follower) return;
     this.forgetLeader();
-    copy.electionElapsed = Math.max(0, copy.electionTimeout - ticks);
+    replica.electionElapsed = Math.max(0, replica.electionTimeout - ticks);
   }
 
   /** A leader knows that it reaches no majority, before CheckQuorum finds out. */
   stepDown(): void {
-    const copy = this.#copy;
-    if (copy.role === roles.leader) becomeFollower(copy, copy.term, nobody);
+    const replica = this.#replica;
+    if (replica.role === roles.leader) becomeFollower(replica, replica.term, nobody);
   }
 
   /**
@@ -110,10 +111,10 @@ export class Raft {
    * up after an election timeout (thesis 3.10).
    */
   transferLeader(to: ReplicaId): void {
-    const copy = this.#copy;
-    if (copy.role === roles.leader) transferTo(copy, to);
-    else if (copy.role === roles.follower && copy.leader !== nobody)
-      copy.send(messageTypes.transferLeader, copy.leader, { from: to });
+    const replica = this.#replica;
+    if (replica.role === roles.leader) transferTo(replica, to);
+    else if (replica.role === roles.follower && replica.leader !== nobody)
+      replica.send(messageTypes.transferLeader, replica.leader, { from: to });
   }
 
   /**
@@ -121,13 +122,13 @@ export class Raft {
    * `token` must not be reused.
    */
   readIndex(token: number): Refusal | undefined {
-    const copy = this.#copy;
-    if (copy.role === roles.leader) {
-      read(copy, { from: copy.id, token });
+    const replica = this.#replica;
+    if (replica.role === roles.leader) {
+      read(replica, { from: replica.id, token });
       return undefined;
     }
-    if (copy.leader === nobody || copy.role !== roles.follower) return "no leader";
-    copy.send(messageTypes.readIndex, copy.leader, { term: 0, context: token });
+    if (replica.leader === nobody || replica.role !== roles.follower) return "no leader";
+    replica.send(messageTypes.readIndex, replica.leader, { term: 0, context: token });
     return undefined;
   }
 
@@ -148,38 +149,38 @@ export class Raft {
 
   /** Sets the newest checkpoint, which is sent to members that need trimmed entries. */
   snapshotAvailable(snapshot: SnapshotMeta): void {
-    this.#copy.checkpoint = snapshot;
+    this.#replica.checkpoint = snapshot;
   }
 
   /** Entries up to here, all of them applied, are gone from the disk. */
   compact(index: Index): void {
-    this.#copy.log.compact(index);
+    this.#replica.log.compact(index);
   }
 
   /** A configuration entry is applied. Returns the configuration in force now. */
   applyChange(index: Index, change: ConfigurationChange): Configuration {
-    applyChange(this.#copy, index, change);
+    applyChange(this.#replica, index, change);
     return this.configuration;
   }
 
   /** The writes of this acknowledgement's {@link Ready} are durable, its `afterAppend` handled. */
   appendDone(ack: AppendAck): void {
-    const { log, term } = this.#copy;
+    const { log, term } = this.#replica;
     // Entries of an earlier term may have been replaced. The next acknowledgement covers the rest.
     if (ack.term === term && ack.index > 0) log.durableTo(ack.index, ack.logTerm);
     if (ack.snapshot > 0) log.snapshotDurable(ack.snapshot);
   }
 
   applyDone(index: Index): void {
-    const copy = this.#copy;
-    copy.uncommittedBytes = Math.max(0, copy.uncommittedBytes - copy.log.appliedTo(index));
-    maybeLeaveJoint(copy);
+    const replica = this.#replica;
+    replica.uncommittedBytes = Math.max(0, replica.uncommittedBytes - replica.log.appliedTo(index));
+    maybeLeaveJoint(replica);
   }
 
   /** Delivers the entries for {@link Ready.fetches}: contiguous from `asked.from`. */
   entriesFetched(asked: Fetch, entries: readonly Entry[]): void {
-    this.#copy.log.fetched(asked, entries);
-    entriesArrived(this.#copy, entries);
+    this.#replica.log.fetched(asked, entries);
+    entriesArrived(this.#replica, entries);
   }
 
   // Output
@@ -196,138 +197,138 @@ export class Raft {
   // Inspection
 
   get id(): ReplicaId {
-    return this.#copy.id;
+    return this.#replica.id;
   }
 
   get term(): Term {
-    return this.#copy.term;
+    return this.#replica.term;
   }
 
   get vote(): ReplicaId {
-    return this.#copy.vote;
+    return this.#replica.vote;
   }
 
   get role(): Role {
-    return this.#copy.role;
+    return this.#replica.role;
   }
 
   get leader(): ReplicaId {
-    return this.#copy.leader;
+    return this.#replica.leader;
   }
 
   get committed(): Index {
-    return this.#copy.log.committed;
+    return this.#replica.log.committed;
   }
 
   get applied(): Index {
-    return this.#copy.log.applied;
+    return this.#replica.log.applied;
   }
 
   get durable(): Index {
-    return this.#copy.log.durable;
+    return this.#replica.log.durable;
   }
 
   get lastIndex(): Index {
-    return this.#copy.log.last;
+    return this.#replica.log.last;
   }
 
   get lastTerm(): Term {
-    return this.#copy.log.lastTerm;
+    return this.#replica.log.lastTerm;
   }
 
   /** The entry before the first one in the log. */
   get baseIndex(): Index {
-    return this.#copy.log.base;
+    return this.#replica.log.base;
   }
 
   termAt(index: Index): Term | undefined {
-    return this.#copy.log.termAt(index);
+    return this.#replica.log.termAt(index);
   }
 
   get configuration(): Configuration {
-    return this.#copy.members.toConfiguration();
+    return this.#replica.members.toConfiguration();
   }
 
   get configurationIndex(): Index {
-    return this.#copy.configurationIndex;
+    return this.#replica.configurationIndex;
   }
 
   get isVoter(): boolean {
-    return this.#copy.members.isVoter(this.id);
+    return this.#replica.members.isVoter(this.id);
   }
 
   /** Voters that hold every committed entry, at least. */
   get majority(): number {
-    return Math.floor(this.#copy.members.voters.length / 2) + 1;
+    return Math.floor(this.#replica.members.voters.length / 2) + 1;
   }
 
   /** The only voter: nobody else is needed for anything. */
   get isAlone(): boolean {
-    const { members } = this.#copy;
+    const { members } = this.#replica;
     return !members.isJoint && members.voters.length === 1 && members.voters[0] === this.id;
   }
 
   /** An entry of this term is committed, so the leader's commit index is current (thesis 6.4). */
   get hasCommittedInTerm(): boolean {
-    return this.#copy.hasCommittedInTerm;
+    return this.#replica.hasCommittedInTerm;
   }
 
   /** A member may need the log above here. */
   get trimLimit(): Index {
-    return trimLimitOf(this.#copy);
+    return trimLimitOf(this.#replica);
   }
 
   /** The target of a leadership transfer; 0 = none. */
   get transferee(): ReplicaId {
-    return this.#copy.transferee;
+    return this.#replica.transferee;
   }
 
   get hasElectionTimedOut(): boolean {
-    return this.#copy.electionElapsed >= this.#copy.electionTimeout;
+    return this.#replica.electionElapsed >= this.#replica.electionTimeout;
   }
 
   get electionTimeoutTicks(): number {
-    return this.#copy.electionTimeout;
+    return this.#replica.electionTimeout;
   }
 
   /** Until the next change of role or term. For tests. */
   setElectionTimeout(ticks: number): void {
-    this.#copy.electionTimeout = ticks;
+    this.#replica.electionTimeout = ticks;
   }
 
   status(): RaftStatus {
-    const copy = this.#copy;
-    const leads = copy.role === roles.leader;
+    const replica = this.#replica;
+    const leads = replica.role === roles.leader;
     return {
-      id: copy.id,
-      hard: copy.hardState,
-      soft: { role: copy.role, leader: copy.leader },
-      applied: copy.log.applied,
-      last: copy.log.last,
+      id: replica.id,
+      hard: replica.hardState,
+      soft: { role: replica.role, leader: replica.leader },
+      applied: replica.log.applied,
+      last: replica.log.last,
       configuration: this.configuration,
-      progress: leads ? copy.members.progress : new Map(),
+      progress: leads ? replica.members.progress : new Map(),
     };
   }
 
   #tickLeader(): void {
-    const copy = this.#copy;
-    const { electionTicks, heartbeatTicks } = copy.options;
-    copy.heartbeatElapsed++;
-    if (copy.electionElapsed >= electionTicks) {
-      copy.electionElapsed = 0;
-      if (copy.options.checkQuorum) checkQuorum(copy);
-      if (copy.role !== roles.leader) return;
-      abortTransfer(copy);
+    const replica = this.#replica;
+    const { electionTicks, heartbeatTicks } = replica.options;
+    replica.heartbeatElapsed++;
+    if (replica.electionElapsed >= electionTicks) {
+      replica.electionElapsed = 0;
+      if (replica.options.checkQuorum) checkQuorum(replica);
+      if (replica.role !== roles.leader) return;
+      abortTransfer(replica);
       // It may have been put off because of the transfer.
-      maybeLeaveJoint(copy);
+      maybeLeaveJoint(replica);
     }
-    if (copy.heartbeatElapsed < heartbeatTicks) return;
-    copy.heartbeatElapsed = 0;
-    broadcastHeartbeat(copy);
+    if (replica.heartbeatElapsed < heartbeatTicks) return;
+    replica.heartbeatElapsed = 0;
+    broadcastHeartbeat(replica);
   }
 
   #progressOf(id: ReplicaId) {
-    const copy = this.#copy;
-    return copy.role === roles.leader ? copy.members.progress.get(id) : undefined;
+    const replica = this.#replica;
+    return replica.role === roles.leader ? replica.members.progress.get(id) : undefined;
   }
 }

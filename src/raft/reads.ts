@@ -1,12 +1,12 @@
 /**
  * Linearizable reads without the log (thesis 6.4). A read may be answered once a majority has
- * answered a heartbeat sent after it, confirming that this copy still leads. Round numbers are
+ * answered a heartbeat sent after it, confirming that this replica still leads. Round numbers are
  * never reused within a term, so a late answer to an earlier round confirms nothing.
  */
 import type { Index, ReplicaId } from "./vocabulary.ts";
 
 export interface Read {
-  /** The leader itself, or the copy that forwarded the read. */
+  /** The leader itself, or the replica that forwarded the read. */
   readonly from: ReplicaId;
   readonly token: number;
 }
@@ -25,7 +25,7 @@ export interface ConfirmedRead extends Read {
 export class Reads {
   #rounds: Round[] = [];
   #lastRound = 0;
-  /** Copy → the newest round it has confirmed. */
+  /** Replica → the newest round it has confirmed. */
   readonly #confirmed = new Map<ReplicaId, number>();
   /** Asked before an entry of the own term is committed. */
   #waiting: Read[] = [];
@@ -58,7 +58,7 @@ export class Reads {
     return this.#lastRound;
   }
 
-  /** A copy has answered the heartbeat of a round. Returns whether that is news. */
+  /** A replica has answered the heartbeat of a round. Returns whether that is news. */
   confirm(from: ReplicaId, round: number): boolean {
     if (round > this.#lastRound || round <= (this.#confirmed.get(from) ?? 0)) return false;
     this.#confirmed.set(from, round);

@@ -1,28 +1,28 @@
 /** Builds a Ready from the changes since the last one. */
-import type { Copy } from "./copy.ts";
+import type { RaftReplica } from "./replica.ts";
 import type { HardState, Ready, SoftState } from "./vocabulary.ts";
 
 export class ReadyMaker {
-  readonly #copy: Copy;
+  readonly #replica: RaftReplica;
   #hard: HardState;
   #soft: SoftState;
 
-  constructor(copy: Copy) {
-    this.#copy = copy;
-    this.#hard = copy.hardState;
-    this.#soft = { role: copy.role, leader: copy.leader };
+  constructor(replica: RaftReplica) {
+    this.#replica = replica;
+    this.#hard = replica.hardState;
+    this.#soft = { role: replica.role, leader: replica.leader };
   }
 
   has(): boolean {
-    const copy = this.#copy;
-    const { log } = copy;
+    const replica = this.#replica;
+    const { log } = replica;
     const missing = log.fetchToApply();
-    if (missing !== undefined) copy.fetches.push(missing);
+    if (missing !== undefined) replica.fetches.push(missing);
     return (
-      copy.messages.length > 0 ||
-      copy.afterAppend.length > 0 ||
-      copy.readStates.length > 0 ||
-      copy.fetches.length > 0 ||
+      replica.messages.length > 0 ||
+      replica.afterAppend.length > 0 ||
+      replica.readStates.length > 0 ||
+      replica.fetches.length > 0 ||
       log.hasUnwritten ||
       log.hasToApply ||
       log.hasUnwrittenSnapshot ||
@@ -32,30 +32,30 @@ export class ReadyMaker {
   }
 
   take(): Ready {
-    const copy = this.#copy;
-    const { log } = copy;
+    const replica = this.#replica;
+    const { log } = replica;
     const missing = log.fetchToApply();
-    if (missing !== undefined) copy.fetches.push(missing);
+    if (missing !== undefined) replica.fetches.push(missing);
     const entries = log.unwritten();
-    const hard = this.#hardChanged() ? copy.hardState : undefined;
+    const hard = this.#hardChanged() ? replica.hardState : undefined;
     const mustSync =
-      entries.length > 0 || copy.term !== this.#hard.term || copy.vote !== this.#hard.vote;
+      entries.length > 0 || replica.term !== this.#hard.term || replica.vote !== this.#hard.vote;
     const snapshot = log.unwrittenSnapshot();
-    const afterAppend = copy.takeAfterAppend();
+    const afterAppend = replica.takeAfterAppend();
     const persists =
       hard !== undefined || entries.length > 0 || snapshot !== undefined || afterAppend.length > 0;
     const ready: Ready = {
-      soft: this.#softChanged() ? { role: copy.role, leader: copy.leader } : undefined,
+      soft: this.#softChanged() ? { role: replica.role, leader: replica.leader } : undefined,
       hard,
       snapshot,
       entries,
       mustSync,
-      messages: copy.takeMessages(),
+      messages: replica.takeMessages(),
       afterAppend,
-      ack: persists ? log.ackOf(copy.term, snapshot) : undefined,
+      ack: persists ? log.ackOf(replica.term, snapshot) : undefined,
       committed: log.toApply(),
-      reads: copy.takeReadStates(),
-      fetches: copy.takeFetches(),
+      reads: replica.takeReadStates(),
+      fetches: replica.takeFetches(),
     };
     if (ready.soft !== undefined) this.#soft = ready.soft;
     if (hard !== undefined) this.#hard = hard;
@@ -65,11 +65,11 @@ export class ReadyMaker {
   }
 
   #softChanged(): boolean {
-    return this.#copy.role !== this.#soft.role || this.#copy.leader !== this.#soft.leader;
+    return this.#replica.role !== this.#soft.role || this.#replica.leader !== this.#soft.leader;
   }
 
   #hardChanged(): boolean {
-    const { term, vote, log } = this.#copy;
+    const { term, vote, log } = this.#replica;
     return (
       term !== this.#hard.term || vote !== this.#hard.vote || log.committed !== this.#hard.commit
     );

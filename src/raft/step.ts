@@ -1,5 +1,5 @@
 /** Dispatches proposals, and messages by their term, their type and the receiver's role. */
-import { type Copy, becomeFollower, isVote } from "./copy.ts";
+import { type RaftReplica, becomeFollower, isVote } from "./replica.ts";
 import { answerVote, campaign, countVote, learnCommitted } from "./election.ts";
 import { dataBytesOf } from "./entry-window.ts";
 import { handleAppend, handleHeartbeat, handleSnapshot } from "./following.ts";
@@ -22,36 +22,36 @@ import {
   roles,
 } from "./vocabulary.ts";
 
-export function step(copy: Copy, message: Message): void {
+export function step(replica: RaftReplica, message: Message): void {
   const { term } = message;
   // A late answer from a removed member must not end a term.
-  if (isAnswer(message.type) && !copy.members.progress.has(message.from)) return;
-  if (term > copy.term && !stepLater(copy, message)) return;
-  if (term > 0 && term < copy.term && message.type !== messageTypes.preVote) {
-    answerEarlier(copy, message);
+  if (isAnswer(message.type) && !replica.members.progress.has(message.from)) return;
+  if (term > replica.term && !stepLater(replica, message)) return;
+  if (term > 0 && term < replica.term && message.type !== messageTypes.preVote) {
+    answerEarlier(replica, message);
     return;
   }
-  if (message.commitTerm > 0) learnCommitted(copy, message);
-  if (isVote(message.type)) answerVote(copy, message);
-  else if (copy.role === roles.leader) stepLeader(copy, message);
-  else stepOther(copy, message);
+  if (message.commitTerm > 0) learnCommitted(replica, message);
+  if (isVote(message.type)) answerVote(replica, message);
+  else if (replica.role === roles.leader) stepLeader(replica, message);
+  else stepOther(replica, message);
 }
 
 /** Appends proposals to the leader's log, all or none. Returns the reason for a refusal. */
-export function propose(copy: Copy, proposals: readonly Proposal[]): Refusal | undefined {
-  if (copy.role !== roles.leader) return forward(copy, proposals);
-  if (copy.self === undefined) return "not a member";
-  if (copy.transferee !== nobody) return "transferring";
+export function propose(replica: RaftReplica, proposals: readonly Proposal[]): Refusal | undefined {
+  if (replica.role !== roles.leader) return forward(replica, proposals);
+  if (replica.self === undefined) return "not a member";
+  if (replica.transferee !== nobody) return "transferring";
   const bytes = dataBytesOf(proposals);
   // A proposal larger than the limit is accepted when nothing else is under way.
   if (
-    copy.uncommittedBytes > 0 &&
+    replica.uncommittedBytes > 0 &&
     bytes > 0 &&
-    copy.uncommittedBytes + bytes > copy.options.maxUncommittedBytes
+    replica.uncommittedBytes + bytes > replica.options.maxUncommittedBytes
   )
     return "too much uncommitted";
-  appendOwn(copy, admitChanges(copy, proposals));
-  broadcastAppend(copy);
+  appendOwn(replica, admitChanges(replica, proposals));
+  broadcastAppend(replica);
   return undefined;
 }
 
@@ -73,20 +73,20 @@ function isFromLeader(type: MessageType): boolean {
 }
 
 /** A later term has begun. Returns whether the message is to be handled further. */
-function stepLater(copy: Copy, message: Message): boolean {
+function stepLater(replica: RaftReplica, message: Message): boolean {
   const { type } = message;
   if (isVote(type)) {
-    // A copy with a live leader does not help to depose it (thesis 4.2.3), unless the leader asks.
+    // A replica with a live leader does not help to depose it (thesis 4.2.3), unless the leader asks.
     const heard =
-      copy.options.checkQuorum &&
-      copy.leader !== nobody &&
-      copy.electionElapsed < copy.options.electionTicks;
+      replica.options.checkQuorum &&
+      replica.leader !== nobody &&
+      replica.electionElapsed < replica.options.electionTicks;
     if (heard && message.context !== 1) return false;
   }
   // A pre-vote changes no term, neither asked for nor granted.
   if (type === messageTypes.preVote) return true;
   if (type === messageTypes.preVoteResponse && !message.reject) return true;
-  becomeFollower(copy, message.term, isFromLeader(type) ? message.from : nobody);
+  becomeFollower(replica, message.term, isFromLeader(type) ? message.from : nobody);
   return true;
 }
 
@@ -94,56 +94,56 @@ function stepLater(copy: Copy, message: Message): boolean {
  * Tells a stale leader the new term. With PreVote it would never learn it otherwise, and a follower
  * with a later term would never catch up (thesis 9.6).
  */
-function answerEarlier(copy: Copy, { type, from }: Message): void {
-  const { checkQuorum, preVote } = copy.options;
+function answerEarlier(replica: RaftReplica, { type, from }: Message): void {
+  const { checkQuorum, preVote } = replica.options;
   if ((checkQuorum || preVote) && (type === messageTypes.heartbeat || type === messageTypes.append))
-    copy.sendDurable(messageTypes.appendResponse, from, {});
+    replica.sendDurable(messageTypes.appendResponse, from, {});
 }
 
-function stepLeader(copy: Copy, message: Message): void {
+function stepLeader(replica: RaftReplica, message: Message): void {
   const { type } = message;
-  if (type === messageTypes.appendResponse) handleAppendResponse(copy, message);
-  else if (type === messageTypes.heartbeatResponse) handleHeartbeatResponse(copy, message);
-  else if (type === messageTypes.propose) propose(copy, message.entries);
-  else if (type === messageTypes.transferLeader) transferTo(copy, message.from);
+  if (type === messageTypes.appendResponse) handleAppendResponse(replica, message);
+  else if (type === messageTypes.heartbeatResponse) handleHeartbeatResponse(replica, message);
+  else if (type === messageTypes.propose) propose(replica, message.entries);
+  else if (type === messageTypes.transferLeader) transferTo(replica, message.from);
   else if (type === messageTypes.readIndex)
-    read(copy, { from: message.from, token: message.context });
+    read(replica, { from: message.from, token: message.context });
 }
 
-function stepOther(copy: Copy, message: Message): void {
+function stepOther(replica: RaftReplica, message: Message): void {
   const { type, from } = message;
   if (!isFromLeader(type)) {
-    if (copy.role === roles.follower) stepFollower(copy, message);
-    else countVote(copy, message);
+    if (replica.role === roles.follower) stepFollower(replica, message);
+    else countVote(replica, message);
     return;
   }
-  if (copy.role !== roles.follower) becomeFollower(copy, message.term, from);
-  copy.electionElapsed = 0;
-  copy.electionFailed = false;
-  copy.leader = from;
-  if (type === messageTypes.append) handleAppend(copy, message);
-  else if (type === messageTypes.heartbeat) handleHeartbeat(copy, message);
-  else handleSnapshot(copy, message);
+  if (replica.role !== roles.follower) becomeFollower(replica, message.term, from);
+  replica.electionElapsed = 0;
+  replica.electionFailed = false;
+  replica.leader = from;
+  if (type === messageTypes.append) handleAppend(replica, message);
+  else if (type === messageTypes.heartbeat) handleHeartbeat(replica, message);
+  else handleSnapshot(replica, message);
 }
 
-function stepFollower(copy: Copy, message: Message): void {
-  const { leader } = copy;
+function stepFollower(replica: RaftReplica, message: Message): void {
+  const { leader } = replica;
   const { type } = message;
   // The leader itself asks for it, so neither a pre-vote nor the lease applies (thesis 3.10).
-  if (type === messageTypes.timeoutNow) campaign(copy, "transfer");
-  else if (type === messageTypes.propose) forward(copy, message.entries);
+  if (type === messageTypes.timeoutNow) campaign(replica, "transfer");
+  else if (type === messageTypes.propose) forward(replica, message.entries);
   else if (type === messageTypes.transferLeader && leader !== nobody)
-    copy.messages.push({ ...message, to: leader, term: copy.term });
+    replica.messages.push({ ...message, to: leader, term: replica.term });
   else if (type === messageTypes.readIndex && leader !== nobody)
-    copy.messages.push({ ...message, to: leader });
+    replica.messages.push({ ...message, to: leader });
   else if (type === messageTypes.readIndexResponse)
-    copy.readStates.push({ token: message.context, index: message.index });
+    replica.readStates.push({ token: message.context, index: message.index });
 }
 
-function forward(copy: Copy, proposals: readonly Proposal[]): Refusal | undefined {
-  if (copy.leader === nobody || copy.role !== roles.follower) return "no leader";
-  if (!copy.options.forwardProposals) return "not the leader";
+function forward(replica: RaftReplica, proposals: readonly Proposal[]): Refusal | undefined {
+  if (replica.leader === nobody || replica.role !== roles.follower) return "no leader";
+  if (!replica.options.forwardProposals) return "not the leader";
   const entries = proposals.map(({ kind, data }) => ({ index: 0, term: 0, kind, data }));
-  copy.send(messageTypes.propose, copy.leader, { term: 0, entries });
+  replica.send(messageTypes.propose, replica.leader, { term: 0, entries });
   return undefined;
 }

@@ -1,13 +1,13 @@
 /**
  * The core's types: entries, persistent state and messages, named as in Ongaro's thesis.
  *
- * Numbers are safe integers. 0 = none: no index, no term, no copy.
+ * Numbers are safe integers. 0 = none: no index, no term, no replica.
  */
 
 /** Position in the log of a group, from 1. */
 export type Index = number;
 export type Term = number;
-/** One copy of one group. Never reused: a copy that lost its disk comes back as another one. */
+/** One replica of one group. Never reused: a replica that lost its disk comes back as another one. */
 export type ReplicaId = number;
 
 export const nobody: ReplicaId = 0;
@@ -78,7 +78,7 @@ export const messageTypes = {
 } as const;
 export type MessageType = (typeof messageTypes)[keyof typeof messageTypes];
 
-/** A message between two copies. All types share one shape, so that handlers stay monomorphic. */
+/** A message between two replicas. All types share one shape, so that handlers stay monomorphic. */
 export interface Message {
   readonly type: MessageType;
   readonly from: ReplicaId;
@@ -102,7 +102,7 @@ export interface Message {
    * - readIndex and its response: the reader's token.
    */
   readonly context: number;
-  /** append, heartbeat: the log may be trimmed up to here, as far as other copies need it. */
+  /** append, heartbeat: the log may be trimmed up to here, as far as other replicas need it. */
   readonly trimLimit: Index;
   readonly snapshot: SnapshotMeta | undefined;
 }
@@ -110,7 +110,7 @@ export interface Message {
 export const roles = { follower: 0, candidate: 1, leader: 2, preCandidate: 3 } as const;
 export type Role = (typeof roles)[keyof typeof roles];
 
-/** Volatile: this copy's role, and the leader that it knows. */
+/** Volatile: this replica's role, and the leader that it knows. */
 export interface SoftState {
   readonly role: Role;
   readonly leader: ReplicaId;
@@ -153,7 +153,7 @@ export interface Ready {
   readonly mustSync: boolean;
   /** May go out at once. */
   readonly messages: readonly Message[];
-  /** Sent once this and all earlier Readies are durable. Messages to this copy are stepped. */
+  /** Sent once this and all earlier Readies are durable. Messages to this replica are stepped. */
   readonly afterAppend: readonly Message[];
   /**
    * Passed to `Raft.appendDone` once this and all earlier Readies are durable and `afterAppend` is

@@ -46,7 +46,7 @@ export interface WalGroup {
   readonly trimmedTo: LogPosition;
   /** The last reset, if there was one since the group came to this node. */
   readonly reset: ResetPoint | undefined;
-  /** The last hard state of a copy that left this node. Stays when a new copy comes, by a reset. */
+  /** The last hard state of a replica that left this node. Stays when a new replica comes, by a reset. */
   readonly removed: { readonly term: number; readonly votedFor: number } | undefined;
 }
 
@@ -62,7 +62,7 @@ export class GroupLog implements WalGroup, RecordOwner {
   trimmedTo = origin;
   reset: ResetPoint | undefined;
   removed: { readonly term: number; readonly votedFor: number } | undefined;
-  /** Why the group is not to be believed, until its copy is removed. Set by recovery. */
+  /** Why the group is not to be believed, until its replica is removed. Set by recovery. */
   damage: string | undefined;
   /** The same, once all staged records are durable. Kept by the log. */
   stagedDamage: string | undefined;

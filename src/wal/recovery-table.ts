@@ -24,7 +24,7 @@ export type Found =
 
 export type Decision = "accept" | "end" | "torn" | "damaged" | "refuse" | "unused";
 
-/** The decision when damaged copies are to be retired: see `onDamage` of the log's options. */
+/** The decision when damaged replicas are to be retired: see `onDamage` of the log's options. */
 export type RetireDecision = "same" | "goOn" | "refuse";
 
 export interface RecoveryRow {

@@ -3,7 +3,7 @@
  * whole.
  *
  * With `retire`, a damaged group is marked and only its votes are tracked, until a record removes
- * the damaged copy. Later records belong to a new copy.
+ * the damaged replica. Later records belong to a new replica.
  */
 import { must } from "../base/assert.ts";
 import type { ScannedRecord } from "./batch-reader.ts";

@@ -114,7 +114,7 @@ export class Wal {
   /**
    * The groups whose acknowledged records may be damaged, with the reason. Only their last known
    * hard state counts. They allow no read, and no staging but `stageRemoved` (then `stageReset` for
-   * a new copy). They stay here, across starts, until the removal is durable. If records of any
+   * a new replica). They stay here, across starts, until the removal is durable. If records of any
    * group may be lost, unknown groups appear too, once `group(id)` has asked for them.
    */
   get damaged(): ReadonlyMap<number, string> {
@@ -163,7 +163,7 @@ export class Wal {
     owner.stagedTrim = index;
   }
 
-  /** Removes the copy. Its last hard state is kept for ever; a new copy begins with a reset. */
+  /** Removes the replica. Its last hard state is kept for ever; a new replica begins with a reset. */
   stageRemoved(group: number, term: number, votedFor: number): void {
     const owner = this.#group(group);
     owner.stagedDamage = undefined;

@@ -9,7 +9,7 @@ import type { Channel } from "../../src/client/channel.ts";
 
 const never = (): never => assert.fail("only calls are made");
 
-test("writes above the limit wait for their turn, and an aborted one ends at once", async () => {
+test("writes above the limit wait for their turn, and aborted ones end at once", async () => {
   const sent: number[] = [];
   const answers: (() => void)[] = [];
   const others = { atomic: never, document: never, tasks: never, sessions: never, watch: never };
@@ -32,7 +32,7 @@ test("writes above the limit wait for their turn, and an aborted one ends at onc
     return caller.call("queue.push", { queue: "default", payload }, { signal });
   };
   const all = Array.from({ length: most + 1 }, (_, number) => push(number));
-  const aborted = push(most + 1, given.signal);
+  const aborted = Promise.all(Array.from({ length: 20_000 }, () => push(most + 1, given.signal)));
   all.push(push(most + 2));
   assert.equal(sent.length, most);
   given.abort(new Error("no longer wanted"));

@@ -1,4 +1,4 @@
-/** What a copy starts from, what it may forget, and how it goes on from a checkpoint of another one. */
+/** What a replica starts from, what it may forget, and how it goes on from a checkpoint of another one. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { decodeToken } from "../../src/log/log-token.ts";

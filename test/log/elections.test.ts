@@ -1,4 +1,4 @@
-/** What copies of a group remember and tell of votes when their logs are on disks (Ongaro's thesis, 3.8; docs/raft.md). */
+/** What replicas of a group remember and tell of votes when their logs are on disks (Ongaro's thesis, 3.8; docs/raft.md). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { changeKinds } from "../../src/raft/membership-change.ts";
@@ -9,7 +9,7 @@ import { batch, put } from "../contract/shared-log.ts";
 import { messageOf } from "../raft/cores.ts";
 import { LogCluster, configurationOf } from "./log-cluster.ts";
 
-/** The power of a copy fails: what its disk has not synced is lost. */
+/** The power of a replica fails: what its disk has not synced is lost. */
 async function losePower(cluster: LogCluster, replica: ReplicaId): Promise<void> {
   const { files } = cluster.disk(replica);
   await cluster.stop(replica);
@@ -17,7 +17,7 @@ async function losePower(cluster: LogCluster, replica: ReplicaId): Promise<void>
   files.restart();
 }
 
-/** Copy 3 is asked for its vote in term 7; whether it gives it. */
+/** Replica 3 is asked for its vote in term 7; whether it gives it. */
 async function askForVote(cluster: LogCluster, from: ReplicaId): Promise<boolean> {
   cluster.sent.length = 0;
   cluster.log(3).group.step(messageOf({ type: messageTypes.vote, from, to: 3, term: 7 }));

@@ -1,5 +1,5 @@
 /**
- * Several copies of one group, each over its own simulated disk, joined in memory: the node's turn, the transport and the fetching of checkpoints, as far as a log
+ * Several replicas of one group, each over its own simulated disk, joined in memory: the node's turn, the transport and the fetching of checkpoints, as far as a log
  * needs them. Messages arrive in order unless a test cuts a way.
  */
 import { must } from "../../src/base/assert.ts";
@@ -30,7 +30,7 @@ export function configurationOf(
 
 export interface LogClusterOptions {
   readonly configuration: Configuration;
-  /** Copies that exist, if more than the configuration names. */
+  /** Replicas that exist, if more than the configuration names. */
   readonly replicas?: readonly ReplicaId[];
   readonly syncMs?: number;
 }
@@ -43,7 +43,7 @@ export class LogCluster {
   readonly cut = new Set<string>();
   /** Checkpoints that were installed: who, at which position. */
   readonly installed: { readonly replica: ReplicaId; readonly position: number }[] = [];
-  /** Every batch that the reader of a copy has read, since its disk was new. */
+  /** Every batch that the reader of a replica has read, since its disk was new. */
   readonly history = new Map<ReplicaId, string[]>();
   readonly #options: LogClusterOptions;
   readonly #down = new Set<ReplicaId>();
@@ -65,7 +65,7 @@ export class LogCluster {
     return cluster;
   }
 
-  /** A copy on a new disk. */
+  /** A replica on a new disk. */
   async add(replica: ReplicaId): Promise<void> {
     const { configuration, syncMs } = this.#options;
     const disk = new LogDisk({
@@ -85,7 +85,7 @@ export class LogCluster {
     await this.start(replica);
   }
 
-  /** A copy whose process has ended starts again, from the disk alone or from a checkpoint. */
+  /** A replica whose process has ended starts again, from the disk alone or from a checkpoint. */
   async start(
     replica: ReplicaId,
     from?: { position: number; token?: Uint8Array; installed?: boolean },
@@ -106,7 +106,7 @@ export class LogCluster {
   async stop(replica: ReplicaId): Promise<void> {
     this.#down.add(replica);
     await this.disk(replica).crash();
-    this.invariants.copyRestarted(replica);
+    this.invariants.replicaRestarted(replica);
   }
 
   async close(): Promise<void> {
@@ -121,7 +121,7 @@ export class LogCluster {
     return this.disk(replica).log(group);
   }
 
-  /** Nothing passes between this copy and the others, either way. */
+  /** Nothing passes between this replica and the others, either way. */
   isolate(replica: ReplicaId): void {
     for (const other of this.disks.keys()) {
       this.cut.add(`${other}>${replica}`);
@@ -154,7 +154,7 @@ export class LogCluster {
     throw new Error(`no leader after ${ticksMax} ticks`);
   }
 
-  /** What the reader of a copy has not read yet. */
+  /** What the reader of a replica has not read yet. */
   async read(replica: ReplicaId): Promise<string[]> {
     if (this.#down.has(replica)) return [];
     const texts: string[] = [];

@@ -2,7 +2,7 @@
 import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import type { CopyIdentity } from "../../src/log/raft-group.ts";
+import type { ReplicaIdentity } from "../../src/log/raft-group.ts";
 import type { RaftLog } from "../../src/log/raft-log.ts";
 import { RaftLogs } from "../../src/log/raft-logs.ts";
 import type { PeerSender } from "../../src/raft/peer-sender.ts";
@@ -21,7 +21,7 @@ export interface LogDiskOptions {
   readonly syncMs?: number;
   readonly clock?: SimulatedClock;
   readonly sender?: PeerSender;
-  readonly bootstrap?: CopyIdentity;
+  readonly bootstrap?: ReplicaIdentity;
   readonly priority?: number;
   readonly seed?: number;
 }
@@ -62,7 +62,7 @@ export class LogDisk {
     return must(must(this.#open).byGroup.get(group));
   }
 
-  /** Opens the groups and starts them: a lone copy leads, and its own entry is durable and read. */
+  /** Opens the groups and starts them: a lone replica leads, and its own entry is durable and read. */
   async open(groups: readonly number[] = [1]): Promise<void> {
     await this.openOnly(groups);
     this.logs.start();

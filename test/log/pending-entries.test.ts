@@ -16,7 +16,7 @@ async function after(
       known[i] = code;
     });
   }
-  for (const [position, term] of confirmed) pending.confirmed(position, term)?.resolve(position);
+  for (const [position, term] of confirmed) pending.committed(position, term)?.resolve(position);
   await Promise.resolve();
   await new Promise(setImmediate);
   return known;

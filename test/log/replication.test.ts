@@ -1,4 +1,4 @@
-/** The log of three copies: what confirms an entry, and what becomes of those that wait when the leader changes. */
+/** The log of three replicas: what confirms an entry, and what becomes of those that wait when the leader changes. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
@@ -9,7 +9,7 @@ import { LogCluster, configurationOf } from "./log-cluster.ts";
 
 const three = { configuration: configurationOf([1, 2, 3]) };
 
-/** Copies with slow disks, which use the thread pool. */
+/** Replicas with slow disks, which use the thread pool. */
 async function withSlowDisks(): Promise<LogCluster> {
   const cluster = await LogCluster.open({ ...three, syncMs: 20 });
   const leader = await cluster.elect();

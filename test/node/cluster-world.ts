@@ -6,7 +6,7 @@ import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { Node } from "../../src/node/node.ts";
-import type { CopyPlan } from "../../src/node/node.ts";
+import type { ReplicaPlan } from "../../src/node/node.ts";
 import type { KindSettings } from "../../src/machines/sessions/kinds.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
 import type { Partition } from "../../src/partition/partition.ts";
@@ -39,7 +39,7 @@ export class Host {
   readonly number: number;
   readonly files: SimulatedFileSystem;
   /** The copies that it is to have, by partition. */
-  readonly plans: (CopyPlan | undefined)[] = [];
+  readonly plans: (ReplicaPlan | undefined)[] = [];
   /** Nothing reaches it, and nothing that it sends arrives. */
   cutOff = false;
   fatal: Error | undefined;
@@ -203,7 +203,7 @@ export class Cluster {
     return cluster;
   }
 
-  planFor(host: Host, replica = host.number + 1): CopyPlan {
+  planFor(host: Host, replica = host.number + 1): ReplicaPlan {
     const voters = this.hosts.map(({ number }) => number + 1);
     const configuration: Configuration = {
       voters,

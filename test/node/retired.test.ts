@@ -60,7 +60,7 @@ async function replace(cluster: Cluster, host: Host, id: number, replica: number
   const retired = must(host.plans[id]).bootstrap.replica;
   const plan = cluster.planFor(host, replica);
   host.plans[id] = plan;
-  await cluster.clock.drive(host.node.addCopy(id, plan));
+  await cluster.clock.drive(host.node.addReplica(id, plan));
   await propose(cluster, id, [{ kind: changeKinds.addLearner, replica }]);
   await propose(cluster, id, [
     { kind: changeKinds.addVoter, replica },
@@ -252,13 +252,13 @@ suite("copies come and go", () => {
     const cluster = await clusterAtWork();
     const host = cluster.followers(await cluster.leader(1)).find((each) => each.isUp);
     assert.ok(host !== undefined);
-    await cluster.clock.drive(host.node.removeCopy(1));
+    await cluster.clock.drive(host.node.removeReplica(1));
     assert.equal(replicaOn(host, 1), undefined);
     assert.equal(host.partition(1).state.rows, 0);
     assert.deepEqual(pathsOf(host, /0001\/(manifest|.*run)$/), []);
-    await assert.rejects(host.node.removeCopy(1), { code: "BADCHANGE" });
+    await assert.rejects(host.node.removeReplica(1), { code: "BADCHANGE" });
     await replace(cluster, host, 1, 31);
-    await assert.rejects(host.node.addCopy(1, cluster.planFor(host, 32)), { code: "BADCHANGE" });
+    await assert.rejects(host.node.addReplica(1, cluster.planFor(host, 32)), { code: "BADCHANGE" });
     await expectEqual(cluster, 1, cluster.hosts);
     await host.die();
     await host.start();
@@ -276,7 +276,7 @@ suite("a copy that comes with a checkpoint of a peer", () => {
       const leader = await cluster.leader(1);
       const host = must(cluster.followers(leader)[0]);
       const replica = must(host.plans[1]).bootstrap.replica;
-      await cluster.clock.drive(host.node.removeCopy(1));
+      await cluster.clock.drive(host.node.removeReplica(1));
       const plan = cluster.planFor(host, 41);
       host.plans[1] = plan;
       await propose(cluster, 1, [{ kind: changeKinds.addLearner, replica: 41 }]);
@@ -293,7 +293,7 @@ suite("a copy that comes with a checkpoint of a peer", () => {
       );
       const position = Number(received.state["position"]);
       host.files.failAfter(operations);
-      void host.node.addCopy(1, plan, received).catch(() => {});
+      void host.node.addReplica(1, plan, received).catch(() => {});
       await cluster.run(20);
       const came = host.files.alive && host.node.groups[1] !== undefined;
       host.files.failAfter(Infinity);
@@ -328,7 +328,7 @@ suite("P7: a copy that left never comes back under its old id", () => {
     test(name, async () => {
       const cluster = await clusterAtWork();
       const host = must(cluster.hosts[1]);
-      if (marked) await cluster.clock.drive(host.node.removeCopy(1));
+      if (marked) await cluster.clock.drive(host.node.removeReplica(1));
       const { nodeId } = host.node.identity;
       await host.stop();
       if (!marked) await removeInLog(cluster, host, nodeId);

@@ -10,7 +10,7 @@ suite("room for operations in hand (P8)", () => {
   const full = limits.pipelineMaxOperations + 1;
 
   test("who comes while there is none goes on when there is, first come first served, and nobody overtakes", () => {
-    const load = { bytes: 0, operations: full, confirmed: 0 };
+    const load = { bytes: 0, operations: full, committed: 0 };
     const room = new Room(load, () => false);
     const done: string[] = [];
     const caller = (name: string): (() => void) => {
@@ -37,7 +37,7 @@ suite("room for operations in hand (P8)", () => {
   });
 
   test("bytes count as operations do; who gives up is not called; nobody waits to be refused", () => {
-    const load = { bytes: limits.pipelineMaxBytes + 1, operations: 1, confirmed: 0 };
+    const load = { bytes: limits.pipelineMaxBytes + 1, operations: 1, committed: 0 };
     let refuses = false;
     const room = new Room(load, () => refuses);
     assert.equal(room.admits(notCalled), false);

@@ -1,5 +1,5 @@
 /**
- * A log in memory that several copies write to as equals, as on a database: it alone orders and stamps. News of others come late, and now and then nobody knows whether what was given has
+ * A log in memory that several replicas write to as equals, as on a database: it alone orders and stamps. News of others come late, and now and then nobody knows whether what was given has
  * got its place.
  */
 import type { Clock } from "../../src/base/clock.ts";
@@ -26,7 +26,7 @@ export class CommonLog implements SharedLog {
   readonly #store: CommonStore;
   /** Of the connection: what was given to one before it may be lost. */
   #term = 1;
-  /** The log's end when the connection began: a copy leads that has read so far. */
+  /** The log's end when the connection began: a replica leads that has read so far. */
   #begunAt: Position = 0;
   #known: Position = 0;
   #read: Position = 0;

@@ -1,12 +1,12 @@
-/** Copies whose states differ (P5): the one that is wrong gives up, and no other. */
+/** Replicas whose states differ (P5): the one that is wrong gives up, and no other. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { OperationReader, OperationWriter, operationCodes } from "../../src/machines/operation.ts";
 import { DigestCheck, type NotedDigest } from "../../src/partition/digest-check.ts";
 
-/** Copies that apply one log of nothing but digests; the first leads. */
-class Copies {
+/** Replicas that apply one log of nothing but digests; the first leads. */
+class Replicas {
   readonly #checks: DigestCheck[];
   readonly #digests: number[];
   readonly #log: { from: number; bytes: Buffer }[] = [];
@@ -52,7 +52,7 @@ class Copies {
         if (this.gone.has(node)) continue;
         const reader = new OperationReader();
         reader.open(bytes, 0);
-        const said = { node: from, copies: this.#checks.length };
+        const said = { node: from, replicas: this.#checks.length };
         try {
           if (reader.code === operationCodes.digestSaid) check.applySaid(reader, said);
           else check.apply(reader, said, { number, digest: this.#digests[index] ?? 0 });
@@ -74,19 +74,19 @@ suite("copies whose states differ (P5)", () => {
     ["two of five are wrong in the same way", [6, 6, 5, 5, 5], [1, 2]],
   ] as const)
     test(`${name}: ${gone.length === 0 ? "none" : gone.join(" and ")} gives up`, () => {
-      const copies = new Copies([...digests]);
-      copies.compare();
+      const replicas = new Replicas([...digests]);
+      replicas.compare();
       assert.deepEqual(
-        [...copies.gone.keys()].toSorted((a, b) => a - b),
+        [...replicas.gone.keys()].toSorted((a, b) => a - b),
         gone,
       );
-      assert.equal(copies.disputes > 0, new Set(digests).size > 1);
+      assert.equal(replicas.disputes > 0, new Set(digests).size > 1);
     });
 
   test("a copy that differs from its own earlier word gives up at once, also alone", () => {
-    const copies = new Copies([5]);
-    copies.compare();
-    assert.equal(copies.gone.size, 0);
+    const replicas = new Replicas([5]);
+    replicas.compare();
+    assert.equal(replicas.gone.size, 0);
     const check = new DigestCheck(1, () => {});
     const writer = new OperationWriter();
     check.noted = { number: 7, digest: 8 };
@@ -94,7 +94,7 @@ suite("copies whose states differ (P5)", () => {
     check.noted = { number: 7, digest: 9 };
     const reader = new OperationReader();
     reader.open(writer.take(), 0);
-    const from = { node: 1, copies: 1 };
+    const from = { node: 1, replicas: 1 };
     assert.throws(() => check.apply(reader, from, { number: 9, digest: 1 }), {
       code: "DATADAMAGED",
     });

@@ -1,4 +1,4 @@
-/** Several copies that write to one log as equals (docs/ARCHITECTURE.md#every-copy-takes-operations): nothing is lost or done twice, and their states are equal. */
+/** Several replicas that write to one log as equals (docs/ARCHITECTURE.md#every-replica-takes-operations): nothing is lost or done twice, and their states are equal. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -12,10 +12,10 @@ import { CommonLog, CommonStore } from "./common-log.ts";
 import { PartitionWorld } from "./partition-world.ts";
 
 const queue = "default";
-const copies = 3;
+const replicas = 3;
 const tasks = 60;
 
-/** Takes one task after the other at its copy, and acknowledges it. */
+/** Takes one task after the other at its replica, and acknowledges it. */
 function work(world: PartitionWorld<CommonLog>, done: string[]): void {
   const { partition } = world;
   let isAsked = false;
@@ -56,14 +56,14 @@ suite("copies that write to one log as equals", () => {
         const store = new CommonStore(clock, random);
         store.unknown = unknown;
         const worlds: PartitionWorld<CommonLog>[] = [];
-        for (let node = 1; node <= copies; node++)
+        for (let node = 1; node <= replicas; node++)
           worlds.push(await PartitionWorld.over(new CommonLog(store), clock, node, node));
         await clock.advanceSettled(3_000);
         const done: string[] = [];
         for (const world of worlds) work(world, done);
         const pushed: Outcome[] = [];
         for (let i = 0; i < tasks; i++) {
-          const { partition } = must(worlds[randomBelow(random, copies)]);
+          const { partition } = must(worlds[randomBelow(random, replicas)]);
           const push = queueOperation(
             "queue.push",
             { queue, payload: Buffer.from(`${i}`) },

@@ -22,7 +22,7 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
   readonly clock: SimulatedClock;
   readonly log: L;
   readonly files: SimulatedFileSystem;
-  readonly load: PipelineLoad = { bytes: 0, operations: 0, confirmed: 0 };
+  readonly load: PipelineLoad = { bytes: 0, operations: 0, committed: 0 };
   readonly idRoom: RequestIdRoom;
   /** This run of the node. */
   readonly writer: number;
@@ -152,7 +152,7 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
     });
     this.#partition = partition;
     await clock.drive(partition.load());
-    partition.applyConfirmed(Infinity);
+    partition.applyCommitted(Infinity);
     await this.run();
   }
 
@@ -175,7 +175,7 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
       this.#woken = false;
       if (this.sealing) this.partition.seal();
       // As the node's turns do.
-      if (this.partition.hasNews) this.partition.applyConfirmed(Infinity);
+      if (this.partition.hasNews) this.partition.applyCommitted(Infinity);
     });
   }
 }

@@ -307,7 +307,7 @@ suite("P5: digests", () => {
     assert.throws(
       () => {
         world.clock.runReady();
-        world.partition.applyConfirmed(Infinity);
+        world.partition.applyCommitted(Infinity);
       },
       { code: "DATADAMAGED", message: /operation 3 has digest \d+; the log of this node says \d+/ },
     );

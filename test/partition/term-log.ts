@@ -1,5 +1,5 @@
 /**
- * A log whose leadership the test decides: one copy's view of a replicated log, with terms, entries of other leaders, and entries that are lost. It keeps the
+ * A log whose leadership the test decides: one replica's view of a replicated log, with terms, entries of other leaders, and entries that are lost. It keeps the
  * contract of SharedLog; what a real group would make of votes and messages is said by the test instead.
  */
 import { must } from "../../src/base/assert.ts";
@@ -7,7 +7,7 @@ import { TrubaError } from "../../src/base/errors.ts";
 import type { LogEntry, LogStatus, Position, SharedLog } from "../../src/log/shared-log.ts";
 
 export class TermLog implements SharedLog {
-  /** What this copy has passed on to the leader that it follows. */
+  /** What this replica has passed on to the leader that it follows. */
   passedOn: Buffer[] = [];
   readonly #entries: { readonly term: number; readonly batch: Buffer }[] = [];
   #term = 1;
@@ -26,7 +26,7 @@ export class TermLog implements SharedLog {
     this.#listener();
   }
 
-  /** Another copy leads, or nobody is known to. What was appended stays, for the time being. */
+  /** Another replica leads, or nobody is known to. What was appended stays, for the time being. */
   lose(leader?: number): void {
     this.#term++;
     this.#leading = false;
@@ -34,13 +34,13 @@ export class TermLog implements SharedLog {
     this.#listener();
   }
 
-  /** An entry of the leader that this copy follows takes its place behind `position`: what stood there and later is lost. */
+  /** An entry of the leader that this replica follows takes its place behind `position`: what stood there and later is lost. */
   receive(position: Position, batch: Buffer): void {
     this.#entries.splice(position, Infinity, { term: this.#term, batch });
     this.#listener();
   }
 
-  /** The leader that this copy follows puts everything that it was sent into the log, and all is committed. */
+  /** The leader that this replica follows puts everything that it was sent into the log, and all is committed. */
   takeOver(): void {
     for (const batch of this.passedOn.splice(0)) this.receive(this.#entries.length, batch);
     this.commit();

@@ -1,4 +1,4 @@
-/** On a log where every copy leads, every copy proposes each firing. */
+/** On a log where every replica leads, every replica proposes each firing. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";

@@ -16,7 +16,7 @@ export class Arguments {
     return this.all.filter(({ values }) => values.length === 0).map(({ key }) => key);
   }
 
-  /** The words that stand alone, as numbers of copies. */
+  /** The words that stand alone, as numbers of replicas. */
   get ids(): readonly ReplicaId[] {
     return this.words.map((word) => toCount(word));
   }

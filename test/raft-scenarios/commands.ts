@@ -7,7 +7,7 @@
 import { encodeChange, type Transition } from "../../src/raft/membership-change.ts";
 import type { Raft } from "../../src/raft/raft.ts";
 import { entryKinds, messageTypes, unlimited, type ReplicaId } from "../../src/raft/vocabulary.ts";
-import { addCopies } from "./add-copies.ts";
+import { addReplicas } from "./add-replicas.ts";
 import { Arguments, toCount } from "./arguments.ts";
 import { changesOf } from "./changes.ts";
 import { parseDirective, type DatadrivenCase } from "./datadriven.ts";
@@ -42,7 +42,7 @@ const queries: ReadonlySet<string> = new Set(["raft-log", "raft-state", "status"
 
 const handlers: ReadonlyMap<string, Handler> = new Map<string, Handler>([
   ["_breakpoint", () => {}],
-  ["add-nodes", addCopies],
+  ["add-nodes", addReplicas],
   ["campaign", (world, args) => raftOf(world, args).campaign()],
   ["compact", compact],
   ["deliver-msgs", deliver],
@@ -69,7 +69,7 @@ const handlers: ReadonlyMap<string, Handler> = new Map<string, Handler>([
   ["tick-heartbeat", (world, args) => tick(world, args, "heartbeatTicks")],
   [
     "transfer-leadership",
-    (world, args) => world.copy(args.countOf("from")).raft.transferLeader(args.countOf("to")),
+    (world, args) => world.replica(args.countOf("from")).raft.transferLeader(args.countOf("to")),
   ],
 ]);
 
@@ -86,10 +86,10 @@ function runOne(world: Environment, name: string, args: Arguments, input: string
 }
 
 function raftOf(world: Environment, args: Arguments): Raft {
-  return world.copy(args.count(0)).raft;
+  return world.replica(args.count(0)).raft;
 }
 
-/** One copy: its output alone. Several: each below a heading. */
+/** One replica: its output alone. Several: each below a heading. */
 function forEach(
   heading: string,
   work: "processReady" | "processAppendThread" | "processApplyThread",
@@ -138,7 +138,7 @@ function tick(
   args: Arguments,
   ticks: "electionTicks" | "heartbeatTicks",
 ): void {
-  const { raft, options } = world.copy(args.count(0));
+  const { raft, options } = world.replica(args.count(0));
   for (let i = 0; i < options.core[ticks]; i++) raft.tick();
 }
 
@@ -182,7 +182,7 @@ function toTransition(text: string): Transition {
 function compact(world: Environment, args: Arguments): void {
   const id = args.count(0);
   const index = args.count(1);
-  const { raft, storage } = world.copy(id);
+  const { raft, storage } = world.replica(id);
   if (!storage.compact(index)) {
     throw new ScenarioError("requested index is unavailable due to compaction");
   }
@@ -190,10 +190,10 @@ function compact(world: Environment, args: Arguments): void {
   printLog(world, id);
 }
 
-/** The newest state of the first copy goes to the second, whether it is needed or not. */
+/** The newest state of the first replica goes to the second, whether it is needed or not. */
 function sendSnapshot(world: Environment, args: Arguments): void {
   const [from, to] = [args.count(0), args.count(1)];
-  const { raft, storage } = world.copy(from);
+  const { raft, storage } = world.replica(from);
   const { snapshot } = storage;
   const message = {
     type: messageTypes.snapshot,
@@ -221,7 +221,7 @@ function readIndex(world: Environment, args: Arguments): void {
 }
 
 function printLog(world: Environment, id: ReplicaId): void {
-  const { base, last, entries } = world.copy(id).storage;
+  const { base, last, entries } = world.replica(id).storage;
   if (entries.length === 0) {
     world.transcript.write(`log is empty: first index=${base + 1}, last index=${last}\n`);
   }
@@ -229,7 +229,7 @@ function printLog(world: Environment, id: ReplicaId): void {
 }
 
 function printState(world: Environment): void {
-  for (const { id, raft } of world.copies) {
+  for (const { id, raft } of world.replicas) {
     const { voters, outgoing } = raft.configuration;
     const standing = voters.includes(id) || outgoing.includes(id) ? "(Voter)" : "(Non-Voter)";
     const role = describeRole(raft.role);

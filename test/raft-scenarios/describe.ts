@@ -1,5 +1,5 @@
 /**
- * The text forms of the published scenarios: messages, entries, Ready, and the work of a copy's two storage threads. One place, so that a difference in a
+ * The text forms of the published scenarios: messages, entries, Ready, and the work of a replica's two storage threads. One place, so that a difference in a
  * transcript is a difference in behaviour.
  */
 import { unreachable } from "../../src/base/assert.ts";
@@ -27,7 +27,7 @@ import {
   type SoftState,
 } from "../../src/raft/vocabulary.ts";
 
-/** A message between copies, or what a storage thread says to its own copy when it is done. */
+/** A message between replicas, or what a storage thread says to its own replica when it is done. */
 export type Letter =
   | { readonly kind: "peer"; readonly message: Message }
   | {
@@ -38,7 +38,7 @@ export type Letter =
     }
   | { readonly kind: "applied"; readonly to: ReplicaId; readonly entries: readonly Entry[] };
 
-/** What the append thread of a copy is to make durable, and what it sends when it is. */
+/** What the append thread of a replica is to make durable, and what it sends when it is. */
 export interface AppendWork {
   readonly by: ReplicaId;
   readonly hard: HardState | undefined;
@@ -47,7 +47,7 @@ export interface AppendWork {
   readonly responses: readonly Letter[];
 }
 
-/** What the apply thread of a copy is to apply. */
+/** What the apply thread of a replica is to apply. */
 export interface ApplyWork {
   readonly by: ReplicaId;
   readonly entries: readonly Entry[];

@@ -1,8 +1,8 @@
 /**
- * The world of a published scenario: copies of one group, the messages between them, and what waits for each copy's storage threads. Nothing moves unless a
+ * The world of a published scenario: replicas of one group, the messages between them, and what waits for each replica's storage threads. Nothing moves unless a
  * command says so; what then happens, and in which order, is laid down by the format and not chosen here.
  *
- * The core knows one way of storing: asynchronously. A copy with `async` shows it as it is, as work of an append thread and an apply thread. For one without,
+ * The core knows one way of storing: asynchronously. A replica with `async` shows it as it is, as work of an append thread and an apply thread. For one without,
  * all of it happens in the moment in which the Ready is handled.
  */
 import { assert } from "../../src/base/assert.ts";
@@ -42,20 +42,20 @@ const roundsMaxCount = 10_000;
 
 export type CoreOptions = Omit<RaftOptions, "id" | "random" | "start" | "applyUnstable">;
 
-export interface CopyOptions {
+export interface ReplicaOptions {
   readonly core: CoreOptions;
   /** Storage work waits until it is asked for. */
   readonly async: boolean;
-  /** What the copy begins from; index 0 = nothing. */
+  /** What the replica begins from; index 0 = nothing. */
   readonly bootstrap: SnapshotMeta;
 }
 
-/** A copy of the group with its disk. */
-export interface Copy {
+/** A replica of the group with its disk. */
+export interface RaftReplica {
   readonly id: ReplicaId;
   readonly raft: Raft;
   readonly storage: ScenarioStorage;
-  readonly options: CopyOptions;
+  readonly options: ReplicaOptions;
   readonly appendWork: AppendWork[];
   readonly applyWork: ApplyWork[];
 }
@@ -68,32 +68,32 @@ export interface Recipient {
 
 export class Environment {
   readonly transcript = new Transcript();
-  readonly #copies: Copy[] = [];
+  readonly #replicas: RaftReplica[] = [];
   #letters: Letter[] = [];
   /** What was applied first at each index, by anyone: all others must apply the same (thesis 3.2, state machine safety). */
   readonly #agreed = new Map<Index, { readonly text: string; readonly by: ReplicaId }>();
 
-  get copies(): readonly Copy[] {
-    return this.#copies;
+  get replicas(): readonly RaftReplica[] {
+    return this.#replicas;
   }
 
-  copy(id: ReplicaId): Copy {
-    const found = this.#copies[id - 1];
+  replica(id: ReplicaId): RaftReplica {
+    const found = this.#replicas[id - 1];
     if (found === undefined) throw new ScenarioError(`there is no copy ${id}`);
     return found;
   }
 
-  /** Copies are numbered from 1 in the order in which they are added. */
-  addCopy(options: CopyOptions): void {
-    const id = this.#copies.length + 1;
-    this.#copies.push(startCopy(id, options, new ScenarioStorage(options.bootstrap)));
+  /** Replicas are numbered from 1 in the order in which they are added. */
+  addReplica(options: ReplicaOptions): void {
+    const id = this.#replicas.length + 1;
+    this.#replicas.push(startReplica(id, options, new ScenarioStorage(options.bootstrap)));
   }
 
-  /** The copy goes on with what is on its disk; what was to be written or applied, and what it was to hear from itself, is lost. */
+  /** The replica goes on with what is on its disk; what was to be written or applied, and what it was to hear from itself, is lost. */
   restart(id: ReplicaId): void {
-    const { options, storage } = this.copy(id);
+    const { options, storage } = this.replica(id);
     this.#letters = this.#letters.filter((letter) => addressee(letter) !== id || !isLocal(letter));
-    this.#copies[id - 1] = startCopy(id, options, storage);
+    this.#replicas[id - 1] = startReplica(id, options, storage);
   }
 
   /** Puts a message on its way. */
@@ -104,27 +104,27 @@ export class Environment {
   /** Until nothing happens any more: every Ready, then all deliveries, then the append threads, then the apply threads. This order is part of the format. */
   stabilize(ids: readonly ReplicaId[]): void {
     const { transcript } = this;
-    const copies = ids.length === 0 ? [...this.#copies] : ids.map((id) => this.copy(id));
+    const replicas = ids.length === 0 ? [...this.#replicas] : ids.map((id) => this.replica(id));
     for (let round = 0; round < roundsMaxCount; round++) {
       let quiet = true;
-      for (const { id, raft } of copies) {
+      for (const { id, raft } of replicas) {
         if (!raft.hasReady()) continue;
         quiet = false;
         transcript.section(`> ${id} handling Ready`, () => this.processReady(id));
       }
-      for (const { id } of copies) {
+      for (const { id } of replicas) {
         if (!this.#letters.some((letter) => addressee(letter) === id)) continue;
         quiet = false;
         transcript.section(`> ${id} receiving messages`, () => this.deliver([{ id, drop: false }]));
       }
-      for (const { id, appendWork } of copies) {
+      for (const { id, appendWork } of replicas) {
         if (appendWork.length === 0) continue;
         quiet = false;
         transcript.section(`> ${id} processing append thread`, () => {
           while (appendWork.length > 0) this.processAppendThread(id);
         });
       }
-      for (const { id, applyWork } of copies) {
+      for (const { id, applyWork } of replicas) {
         if (applyWork.length === 0) continue;
         quiet = false;
         transcript.section(`> ${id} processing apply thread`, () => {
@@ -156,47 +156,47 @@ export class Environment {
   }
 
   processReady(id: ReplicaId): void {
-    const copy = this.copy(id);
-    const ready = copy.raft.ready();
-    if (copy.options.async) this.#startStorageWork(copy, ready);
-    else this.#storeAtOnce(copy, ready);
+    const replica = this.replica(id);
+    const ready = replica.raft.ready();
+    if (replica.options.async) this.#startStorageWork(replica, ready);
+    else this.#storeAtOnce(replica, ready);
     for (const fetch of ready.fetches) {
       const { from, to, maxBytes } = fetch;
-      copy.raft.entriesFetched(fetch, copy.storage.read(from, to, maxBytes));
+      replica.raft.entriesFetched(fetch, replica.storage.read(from, to, maxBytes));
     }
   }
 
   processAppendThread(id: ReplicaId): void {
-    const copy = this.copy(id);
-    const work = copy.appendWork.shift();
+    const replica = this.replica(id);
+    const work = replica.appendWork.shift();
     if (work === undefined) {
       this.transcript.write("no append work to perform\n");
       return;
     }
     this.transcript.write(`Processing:\n${describeAppendWork(work, [])}\n`);
-    write(copy.storage, work);
+    write(replica.storage, work);
     const responses = work.responses.map((response) => `${describeLetter(response)}\n`);
     this.transcript.write(`Responses:\n${responses.join("")}`);
     this.#letters.push(...work.responses);
   }
 
   processApplyThread(id: ReplicaId): void {
-    const copy = this.copy(id);
-    const work = copy.applyWork.shift();
+    const replica = this.replica(id);
+    const work = replica.applyWork.shift();
     if (work === undefined) {
       this.transcript.write("no apply work to perform\n");
       return;
     }
     this.transcript.write(`Processing:\n${describeApplyWork(work, [])}\n`);
-    this.#apply(copy, work.entries);
+    this.#apply(replica, work.entries);
     const response = appliedLetter(work);
     this.transcript.write(`Responses:\n${describeLetter(response)}\n`);
     this.#letters.push(response);
   }
 
-  /** All of it is durable and applied before anything else happens to this copy. */
-  #storeAtOnce(copy: Copy, ready: Ready): void {
-    const { id, raft, storage } = copy;
+  /** All of it is durable and applied before anything else happens to this replica. */
+  #storeAtOnce(replica: RaftReplica, ready: Ready): void {
+    const { id, raft, storage } = replica;
     const own = ready.afterAppend.filter(({ to }) => to === id);
     const others = ready.afterAppend.filter(({ to }) => to !== id);
     const letters = [...ready.messages, ...others].map(peerLetter);
@@ -207,15 +207,15 @@ export class Environment {
       ),
     );
     write(storage, ready);
-    this.#apply(copy, ready.committed);
+    this.#apply(replica, ready.committed);
     this.#letters.push(...letters);
     for (const message of own) raft.step(message);
     if (ready.ack !== undefined) raft.appendDone(ready.ack);
-    this.#applied(copy, ready.committed);
+    this.#applied(replica, ready.committed);
   }
 
-  #startStorageWork(copy: Copy, ready: Ready): void {
-    const { id } = copy;
+  #startStorageWork(replica: RaftReplica, ready: Ready): void {
+    const { id } = replica;
     const { hard, entries, snapshot, afterAppend, ack, committed } = ready;
     const letters = ready.messages.map(peerLetter);
     const lines = letters.map((letter) => describeLetter(letter));
@@ -228,19 +228,19 @@ export class Environment {
       const responses: Letter[] = afterAppend.map(peerLetter);
       if (ack !== undefined) responses.push({ kind: "appended", to: id, ack, snapshot });
       const work: AppendWork = { by: id, hard, entries, snapshot, responses };
-      copy.appendWork.push(work);
+      replica.appendWork.push(work);
       lines.push(describeAppendWork(work, responses));
     }
     if (committed.length > 0) {
       const work: ApplyWork = { by: id, entries: committed };
-      copy.applyWork.push(work);
+      replica.applyWork.push(work);
       lines.push(describeApplyWork(work, [appliedLetter(work)]));
     }
     this.transcript.write(describeReady(ready, lines));
     this.#letters.push(...letters);
   }
 
-  #apply({ id, raft, storage }: Copy, entries: readonly Entry[]): void {
+  #apply({ id, raft, storage }: RaftReplica, entries: readonly Entry[]): void {
     for (const entry of entries) {
       // A snapshot that was installed while they waited has these in it.
       if (entry.index <= storage.snapshot.index) continue;
@@ -261,31 +261,35 @@ export class Environment {
       assert(first.text === text, `${by} applies ${text} where ${first.by} applied ${first.text}`);
   }
 
-  #applied({ raft }: Copy, entries: readonly Entry[]): void {
+  #applied({ raft }: RaftReplica, entries: readonly Entry[]): void {
     const last = entries.at(-1);
     if (last === undefined) return;
     raft.applyDone(last.index);
   }
 
   #hand(letter: Letter): void {
-    const copy = this.copy(addressee(letter));
+    const replica = this.replica(addressee(letter));
     switch (letter.kind) {
       case "peer": {
-        const problem = step(copy.raft, letter.message);
+        const problem = step(replica.raft, letter.message);
         if (problem !== undefined) this.transcript.write(`${problem}\n`);
         return;
       }
       case "appended":
-        copy.raft.appendDone(letter.ack);
+        replica.raft.appendDone(letter.ack);
         return;
       case "applied":
-        this.#applied(copy, letter.entries);
+        this.#applied(replica, letter.entries);
         return;
     }
   }
 }
 
-function startCopy(id: ReplicaId, options: CopyOptions, storage: ScenarioStorage): Copy {
+function startReplica(
+  id: ReplicaId,
+  options: ReplicaOptions,
+  storage: ScenarioStorage,
+): RaftReplica {
   const { core, async } = options;
   const { start, snapshot } = storage;
   const random = new SeededRandom(id);
@@ -333,7 +337,7 @@ function addressee(letter: Letter): ReplicaId {
   return letter.kind === "peer" ? letter.message.to : letter.to;
 }
 
-/** What a copy says to itself is never lost. */
+/** What a replica says to itself is never lost. */
 function isLocal(letter: Letter): boolean {
   return letter.kind !== "peer" || letter.message.from === letter.message.to;
 }

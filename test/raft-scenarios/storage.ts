@@ -1,4 +1,4 @@
-/** What one copy of a scenario has on its disk: hard state, snapshots and log, in memory. It loses nothing; what is not yet written waits in the append queue. */
+/** What one replica of a scenario has on its disk: hard state, snapshots and log, in memory. It loses nothing; what is not yet written waits in the append queue. */
 import { assert, must } from "../../src/base/assert.ts";
 import type { RaftStart } from "../../src/raft/raft.ts";
 import type { Entry, HardState, Index, SnapshotMeta, Term } from "../../src/raft/vocabulary.ts";
@@ -9,10 +9,10 @@ export class ScenarioStorage {
   #base: Index;
   #baseTerm: Term;
   #entries: Entry[] = [];
-  /** Every state that this copy has been in, newest last. The newest is what it sends to others. */
+  /** Every state that this replica has been in, newest last. The newest is what it sends to others. */
   readonly #history: SnapshotMeta[];
 
-  /** `bootstrap` with index 0: a copy that knows nothing. */
+  /** `bootstrap` with index 0: a replica that knows nothing. */
   constructor(bootstrap: SnapshotMeta) {
     this.#history = [bootstrap];
     this.#base = bootstrap.index;
@@ -65,7 +65,7 @@ export class ScenarioStorage {
     this.#entries.push(...entries);
   }
 
-  /** A state from another copy replaces the log. */
+  /** A state from another replica replaces the log. */
   install(snapshot: SnapshotMeta): void {
     assert(snapshot.index > this.snapshot.index, "an older snapshot replaces a newer state");
     this.#base = snapshot.index;

@@ -19,7 +19,7 @@ import {
   roles,
 } from "../../src/raft/vocabulary.ts";
 
-/** What one copy's disk holds, and what was asked of it and is not done yet. */
+/** What one replica's disk holds, and what was asked of it and is not done yet. */
 interface Disk {
   hard: HardState;
   entries: Entry[];
@@ -41,7 +41,7 @@ export interface CoresOptions extends Partial<Omit<RaftOptions, "id" | "start" |
   readonly voters?: readonly ReplicaId[];
   readonly learners?: readonly ReplicaId[];
   readonly seed?: number;
-  /** Copies that exist beside the members. */
+  /** Replicas that exist beside the members. */
   readonly others?: readonly ReplicaId[];
 }
 
@@ -61,7 +61,7 @@ export class Cores {
   readonly #disks = new Map<ReplicaId, Disk>();
   readonly #configuration: Configuration;
   #starts = 0;
-  /** Copies whose disks hold writes back. */
+  /** Replicas whose disks hold writes back. */
   readonly slow = new Set<ReplicaId>();
   /** Links that lose everything: `from>to`. */
   readonly cut = new Set<string>();
@@ -267,7 +267,7 @@ export class Cores {
     return this.ids.filter((id) => this.raft(id).role === roles.leader);
   }
 
-  /** What a copy has applied, as text. */
+  /** What a replica has applied, as text. */
   texts(id: ReplicaId): string[] {
     return must(this.applied.get(id))
       .filter(({ data, kind }) => data.length > 0 && kind === entryKinds.normal)

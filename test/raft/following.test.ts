@@ -5,7 +5,7 @@ import type { Raft } from "../../src/raft/raft.ts";
 import { entryKinds } from "../../src/raft/vocabulary.ts";
 import { Cores, messageOf, messageTypes } from "./cores.ts";
 
-/** Copy 3 holds three entries of term 1 on its disk, and none of them is committed. */
+/** Replica 3 holds three entries of term 1 on its disk, and none of them is committed. */
 function withTail(): Cores {
   const cores = new Cores();
   const entries = [1, 2, 3].map((index) => ({
@@ -21,7 +21,7 @@ function withTail(): Cores {
   return cores;
 }
 
-/** The leader of term 2 has committed three entries, of which copy 3 has only the first; it asks whether the logs agree up to there, and sends none. */
+/** The leader of term 2 has committed three entries, of which replica 3 has only the first; it asks whether the logs agree up to there, and sends none. */
 function hearOfFirst(raft: Raft): void {
   const { append: type } = messageTypes;
   raft.step(messageOf({ type, from: 2, to: 3, term: 2, index: 1, logTerm: 1, commit: 3 }));

@@ -56,7 +56,7 @@ export class CoreFuzz {
   #changes = 0;
   #reads = 0;
   #snapshots = 0;
-  /** Copies that were members and are none any more never come back under their id. */
+  /** Replicas that were members and are none any more never come back under their id. */
   readonly #gone = new Set<number>();
 
   constructor(seed: number) {
@@ -117,7 +117,7 @@ export class CoreFuzz {
     else if (chance(random, 0.2)) raft.campaign();
     if (chance(random, rates.crash)) {
       cores.start(id);
-      this.#invariants.copyRestarted(id);
+      this.#invariants.replicaRestarted(id);
     }
     if (chance(random, rates.compact)) cores.compact(id);
   }

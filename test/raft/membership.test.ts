@@ -24,7 +24,7 @@ function propose(cores: Cores, id: number, wanted: ConfigurationChange): void {
   assert.equal(cores.raft(id).propose([{ kind: 1, data: encodeChange(wanted) }]), undefined);
 }
 
-/** Copy 1 leads in a joint configuration: 1, 4 and 5 come in, 1, 2 and 3 go out. */
+/** Replica 1 leads in a joint configuration: 1, 4 and 5 come in, 1, 2 and 3 go out. */
 function inJoint(options: CoresOptions = {}): Cores {
   const cores = new Cores({ ...options, others: [4, 5] });
   cores.elect(1);
@@ -180,7 +180,7 @@ suite("raft: membership", () => {
     for (let i = 0; i < 40 && raft.committed < 2; i++) {
       for (const id of [1, 3]) cores.turn(id);
       if (raft.hasReady()) {
-        // Copy 2 persists, and never gets to applying.
+        // Replica 2 persists, and never gets to applying.
         const ready = raft.ready();
         cores.wire.push(...ready.messages, ...ready.afterAppend.filter(({ to }) => to !== 2));
         if (ready.ack !== undefined) raft.appendDone(ready.ack);

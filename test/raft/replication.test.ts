@@ -20,7 +20,7 @@ suite("raft: replication", () => {
     cores.isolate(3);
     cores.propose(1, "a");
     cores.settle();
-    // Copy 2 has it, copy 1 has it in memory only: that is no majority.
+    // Replica 2 has it, replica 1 has it in memory only: that is no majority.
     assert.equal(cores.raft(1).committed, 1);
     cores.sync(1);
     cores.settle();
@@ -61,7 +61,7 @@ suite("raft: replication", () => {
     cores.settle();
     cores.heal();
     cores.lost.add(messageTypes.append);
-    // Copy 1 starts and wins again; its old entry reaches copy 2 without the entry of the new term.
+    // Replica 1 starts and wins again; its old entry reaches replica 2 without the entry of the new term.
     cores.start(1);
     cores.settle();
     cores.elect(1);

@@ -106,7 +106,7 @@ export class CommandSender {
   }
 
   /** The reply to a record's write, with the copies beyond the majority counted too. */
-  async withAllCopies(reply: RespReply): Promise<RespReply> {
+  async withAllReplicas(reply: RespReply): Promise<RespReply> {
     const fields = fieldsOf(reply);
     const copies = Number(fields.get("copies") ?? 0);
     const factor = this.#failover.link?.heartbeat?.replicationFactor ?? 0;

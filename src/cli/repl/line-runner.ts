@@ -38,7 +38,7 @@ export class LineRunner {
       case "request":
         return this.#attempt(typed, async (signal) => {
           const reply = await this.#client.call(typed, signal);
-          const counted = typed.writes ? await this.#client.withAllCopies(reply) : reply;
+          const counted = typed.writes ? await this.#client.withAllReplicas(reply) : reply;
           const answer = answerOf(typed, counted, this.#screen);
           const note = this.#screen.isTerminal ? noteOf(typed) : undefined;
           return note === undefined

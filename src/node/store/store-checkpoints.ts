@@ -14,8 +14,8 @@ import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { LogStore } from "../../log/log-store.ts";
 import type { StoreLog } from "../../log/store-log.ts";
 import type { Checkpointer } from "../../partition/checkpointer.ts";
-import type { Copies } from "../copies.ts";
-import type { DiskCopies } from "../disk-copies.ts";
+import type { Replicas } from "../replicas.ts";
+import type { DiskReplicas } from "../disk-replicas.ts";
 import type { LostWrites } from "./lost-writes.ts";
 import { download, upload } from "./store-transfer.ts";
 
@@ -23,12 +23,12 @@ interface StoreCheckpointsParts {
   readonly store: LogStore;
   readonly log: StoreLog;
   readonly node: number;
-  readonly disk: DiskCopies;
+  readonly disk: DiskReplicas;
   readonly view: ClusterView;
   readonly lost: LostWrites;
   readonly clock: Clock;
   readonly logger: Logger;
-  copies(): Copies;
+  replicas(): Replicas;
   onFatal(error: unknown): void;
 }
 
@@ -68,7 +68,7 @@ export class StoreCheckpoints {
   }
 
   get #checkpointer(): Checkpointer {
-    return must(this.#parts.copies().partitions[this.#parts.log.id]).checkpointer;
+    return must(this.#parts.replicas().partitions[this.#parts.log.id]).checkpointer;
   }
 
   get #hasGrown(): boolean {
@@ -111,7 +111,7 @@ export class StoreCheckpoints {
       this.#offered = [position];
       // Half of it may be done.
       await this.#parts
-        .copies()
+        .replicas()
         .restart(log.id, received)
         .catch((error: unknown) => this.#parts.onFatal(error));
     } finally {

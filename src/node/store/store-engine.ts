@@ -10,8 +10,8 @@ import { StoreLogs } from "../../log/store-logs.ts";
 import { stampBatch } from "../../partition/batch.ts";
 import type { LogClock } from "../../partition/log-clock.ts";
 import { ended, restarted } from "../../partition/own-operations.ts";
-import type { Copies } from "../copies.ts";
-import type { DiskCopies } from "../disk-copies.ts";
+import type { Replicas } from "../replicas.ts";
+import type { DiskReplicas } from "../disk-replicas.ts";
 import { LostWrites } from "./lost-writes.ts";
 import { StoreCheckpoints } from "./store-checkpoints.ts";
 import { type NodeFacts, StoreNodes } from "./store-nodes.ts";
@@ -20,8 +20,8 @@ import type { OpenedStore } from "./store-start.ts";
 /** The node, as its engine sees it. */
 export interface StoreHost {
   readonly logClock: LogClock;
-  readonly disk: DiskCopies;
-  readonly copies: () => Copies;
+  readonly disk: DiskReplicas;
+  readonly replicas: () => Replicas;
   readonly wake: () => void;
   readonly fail: (error: Error) => void;
 }
@@ -46,7 +46,7 @@ export class StoreEngine {
 
   constructor({ random, logger }: Environment, opened: OpenedStore, host: StoreHost) {
     const { store, clock, identity, deadAfterMs = limits.deadAfterMs } = opened;
-    const { logClock, disk, copies, wake } = host;
+    const { logClock, disk, replicas, wake } = host;
     const onFatal = (error: unknown): void =>
       host.fail(error instanceof Error ? error : new Error(String(error)));
     const shared = { store, clock, logger, node: identity.nodeId, onFatal };
@@ -77,7 +77,7 @@ export class StoreEngine {
     this.#lost = this.logs.map((log) => new LostWrites(log, logger));
     this.#checkpoints = this.logs.map((log) => {
       const lost = must(this.#lost[log.id]);
-      return new StoreCheckpoints({ ...shared, log, disk, copies, lost, view: this.nodes });
+      return new StoreCheckpoints({ ...shared, log, disk, replicas, lost, view: this.nodes });
     });
   }
 
@@ -109,7 +109,7 @@ export class StoreEngine {
     const { clock } = this.#opened;
     await this.nodes.beat();
     let wellAtMs = clock.monotonicMs();
-    while (!this.#host.copies().partitions.every(({ serves }) => serves)) {
+    while (!this.#host.replicas().partitions.every(({ serves }) => serves)) {
       if (this.#failure !== undefined) throw this.#failure;
       if (this.#logs.trouble === undefined) wellAtMs = clock.monotonicMs();
       else if (clock.monotonicMs() - wellAtMs > limits.storeAnswerMaxMs)
@@ -127,7 +127,7 @@ export class StoreEngine {
 
   /** Releases the holdings of this node's clients, so that others need not await its silence. */
   giveBack(): void {
-    for (const partition of this.#host.copies().partitions) {
+    for (const partition of this.#host.replicas().partitions) {
       const { queues, sessions } = partition.stack;
       if (partition.idle && queues.totals.leased + sessions.totals.active === 0) continue;
       // No run has the number 0, so every run counts as an earlier one.
@@ -157,7 +157,7 @@ export class StoreEngine {
   /** Short-lived processes never see a whole silence, so their writers would pile up. */
   async #endUnlisted(): Promise<void> {
     const found = this.#host
-      .copies()
+      .replicas()
       .partitions.map((partition) => ({ partition, writers: partition.writers }));
     await this.nodes.beat();
     for (const { partition, writers } of found)

@@ -34,7 +34,7 @@ interface Member extends NodeFacts {
 const overdueMs = 1_500;
 
 export class StoreNodes implements ClusterView, NodeWatch {
-  /** The copies that count are the database's. */
+  /** The replicas that count are the database's. */
   readonly replicationFactor = 1;
   readonly replicas = 1;
   readonly deadAfterLooks: number;

@@ -1,12 +1,12 @@
-/** The copies of a simulated cluster as they are now: who leads, which of them runs, and what they would know after a power loss. */
+/** The replicas of a simulated cluster as they are now: who leads, which of them runs, and what they would know after a power loss. */
 import { must } from "../../src/base/assert.ts";
 import type { RaftGroup } from "../../src/log/raft-group.ts";
 import { roles } from "../../src/raft/vocabulary.ts";
 import type { Configuration } from "../../src/raft/vocabulary.ts";
-import type { Copy, Directory } from "./directory.ts";
+import type { PlacedReplica, Directory } from "./directory.ts";
 import type { Host } from "./host.ts";
 
-export class RunningCopies {
+export class RunningReplicas {
   readonly #directory: Directory;
   readonly #hosts: readonly Host[];
 
@@ -15,7 +15,7 @@ export class RunningCopies {
     this.#hosts = hosts;
   }
 
-  /** The copy that leads a partition in the highest term. */
+  /** The replica that leads a partition in the highest term. */
   leader(partition: number): RaftGroup | undefined {
     let found: RaftGroup | undefined;
     for (const host of this.#hosts) {
@@ -26,12 +26,12 @@ export class RunningCopies {
     return found;
   }
 
-  isOpen(copy: Copy): boolean {
+  isOpen(copy: PlacedReplica): boolean {
     return this.group(copy) !== undefined;
   }
 
-  /** The group of a copy, if its node runs and has it. */
-  group({ partition, replica, host }: Copy): RaftGroup | undefined {
+  /** The group of a replica, if its node runs and has it. */
+  group({ partition, replica, host }: PlacedReplica): RaftGroup | undefined {
     const group = this.#hosts[host]?.group(partition);
     return group?.replica === replica ? group : undefined;
   }

@@ -1,5 +1,5 @@
 /**
- * One copy's state, and its changes of role. The parts of the core are functions over it:
+ * One replica's state, and its changes of role. The parts of the core are functions over it:
  * election.ts, replication.ts, following.ts, reading.ts, membership.ts. Code outside src/raft/
  * reaches it only through raft.ts.
  */
@@ -38,7 +38,7 @@ const prioritySteps = 5;
 /** The fields that differ from an empty message. */
 export type MessageFields = Partial<Omit<Message, "type" | "to">>;
 
-export class Copy {
+export class RaftReplica {
   readonly id: ReplicaId;
   readonly options: RaftOptions;
   readonly log: ReplicatedLog;
@@ -181,98 +181,98 @@ export class Copy {
   }
 }
 
-export function becomeFollower(copy: Copy, term: Term, leader: ReplicaId): void {
-  if (leader !== nobody) copy.electionFailed = false;
-  reset(copy, term);
-  copy.role = roles.follower;
-  copy.leader = leader;
+export function becomeFollower(replica: RaftReplica, term: Term, leader: ReplicaId): void {
+  if (leader !== nobody) replica.electionFailed = false;
+  reset(replica, term);
+  replica.role = roles.follower;
+  replica.leader = leader;
 }
 
 /** Thesis 3.4. */
-export function becomeCandidate(copy: Copy): void {
-  assert(copy.role !== roles.leader, "a leader does not campaign");
-  copy.electionFailed = true;
-  reset(copy, copy.term + 1);
-  copy.vote = copy.id;
-  copy.role = roles.candidate;
+export function becomeCandidate(replica: RaftReplica): void {
+  assert(replica.role !== roles.leader, "a leader does not campaign");
+  replica.electionFailed = true;
+  reset(replica, replica.term + 1);
+  replica.vote = replica.id;
+  replica.role = roles.candidate;
 }
 
 /** Thesis 9.6: term and vote stay as they are. */
-export function becomePreCandidate(copy: Copy): void {
-  assert(copy.role !== roles.leader, "a leader does not campaign");
-  copy.votes.clear();
-  copy.leader = nobody;
-  copy.role = roles.preCandidate;
+export function becomePreCandidate(replica: RaftReplica): void {
+  assert(replica.role !== roles.leader, "a leader does not campaign");
+  replica.votes.clear();
+  replica.leader = nobody;
+  replica.role = roles.preCandidate;
 }
 
 /**
  * A new leader begins its term with an empty entry: it learns the commit index only by committing
  * an entry of its own (thesis 6.4).
  */
-export function becomeLeader(copy: Copy): void {
-  assert(copy.role === roles.candidate, "only a candidate becomes leader");
-  copy.electionFailed = false;
-  reset(copy, copy.term);
-  copy.leader = copy.id;
-  copy.role = roles.leader;
-  const { self } = copy;
+export function becomeLeader(replica: RaftReplica): void {
+  assert(replica.role === roles.candidate, "only a candidate becomes leader");
+  replica.electionFailed = false;
+  reset(replica, replica.term);
+  replica.leader = replica.id;
+  replica.role = roles.leader;
+  const { self } = replica;
   if (self !== undefined) {
     self.becomeReplicate();
     self.recentActive = true;
   }
   // A change of an earlier term may stand anywhere in the log.
-  copy.pendingConfigurationIndex = copy.log.last;
+  replica.pendingConfigurationIndex = replica.log.last;
 }
 
-export function abortTransfer(copy: Copy): void {
-  copy.transferee = nobody;
+export function abortTransfer(replica: RaftReplica): void {
+  replica.transferee = nobody;
 }
 
-function reset(copy: Copy, term: Term): void {
-  if (copy.term !== term) {
-    assert(term > copy.term, "a term does not go back");
-    copy.term = term;
-    copy.vote = nobody;
+function reset(replica: RaftReplica, term: Term): void {
+  if (replica.term !== term) {
+    assert(term > replica.term, "a term does not go back");
+    replica.term = term;
+    replica.vote = nobody;
   }
-  copy.role = roles.follower;
-  copy.leader = nobody;
-  copy.electionElapsed = 0;
-  copy.heartbeatElapsed = 0;
-  chooseElectionTimeout(copy);
-  abortTransfer(copy);
-  copy.votes.clear();
-  copy.pendingConfigurationIndex = 0;
-  copy.uncommittedBytes = 0;
-  copy.reads = new Reads();
-  copy.fetched = noEntries;
-  for (const id of copy.members.ids) {
-    const match = id === copy.id ? copy.log.last : 0;
-    copy.members.progress.get(id)?.reset(match, copy.log.last + 1);
+  replica.role = roles.follower;
+  replica.leader = nobody;
+  replica.electionElapsed = 0;
+  replica.heartbeatElapsed = 0;
+  chooseElectionTimeout(replica);
+  abortTransfer(replica);
+  replica.votes.clear();
+  replica.pendingConfigurationIndex = 0;
+  replica.uncommittedBytes = 0;
+  replica.reads = new Reads();
+  replica.fetched = noEntries;
+  for (const id of replica.members.ids) {
+    const match = id === replica.id ? replica.log.last : 0;
+    replica.members.progress.get(id)?.reset(match, replica.log.last + 1);
   }
 }
 
 /**
- * Picks between one and two election timeouts at random, to avoid split votes (thesis 3.4). A copy
+ * Picks between one and two election timeouts at random, to avoid split votes (thesis 3.4). A replica
  * earlier in the group's order waits less, unless an election has just failed.
  */
-function chooseElectionTimeout(copy: Copy): void {
-  const { electionTicks, random, priority } = copy.options;
-  if (copy.electionFailed) {
-    copy.electionTimeout = electionTicks + randomBelow(random, electionTicks);
+function chooseElectionTimeout(replica: RaftReplica): void {
+  const { electionTicks, random, priority } = replica.options;
+  if (replica.electionFailed) {
+    replica.electionTimeout = electionTicks + randomBelow(random, electionTicks);
     return;
   }
   const step = Math.max(1, Math.floor(electionTicks / prioritySteps));
   const place = Math.min(priority, prioritySteps - 1);
-  copy.electionTimeout = electionTicks + place * step + randomBelow(random, step);
+  replica.electionTimeout = electionTicks + place * step + randomBelow(random, step);
 }
 
 /** All members hold the log up to here; trimming more forces a checkpoint on a lagging member. */
-export function trimLimitOf(copy: Copy): Index {
-  if (copy.members.ids.length <= 1) return unlimited;
-  if (copy.role !== roles.leader) return copy.toldTrimLimit;
+export function trimLimitOf(replica: RaftReplica): Index {
+  if (replica.members.ids.length <= 1) return unlimited;
+  if (replica.role !== roles.leader) return replica.toldTrimLimit;
   let limit = unlimited;
-  for (const id of copy.members.ids) {
-    const progress = copy.members.progress.get(id);
+  for (const id of replica.members.ids) {
+    const progress = replica.members.progress.get(id);
     if (progress !== undefined) limit = Math.min(limit, progress.match);
   }
   return limit;

@@ -1,9 +1,9 @@
-/** A read-only view of one copy, and where the terms of its log begin; for the invariants. */
+/** A read-only view of one replica, and where the terms of its log begin; for the invariants. */
 import { must } from "../base/assert.ts";
 import type { Configuration, Index, ReplicaId, Role, Term } from "./vocabulary.ts";
 
-/** The current state of one copy; `Raft` fits this interface. */
-export interface CopyView {
+/** The current state of one replica; `Raft` fits this interface. */
+export interface ReplicaView {
   readonly id: ReplicaId;
   readonly term: Term;
   readonly vote: ReplicaId;
@@ -19,13 +19,13 @@ export interface CopyView {
   readonly configurationIndex: Index;
 }
 
-/** The term of an entry that the copy has, its base included. */
-export function termOf(view: CopyView, index: Index): Term {
+/** The term of an entry that the replica has, its base included. */
+export function termOf(view: ReplicaView, index: Index): Term {
   return must(view.termAt(index), `copy ${view.id} does not know the term of its entry ${index}`);
 }
 
-/** The first index of the term's entries that end at `end`; at least the copy's base. */
-export function firstOfTerm(view: CopyView, end: Index, term: Term): Index {
+/** The first index of the term's entries that end at `end`; at least the replica's base. */
+export function firstOfTerm(view: ReplicaView, end: Index, term: Term): Index {
   let low = view.baseIndex;
   let high = end;
   while (low < high) {

@@ -1,15 +1,15 @@
 /**
- * Reconciles the copies on disk with the wanted ones, before anything is loaded. A copy is either
+ * Reconciles the replicas on disk with the wanted ones, before anything is loaded. A replica is either
  * in both the log and the checkpoints, or in neither.
  *
  *     on disk              wanted          action
- *     nothing              a copy          it begins
- *     a copy               the same        it goes on; if it is damaged it is retired
- *     a copy               another, none   it is removed; the other begins
- *     a retired copy       the same        stays retired: it has forgotten its promises (P7)
- *     a retired copy       another, none   the other begins
+ *     nothing              a replica          it begins
+ *     a replica               the same        it goes on; if it is damaged it is retired
+ *     a replica               another, none   it is removed; the other begins
+ *     a retired replica       the same        stays retired: it has forgotten its promises (P7)
+ *     a retired replica       another, none   the other begins
  *
- * A copy is removed from the log first, which keeps its last term and vote for ever, followed by a
+ * A replica is removed from the log first, which keeps its last term and vote for ever, followed by a
  * mark with its id. Then its checkpoints go.
  */
 import { assert, must } from "../base/assert.ts";
@@ -17,11 +17,11 @@ import type { Environment } from "../base/environment.ts";
 import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import { decodeToken, encodeToken } from "../log/log-token.ts";
-import type { CopyIdentity } from "../log/raft-group.ts";
+import type { ReplicaIdentity } from "../log/raft-group.ts";
 import { type Configuration, type ReplicaId, nobody } from "../raft/vocabulary.ts";
 import { CheckpointStore } from "../state/checkpoint-store.ts";
 import type { Wal, WalGroup } from "../wal/wal.ts";
-import type { CopyPlan, RetiredCopy } from "./replication.ts";
+import type { ReplicaPlan, RetiredReplica } from "./replication.ts";
 
 const noMembers: Configuration = {
   voters: [],
@@ -32,19 +32,19 @@ const noMembers: Configuration = {
 };
 
 /**
- * A placeholder id for an unwanted copy whose damaged log does not name it. Any copy wanted later
+ * A placeholder id for an unwanted replica whose damaged log does not name it. Any replica wanted later
  * is a different one, since ids are never reused.
  */
 const noneWanted: ReplicaId = Number.MAX_SAFE_INTEGER;
 
-/** The copy found in a log; `retired`: only its mark is left. */
-interface FoundCopy {
+/** The replica found in a log; `retired`: only its mark is left. */
+interface FoundReplica {
   readonly replica: ReplicaId;
   readonly retired: boolean;
 }
 
-export class DiskCopies {
-  readonly retired: RetiredCopy[] = [];
+export class DiskReplicas {
+  readonly retired: RetiredReplica[] = [];
   readonly #environment: Environment;
   readonly #directory: string;
   readonly #stores: (CheckpointStore | undefined)[] = [];
@@ -74,15 +74,15 @@ export class DiskCopies {
   }
 
   /**
-   * Carries out the table above, and returns the plans of the copies that may be opened. `damage`:
-   * reasons by partition, for copies known to be damaged. `flush` syncs the log's staged records.
+   * Carries out the table above, and returns the plans of the replicas that may be opened. `damage`:
+   * reasons by partition, for replicas known to be damaged. `flush` syncs the log's staged records.
    */
   async settle(parts: {
     wal: Wal;
-    plans: readonly (CopyPlan | undefined)[];
+    plans: readonly (ReplicaPlan | undefined)[];
     damage: ReadonlyMap<number, string>;
     flush: () => Promise<void>;
-  }): Promise<(CopyPlan | undefined)[]> {
+  }): Promise<(ReplicaPlan | undefined)[]> {
     const { wal, plans, flush } = parts;
     const opened = [...plans];
     const dropped: number[] = [];
@@ -93,15 +93,15 @@ export class DiskCopies {
       const found = foundIn(group, lost !== undefined);
       const damage = parts.damage.get(partition) ?? lost ?? this.#damage.get(partition);
       if (found === undefined && damage === undefined) continue;
-      // A damaged log may name an earlier copy, if its successor's record is the damaged one. Then
-      // the wanted copy may have been here.
+      // A damaged log may name an earlier replica, if its successor's record is the damaged one. Then
+      // the wanted replica may have been here.
       const isNamed = lost === undefined && found !== undefined && found.replica !== nobody;
       const known = isNamed ? found.replica : undefined;
       const replica = known ?? plan?.bootstrap.replica ?? noneWanted;
       const isSame = plan?.bootstrap.replica === replica;
       if (isSame && found?.retired !== true && damage === undefined) continue;
       if (found?.retired !== true || lost !== undefined) stageRetired(wal, partition, replica);
-      // The unknown copy may have been the wanted one.
+      // The unknown replica may have been the wanted one.
       else if (known === undefined) stageMark(wal, partition, replica);
       dropped.push(partition);
       if (!isSame) continue;
@@ -138,7 +138,7 @@ export class DiskCopies {
     for (const store of this.#stores) await store?.close();
   }
 
-  /** Durably empties a partition's checkpoint store, once the log has removed the copy. */
+  /** Durably empties a partition's checkpoint store, once the log has removed the replica. */
   async drop(partition: number): Promise<void> {
     await this.#stores[partition]?.close();
     await removeFiles(this.#environment.files, this.#path(partition));
@@ -164,14 +164,14 @@ function stageRetired(wal: Wal, partition: number, replica: ReplicaId): void {
   stageMark(wal, partition, replica);
 }
 
-/** Stages a removed copy's id after its removal record, as a token without members. */
+/** Stages a removed replica's id after its removal record, as a token without members. */
 export function stageMark(wal: Wal, partition: number, replica: ReplicaId): void {
   const mark = { replica, term: 0, configuration: noMembers, configurationIndex: 0 };
   wal.stageReset(partition, 0, 0, encodeToken(mark));
 }
 
-/** A new copy where another one was. */
-export function stageBeginning(wal: Wal, partition: number, identity: CopyIdentity): void {
+/** A new replica where another one was. */
+export function stageBeginning(wal: Wal, partition: number, identity: ReplicaIdentity): void {
   wal.stageReset(partition, 0, 0, encodeToken({ ...identity, term: 0, configurationIndex: 0 }));
 }
 
@@ -180,10 +180,10 @@ export function isDamage(error: unknown): error is TrubaError {
   return error instanceof TrubaError && error.code === "DATADAMAGED";
 }
 
-function foundIn(group: WalGroup, damaged: boolean): FoundCopy | undefined {
+function foundIn(group: WalGroup, damaged: boolean): FoundReplica | undefined {
   const { reset, hardState, lastIndex, removed } = group;
   if (reset === undefined) {
-    // A lone node has made it, or its damaged log does not name the copy.
+    // A lone node has made it, or its damaged log does not name the replica.
     if (hardState !== undefined || lastIndex > 0)
       return damaged ? undefined : { replica: 1, retired: false };
     return removed === undefined ? undefined : { replica: nobody, retired: true };

@@ -1,8 +1,8 @@
 /**
- * A running node's copies. `partitions` has an object for every partition, so loops need no special
- * case; without a local copy it is empty and takes nothing.
+ * A running node's replicas. `partitions` has an object for every partition, so loops need no special
+ * case; without a local replica it is empty and takes nothing.
  *
- * Installing a peer's checkpoint replaces a copy's whole state, and its {@link Partition} object.
+ * Installing a peer's checkpoint replaces a replica's whole state, and its {@link Partition} object.
  */
 import { must } from "../base/assert.ts";
 import { delay } from "../base/clock.ts";
@@ -19,13 +19,13 @@ import { type PartitionParts, Partition } from "../partition/partition.ts";
 import type { Message } from "../raft/vocabulary.ts";
 import type { ExportedCheckpoint, ReceivedCheckpoint } from "../state/checkpoint-transfer.ts";
 import type { Wal } from "../wal/wal.ts";
-import { type DiskCopies, isDamage, stageBeginning, stageMark } from "./disk-copies.ts";
+import { type DiskReplicas, isDamage, stageBeginning, stageMark } from "./disk-replicas.ts";
 import { releasedOutcomesMaxBytes } from "../machines/once/released-outcomes.ts";
-import type { CopyPlan } from "./replication.ts";
+import type { ReplicaPlan } from "./replication.ts";
 
-/** The copy of a partition cannot be used as its disk has it. */
-export class CopyDamage extends Error {
-  override readonly name = "CopyDamage";
+/** The replica of a partition cannot be used as its disk has it. */
+export class ReplicaDamage extends Error {
+  override readonly name = "ReplicaDamage";
   readonly partition: number;
   readonly damage: TrubaError;
 
@@ -42,30 +42,30 @@ export type SharedParts = Omit<
   "id" | "log" | "store" | "logClock" | "releasedMaxBytes"
 >;
 
-interface CopiesParts {
-  /** By partition; changed as copies come and go. */
-  readonly plans: (CopyPlan | undefined)[];
+interface ReplicasParts {
+  /** By partition; changed as replicas come and go. */
+  readonly plans: (ReplicaPlan | undefined)[];
   readonly logs: RaftLogs;
   /** By partition, where a store has the logs. Then there are no plans and no groups. */
   readonly storeLogs: readonly SharedLog[] | undefined;
   readonly wal: Wal;
-  readonly disk: DiskCopies;
+  readonly disk: DiskReplicas;
   readonly shared: SharedParts;
   readonly logClock: LogClock;
   readonly hasEnded: () => boolean;
 }
 
-export class Copies {
+export class Replicas {
   /** Of all partitions that this node orders. */
   readonly logClock: LogClock;
   readonly partitions: Partition[] = [];
   readonly groups: (RaftGroup | undefined)[] = [];
   readonly #logs: (RaftLog | undefined)[] = [];
-  readonly #parts: CopiesParts;
-  /** Partitions whose copy is coming, going, or getting another state, and when that is over. */
+  readonly #parts: ReplicasParts;
+  /** Partitions whose replica is coming, going, or getting another state, and when that is over. */
   readonly #changing = new Map<number, Promise<unknown>>();
 
-  constructor(parts: CopiesParts) {
+  constructor(parts: ReplicasParts) {
     this.#parts = parts;
     this.logClock = parts.logClock;
     for (const id of parts.plans.keys()) {
@@ -74,7 +74,7 @@ export class Copies {
     }
   }
 
-  /** Loads the states of all copies from their checkpoints. Throws {@link CopyDamage}. */
+  /** Loads the states of all replicas from their checkpoints. Throws {@link ReplicaDamage}. */
   async load(): Promise<void> {
     await Promise.all(this.partitions.map((partition) => this.#load(partition)));
     for (const partition of this.partitions) this.#mustMeet(partition);
@@ -82,11 +82,11 @@ export class Copies {
 
   /**
    * Applies committed entries during the start; returns whether it has finished. Throws
-   * {@link CopyDamage} when the log cannot be read.
+   * {@link ReplicaDamage} when the log cannot be read.
    */
   replay(partition: Partition, deadlineMs: number): boolean {
     try {
-      return partition.applyConfirmed(deadlineMs);
+      return partition.applyCommitted(deadlineMs);
     } catch (error) {
       throw damageOf(partition, error);
     }
@@ -101,14 +101,14 @@ export class Copies {
     const store = this.#parts.disk.store(id);
     await checkpointer.makeFirst();
     const { token } = readManifestState(must(store.state), id);
-    // A copy that joined after the checkpoint could not start from it: it would not be a member.
+    // A replica that joined after the checkpoint could not start from it: it would not be a member.
     if (isOlder(Buffer.from(token, "hex"), log.status().token)) await checkpointer.run();
     await checkpointer.check();
     return store.exportFiles();
   }
 
   /**
-   * Replaces this copy's state with a peer's. Resolves with `false`, changing nothing, for a stale
+   * Replaces this replica's state with a peer's. Resolves with `false`, changing nothing, for a stale
    * message. A crash leaves the old state or the new one. A rejection is fatal for the node.
    */
   async install(id: number, received: ReceivedCheckpoint, message: Message): Promise<boolean> {
@@ -117,17 +117,17 @@ export class Copies {
   }
 
   /**
-   * Adds a copy, which starts from `checkpoint` or gets everything from its peers. Throws
-   * TrubaError BADCHANGE if the partition has a copy here. Any other rejection is fatal for the
+   * Adds a replica, which starts from `checkpoint` or gets everything from its peers. Throws
+   * TrubaError BADCHANGE if the partition has a replica here. Any other rejection is fatal for the
    * node.
    */
-  async add(id: number, plan: CopyPlan, checkpoint?: ReceivedCheckpoint): Promise<void> {
+  async add(id: number, plan: ReplicaPlan, checkpoint?: ReceivedCheckpoint): Promise<void> {
     if (this.#changing.has(id) || this.groups[id] !== undefined)
       throw new TrubaError("BADCHANGE", `this node has a copy of partition ${id} already`);
     await this.#change(id, () => this.#add(id, plan, checkpoint));
   }
 
-  /** Removes the partition's copy for good. Throws TrubaError BADCHANGE when there is none. */
+  /** Removes the partition's replica for good. Throws TrubaError BADCHANGE when there is none. */
   async remove(id: number): Promise<void> {
     if (this.#changing.has(id) || this.groups[id] === undefined)
       throw new TrubaError("BADCHANGE", `this node has no copy of partition ${id} to remove`);
@@ -186,7 +186,7 @@ export class Copies {
     return true;
   }
 
-  async #add(id: number, plan: CopyPlan, checkpoint?: ReceivedCheckpoint): Promise<void> {
+  async #add(id: number, plan: ReplicaPlan, checkpoint?: ReceivedCheckpoint): Promise<void> {
     const { plans, logs, wal, disk } = this.#parts;
     const { reset } = wal.group(id);
     if (reset !== undefined) {
@@ -275,17 +275,17 @@ export class Copies {
     const { first, last } = log.status();
     if (first > position + 1) {
       const text = `the log of partition ${id} begins at entry ${first}, its checkpoint ends at ${position}: what is between is lost`;
-      throw new CopyDamage(id, new TrubaError("DATADAMAGED", text));
+      throw new ReplicaDamage(id, new TrubaError("DATADAMAGED", text));
     }
     if (last < position) {
       const text = `the log of partition ${id} ends at entry ${last}, its checkpoint at ${position}: what is between is lost`;
-      throw new CopyDamage(id, new TrubaError("DATADAMAGED", text));
+      throw new ReplicaDamage(id, new TrubaError("DATADAMAGED", text));
     }
   }
 }
 
 function damageOf({ id }: Partition, error: unknown): unknown {
-  return isDamage(error) ? new CopyDamage(id, error) : error;
+  return isDamage(error) ? new ReplicaDamage(id, error) : error;
 }
 
 /** Whether the members have changed from one token to the other. */

@@ -1,4 +1,4 @@
-/** The membership side of a copy. Data goes through `raft-log.ts`, which owns the core. */
+/** The membership side of a replica. Data goes through `raft-log.ts`, which owns the core. */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { type ConfigurationChange, encodeChange } from "../raft/membership-change.ts";
@@ -21,8 +21,8 @@ import { notLeading, refusedBy } from "./refusals.ts";
 /** Sets a batch's time as it enters the log; this node's own batches may have it already. */
 export type Stamp = (batch: Buffer, isOwn: boolean) => void;
 
-/** The parts of a copy that its membership side uses. */
-export interface GroupCopy {
+/** The parts of a replica that its membership side uses. */
+export interface GroupReplica {
   readonly replica: ReplicaId;
   /** The core, from the start on; also after a failure. */
   readonly core: Raft | undefined;
@@ -36,75 +36,75 @@ export interface GroupCopy {
   touch(): void;
 }
 
-export class CopyGroup implements RaftGroup {
-  readonly #copy: GroupCopy;
+export class ReplicaGroup implements RaftGroup {
+  readonly #replica: GroupReplica;
   readonly #stamp: Stamp | undefined;
 
-  constructor(copy: GroupCopy, stamp: Stamp | undefined) {
-    this.#copy = copy;
+  constructor(replica: GroupReplica, stamp: Stamp | undefined) {
+    this.#replica = replica;
     this.#stamp = stamp;
   }
 
   get replica(): ReplicaId {
-    return this.#copy.replica;
+    return this.#replica.replica;
   }
 
   get started(): boolean {
-    return this.#copy.core !== undefined;
+    return this.#replica.core !== undefined;
   }
 
   get raft(): Raft {
-    return must(this.#copy.core, "the group has not started");
+    return must(this.#replica.core, "the group has not started");
   }
 
   step(message: Message): void {
     const core = this.#running();
     if (core === undefined) return;
     if (message.type === messageTypes.snapshot) {
-      this.#copy.snapshotArrived(message);
+      this.#replica.snapshotArrived(message);
       return;
     }
     const isOrdered = message.type === messageTypes.propose && core.role === roles.leader;
     core.step(isOrdered ? { ...message, entries: message.entries.map(this.#stamped) } : message);
-    this.#copy.touch();
+    this.#replica.touch();
   }
 
   propose(change: ConfigurationChange): Promise<Configuration> {
-    const { core, stopped, changes } = this.#copy;
+    const { core, stopped, changes } = this.#replica;
     if (stopped !== undefined) return Promise.reject(stopped);
     if (core === undefined || core.role !== roles.leader) return Promise.reject(notLeading());
     const problem = core.changeRefusal(change);
     if (problem !== undefined) return Promise.reject(new TrubaError("BADCHANGE", problem));
     const refusal = core.propose([{ kind: entryKinds.configuration, data: encodeChange(change) }]);
     if (refusal !== undefined) return Promise.reject(refusedBy(refusal));
-    this.#copy.touch();
+    this.#replica.touch();
     return changes.add(core.lastIndex, core.term);
   }
 
   transferLeadership(to: ReplicaId): void {
     this.#running()?.transferLeader(to);
-    this.#copy.touch();
+    this.#replica.touch();
   }
 
   snapshotSent(to: ReplicaId, ok: boolean): void {
     this.#running()?.reportSnapshot(to, ok);
-    this.#copy.touch();
+    this.#replica.touch();
   }
 
   unreachable(to: ReplicaId): void {
     this.#running()?.reportUnreachable(to);
-    this.#copy.touch();
+    this.#replica.touch();
   }
 
   leaderEnded(rank: number): void {
     // Two ticks, so that the other voters have seen the end too.
     this.#running()?.leaderEnded(2 + 3 * rank);
-    this.#copy.touch();
+    this.#replica.touch();
   }
 
   stepDown(): void {
     this.#running()?.stepDown();
-    this.#copy.touch();
+    this.#replica.touch();
   }
 
   status(): RaftStatus {
@@ -112,7 +112,7 @@ export class CopyGroup implements RaftGroup {
   }
 
   checkpointToken(): CheckpointPoint {
-    return this.#copy.checkpoint;
+    return this.#replica.checkpoint;
   }
 
   /** Stamps a clone of the bytes: the sender may send them again. */
@@ -123,7 +123,7 @@ export class CopyGroup implements RaftGroup {
   };
 
   #running(): Raft | undefined {
-    return this.#copy.stopped === undefined ? this.#copy.core : undefined;
+    return this.#replica.stopped === undefined ? this.#replica.core : undefined;
   }
 }
 

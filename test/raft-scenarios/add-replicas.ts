@@ -1,10 +1,10 @@
-/** `add-nodes`: so many copies alike, from one bootstrap state. */
+/** `add-nodes`: so many replicas alike, from one bootstrap state. */
 import type { Arguments } from "./arguments.ts";
 import type { CoreOptions, Environment } from "./environment.ts";
 import type { SnapshotMeta } from "../../src/raft/vocabulary.ts";
 import { ScenarioError } from "./transcript.ts";
 
-/** What a copy is unless `add-nodes` says otherwise; the published defaults. */
+/** What a replica is unless `add-nodes` says otherwise; the published defaults. */
 const defaults: CoreOptions = {
   electionTicks: 3,
   heartbeatTicks: 1,
@@ -24,7 +24,7 @@ const defaults: CoreOptions = {
   forwardProposals: true,
 };
 
-export function addCopies(world: Environment, args: Arguments): void {
+export function addReplicas(world: Environment, args: Arguments): void {
   const core: CoreOptions = {
     ...defaults,
     preVote: args.flag("prevote"),
@@ -40,10 +40,10 @@ export function addCopies(world: Environment, args: Arguments): void {
   const async = args.flag("async-storage-writes");
   if (args.count(0) === 0) return;
   const bootstrap = bootstrapOf(args);
-  for (let i = 0; i < args.count(0); i++) world.addCopy({ core, async, bootstrap });
+  for (let i = 0; i < args.count(0); i++) world.addReplica({ core, async, bootstrap });
 }
 
-/** Index 0 when nothing is said about it: such a copy does not even know the configuration. */
+/** Index 0 when nothing is said about it: such a replica does not even know the configuration. */
 function bootstrapOf(args: Arguments): SnapshotMeta {
   const voters = sorted(args.counts("voters"));
   const learners = sorted(args.counts("learners"));

@@ -1,4 +1,4 @@
-/** A copy of a group as a plain record that a test writes by hand. */
+/** A replica of a group as a plain record that a test writes by hand. */
 import { roles } from "../../src/raft/vocabulary.ts";
 import type { Configuration, Index, Role, Term } from "../../src/raft/vocabulary.ts";
 
@@ -11,8 +11,8 @@ export const three: Configuration = {
   autoLeave: false,
 };
 
-/** A copy whose log is written out: the terms of the entries behind its base. */
-export class WrittenCopy {
+/** A replica whose log is written out: the terms of the entries behind its base. */
+export class WrittenReplica {
   readonly id: number;
   term: Term = 0;
   vote = 0;

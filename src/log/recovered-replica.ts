@@ -1,5 +1,5 @@
 /**
- * A copy as found at the start, before its core exists: its identity, its log, and the entries
+ * A replica as found at the start, before its core exists: its identity, its log, and the entries
  * known to be committed. The state is rebuilt from these before anything is written.
  *
  * The hard state gives the commit index. A sole voter's disk is a majority, so all its entries are
@@ -25,7 +25,7 @@ import {
   pointsOf,
 } from "./configuration-points.ts";
 import { type LogToken, decodeToken, encodeToken } from "./log-token.ts";
-import type { CopyIdentity } from "./raft-group.ts";
+import type { ReplicaIdentity } from "./raft-group.ts";
 import type { LogEntry, Position } from "./shared-log.ts";
 import { fromStoredBody } from "./stored-entry.ts";
 
@@ -48,19 +48,19 @@ interface LogBeginning {
   readonly term: Term;
 }
 
-export class RecoveredCopy {
+export class RecoveredReplica {
   readonly replica: ReplicaId;
   points: ConfigurationPoints;
   readonly #wal: Wal;
   readonly #group: WalGroup;
-  /** The log must begin anew here before this copy says anything. */
+  /** The log must begin anew here before this replica says anything. */
   #beginning: LogBeginning | undefined;
   /** Position of the checkpoint that the state came from. */
   #checkpoint: Position = 0;
   #read: Position = 0;
 
-  /** Throws TrubaError BADCONFIG for another copy's log; DATADAMAGED or DATAVERSION if unclear. */
-  constructor(wal: Wal, group: number, bootstrap: CopyIdentity | undefined) {
+  /** Throws TrubaError BADCONFIG for another replica's log; DATADAMAGED or DATAVERSION if unclear. */
+  constructor(wal: Wal, group: number, bootstrap: ReplicaIdentity | undefined) {
     this.#wal = wal;
     this.#group = wal.group(group);
     const { reset } = this.#group;
@@ -205,7 +205,7 @@ export class RecoveredCopy {
     this.points.add({ index, configuration });
   }
 
-  /** An unread entry could show that this copy is no longer the sole voter. */
+  /** An unread entry could show that this replica is no longer the sole voter. */
   #mustHaveSeenChanges(applied: Position): void {
     let next = applied + 1;
     while (next <= this.last) {

@@ -1,10 +1,10 @@
-/** A copy's last observed state, and its changes since; for the invariants. */
-import { type CopyView, termOf } from "./copy-view.ts";
+/** A replica's last observed state, and its changes since; for the invariants. */
+import { type ReplicaView, termOf } from "./replica-view.ts";
 import type { Configuration, Index, ReplicaId, Role, Term } from "./vocabulary.ts";
 
-/** A copy as it was seen last. */
+/** A replica as it was seen last. */
 export interface Seen {
-  view: CopyView;
+  view: ReplicaView;
   term: Term;
   vote: ReplicaId;
   role: Role;
@@ -22,7 +22,7 @@ export interface Seen {
   installing: boolean;
 }
 
-export function seenOf(view: CopyView): Seen {
+export function seenOf(view: ReplicaView): Seen {
   const { lastIndex, durable } = view;
   return {
     view,
@@ -43,7 +43,7 @@ export function seenOf(view: CopyView): Seen {
   };
 }
 
-export function changed(view: CopyView, seen: Seen): boolean {
+export function changed(view: ReplicaView, seen: Seen): boolean {
   return (
     view.lastIndex !== seen.last ||
     view.committed !== seen.committed ||
@@ -61,13 +61,13 @@ export function changed(view: CopyView, seen: Seen): boolean {
 }
 
 /** The log is unchanged up to here: plain appends change no earlier entry. */
-export function unchangedTo(view: CopyView, before: Seen): Index {
+export function unchangedTo(view: ReplicaView, before: Seen): Index {
   if (view.lastIndex < before.last) return 0;
   return view.termAt(before.last) === before.lastTerm ? before.last : 0;
 }
 
-/** Whether a snapshot has replaced the log that the copy had, and its state is not there yet. */
-export function isInstalling(view: CopyView, before: Seen): boolean {
+/** Whether a snapshot has replaced the log that the replica had, and its state is not there yet. */
+export function isInstalling(view: ReplicaView, before: Seen): boolean {
   const { baseIndex, applied, lastIndex } = view;
   if (applied >= baseIndex) return false;
   if (before.installing) return true;
