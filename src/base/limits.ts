@@ -445,6 +445,8 @@ export const limits = {
   raftUndecidedMaxTicks: 60,
   /** So many looks in a row, one a second, that find no leader: then operations wait for one no longer. */
   leaderlessMaxLooks: 3,
+  /** How long a node leaves a ready task to the waiters of other nodes, when it is their turn. */
+  popYieldMs: 20,
   /** What NOTLEADER tells the client to wait. */
   notLeaderRetryAfterMs: 100,
   /** How long a stop may take before the process ends anyway. */

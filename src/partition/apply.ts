@@ -7,6 +7,7 @@ import type { LogEntry } from "../log/shared-log.ts";
 import type { Moment } from "../machines/machine.ts";
 import { OperationReader, operationCodes } from "../machines/operation.ts";
 import { type Outcome, done, errorOutcome } from "../machines/outcome.ts";
+import { nameText, readName } from "../machines/queues/queue-admin.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { State } from "../state/state.ts";
 import type { BatchWaiters } from "./answer.ts";
@@ -30,6 +31,8 @@ export interface OwnBatches {
   waitingOf(header: BatchHeader): BatchWaiters | undefined;
   /** A batch is skipped: it is a duplicate, follows a gap, or its writer has ended. */
   passedOver(header: BatchHeader): void;
+  /** A pop in another writer's batch got `count` tasks. */
+  poppedElsewhere(queue: string, count: number): void;
 }
 
 export class Apply {
@@ -88,9 +91,14 @@ export class Apply {
     let index = 0;
     try {
       for (; index < header.count; index++) {
-        at = reader.open(batch, at);
+        const start = at;
+        at = reader.open(batch, start);
         const outcome = this.#operation(reader, header);
         if (waiting !== undefined) waiting.settle(index, outcome);
+        else if (outcome.kind === "tasks" && reader.code === operationCodes.queuePop) {
+          reader.open(batch, start);
+          own.poppedElsewhere(nameText(readName(reader)), outcome.tasks.length);
+        }
       }
       assert(at === batch.length, "a batch has bytes left over");
     } catch (error) {

@@ -142,6 +142,7 @@ export class Partition implements Proposing {
     passedOver: (header: BatchHeader): void => {
       if (this.#isOwn(header)) this.#outbox.passedOver(header, this.#stamps);
     },
+    poppedElsewhere: (queue, count) => this.waiters.poppedElsewhere(queue, count),
   };
 
   /** `before`: the replaced object, whose waiters move here. */

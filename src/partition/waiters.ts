@@ -7,8 +7,8 @@
  * Each source has a wait queue, first come first served. No more items are requested than exist:
  * those of proposed but unapplied pops count as gone.
  *
- * All waiters come in by {@link Waiters.enter}. Every replica proposes for its own waiters; a waiter
- * that loses the race gets nothing and keeps waiting.
+ * All waiters come in by {@link Waiters.enter}. Every replica proposes for its own waiters; a
+ * waiter that loses the race gets nothing and keeps waiting (fair-share.ts).
  */
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
@@ -17,6 +17,7 @@ import type { Operation } from "../machines/operation.ts";
 import { type ErrorOutcome, type Outcome, errorOutcome } from "../machines/outcome.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { OutcomeSink } from "./answer.ts";
+import { FairShare } from "./fair-share.ts";
 import { LogAlarm } from "./log-alarm.ts";
 import type { Proposing } from "./proposing.ts";
 import { Watchers } from "./watchers.ts";
@@ -46,7 +47,7 @@ interface WaitQueue {
 }
 
 interface Asked {
-  readonly line: WaitQueue;
+  readonly waitQueue: WaitQueue;
   readonly waiter: Waiter;
   readonly count: number;
 }
@@ -58,7 +59,8 @@ export class Waiters implements OutcomeSink {
   #partition: Proposing;
   /** Rings when sessions are due that somebody waits for. */
   readonly #due: LogAlarm;
-  readonly #lines = new Map<string, WaitQueue>();
+  readonly #share: FairShare;
+  readonly #waitQueues = new Map<string, WaitQueue>();
   /** Wait queues whose source may have changed. */
   readonly #noted = new Set<WaitQueue>();
   readonly #asked = new Map<number, Asked>();
@@ -72,6 +74,7 @@ export class Waiters implements OutcomeSink {
       if (this.#partition.mayPropose) this.serve();
     };
     this.#due = new LogAlarm(clock, () => this.#partition.time, ring);
+    this.#share = new FairShare(clock, (queue) => this.note({ queue }));
     this.standAt(partition, stack);
   }
 
@@ -79,18 +82,18 @@ export class Waiters implements OutcomeSink {
   standAt(partition: Proposing, stack: MachineStack): void {
     this.#partition = partition;
     this.#stack = stack;
-    for (const line of this.#lines.values()) this.#noted.add(line);
+    for (const waitQueue of this.#waitQueues.values()) this.#noted.add(waitQueue);
     this.watchers.standAt(stack.queues);
     stack.queues.onReady = (queue) => {
-      if (this.#lines.size === 0) return;
-      const line = this.#lines.get(queueKey(queue));
-      if (line !== undefined) this.#noted.add(line);
+      if (this.#waitQueues.size === 0) return;
+      const waitQueue = this.#waitQueues.get(queueKey(queue));
+      if (waitQueue !== undefined) this.#noted.add(waitQueue);
     };
   }
 
   /** Whether anybody waits. */
   get waits(): boolean {
-    return this.#lines.size > 0 || this.watchers.isStale;
+    return this.#waitQueues.size > 0 || this.watchers.isStale;
   }
 
   /** The number of waiters. */
@@ -105,20 +108,20 @@ export class Waiters implements OutcomeSink {
   enter(source: Source, waiter: Waiter): void {
     this.#partition.mustTake();
     const key = keyOf(source);
-    let line = this.#lines.get(key);
-    if (line === undefined) {
-      line = { source, waiters: new Set(), claimed: 0 };
-      this.#lines.set(key, line);
+    let waitQueue = this.#waitQueues.get(key);
+    if (waitQueue === undefined) {
+      waitQueue = { source, waiters: new Set(), claimed: 0 };
+      this.#waitQueues.set(key, waitQueue);
     }
-    if (!line.waiters.has(waiter)) this.#count++;
-    line.waiters.add(waiter);
+    if (!waitQueue.waiters.has(waiter)) this.#count++;
+    waitQueue.waiters.add(waiter);
     this.ask(source);
   }
 
   /** Asks now for the waiters of this source, before another partition does. */
   ask(source: Source): void {
-    const line = this.#lines.get(keyOf(source));
-    if (line !== undefined) this.#serve(line, this.#partition.time.now());
+    const waitQueue = this.#waitQueues.get(keyOf(source));
+    if (waitQueue !== undefined) this.#serve(waitQueue, this.#partition.time.now());
     this.#setDue();
     this.#partition.wake();
   }
@@ -131,16 +134,16 @@ export class Waiters implements OutcomeSink {
   /** Removes a waiter. Requests already made for it are still settled. */
   leave(source: Source, waiter: Waiter): void {
     const key = keyOf(source);
-    const line = this.#lines.get(key);
-    if (line === undefined) return;
-    this.#remove(line, waiter);
-    this.#maybeForget(key, line);
+    const waitQueue = this.#waitQueues.get(key);
+    if (waitQueue === undefined) return;
+    this.#remove(waitQueue, waiter);
+    this.#maybeForget(key, waitQueue);
   }
 
   /** A waiter of this source wants more than it did. */
   note(source: Source): void {
-    const line = this.#lines.get(keyOf(source));
-    if (line !== undefined) this.#noted.add(line);
+    const waitQueue = this.#waitQueues.get(keyOf(source));
+    if (waitQueue !== undefined) this.#noted.add(waitQueue);
     this.#partition.wake();
   }
 
@@ -150,12 +153,18 @@ export class Waiters implements OutcomeSink {
     const nowMs = this.#partition.time.now();
     const noted = [...this.#noted];
     this.#noted.clear();
-    for (const line of noted) {
-      if (this.#isGone(line)) this.#refuse(line);
-      else this.#serve(line, nowMs);
+    for (const waitQueue of noted) {
+      if (this.#isGone(waitQueue)) this.#refuse(waitQueue);
+      else this.#serve(waitQueue, nowMs);
     }
-    for (const line of this.#lines.values()) if ("kinds" in line.source) this.#serve(line, nowMs);
+    for (const waitQueue of this.#waitQueues.values())
+      if ("kinds" in waitQueue.source) this.#serve(waitQueue, nowMs);
     this.#setDue();
+  }
+
+  /** A pop of another node got `count` tasks. */
+  poppedElsewhere(queue: string, count: number): void {
+    this.#share.poppedElsewhere(queue, { count, ready: this.#stack.queues.readyCount(queue) });
   }
 
   /** Log time has jumped: the alarm was set by a clock that knows nothing of it. */
@@ -168,21 +177,23 @@ export class Waiters implements OutcomeSink {
   refuseAll(outcome: ErrorOutcome): void {
     this.watchers.wakeAll(outcome);
     this.#due.clear();
-    const lines = [...this.#lines.values()];
-    this.#lines.clear();
+    const waitQueues = [...this.#waitQueues.values()];
+    this.#waitQueues.clear();
     this.#noted.clear();
-    for (const line of lines) this.#refuseLine(line, outcome);
+    for (const waitQueue of waitQueues) this.#refuseWaiters(waitQueue, outcome);
   }
 
   settle(tag: number, outcome: Outcome): void {
-    const { line, waiter, count } = must(this.#asked.get(tag));
+    const { waitQueue, waiter, count } = must(this.#asked.get(tag));
     this.#asked.delete(tag);
-    line.claimed -= count;
-    if (!waiter.settled(count, outcome)) this.#remove(line, waiter);
-    const key = keyOf(line.source);
-    if (this.#lines.get(key) === line) {
-      this.#noted.add(line);
-      this.#maybeForget(key, line);
+    waitQueue.claimed -= count;
+    if ("queue" in waitQueue.source && outcome.kind === "tasks" && outcome.tasks.length > 0)
+      this.#share.won(waitQueue.source.queue);
+    if (!waiter.settled(count, outcome)) this.#remove(waitQueue, waiter);
+    const key = keyOf(waitQueue.source);
+    if (this.#waitQueues.get(key) === waitQueue) {
+      this.#noted.add(waitQueue);
+      this.#maybeForget(key, waitQueue);
     }
   }
 
@@ -191,28 +202,31 @@ export class Waiters implements OutcomeSink {
     return "queue" in source && source.queue !== "default" && !this.#stack.queues.has(source.queue);
   }
 
-  #refuse(line: WaitQueue): void {
-    const { source } = line;
+  #refuse(waitQueue: WaitQueue): void {
+    const { source } = waitQueue;
     const name = "queue" in source ? source.queue : "";
-    this.#lines.delete(keyOf(source));
-    this.#refuseLine(line, errorOutcome("NOQUEUE", `queue ${JSON.stringify(name)} was deleted`));
+    this.#waitQueues.delete(keyOf(source));
+    this.#refuseWaiters(
+      waitQueue,
+      errorOutcome("NOQUEUE", `queue ${JSON.stringify(name)} was deleted`),
+    );
   }
 
-  #refuseLine(line: WaitQueue, outcome: ErrorOutcome): void {
-    const waiters = [...line.waiters];
+  #refuseWaiters(waitQueue: WaitQueue, outcome: ErrorOutcome): void {
+    const waiters = [...waitQueue.waiters];
     this.#count -= waiters.length;
-    line.waiters.clear();
+    waitQueue.waiters.clear();
     for (const waiter of waiters) waiter.refused(outcome);
   }
 
-  #remove(line: WaitQueue, waiter: Waiter): void {
-    if (line.waiters.delete(waiter)) this.#count--;
+  #remove(waitQueue: WaitQueue, waiter: Waiter): void {
+    if (waitQueue.waiters.delete(waiter)) this.#count--;
   }
 
-  #maybeForget(key: string, line: WaitQueue): void {
-    if (line.waiters.size > 0 || line.claimed > 0) return;
-    this.#lines.delete(key);
-    this.#noted.delete(line);
+  #maybeForget(key: string, waitQueue: WaitQueue): void {
+    if (waitQueue.waiters.size > 0 || waitQueue.claimed > 0) return;
+    this.#waitQueues.delete(key);
+    this.#noted.delete(waitQueue);
   }
 
   /** No alarm while proposing is barred, or it would ring in a loop; {@link serve} comes later. */
@@ -223,29 +237,29 @@ export class Waiters implements OutcomeSink {
   /** Log time at which an awaited session is next due, as known now; Infinity = none. */
   #nextDue(): number {
     let next = Infinity;
-    for (const line of this.#lines.values()) {
-      if (!("kinds" in line.source) || line.claimed > 0) continue;
-      if (![...line.waiters].some((waiter) => waiter.wanted() > 0)) continue;
-      next = Math.min(next, this.#stack.sessions.nextStored(line.source.kinds));
+    for (const waitQueue of this.#waitQueues.values()) {
+      if (!("kinds" in waitQueue.source) || waitQueue.claimed > 0) continue;
+      if (![...waitQueue.waiters].some((waiter) => waiter.wanted() > 0)) continue;
+      next = Math.min(next, this.#stack.sessions.nextStored(waitQueue.source.kinds));
     }
     return next;
   }
 
-  #serve(line: WaitQueue, nowMs: number): void {
+  #serve(waitQueue: WaitQueue, nowMs: number): void {
     const partition = this.#partition;
     if (!partition.mayPropose) return;
-    let available = this.#available(line, nowMs);
-    for (let turns = line.waiters.size; turns > 0 && available > 0; turns--) {
+    let available = this.#available(waitQueue, nowMs);
+    for (let turns = waitQueue.waiters.size; turns > 0 && available > 0; turns--) {
       // To the end of the wait queue, whatever its turn brings.
-      const waiter = must(line.waiters.values().next().value);
-      line.waiters.delete(waiter);
-      line.waiters.add(waiter);
+      const waiter = must(waitQueue.waiters.values().next().value);
+      waitQueue.waiters.delete(waiter);
+      waitQueue.waiters.add(waiter);
       const count = Math.min(waiter.wanted(), available, limits.takeMaxCount);
       if (count <= 0) continue;
       available -= count;
-      line.claimed += count;
+      waitQueue.claimed += count;
       const tag = this.#nextTag++;
-      this.#asked.set(tag, { line, waiter, count });
+      this.#asked.set(tag, { waitQueue, waiter, count });
       waiter.asked(count);
       const operation = waiter.operation(count);
       partition.open().write(operation, undefined);
@@ -253,11 +267,14 @@ export class Waiters implements OutcomeSink {
     }
   }
 
-  #available(line: WaitQueue, nowMs: number): number {
-    const { source } = line;
-    if ("queue" in source) return this.#stack.queues.readyCount(source.queue) - line.claimed;
+  #available(waitQueue: WaitQueue, nowMs: number): number {
+    const { source } = waitQueue;
+    if ("queue" in source) {
+      const ready = this.#stack.queues.readyCount(source.queue) - waitQueue.claimed;
+      return ready > 0 && this.#share.passes(source.queue) ? 0 : ready;
+    }
     // How many sessions are due is not counted: one take at a time, as large as its waiter wants.
-    if (line.claimed > 0) return 0;
+    if (waitQueue.claimed > 0) return 0;
     return this.#stack.sessions.nextStored(source.kinds) <= nowMs ? 1_024 : 0;
   }
 }

@@ -20,6 +20,45 @@ function leased({ node }: Machine): number {
   return node.partitions.reduce((sum, { stack }) => sum + stack.queues.totals.leased, 0);
 }
 
+suite("cluster: waiters at several nodes", () => {
+  const queue = "default";
+
+  async function threeWorkers() {
+    const { world, a, b, c } = await threeNodes();
+    const takers: string[] = [];
+    const subscriptions = [a, b, c].map(({ node: { requests }, address }) =>
+      requests.takes.tasks({ queue, credit: 100 }, requests.openOwner(), {
+        items: (tasks) => takers.push(...tasks.map(() => address.host)),
+        ended: (error) => assert.fail(error),
+      }),
+    );
+    const { requests } = a.node;
+    const context = { owner: requests.openOwner() };
+    const push = () =>
+      world.time.drive(requests.call("queue.push", { queue, payload: Buffer.of(1) }, context));
+    return { world, takers, subscriptions, push };
+  }
+
+  test("single tasks go to all nodes in turn, not only to the leader", async () => {
+    const { world, takers, push } = await threeWorkers();
+    for (let task = 0; task < 30; task++) {
+      await push();
+      await world.pass(100);
+    }
+    const shares = ["a", "b", "c"].map((host) => takers.filter((one) => one === host).length);
+    assert.deepEqual(shares, [10, 10, 10]);
+  });
+
+  test("a task that was left to others who have gone is taken after a short wait", async () => {
+    const { world, takers, subscriptions, push } = await threeWorkers();
+    await push();
+    await world.pass(100);
+    for (const subscription of subscriptions.slice(1)) subscription.close();
+    await push();
+    await world.within(limits.popYieldMs + 10, () => takers.join("") === "aa");
+  });
+});
+
 suite("cluster: failover", () => {
   for (const [how, maxMs] of [
     ["kill", 150],
