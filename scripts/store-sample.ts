@@ -29,6 +29,7 @@ interface Said {
   readonly answer: string;
 }
 
+const traceparent = `00-${"1".repeat(32)}-${"2".repeat(16)}-01`;
 const years = "315360000";
 const kinds = `sessions:
   payment:
@@ -95,6 +96,10 @@ class Writer {
     const { task, lease } = taskOf(await this.#client.call("QUEUE.POP", queue));
     await this.call("QUEUE.PROGRESS", queue, task, lease, "50");
     await this.call("QUEUE.NACK", queue, task, lease, "REASON", "broken", "DEAD");
+    const traced = await this.call("QUEUE.PUSH", queue, "moved", "TRACEPARENT", traceparent);
+    await this.call("QUEUE.MOVE", queue, textAt(traced, "task"), "TO", `{${queue}}.dead`);
+    const unwanted = await this.call("QUEUE.PUSH", queue, "cancelled");
+    await this.call("QUEUE.CANCEL", queue, textAt(unwanted, "task"));
   }
 
   /** Something of every sort; `part` keeps the two halves apart. */
@@ -130,6 +135,11 @@ class Writer {
     const stored = await this.call("SESSION.NEW", "payment", "DATA", `${part} stored`);
     await this.call("SESSION.STORE", textAt(stored, "session"), textAt(stored, "epoch"));
     await this.call("SESSION.NEW", "payment", "DATA", `${part} of a connection`);
+    const traced = ["AFTER", years, "TRACEPARENT", traceparent];
+    const asleep = await this.call("SESSION.NEW", "payment", "DATA", part, ...traced);
+    await this.call("SESSION.SIGNAL", textAt(asleep, "session"), "DATA", "wake");
+    await this.call("SET", `any key: ${part}`, part);
+    await this.call("EXPIRE", `any key: ${part}`, years);
     await this.#tasks(`${part}-tasks`);
     // One has fired, one is paused.
     const fired = ["AT", "2020-01-01", "PAYLOAD", "due at ?", "PLACEHOLDER", "?"];
@@ -193,6 +203,7 @@ async function readBack(client: Client, repeats: readonly Said[]): Promise<reado
   for (const words of [
     ...keys,
     ...queues,
+    ["MGET", "any key: first", "any key: second"],
     ["QUEUE.LIST"],
     ["SCHEDULE.LIST"],
     ["SESSION.TAKE", "payment", "COUNT", "10"],
