@@ -7,6 +7,7 @@
  *     npm run simulate -- --seed 7 --trace          one, with all that happens in it
  *     npm run simulate -- --documents --seeds 50    every run has documents
  *     npm run simulate -- --handlers --seeds 50     the nodes deliver to a handler that misbehaves
+ *     npm run simulate -- --network streams         every run has this network, or `datagrams`
  *     npm run simulate -- --store --seeds 50        nodes on one database, in the place of Raft
  *
  * Ends with exit code 1 at the first seed that finds something, having said what, how to see it again, and what happened before.
@@ -34,6 +35,7 @@ const { values } = parseArgs({
     seed: { type: "string" },
     seeds: { type: "string" },
     minutes: { type: "string" },
+    network: { type: "string" },
     trace: { type: "boolean", default: false },
     handlers: { type: "boolean", default: false },
     store: { type: "boolean", default: false },
@@ -43,8 +45,11 @@ const { values } = parseArgs({
 const first = Number(values.seed ?? 1);
 const count = values.seeds === undefined ? Infinity : Number(values.seeds);
 const { documents, handlers, store } = values;
+const network = (["streams", "datagrams"] as const).find((one) => one === values.network);
+if (network !== values.network)
+  throw new Error(`--network is streams or datagrams, not ${values.network}`);
 const run = store ? runStoreSeed : runSeed;
-const wanted = `${documents ? " --documents" : ""}${handlers ? " --handlers" : ""}${store ? " --store" : ""}`;
+const wanted = `${documents ? " --documents" : ""}${handlers ? " --handlers" : ""}${store ? " --store" : ""}${network === undefined ? "" : ` --network ${network}`}`;
 const minutes = values.minutes === undefined ? Infinity : Number(values.minutes);
 if (!Number.isSafeInteger(first)) throw new Error(`--seed is a whole number, not ${values.seed}`);
 if (!(count >= 1)) throw new Error(`--seeds is a number from 1 on, not ${values.seeds}`);
@@ -85,7 +90,7 @@ const last = alone ? first : first + count - 1;
 for (let seed = first; seed <= last; seed++) {
   if (clock.monotonicMs() - startedMs > minutes * 60_000) break;
   const onLine = values.trace ? ({ text }: TraceLine) => console.log(text) : undefined;
-  const report = await run(seed, { onLine, documents, handlers });
+  const report = await run(seed, { onLine, documents, handlers, network });
   played++;
   const counts: Partial<Record<(typeof numbers)[number], number>> = report;
   for (const name of numbers)
@@ -125,6 +130,7 @@ async function tellViolation({ seed, hash, violation }: SeedReport | StoreReport
   const again = await run(seed, {
     documents,
     handlers,
+    network,
     onLine: (line) => {
       if (!shortTopics.has(line.topic)) return;
       if (partition >= 0 && line.partition >= 0 && line.partition !== partition) return;

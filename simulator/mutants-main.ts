@@ -2,11 +2,11 @@
  * Proves that the simulator sees: plants each bug of simulator/mutants/ in a copy of the source and plays seeds until it is caught.
  *
  *     npm run mutants                        all of them, two at a time
- *     npm run mutants -- --only aba --seeds 500 --jobs 1
+ *     npm run mutants -- --only 'aba|^store' --seeds 500 --jobs 1
  *     npm run mutants -- --write             and puts the table into docs/simulator.md
  *
- * A name that begins with `store-` is played on a simulated database. One that begins with `postgres-`
- * is in the SQL or its driver, and must fail the tests on a real database.
+ * The first word of a name chooses the kind of run: see {@link modes}. A `postgres-` mutant is in
+ * the SQL or its driver, and must fail the tests on a real database.
  *
  * Exit code 1 when one is not caught within the seeds, or does not apply.
  */
@@ -50,6 +50,14 @@ const { values } = parseArgs({
 });
 const firstSeed = Number(values.seed);
 
+/** Flags of the simulator, by the first word of a mutant's name. */
+const modes: Readonly<Record<string, readonly string[]>> = {
+  cluster: ["--network", "streams"],
+  document: ["--network", "datagrams", "--documents"],
+  handler: ["--handlers"],
+  store: ["--store"],
+};
+
 /** These are played on both engines. */
 const onBoth = new Set([
   "batch-applied-twice",
@@ -64,7 +72,7 @@ const mutants = readdirSync(folder)
   .flatMap((mutant) =>
     onBoth.has(mutant.name) ? [mutant, { ...mutant, name: `store-${mutant.name}` }] : mutant,
   )
-  .filter(({ name }) => name.includes(values.only));
+  .filter(({ name }) => new RegExp(values.only).test(name));
 
 const verdicts = new Map<string, Verdict>();
 const queue = [...mutants];
@@ -107,8 +115,7 @@ async function judge(mutant: Mutant): Promise<Verdict> {
 }
 
 function play(mutant: Mutant, directory: string): Promise<Verdict> {
-  const mode = mutant.name.startsWith("handler-") ? ["--handlers"] : [];
-  if (mutant.name.startsWith("store-")) mode.push("--store");
+  const mode = modes[mutant.name.replace(/-.*/, "")] ?? ["--network", "datagrams"];
   return new Promise((resolve, reject) => {
     const child = spawn(
       process.execPath,

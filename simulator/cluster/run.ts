@@ -49,6 +49,8 @@ export interface RunOptions {
   readonly adjust?: ((swarm: Swarm) => Swarm) | undefined;
   /** The nodes deliver to a handler, in the place of all other load. */
   readonly handlers?: boolean | undefined;
+  /** In the place of the network that the seed draws. */
+  readonly network?: Swarm["network"] | undefined;
   /** The run has documents, whatever the seed says. */
   readonly documents?: boolean | undefined;
   readonly adjustDocuments?:
@@ -59,7 +61,7 @@ export interface RunOptions {
 /** Plays a seed. What it finds stands in the report; it throws only when the simulator itself fails. */
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<SeedReport> {
   const random = new SeededRandom(seed);
-  const drawn = drawSwarm(random, new SeededRandom(seed ^ 0x51ce));
+  const drawn = drawSwarm(random, new SeededRandom(seed ^ 0x51ce), options.network);
   const fitted = options.handlers === true ? handlerSwarm(drawn) : drawn;
   const swarm = options.adjust?.(fitted) ?? fitted;
   return withLimits(swarm.limits, () => runSwarm(seed, random, swarm, options));

@@ -92,7 +92,7 @@ const ranges: Readonly<
 };
 
 /** `sizes` draws what was added later, so that the same seed goes on to draw the same faults. */
-export function drawSwarm(random: Random, sizes: Random): Swarm {
+export function drawSwarm(random: Random, sizes: Random, network?: Swarm["network"]): Swarm {
   const hosts = pick(random, [1, 2, 3, 3, 3, 4, 4, 5, 5, 6, 7]);
   const replicationFactor = Math.min(hosts, pick(random, [1, 2, 2, 3, 3, 3, 4, 5]));
   const swarm = {
@@ -114,6 +114,7 @@ export function drawSwarm(random: Random, sizes: Random): Swarm {
     network: pick(sizes, ["datagrams", "streams"] as const),
     deadAfterMs: pick(sizes, [2_000, 4_000, 10_000]),
   };
+  swarm.network = network ?? swarm.network;
   // There every host holds every partition, so a second costs several times as much.
   if (swarm.network === "streams") swarm.safetyMs = 4_000 + Math.round(swarm.safetyMs / hosts);
   return swarm;
