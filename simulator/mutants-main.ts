@@ -3,7 +3,7 @@
  *
  *     npm run mutants                        all of them, two at a time
  *     npm run mutants -- --only 'aba|^store' --seeds 500 --jobs 1
- *     npm run mutants -- --write             and puts the table into docs/simulator.md
+ *     npm run mutants -- --write             and puts the table into docs/inside/simulator.md
  *
  * The first word of a name chooses the kind of run: see {@link modes}. A `postgres-` mutant is in
  * the SQL or its driver, and must fail the tests on a real database.
@@ -35,7 +35,7 @@ interface Verdict {
 
 const root = join(import.meta.dirname, "..");
 const folder = join(import.meta.dirname, "mutants");
-const document = join(root, "docs", "simulator.md");
+const document = join(root, "docs", "inside", "simulator.md");
 const tableStart = "<!-- mutants -->";
 const tableEnd = "<!-- /mutants -->";
 

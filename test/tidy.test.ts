@@ -25,8 +25,14 @@ suite("the style of the repository", () => {
   });
 
   test("one that leads nowhere is found", () => {
-    const lines = ["docs/nothing.md", "docs/raft.md#nothing", "(P11)", "(P4, D99)", "DESIGN §4"];
-    const fine = ["docs/raft.md#invariants", "(P1, P10; S3)", "a P99 of 5 ms"];
+    const lines = [
+      "docs/nothing.md",
+      "docs/inside/raft.md#nothing",
+      "(P11)",
+      "(P4, D99)",
+      "DESIGN §4",
+    ];
+    const fine = ["docs/inside/raft.md#invariants", "(P1, P10; S3)", "a P99 of 5 ms"];
     const source = new Source(
       "src/base/a.ts",
       [...lines, ...fine].map((one) => `// ${one}`).join("\n"),

@@ -1,6 +1,6 @@
 /**
  * References to the project's pages: every page, heading, promise (`P1` to `P10`) and numbered statement that code, tests and pages name is there.
- * In code a heading is written as `docs/raft.md#invariants`, a promise or statement by its number alone.
+ * In code a heading is written as `docs/inside/raft.md#invariants`, a promise or statement by its number alone.
  */
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join, posix } from "node:path";
@@ -52,7 +52,7 @@ function problemsOf(
         page: file === undefined ? path : posix.join(posix.dirname(path), file),
         heading,
       }))
-    : [...line.matchAll(/\b(docs\/[\w-]+\.md)(#[\w-]+)?/g)].map(([, page = "", heading = ""]) => ({
+    : [...line.matchAll(/\b(docs\/[\w/-]+\.md)(#[\w-]+)?/g)].map(([, page = "", heading = ""]) => ({
         page,
         heading,
       }));
@@ -107,7 +107,10 @@ class Pages {
 
   all(): readonly Text[] {
     const own = ["README.md", "CONTRIBUTING.md", "bench/README.md"];
-    const docs = readdirSync(join(this.#root, "docs")).filter((name) => name.endsWith(".md"));
+    const docs = readdirSync(join(this.#root, "docs"), {
+      recursive: true,
+      encoding: "utf8",
+    }).filter((name) => name.endsWith(".md"));
     return [...own, ...docs.map((name) => `docs/${name}`)].map((path) => ({
       path,
       lines: this.text(path).split("\n"),

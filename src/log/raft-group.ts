@@ -1,5 +1,5 @@
 /**
- * The membership interface of a replica (docs/raft.md), for `cluster/` and the simulator only. Data
+ * The membership interface of a replica (docs/inside/raft.md), for `cluster/` and the simulator only. Data
  * goes through `SharedLog`.
  */
 import type { RaftStatus } from "../raft/options.ts";

@@ -51,7 +51,7 @@ export interface RaftOptions {
   readonly stepDownOnRemoval: boolean;
   /** A change that may not be made now becomes an empty entry. */
   readonly validateChanges: boolean;
-  /** Vote requests and refusals carry the sender's commit index (docs/raft.md). */
+  /** Vote requests and refusals carry the sender's commit index (docs/inside/raft.md). */
   readonly votesTellCommit: boolean;
   /** A new commit index goes out as a notice, not as an empty append that is answered. */
   readonly commitNotices?: boolean;

@@ -9,7 +9,7 @@
  * 3. Call {@link Raft.appendDone}.
  *
  * It applies `committed` in order, calls {@link Raft.applyChange} for each configuration entry, and
- * then {@link Raft.applyDone}. docs/raft.md maps the thesis's sections to the code.
+ * then {@link Raft.applyDone}. docs/inside/raft.md maps the thesis's sections to the code.
  */
 import { RaftReplica, abortTransfer, becomeFollower, trimLimitOf } from "./replica.ts";
 import { campaign } from "./election.ts";

@@ -1,6 +1,6 @@
 /**
  * Both ends of a checkpoint transfer between copies: exporter and receiver, without the transport.
- * See "Transfer" in docs/checkpoint-format.md.
+ * See "Transfer" in docs/inside/checkpoint-format.md.
  */
 import { assert, must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";

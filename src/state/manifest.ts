@@ -1,6 +1,6 @@
 /**
  * The manifest: a partition's current runs, and the small state beside the tables. Drawn in
- * docs/checkpoint-format.md. It is replaced atomically, so it is valid even after a crash.
+ * docs/inside/checkpoint-format.md. It is replaced atomically, so it is valid even after a crash.
  */
 import { assert } from "../base/assert.ts";
 import { checksum } from "../base/checksum.ts";

@@ -1,5 +1,5 @@
 /**
- * The bytes of a run file, drawn in docs/checkpoint-format.md; no other file knows them.
+ * The bytes of a run file, drawn in docs/inside/checkpoint-format.md; no other file knows them.
  *
  *     header 32 | block: header 24, rows | block … | footer 48
  *

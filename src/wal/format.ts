@@ -1,5 +1,5 @@
 /**
- * The bytes of the write-ahead log, as `docs/wal-format.md` draws them. All little-endian.
+ * The bytes of the write-ahead log, as `docs/inside/wal-format.md` draws them. All little-endian.
  *
  * Segment header (64 bytes)                     Record header (56 bytes)
  *

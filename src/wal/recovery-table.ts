@@ -1,5 +1,5 @@
 /**
- * Recovery's decision table, word for word as in `docs/wal-format.md`. Each row has a test that
+ * Recovery's decision table, word for word as in `docs/inside/wal-format.md`. Each row has a test that
  * names it, and another test compares the table with that page.
  */
 import { must } from "../base/assert.ts";

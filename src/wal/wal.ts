@@ -3,7 +3,7 @@
  * Staging copies a record into a batch, and `flush` makes it durable. {@link WalGroup} and `read`
  * show only durable records. Writes wait for space or descriptors. Any other write error, or a sync
  * error, is final: no retry can tell whether the bytes are on disk. Nothing more is acknowledged
- * then, and the process must end. See docs/wal-format.md for bytes and recovery.
+ * then, and the process must end. See docs/inside/wal-format.md for bytes and recovery.
  */
 import { dirname } from "node:path";
 import { assert, must } from "../base/assert.ts";

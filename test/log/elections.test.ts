@@ -1,4 +1,4 @@
-/** What replicas of a group remember and tell of votes when their logs are on disks (Ongaro's thesis, 3.8; docs/raft.md). */
+/** What replicas of a group remember and tell of votes when their logs are on disks (Ongaro's thesis, 3.8; docs/inside/raft.md). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { changeKinds } from "../../src/raft/membership-change.ts";

@@ -1,5 +1,5 @@
 /**
- * A copy so far behind that its leader's log no longer reaches back gets the leader's checkpoint in the place of its state (docs/checkpoint-format.md#transfer), whole or not at all: also when
+ * A copy so far behind that its leader's log no longer reaches back gets the leader's checkpoint in the place of its state (docs/inside/checkpoint-format.md#transfer), whole or not at all: also when
  * the power goes at any operation of the disk on the way.
  */
 import assert from "node:assert/strict";

@@ -1,4 +1,4 @@
-/** What stands in a manifest beside the runs (docs/checkpoint-format.md), and that data directories of early versions open. */
+/** What stands in a manifest beside the runs (docs/inside/checkpoint-format.md), and that data directories of early versions open. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";

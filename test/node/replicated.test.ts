@@ -1,4 +1,4 @@
-/** Nodes with copies of one partition: they elect, confirm on a majority, lose leaders, and agree (docs/raft.md). */
+/** Nodes with copies of one partition: they elect, confirm on a majority, lose leaders, and agree (docs/inside/raft.md). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";

@@ -1,4 +1,4 @@
-/** Errors of the real file system under a running node, by a preloaded shim (P1, P7, P8; docs/wal-format.md#what-is-assumed-of-the-disk). */
+/** Errors of the real file system under a running node, by a preloaded shim (P1, P7, P8; docs/inside/wal-format.md#what-is-assumed-of-the-disk). */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { suite, test } from "node:test";

@@ -1,4 +1,4 @@
-/** Membership (thesis chapter 4, with configurations that take effect when applied), and the trim limit (docs/raft.md). */
+/** Membership (thesis chapter 4, with configurations that take effect when applied), and the trim limit (docs/inside/raft.md). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import {

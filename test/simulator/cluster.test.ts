@@ -1,4 +1,4 @@
-/** docs/simulator.md: a whole cluster in one process, its parts and its runs. One seed is one run, to the byte. */
+/** docs/inside/simulator.md: a whole cluster in one process, its parts and its runs. One seed is one run, to the byte. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SeededRandom } from "../../src/base/seeded-random.ts";

@@ -35,7 +35,7 @@ function collidingWords(start: Buffer): readonly [Buffer, Buffer] {
   }
 }
 
-suite("frozen rows (docs/checkpoint-format.md, run)", () => {
+suite("frozen rows (docs/inside/checkpoint-format.md, run)", () => {
   test("ten thousand keys of one order hash are sorted by key, and not in quadratic time", async () => {
     const keys = keysOfOneOrderHash(10_000);
     assert.equal(new Set(keys.map((key) => orderHash(key, 0, key.length))).size, 1);

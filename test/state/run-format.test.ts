@@ -45,7 +45,7 @@ suite("run file", () => {
     }
   });
 
-  test("its bytes are those that docs/checkpoint-format.md draws", async () => {
+  test("its bytes are those that docs/inside/checkpoint-format.md draws", async () => {
     const world = newWorld();
     const { store } = await openStore(world);
     await addRows(world, store, rows({ "3/a": "BODY" }));

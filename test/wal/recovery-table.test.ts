@@ -4,10 +4,10 @@ import { readFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { decide, recoveryTable } from "../../src/wal/recovery-table.ts";
 
-const page = readFileSync(new URL("../../docs/wal-format.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../docs/inside/wal-format.md", import.meta.url), "utf8");
 
 suite("the recovery table", () => {
-  test("has the rows of docs/wal-format.md, both ways, word for word", () => {
+  test("has the rows of docs/inside/wal-format.md, both ways, word for word", () => {
     const recovery = page.slice(page.indexOf("## Recovery"));
     const written = [...recovery.matchAll(/^\| (\d+) \| (.+) \| (.+) \| (.+) \| (.+) \|$/gm)].map(
       (match) => match.slice(1),

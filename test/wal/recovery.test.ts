@@ -1,4 +1,4 @@
-/** Each row of the recovery table of docs/wal-format.md, by its number, on disks that were cut or damaged by hand. */
+/** Each row of the recovery table of docs/inside/wal-format.md, by its number, on disks that were cut or damaged by hand. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";

@@ -5,7 +5,7 @@
  *     order-N        the settled part of the total order: history numbers and verdicts
  *     checkpoint-N   the valid extent of these files, and the base
  *
- * Order and base can be rebuilt from history. See docs/documents-format.md.
+ * Order and base can be rebuilt from history. See docs/inside/documents-format.md.
  */
 import { must } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";

@@ -49,6 +49,6 @@ export function missingHistory(
 function missing(path: string, document: string): TrubaError {
   return new TrubaError(
     "DATADAMAGED",
-    `${path} is missing, which has a part of document ${document}; put it back, or see "Missing files" in docs/documents-format.md`,
+    `${path} is missing, which has a part of document ${document}; put it back, or see "Missing files" in docs/inside/documents-format.md`,
   );
 }
