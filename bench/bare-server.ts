@@ -60,7 +60,7 @@ export class Log {
   constructor(path: string, bytes = LOG_BYTES) {
     this.#bytes = bytes;
     this.#file = openSync(path, "w+");
-    const zeros = Buffer.alloc(Math.min(bytes, 4 * 1024 * 1024));
+    const zeros = Buffer.alloc(Math.min(bytes, 256 * 1024));
     for (let at = 0; at < bytes; at += zeros.length) {
       writeSync(this.#file, zeros, 0, Math.min(zeros.length, bytes - at), at);
     }

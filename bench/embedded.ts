@@ -102,13 +102,13 @@ function openSqlite(directory: string): Contender {
 async function rate(
   seconds: number,
   inFlight: number,
-  step: (number: number) => Promise<unknown> | undefined,
+  step: () => Promise<unknown> | undefined,
 ): Promise<number> {
   const start = performance.now();
   const end = start + seconds * 1_000;
   let done = 0;
   const lane = async () => {
-    while (performance.now() < end) await step(done++);
+    for (; performance.now() < end; done++) await step();
   };
   await Promise.all(Array.from({ length: inFlight }, lane));
   return (done * 1_000) / (performance.now() - start);
@@ -136,6 +136,8 @@ async function main(): Promise<void> {
   const directory = mkdtempSync(join(values.dir, "truba-embedded-"));
   console.log(machineReport(describeMachine(directory)));
   const both = { truba: await openTruba(directory), sqlite: openSqlite(directory) };
+  // Counted over all rounds, so that no value is set twice.
+  const steps = { truba: 0, sqlite: 0 };
   try {
     for (const { name, inFlight, step } of cells) {
       const rates = { truba: [] as number[], sqlite: [] as number[], ratio: [] as number[] };
@@ -145,8 +147,8 @@ async function main(): Promise<void> {
           round % 2 === 0 ? (["truba", "sqlite"] as const) : (["sqlite", "truba"] as const);
         const now = { truba: 0, sqlite: 0 };
         for (const which of order)
-          now[which] = await rate(Number(values.seconds), inFlight, (number) =>
-            both[which][step](number),
+          now[which] = await rate(Number(values.seconds), inFlight, () =>
+            both[which][step](steps[which]++),
           );
         if (round === 0) continue;
         rates.truba.push(now.truba);
