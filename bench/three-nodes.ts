@@ -143,7 +143,7 @@ try {
   for (const flags of values.truba)
     stores.push([`truba ${flags}`, await startTruba(arena, flags.trim().split(/\s+/))]);
   // Warms each store up, and sets every key.
-  for (const [, store] of stores) await measure(store, must(cells[0]), 4, keys.length);
+  for (const [, store] of stores) await measure(store, must(cells[0]), 10, keys.length);
   for (const cell of cells) {
     const turns = stores.filter(([name]) => cell.verb === "set" || !readLocally.has(name));
     const runs = new Map(turns.map(([name]): [string, Run[]] => [name, []]));
