@@ -3,14 +3,12 @@ import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { suite, test } from "node:test";
-import { silentLogger } from "../../src/base/logger.ts";
 import { NodeFileSystem } from "../../src/base/node-file-system.ts";
-import { NodeNetwork } from "../../src/base/node-network.ts";
-import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { SystemClock } from "../../src/base/system-clock.ts";
 import { openDataDirectory } from "../../src/cli/data-directory.ts";
 import { type Verification, verifyData } from "../../src/cli/verify.ts";
-import { Node } from "../../src/node/node.ts";
+import type { Node } from "../../src/node/node.ts";
+import { openWorld } from "../documents/documents-world.ts";
+import { keepAlive } from "../node-builder.ts";
 
 const add = (path: string, value: unknown): string => JSON.stringify([{ op: "add", path, value }]);
 const sink = { isTTY: false, write: () => true };
@@ -19,25 +17,11 @@ class Folder {
   readonly path = mkdtempSync(`${tmpdir()}/truba-test-`);
   /** Of the document `notes`. */
   readonly document = `${this.path}/documents/nzxxizlt`;
-  /** Timers of the system's clock do not keep the process, and on a slow disk one of them may be all that is waited for. */
-  readonly #hold = setInterval(() => {}, 1_000);
-  #runs = 0;
+  readonly #alive = keepAlive();
+  readonly #world = openWorld(new NodeFileSystem());
 
   open(): Promise<Node> {
-    this.#runs++;
-    const environment = {
-      clock: new SystemClock(),
-      random: new SeededRandom(this.#runs),
-      files: new NodeFileSystem(),
-      network: new NodeNetwork(),
-      logger: silentLogger,
-    };
-    return Node.open(environment, {
-      dataDirectory: this.path,
-      name: "a",
-      partitions: 1,
-      walSegmentBytes: 1_048_576,
-    });
+    return this.#world.open({ dataDirectory: this.path });
   }
 
   /** Two checkpoints, and something behind them that only the log has. */
@@ -55,7 +39,7 @@ class Folder {
   }
 
   [Symbol.dispose](): void {
-    clearInterval(this.#hold);
+    this.#alive[Symbol.dispose]();
     rmSync(this.path, { recursive: true, force: true });
   }
 }

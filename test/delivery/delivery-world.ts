@@ -7,15 +7,13 @@ import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
-import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
-import { NodeNetwork } from "../../src/base/node-network.ts";
 import { SystemClock } from "../../src/base/system-clock.ts";
 import { SystemRandom } from "../../src/base/system-random.ts";
 import { nodeDeliveries } from "../../src/cli/node-deliveries.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
-import { Node } from "../../src/node/node.ts";
 import { load } from "../cli/configuration-fixture.ts";
+import { openNode } from "../node-builder.ts";
 import { eventually } from "../processes/fixtures/eventually.ts";
 
 /** A request that waits for the test's answer. */
@@ -68,10 +66,7 @@ export async function deliveryWorld({ kind, files = {}, tls }: WorldOptions = {}
   const warnings: string[] = [];
   const logger = { ...silentLogger, warn: (_: object, line: string) => void warnings.push(line) };
   const world = { clock: new SystemClock(), random: new SystemRandom(), logger };
-  const node = await Node.open(
-    { ...world, files: new MemoryFileSystem(), network: new NodeNetwork() },
-    { dataDirectory: "memory", walSegmentBytes: 1_048_576, kinds: sections.sessions },
-  );
+  const node = await openNode({ ...world, partitions: undefined, kinds: sections.sessions });
   const deliveries = nodeDeliveries(node, world, sections.handlers);
   deliveries.run();
   const channel = new LocalChannel(node, world.clock, () => node.stop());

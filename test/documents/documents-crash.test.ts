@@ -4,19 +4,17 @@
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { Environment } from "../../src/base/environment.ts";
-import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { directoryOf } from "../../src/documents/document-name.ts";
 import { HybridClock } from "../../src/documents/order/hybrid-clock.ts";
 import { Replica } from "../../src/documents/order/replica.ts";
 import type { WireTransaction } from "../../src/documents/exchange.ts";
 import { compareStamps } from "../../src/documents/order/stamp.ts";
-import { Node } from "../../src/node/node.ts";
+import type { Node } from "../../src/node/node.ts";
 import { loseAll, randomChooser, type CrashChooser } from "../../simulator/crash-chooser.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
-import { SimulatedNetwork } from "../../simulator/simulated-network.ts";
+import { openWorld } from "./documents-world.ts";
 
 const names = ["one", "two", "default"];
 /** The step between the disk operations that are tried. */
@@ -31,23 +29,10 @@ class CrashWorld {
   readonly acknowledged = new Map<string, number>();
   readonly #peers = new Map<string, Replica>();
   #sent = new Map<string, number>();
-  #starts = 0;
+  readonly #world = openWorld(this.files, "a", this.clock);
 
   open(): Promise<Node> {
-    this.#starts++;
-    const environment: Environment = {
-      clock: this.clock,
-      random: new SeededRandom(this.#starts),
-      files: this.files,
-      network: new SimulatedNetwork({ clock: this.clock, random: new SeededRandom(1) }),
-      logger: silentLogger,
-    };
-    return Node.open(environment, {
-      dataDirectory: "/srv/data",
-      name: "a",
-      partitions: 1,
-      walSegmentBytes: 16_384,
-    });
+    return this.#world.open({ dataDirectory: "/srv/data", walSegmentBytes: 16_384 });
   }
 
   /** The next transaction of the peer `b`. */

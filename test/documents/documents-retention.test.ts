@@ -1,15 +1,12 @@
 /** Retention: when history is trimmed, the answers afterwards, and the start of a new peer. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { Environment } from "../../src/base/environment.ts";
 import { TrubaError } from "../../src/base/errors.ts";
-import { silentLogger } from "../../src/base/logger.ts";
 import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
-import { NodeNetwork } from "../../src/base/node-network.ts";
-import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { directoryOf } from "../../src/documents/document-name.ts";
-import { Node } from "../../src/node/node.ts";
+import type { Node } from "../../src/node/node.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
+import { openWorld } from "./documents-world.ts";
 
 const add = (path: string, value: unknown): string => JSON.stringify([{ op: "add", path, value }]);
 const dayMs = 86_400_000;
@@ -19,22 +16,8 @@ class RetentionWorld {
   readonly files = new MemoryFileSystem();
 
   open(name: string): Promise<Node> {
-    const environment: Environment = {
-      clock: this.clock,
-      random: new SeededRandom(1),
-      files: this.files,
-      network: new NodeNetwork(),
-      logger: silentLogger,
-    };
-    return this.clock.drive(
-      Node.open(environment, {
-        dataDirectory: name,
-        name,
-        partitions: 1,
-        walSegmentBytes: 1_048_576,
-        documents: { historyDays: 8 },
-      }),
-    );
+    const world = openWorld(this.files, name, this.clock);
+    return this.clock.drive(world.open({ dataDirectory: name, documents: { historyDays: 8 } }));
   }
 
   /** Twenty days, each with some patches and a checkpoint. */

@@ -1,25 +1,23 @@
 /** A node for tests of documents: by default on a disk in memory, with the system clock. */
 import assert from "node:assert/strict";
 import type { Clock } from "../../src/base/clock.ts";
-import type { Environment } from "../../src/base/environment.ts";
 import type { FileSystem } from "../../src/base/file-system.ts";
-import { silentLogger } from "../../src/base/logger.ts";
 import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
-import { NodeNetwork } from "../../src/base/node-network.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { SystemClock } from "../../src/base/system-clock.ts";
 import type { Documents } from "../../src/documents/documents.ts";
 import type { DocumentEvent, DocumentListener } from "../../src/documents/vocabulary.ts";
 import { limits } from "../../src/base/limits.ts";
-import { Node, type NodeOptions } from "../../src/node/node.ts";
+import type { Node } from "../../src/node/node.ts";
 import { canonicalText } from "../../src/patch/canonical.ts";
 import type { Json } from "../../src/base/json.ts";
 import { decodePatch } from "../../src/patch/patch.ts";
 import { Tree } from "../../src/patch/tree.ts";
+import { type NodeSetup, openNode } from "../node-builder.ts";
 
 export interface World {
   readonly files: FileSystem;
-  open(options?: Partial<NodeOptions>): Promise<Node>;
+  open(options?: NodeSetup): Promise<Node>;
 }
 
 export function openWorld(
@@ -27,26 +25,11 @@ export function openWorld(
   name = "a",
   clock: Clock = new SystemClock(),
 ): World {
+  const setup = { clock, files, name, partitions: 1, walSegmentBytes: 1_048_576 };
   let runs = 0;
   return {
     files,
-    open: (options = {}) => {
-      runs++;
-      const environment: Environment = {
-        clock,
-        random: new SeededRandom(runs),
-        files,
-        network: new NodeNetwork(),
-        logger: silentLogger,
-      };
-      return Node.open(environment, {
-        dataDirectory: "data",
-        name,
-        partitions: 1,
-        walSegmentBytes: 1_048_576,
-        ...options,
-      });
-    },
+    open: (options) => openNode({ ...setup, random: new SeededRandom(++runs), ...options }),
   };
 }
 

@@ -3,9 +3,8 @@
  * as a transport would. What goes wrong is said by the test: who is cut off, who dies, what its disk has lost.
  */
 import { must } from "../../src/base/assert.ts";
-import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { Node } from "../../src/node/node.ts";
+import type { Node } from "../../src/node/node.ts";
 import type { ReplicaPlan } from "../../src/node/node.ts";
 import type { KindSettings } from "../../src/machines/sessions/kinds.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
@@ -16,7 +15,7 @@ import type { PlainOperation } from "../../simulator/node-operations.ts";
 import { ProcessClock } from "../../simulator/process-clock.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
-import { SimulatedNetwork } from "../../simulator/simulated-network.ts";
+import { openNode } from "../node-builder.ts";
 
 export const dataDirectory = "/srv/data";
 const delayMs = 1;
@@ -78,27 +77,21 @@ export class Host {
     this.#fetching = false;
     const random = new SeededRandom(this.#cluster.nextSeed());
     const node = await clock.drive(
-      Node.open(
-        {
-          clock: process,
-          random,
-          files: this.files,
-          network: new SimulatedNetwork({ clock, random }),
-          logger: silentLogger,
+      openNode({
+        clock: process,
+        random,
+        files: this.files,
+        dataDirectory,
+        partitions: options.partitions ?? 1,
+        replicationFactor: 3,
+        name: `host-${this.number}`,
+        walSegmentBytes: options.segmentBytes ?? 65_536,
+        kinds: options.kinds?.[this.number],
+        replication: {
+          sender: { send: (group, messages) => this.#cluster.carry(this, group, messages) },
+          copy: (partition) => this.plans[partition],
         },
-        {
-          dataDirectory,
-          partitions: options.partitions ?? 1,
-          replicationFactor: 3,
-          name: `host-${this.number}`,
-          walSegmentBytes: options.segmentBytes ?? 65_536,
-          kinds: options.kinds?.[this.number],
-          replication: {
-            sender: { send: (group, messages) => this.#cluster.carry(this, group, messages) },
-            copy: (partition) => this.plans[partition],
-          },
-        },
-      ),
+      }),
     );
     this.#node = node;
     node.onFatal((error) => {

@@ -1,14 +1,12 @@
 /** What the tests of the node share: a simulation with one shape, and operations that are short to write. */
 import assert from "node:assert/strict";
-import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { Node } from "../../src/node/node.ts";
-import type { NodeOptions } from "../../src/node/node.ts";
+import type { Node } from "../../src/node/node.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
 import { NodeSimulation, dataDirectory } from "../../simulator/node-simulation.ts";
 import type { Issued } from "../../simulator/node-simulation.ts";
 import type { PlainOperation } from "../../simulator/node-operations.ts";
-import { SimulatedNetwork } from "../../simulator/simulated-network.ts";
+import { type NodeSetup, openNode } from "../node-builder.ts";
 
 export function keyOf(number: number): string {
   return `00000000000040008000${number.toString(16).padStart(12, "0")}`;
@@ -57,24 +55,12 @@ export function codeOf({ outcome }: { readonly outcome: Outcome | undefined }): 
 }
 
 /** Opens the directory as another process would; only to see it refused, or to look at it. */
-export function openDirectly(
-  simulation: NodeSimulation,
-  options: Partial<NodeOptions> = {},
-): Promise<Node> {
+export function openDirectly(simulation: NodeSimulation, options: NodeSetup = {}): Promise<Node> {
   const { clock, files } = simulation;
   const random = new SeededRandom(99);
-  return clock.drive(
-    Node.open(
-      {
-        clock,
-        files,
-        random,
-        network: new SimulatedNetwork({ clock, random }),
-        logger: silentLogger,
-      },
-      { dataDirectory, walSegmentBytes: simulation.options.segmentBytes, ...options },
-    ),
-  );
+  const walSegmentBytes = simulation.options.segmentBytes;
+  const setup = { clock, files, random, dataDirectory, walSegmentBytes, partitions: undefined };
+  return clock.drive(openNode({ ...setup, ...options }));
 }
 
 /** Contents of all files but spare segments, whose bytes mean nothing, as text to compare. */

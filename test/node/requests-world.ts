@@ -1,16 +1,13 @@
 /** A node in memory whose clock stands still, and requests to it. */
 import { TrubaError } from "../../src/base/errors.ts";
-import { silentLogger } from "../../src/base/logger.ts";
 import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { VirtualClock } from "../../src/base/virtual-clock.ts";
 import { type Owner, detached } from "../../src/machines/owner.ts";
 import type { KindSettings } from "../../src/machines/sessions/kinds.ts";
-import { Node } from "../../src/node/node.ts";
-import type { NodeOptions } from "../../src/node/node-start.ts";
+import type { Node } from "../../src/node/node.ts";
 import type { RequestOf, ResponseOf, Verb } from "../../src/protocol/requests.ts";
-import { SimulatedNetwork } from "../../simulator/simulated-network.ts";
-import { SimulatedClock } from "../../simulator/simulated-clock.ts";
+import { type NodeSetup, openNode, stopNode } from "../node-builder.ts";
 
 export const kinds: readonly KindSettings[] = [
   {
@@ -37,14 +34,14 @@ export class RequestsWorld {
   readonly clock = new VirtualClock();
   readonly files = new MemoryFileSystem();
   readonly #random = new SeededRandom(7);
-  readonly #options: Partial<NodeOptions>;
+  readonly #options: NodeSetup;
   #node: Node | undefined;
 
-  constructor(options: Partial<NodeOptions> = {}) {
+  constructor(options: NodeSetup = {}) {
     this.#options = options;
   }
 
-  static async open(options?: Partial<NodeOptions>): Promise<RequestsWorld> {
+  static async open(options?: NodeSetup): Promise<RequestsWorld> {
     const world = new RequestsWorld(options);
     await world.start();
     return world;
@@ -57,16 +54,18 @@ export class RequestsWorld {
 
   async start(): Promise<void> {
     const { clock, files } = this;
-    const network = new SimulatedNetwork({ clock: new SimulatedClock(), random: this.#random });
-    this.#node = await Node.open(
-      { clock, files, random: this.#random, network, logger: silentLogger },
-      { dataDirectory: "data", partitions: 4, replicationFactor: 1, kinds, ...this.#options },
-    );
+    this.#node = await openNode({
+      clock,
+      files,
+      random: this.#random,
+      replicationFactor: 1,
+      kinds,
+      ...this.#options,
+    });
   }
 
-  async stop(): Promise<void> {
-    await this.node.drain();
-    await this.node.stop();
+  stop(): Promise<void> {
+    return stopNode(this.node);
   }
 
   /** As if the process had died: nothing is said to anybody, and the files are as they are. */

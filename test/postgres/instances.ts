@@ -5,14 +5,14 @@ import type { Clock } from "../../src/base/clock.ts";
 import type { FileSystem } from "../../src/base/file-system.ts";
 import { type Logger, silentLogger } from "../../src/base/logger.ts";
 import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
-import { NodeNetwork } from "../../src/base/node-network.ts";
 import { SystemClock } from "../../src/base/system-clock.ts";
 import { SystemRandom } from "../../src/base/system-random.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
-import { Node } from "../../src/node/node.ts";
+import type { Node } from "../../src/node/node.ts";
 import { readPostgresAddress } from "../../src/postgres/address.ts";
 import { PostgresStore } from "../../src/postgres/postgres-store.ts";
+import { openNode, stopNode } from "../node-builder.ts";
 import { eventually } from "../processes/fixtures/eventually.ts";
 
 export interface Log {
@@ -50,20 +50,16 @@ export async function instance(
   const say = (_fields: object, text: string): void => void said.push(text);
   const logger = { ...silentLogger, info: say, warn: say, error: say };
   const random = new SystemRandom();
-  const node = await Node.open(
-    { clock, files, logger, random, network: new NodeNetwork() },
-    {
-      dataDirectory: "data",
-      partitions: 1,
-      walSegmentBytes: 262_144,
-      log: { store: storeOf(log, logger), deadAfterMs: 1_000 },
-    },
-  );
-  const stop = (): Promise<void> => node.drain().then(() => node.stop());
-  const db = new Truba(
-    new LocalChannel(node, clock, stop, undefined),
-    { clock, random, logger },
-    {},
-  );
+  const node = await openNode({
+    clock,
+    files,
+    logger,
+    random,
+    partitions: 1,
+    walSegmentBytes: 262_144,
+    log: { store: storeOf(log, logger), deadAfterMs: 1_000 },
+  });
+  const channel = new LocalChannel(node, clock, () => stopNode(node));
+  const db = new Truba(channel, { clock, random, logger });
   return { node, db, said, [Symbol.asyncDispose]: () => db.close() };
 }

@@ -1,11 +1,9 @@
 /** The client port of a follower among three nodes, in virtual time. */
 import { must } from "../../src/base/assert.ts";
-import { silentLogger } from "../../src/base/logger.ts";
-import { ClientPort } from "../../src/server/client-port.ts";
-import { CommandIndex } from "../../src/server/command-index.ts";
-import { commandTable } from "../../src/server/command-table.ts";
-import { ServerContext } from "../../src/server/server-context.ts";
+import type { ClientPort } from "../../src/server/client-port.ts";
+import type { ServerContext } from "../../src/server/server-context.ts";
 import { Cluster, type Host } from "../node/cluster-world.ts";
+import { advertised, clientPort, serverContext } from "./ports.ts";
 import { Wire, WireNetwork, request } from "./test-server.ts";
 
 interface Client {
@@ -25,10 +23,8 @@ export async function withFollower(
   await cluster.run(2_000);
   const ports: ClientPort[] = [];
   const connect = async (host: Host): Promise<Client> => {
-    const advertised = { host: "127.0.0.1", port: 8765 };
-    const parts = { node: host.node, clock, logger: silentLogger, advertised, version: "0.1.0" };
-    const context = new ServerContext(parts);
-    const port = new ClientPort(context, new CommandIndex(commandTable()));
+    const context = serverContext(host.node, clock);
+    const port = clientPort(context);
     ports.push(port);
     const network = new WireNetwork();
     await port.listen(network, advertised);

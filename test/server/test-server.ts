@@ -3,8 +3,6 @@
  */
 import { must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/clock.ts";
-import type { Environment } from "../../src/base/environment.ts";
-import { silentLogger } from "../../src/base/logger.ts";
 import type {
   Address,
   Connection,
@@ -13,18 +11,15 @@ import type {
   Network,
 } from "../../src/base/network.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { processFacts } from "../../src/server/process-facts.ts";
 import type { KindSettings } from "../../src/machines/sessions/kinds.ts";
-import { Node } from "../../src/node/node.ts";
-import { Access } from "../../src/server/access.ts";
-import type { TokenSettings } from "../../src/server/access.ts";
-import { ClientPort } from "../../src/server/client-port.ts";
-import { CommandIndex } from "../../src/server/command-index.ts";
-import { commandTable } from "../../src/server/command-table.ts";
-import { ServerContext } from "../../src/server/server-context.ts";
+import type { Node } from "../../src/node/node.ts";
+import type { ClientPort } from "../../src/server/client-port.ts";
+import type { ServerContext } from "../../src/server/server-context.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
 import { SimulatedNetwork } from "../../simulator/simulated-network.ts";
+import { openNode, stopNode } from "../node-builder.ts";
+import { advertised, clientPort, type ContextOptions, serverContext } from "./ports.ts";
 
 /** The server's end of a connection whose other end is the test. */
 export class Wire implements Connection {
@@ -131,18 +126,14 @@ export class WireNetwork implements Network {
   }
 }
 
-export interface TestServerOptions {
+export interface TestServerOptions extends ContextOptions {
   readonly partitions?: number;
   readonly seed?: number;
   readonly replicationFactor?: number;
-  /** Without them everybody may do everything. */
-  readonly tokens?: readonly TokenSettings[];
   /** Kinds of sessions; none by default. */
   readonly kinds?: readonly KindSettings[];
   /** `wires`: {@link TestServer.connect} is the only way in; else through {@link TestServer.network}. */
   readonly network?: "wires" | "simulated";
-  /** Bound for answers that clients have not taken. */
-  readonly unreadMaxBytes?: number;
 }
 
 export class TestServer {
@@ -198,14 +189,7 @@ export class TestServer {
   async stop(): Promise<void> {
     const { port, node } = must(this.#running);
     this.#running = undefined;
-    await this.clock.drive(
-      (async () => {
-        await port.close();
-        await node.drain();
-        await port.stop();
-        await node.stop();
-      })(),
-    );
+    await this.clock.drive(stopNode(node, port));
   }
 
   async restart(): Promise<void> {
@@ -215,40 +199,14 @@ export class TestServer {
 
   async #start(): Promise<void> {
     const { clock, files } = this;
-    const environment: Environment = {
-      clock,
-      files,
-      random: this.#random,
-      network: this.#wires,
-      logger: silentLogger,
-    };
     const { partitions = 4, replicationFactor = 1, kinds = [] } = this.#options;
-    const node = await clock.drive(
-      Node.open(environment, {
-        dataDirectory: "/data",
-        partitions,
-        replicationFactor,
-        name: "test",
-        kinds,
-        walSegmentBytes: 16_777_216,
-      }),
-    );
-    const context = new ServerContext({
-      node,
-      clock,
-      logger: silentLogger,
-      advertised: { host: "127.0.0.1", port: 8765 },
-      version: "0.1.0",
-      access: new Access(this.#options.tokens ?? []),
-      processFacts,
-      ...(this.#options.unreadMaxBytes !== undefined && {
-        unreadMaxBytes: this.#options.unreadMaxBytes,
-      }),
-    });
-    const port = new ClientPort(context, new CommandIndex(commandTable()));
+    const setup = { partitions, replicationFactor, kinds, name: "test", dataDirectory: "/data" };
+    const node = await clock.drive(openNode({ clock, files, random: this.#random, ...setup }));
+    const context = serverContext(node, clock, this.#options);
+    const port = clientPort(context);
     this.#running = { node, context, port };
     const network = this.#options.network === "simulated" ? this.network : this.#wires;
-    await clock.drive(port.listen(network, { host: "127.0.0.1", port: 8765 }));
+    await clock.drive(port.listen(network, advertised));
   }
 }
 

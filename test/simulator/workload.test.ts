@@ -4,9 +4,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { Node } from "../../src/node/node.ts";
+import type { Node } from "../../src/node/node.ts";
 import type { Requests } from "../../src/node/requests.ts";
 import type { Partition } from "../../src/partition/partition.ts";
 import type { ClusterPort } from "../../simulator/cluster/cluster-port.ts";
@@ -16,7 +15,7 @@ import type { WorkloadOptions } from "../../simulator/cluster/workload.ts";
 import { ProcessClock } from "../../simulator/process-clock.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
-import { SimulatedNetwork } from "../../simulator/simulated-network.ts";
+import { openNode } from "../node-builder.ts";
 
 const partitions = 2;
 const kinds = [
@@ -77,15 +76,11 @@ class LoneNodes implements ClusterPort {
 
   async open(host: number): Promise<void> {
     const clock = new ProcessClock(this.clock);
-    const environment = {
-      clock,
-      random: new SeededRandom(this.#random.u32()),
-      files: must(this.#disks[host]),
-      network: new SimulatedNetwork({ clock: this.clock, random: this.#random }),
-      logger: silentLogger,
-    };
     const node = await this.clock.drive(
-      Node.open(environment, {
+      openNode({
+        clock,
+        random: new SeededRandom(this.#random.u32()),
+        files: must(this.#disks[host]),
         dataDirectory: "/srv/data",
         partitions,
         replicationFactor: 1,

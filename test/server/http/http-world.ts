@@ -1,32 +1,28 @@
 /** A node on a disk in memory with its HTTP port, for tests that inject requests or open sockets. Time is real: Node's own servers know no other. */
 import assert from "node:assert/strict";
-import { MemoryFileSystem } from "../../../src/base/memory-file-system.ts";
 import { must } from "../../../src/base/assert.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import type { Address } from "../../../src/base/network.ts";
 import type { TlsFiles } from "../../../src/base/node-tls.ts";
-import { NodeNetwork } from "../../../src/base/node-network.ts";
-import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { SystemClock } from "../../../src/base/system-clock.ts";
 import { kindDefaults } from "../../../src/machines/sessions/kinds.ts";
-import { Node } from "../../../src/node/node.ts";
-import { Access, type TokenSettings } from "../../../src/server/access.ts";
+import type { Node } from "../../../src/node/node.ts";
 import { type HttpBounds, HttpPort } from "../../../src/server/http/http-port.ts";
-import { ServerContext } from "../../../src/server/server-context.ts";
+import type { ServerContext } from "../../../src/server/server-context.ts";
 import { errorsOf } from "../../../src/server/http/openapi.ts";
 import type { Problem } from "../../../src/server/http/problem.ts";
 import type { Route } from "../../../src/server/http/route.ts";
+import { keepAlive, openNode, stopNode } from "../../node-builder.ts";
+import { type ContextOptions, serverContext } from "../ports.ts";
 
 /** A stream that was begun where none should be would never end. */
 const answerMaxMs = 8_000;
 
 type Injector = ReturnType<HttpPort["injectable"]>;
 
-export interface HttpWorldOptions {
-  readonly tokens?: readonly TokenSettings[];
+export interface HttpWorldOptions extends ContextOptions {
   readonly origins?: readonly string[];
   readonly tls?: TlsFiles;
-  readonly advertised?: Address;
   /** Where injected requests think that the port listens. */
   readonly host?: string;
   readonly partitions?: number;
@@ -62,25 +58,16 @@ export class HttpWorld implements AsyncDisposable {
   /** What was logged as an error. */
   readonly bugs: object[] = [];
   readonly #app: Injector;
-  /** The clock's timers keep no process, and an injected request has no socket that would. */
-  readonly #hold = setInterval(() => {}, 1_000);
-  #listening: Address | undefined;
+  readonly #alive = keepAlive();
   #stopped = false;
 
   private constructor(node: Node, options: HttpWorldOptions) {
     this.node = node;
-    const access = new Access(options.tokens ?? []);
-    this.context = new ServerContext({
-      node,
-      clock: new SystemClock(),
-      logger: { ...silentLogger, error: (fields) => this.bugs.push(fields) },
-      advertised: options.advertised ?? { host: "127.0.0.1", port: 8765 },
-      version: "0.2.0",
-      access,
-    });
+    const logger = { ...silentLogger, error: (fields: object) => this.bugs.push(fields) };
+    this.context = serverContext(node, new SystemClock(), { ...options, logger });
     this.port = new HttpPort({
       context: this.context,
-      access,
+      access: this.context.access,
       origins: options.origins ?? [],
       tls: options.tls,
       bounds: options.bounds ?? {},
@@ -91,34 +78,15 @@ export class HttpWorld implements AsyncDisposable {
   }
 
   static async start(options: HttpWorldOptions = {}): Promise<HttpWorld> {
-    const hold = setInterval(() => {}, 1_000);
-    const clock = new SystemClock();
-    const node = await Node.open(
-      {
-        clock,
-        random: new SeededRandom(1),
-        files: new MemoryFileSystem(),
-        network: new NodeNetwork(),
-        logger: silentLogger,
-      },
-      {
-        dataDirectory: "/data",
-        partitions: options.partitions ?? 4,
-        replicationFactor: 1,
-        clusterName: "Truba",
-        name: options.name ?? "test",
-        walSegmentBytes: 16_777_216,
-        kinds: [{ ...kindDefaults, name: "checkout", number: 1, delayMs: 0, spreadMs: 0 }],
-      },
-    );
-    clearInterval(hold);
+    const { partitions = 4, name = "test" } = options;
+    const kinds = [{ ...kindDefaults, name: "checkout", number: 1, delayMs: 0, spreadMs: 0 }];
+    const node = await openNode({ partitions, name, kinds, replicationFactor: 1 });
     return new HttpWorld(node, options);
   }
 
   /** Listens on a free port of loopback. */
-  async listen(): Promise<Address> {
-    this.#listening = await this.port.listen({ host: "127.0.0.1", port: 0 });
-    return this.#listening;
+  listen(): Promise<Address> {
+    return this.port.listen({ host: "127.0.0.1", port: 0 });
   }
 
   /** Asks without a socket, and holds the answer to what the table says of its route. */
@@ -181,9 +149,8 @@ export class HttpWorld implements AsyncDisposable {
     this.#stopped = true;
     await this.#app.close();
     await this.port.close();
-    await this.node.drain();
-    await this.node.stop();
-    clearInterval(this.#hold);
+    await stopNode(this.node);
+    this.#alive[Symbol.dispose]();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
