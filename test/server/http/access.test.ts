@@ -1,8 +1,10 @@
+/** Tokens and origins on the HTTP port. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { after, before, suite, test } from "node:test";
+import { after, suite, test } from "node:test";
 import type { Role } from "../../../src/server/access.ts";
 import { type Asked, HttpWorld, keyOf } from "./http-world.ts";
+import { type Headers, get, http, suiteNode } from "./exchanges.ts";
 
 const secretOf = (role: Role): string => `secret-of-${role}`;
 const tokens = (["read", "write", "admin", "peer"] as const).map((role) => ({
@@ -12,31 +14,23 @@ const tokens = (["read", "write", "admin", "peer"] as const).map((role) => ({
 }));
 const bearer = (secret: string): Record<string, string> => ({ authorization: `Bearer ${secret}` });
 
-const listed = (headers: Record<string, string>): Asked => ({
-  method: "GET",
-  path: "/v1/queues",
-  headers,
-});
+const listed = (headers: Headers) => get("/v1/queues", headers);
 
 suite("HTTP: tokens", () => {
-  let world: HttpWorld;
-  before(async () => {
-    world = await HttpWorld.start({ tokens });
-  });
-  after(() => world.stop());
+  const { world, check } = suiteNode({ tokens });
 
   const read: Asked = { method: "GET", path: "/v1/queues" };
   const write: Asked = { method: "PUT", path: `/v1/records/${keyOf(1)}`, bytes: "x" };
 
   test("without one everything but the public pages and health is NOAUTH, with a challenge", async () => {
-    for (const route of world.routes) {
+    for (const route of world().routes) {
       const path = route.path.replace("{file}", "test.js").replaceAll(/\{\w+\}/g, "x");
       const asked = { method: route.method, path, headers: { accept: "application/json" } };
       if (route.role === "public") {
-        assert.equal((await world.ask(asked)).status, 200, path);
+        assert.equal((await world().ask(asked)).status, 200, path);
         continue;
       }
-      const answered = await world.ask(asked);
+      const answered = await world().ask(asked);
       assert.equal(answered.status, 401, `${route.method} ${path}`);
       assert.equal((answered.json as { code: string }).code, "NOAUTH", path);
       assert.equal(answered.headers["www-authenticate"], "Bearer");
@@ -45,23 +39,22 @@ suite("HTTP: tokens", () => {
 
   test("roles allow what they say: read reads, write writes too, admin all, peer nothing", async () => {
     const may = async (role: Role, asked: Asked): Promise<number> =>
-      (await world.ask({ ...asked, headers: bearer(secretOf(role)) })).status;
+      (await world().ask({ ...asked, headers: bearer(secretOf(role)) })).status;
     assert.deepEqual([await may("read", read), await may("read", write)], [200, 403]);
     assert.deepEqual([await may("write", read), await may("write", write)], [200, 201]);
     assert.deepEqual([await may("admin", read), await may("admin", write)], [200, 200]);
     assert.deepEqual([await may("peer", read), await may("peer", write)], [403, 403]);
-    const problem = await world.problem(
+    await check(
       { ...write, headers: bearer(secretOf("read")) },
-      "NOPERM",
-      403,
+      "403 NOPERM",
+      /reader.*read.*write/,
     );
-    assert.match(problem.detail, /reader.*read.*write/);
   });
 
   test("a role that does not reach refuses every route that writes", async () => {
-    for (const route of world.routes.filter(({ role }) => role === "write")) {
+    for (const route of world().routes.filter(({ role }) => role === "write")) {
       const path = route.path.replaceAll(/\{\w+\}/g, "x");
-      await world.problem(
+      await world().problem(
         { method: route.method, path, headers: bearer(secretOf("read")) },
         "NOPERM",
         403,
@@ -79,26 +72,22 @@ suite("HTTP: tokens", () => {
   for (const [title, authorization, code] of wrong) {
     test(`${title} is ${code}, after a while`, async () => {
       const started = Date.now();
-      await world.problem({ ...read, headers: { authorization } }, code, 401);
+      await world().problem({ ...read, headers: { authorization } }, code, 401);
       assert.ok(Date.now() - started >= 190);
     });
   }
 
   test("the body of a request that may not be made is not read", async () => {
-    await world.problem({ method: "POST", path: "/v1/batch", bytes: "{" }, "NOAUTH", 401);
-    assert.equal(world.context.heldBytes, 0);
+    await world().problem({ method: "POST", path: "/v1/batch", bytes: "{" }, "NOAUTH", 401);
+    assert.equal(world().context.heldBytes, 0);
   });
 });
 
 suite("HTTP: pages of other origins", () => {
-  let world: HttpWorld;
-  before(async () => {
-    world = await HttpWorld.start({
-      origins: ["https://Console.example"],
-      advertised: { host: "truba.example", port: 8765 },
-    });
+  const { world, check } = suiteNode({
+    origins: ["https://Console.example"],
+    advertised: { host: "truba.example", port: 8765 },
   });
-  after(() => world.stop());
 
   test("the node's own page and pages that the configuration names may ask; all others are BADORIGIN", async () => {
     for (const [host, origin] of [
@@ -110,7 +99,7 @@ suite("HTTP: pages of other origins", () => {
       // A proxy in front of the node passes its own name on.
       ["console.example", "https://console.example"],
     ] as const)
-      await world.good(listed({ host, origin }));
+      await world().good(listed({ host, origin }));
     for (const origin of [
       "http://evil.example",
       "https://127.0.0.1:8080",
@@ -121,33 +110,27 @@ suite("HTTP: pages of other origins", () => {
       "null",
       "",
     ]) {
-      await world.problem(listed({ origin }), "BADORIGIN", 403);
-      await world.problem(
+      await check(listed({ origin }), "403 BADORIGIN");
+      await check(
         { method: "POST", path: "/v1/batch", headers: { origin }, json: { requests: [] } },
-        "BADORIGIN",
+        "403 BADORIGIN",
       );
     }
   });
 
   test("public pages are shown wherever they are linked from", async () => {
     for (const path of ["/", "/api", "/openapi.json", "/health/live"])
-      await world.good({
-        method: "GET",
-        path,
-        headers: { origin: "http://evil.example", "sec-fetch-site": "cross-site" },
-      });
+      await world().good(
+        get(path, { origin: "http://evil.example", "sec-fetch-site": "cross-site" }),
+      );
   });
 
   test("what a page of another origin embeds or links is BADORIGIN, though browsers send no Origin with it", async () => {
     const path = "/v1/queues/default/tasks?credit=5";
     for (const site of ["cross-site", "same-site"])
-      await world.problem(
-        { method: "GET", path, headers: { "sec-fetch-site": site } },
-        "BADORIGIN",
-        403,
-      );
+      await check(get(path, { "sec-fetch-site": site }), "403 BADORIGIN");
     for (const site of ["same-origin", "none"])
-      await world.good(listed({ "sec-fetch-site": site }));
+      await world().good(listed({ "sec-fetch-site": site }));
   });
 
   test("a node on loopback answers to no name that somebody else can own (DNS rebinding)", async () => {
@@ -160,12 +143,8 @@ suite("HTTP: pages of other origins", () => {
       "a b",
     ])
       for (const path of ["/v1/queues", "/", "/nothing"])
-        await world.problem({ method: "GET", path, headers: { host } }, "BADORIGIN", 403);
-    await world.problem(
-      listed({ host: "evil.example", origin: "http://evil.example" }),
-      "BADORIGIN",
-      403,
-    );
+        await check(get(path, { host }), "403 BADORIGIN");
+    await check(listed({ host: "evil.example", origin: "http://evil.example" }), "403 BADORIGIN");
     for (const host of [
       "LOCALHOST:8080",
       "x.localhost",
@@ -174,38 +153,22 @@ suite("HTTP: pages of other origins", () => {
       "Truba.example",
       "[::1]",
     ])
-      await world.good(listed({ host }));
+      await world().good(listed({ host }));
   });
 
   test("pages that are allowed may read answers, problems too, and ask in advance (CORS)", async () => {
     const origin = "https://console.example";
-    const good = await world.good(listed({ origin }));
-    assert.equal(good.headers["access-control-allow-origin"], origin);
-    assert.equal(good.headers["vary"], "Origin");
-    const missing = await world.ask({
-      method: "GET",
-      path: "/v1/queues/nothing",
-      headers: { origin },
-    });
-    assert.equal(missing.headers["access-control-allow-origin"], origin);
-    const ahead = { origin, "access-control-request-method": "PUT" };
-    const preflight = await world.good(
-      { method: "OPTIONS", path: "/v1/queues/x", headers: ahead },
-      204,
-    );
-    assert.equal(preflight.headers["access-control-allow-origin"], origin);
-    assert.match(String(preflight.headers["access-control-allow-methods"]), /PUT/);
-    assert.match(String(preflight.headers["access-control-allow-headers"]), /Idempotency-Key/);
-    await world.problem(
-      {
-        method: "OPTIONS",
-        path: "/v1/queues/x",
-        headers: { ...ahead, origin: "http://evil.example" },
-      },
-      "BADORIGIN",
-      403,
-    );
-    const own = await world.good(listed({ origin: "http://127.0.0.1:8080" }));
+    const allowed = { "access-control-allow-origin": origin };
+    await check(listed({ origin }), 200, {}, { ...allowed, vary: "Origin" });
+    await check(get("/v1/queues/nothing", { origin }), "404 NOQUEUE", {}, allowed);
+    const ahead = { "access-control-request-method": "PUT" };
+    const preflight = (from: string) =>
+      http("OPTIONS", "/v1/queues/x", undefined, { ...ahead, origin: from });
+    const { headers } = await check(preflight(origin), 204, "", allowed);
+    assert.match(String(headers["access-control-allow-methods"]), /PUT/);
+    assert.match(String(headers["access-control-allow-headers"]), /Idempotency-Key/);
+    await check(preflight("http://evil.example"), "403 BADORIGIN");
+    const own = await world().good(listed({ origin: "http://127.0.0.1:8080" }));
     assert.equal(own.headers["access-control-allow-origin"], undefined);
   });
 
@@ -218,7 +181,7 @@ suite("HTTP: pages of other origins", () => {
       "/api",
       "/openapi.json",
     ]) {
-      const { headers } = await world.ask({ method: "GET", path });
+      const { headers } = await world().ask({ method: "GET", path });
       assert.match(
         String(headers["content-security-policy"]),
         /default-src 'self'.*frame-ancestors 'none'/,

@@ -1,3 +1,4 @@
+/** Changes of documents as server-sent events. */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import type { DocumentEvent } from "../../../src/documents/vocabulary.ts";
@@ -6,16 +7,9 @@ import type { Address } from "../../../src/base/network.ts";
 import { EventReader } from "./event-reader.ts";
 import { HttpWorld } from "./http-world.ts";
 import { patched } from "./independent-patch.ts";
+import { until } from "../../client/ways.ts";
 
 type Change = Extract<DocumentEvent, { kind: "change" }>;
-
-const until = async (condition: () => boolean | Promise<boolean>): Promise<void> => {
-  for (let i = 0; i < 600; i++) {
-    if (await condition()) return;
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
-  assert.fail("not in time");
-};
 
 /** A reader that keeps the document as it is told. */
 class Follower {
@@ -171,30 +165,17 @@ suite("HTTP: documents as they change, by server-sent events (D13)", () => {
   });
 
   test("a reader that goes is watched for no longer; streams are counted", async () => {
-    await until(async () => (await streams()) === 0);
+    await until(async () => (await streams()) === 0, "no watcher is left");
     const readers = await Promise.all(Array.from({ length: 5 }, () => open("gone")));
     assert.equal(await streams(), 5);
     for (const [reader] of readers) reader.close();
-    await until(async () => (await streams()) === 0);
-  });
-
-  test("a page that would embed the stream, a bad name and another method get no stream", async () => {
-    const path = "/v1/documents/a/events";
-    const image = { accept: "image/*" };
-    await world.problem({ method: "GET", path, headers: image }, "BADVALUE", 406);
-    await world.problem(
-      { method: "GET", path: "/v1/documents/a%20b/events" },
-      "BADDOCUMENTNAME",
-      400,
-    );
-    const { status, headers: told } = await world.ask({ method: "POST", path });
-    assert.deepEqual([status, told["allow"]], [405, "GET"]);
+    await until(async () => (await streams()) === 0, "no watcher is left");
   });
 
   test("P8 over the limit of watchers a stream is OVERLOADED, and says when to come back", async () => {
     const listener = { event: () => {}, ready: () => true, ended: () => {} };
     const { documents } = world.node;
-    await until(() => documents.watchers === 0);
+    await until(() => documents.watchers === 0, "no watcher is left");
     const watches = Array.from({ length: limits.documentWatchersMaxCount }, () =>
       documents.watch("crowd", listener),
     );
@@ -202,7 +183,7 @@ suite("HTTP: documents as they change, by server-sent events (D13)", () => {
     const problem = await world.problem({ method: "GET", path }, "OVERLOADED", 429);
     assert.equal(problem.retryAfterMs, limits.overloadedRetryAfterMs);
     for (const watch of watches) watch.close();
-    await until(() => documents.watchers === 0);
+    await until(() => documents.watchers === 0, "no watcher is left");
     const [reader] = await open("crowd");
     await reader.next();
     reader.close();
@@ -216,6 +197,6 @@ suite("HTTP: documents as they change, by server-sent events (D13)", () => {
     const { event, data } = await reader.next();
     assert.equal(event, "ended");
     assert.equal((data as { code: string }).code, "SHUTTINGDOWN");
-    await until(() => reader.ended);
+    await until(() => reader.ended, "the stream ends");
   });
 });

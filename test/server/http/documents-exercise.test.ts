@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { after, before, suite, test } from "node:test";
 import { type Answered, type Asked, HttpWorld } from "./http-world.ts";
+import { del, get, http, patch, post } from "./exchanges.ts";
 
 const text = (answered: Answered): string => answered.bytes.toString();
 
@@ -13,8 +14,8 @@ suite("HTTP: the exercise", () => {
   });
   after(() => world.stop());
 
-  const send = (path: string, patch: unknown, more: Partial<Asked> = {}): Promise<Answered> =>
-    world.ask({ method: "POST", path, bytes: JSON.stringify(patch), ...more });
+  const send = (path: string, operations: unknown, more: Partial<Asked> = {}): Promise<Answered> =>
+    world.ask({ method: "POST", path, bytes: JSON.stringify(operations), ...more });
 
   const told = async (asked: Asked, status: number, code: string, words: RegExp): Promise<void> => {
     const plain = await world.ask(asked);
@@ -39,10 +40,10 @@ suite("HTTP: the exercise", () => {
 
   test('three patches give {"0":["Hello","World"]}, as text of JSON; the vector clock counts them', async () => {
     await using fresh = await HttpWorld.start();
-    const say = (patch: unknown): Promise<Answered> =>
-      fresh.good({ method: "POST", path: "/replace", bytes: JSON.stringify(patch) });
-    assert.equal(text(await fresh.good({ method: "GET", path: "/get" })), "{}");
-    assert.equal(text(await fresh.good({ method: "GET", path: "/vclock" })), "{}");
+    const say = (operations: unknown): Promise<Answered> =>
+      fresh.good({ method: "POST", path: "/replace", bytes: JSON.stringify(operations) });
+    assert.equal(text(await fresh.good(get("/get"))), "{}");
+    assert.equal(text(await fresh.good(get("/vclock"))), "{}");
     // The member is not there: RFC 6902 would refuse it, the exercise's own example needs it.
     const first = await say([{ op: "replace", path: "/0", value: [] }]);
     assert.match(String(first.headers["content-type"]), /^application\/json/);
@@ -50,14 +51,14 @@ suite("HTTP: the exercise", () => {
     assert.deepEqual([Source, Id], ["test", 1]);
     await say([{ op: "add", path: "/0/-", value: "Hello" }]);
     await say([{ op: "add", path: "/0/-", value: "World" }]);
-    const { headers, ...got } = await fresh.good({ method: "GET", path: "/get" });
+    const { headers, ...got } = await fresh.good(get("/get"));
     assert.equal(got.bytes.toString(), '{"0":["Hello","World"]}');
     assert.match(String(headers["content-type"]), /^application\/json/);
-    assert.equal(text(await fresh.good({ method: "GET", path: "/vclock" })), '{"test":3}');
+    assert.equal(text(await fresh.good(get("/vclock"))), '{"test":3}');
     const known = { "if-none-match": String(headers["etag"]) };
     await fresh.good({ method: "GET", path: "/get", headers: known }, 304);
     // What travels is strict: the replace has become an add.
-    const { json } = await fresh.good({ method: "GET", path: "/v1/documents/default/history" });
+    const { json } = await fresh.good(get("/v1/documents/default/history"));
     const { transactions } = json as { transactions: readonly { operations: object[] }[] };
     assert.deepEqual(transactions[0]?.operations, [{ op: "add", path: "/0", value: [] }]);
   });
@@ -76,62 +77,42 @@ suite("HTTP: the exercise", () => {
           ]) {
             const headers: Record<string, string> =
               type === undefined ? {} : { "content-type": type };
-            const patch = [{ op: "replace", path: `/${method}`, value: type ?? null }];
-            const answered = await send(`${base}/${word}`, patch, { method, headers });
+            const operations = [{ op: "replace", path: `/${method}`, value: type ?? null }];
+            const answered = await send(`${base}/${word}`, operations, { method, headers });
             assert.equal(answered.status, 200, text(answered));
             const { Id } = answered.json as { Id: number };
             assert.ok(Id >= 1);
-            const got = await world.good({ method: "GET", path: `${base}/get` });
+            const got = await world.good(get(`${base}/get`));
             assert.equal((got.json as Record<string, unknown>)[method], type ?? null);
           }
       });
 
   test("a patch without operations is 200 and makes no transaction", async () => {
-    const clock = text(await world.good({ method: "GET", path: "/vclock" }));
+    const clock = text(await world.good(get("/vclock")));
     const { json, status } = await send("/replace", []);
     assert.equal(status, 200);
     assert.deepEqual(
       [(json as { Source: unknown }).Source, (json as { Id: unknown }).Id],
       [null, null],
     );
-    assert.equal(text(await world.good({ method: "GET", path: "/vclock" })), clock);
+    assert.equal(text(await world.good(get("/vclock"))), clock);
   });
 
   test("400, 409, 404 and 413 come in plain words with their code in Truba-Error; as problems to who accepts JSON", async () => {
-    const post = { method: "POST", path: "/replace" };
-    await told({ ...post, bytes: "Hello" }, 400, "BADJSON", /JSON/);
-    await told(
-      { ...post, bytes: JSON.stringify([{ op: "add", path: "/x" }]) },
-      400,
-      "BADPATCH",
-      /value/,
-    );
-    await told(
-      { ...post, bytes: JSON.stringify([{ op: "test", path: "/x", value: 1 }]) },
-      409,
-      "PATCHFAILED",
-      /\/x/,
-    );
-    await told(
-      { ...post, bytes: JSON.stringify([{ op: "remove", path: "/x" }]) },
-      409,
-      "PATCHFAILED",
-      /\/x/,
-    );
-    await told(
-      { ...post, bytes: JSON.stringify([{ op: "replace", path: "/x/y", value: 1 }]) },
-      409,
-      "PATCHFAILED",
-      /\/x\/y/,
-    );
-    await told({ ...post, bytes: " ".repeat(1_048_577) }, 413, "TOOLARGE", /1048576|1,048,576/);
-    await told({ method: "GET", path: "/d/none/get" }, 404, "NODOCUMENT", /none/);
-    await told({ method: "GET", path: "/d/a%20b/vclock" }, 400, "BADDOCUMENTNAME", /a b/);
-    await told({ method: "DELETE", path: "/get" }, 405, "BADMETHOD", /GET, HEAD/);
+    const failing = (op: string, path: string) => post("/replace", [{ op, path, value: 1 }]);
+    await told(post("/replace", "Hello"), 400, "BADJSON", /JSON/);
+    await told(post("/replace", [{ op: "add", path: "/x" }]), 400, "BADPATCH", /value/);
+    await told(failing("test", "/x"), 409, "PATCHFAILED", /\/x/);
+    await told(failing("remove", "/x"), 409, "PATCHFAILED", /\/x/);
+    await told(failing("replace", "/x/y"), 409, "PATCHFAILED", /\/x\/y/);
+    await told(post("/replace", " ".repeat(1_048_577)), 413, "TOOLARGE", /1048576|1,048,576/);
+    await told(get("/d/none/get"), 404, "NODOCUMENT", /none/);
+    await told(get("/d/a%20b/vclock"), 400, "BADDOCUMENTNAME", /a b/);
+    await told(del("/get"), 405, "BADMETHOD", /GET, HEAD/);
   });
 
   test("conditions hold here too: a patch for a hash that is no more is 412", async () => {
-    const { headers } = await world.good({ method: "GET", path: "/get" });
+    const { headers } = await world.good(get("/get"));
     const ifMatch = { headers: { "if-match": String(headers["etag"]) } };
     const first = await send("/replace", [{ op: "add", path: "/once", value: 1 }], ifMatch);
     assert.equal(first.status, 200);
@@ -181,9 +162,7 @@ suite("HTTP: pages of other origins and the exercise's addresses", () => {
         assert.equal(written.headers["access-control-allow-origin"], origin);
         assert.equal(written.headers["vary"], "Origin");
         for (const word of ["get", "vclock"]) {
-          const read = await world.good(
-            withOrigin({ method: "GET", path: `${base}/${word}` }, origin),
-          );
+          const read = await world.good(withOrigin(get(`${base}/${word}`), origin));
           assert.equal(read.headers["access-control-allow-origin"], origin);
         }
         const bad = await world.ask(withOrigin({ ...write, bytes: "x" }, origin));
@@ -205,15 +184,10 @@ suite("HTTP: pages of other origins and the exercise's addresses", () => {
     for (const origin of foreign) {
       for (const asked of [
         { method: "PUT", path: "/v1/documents/x", json: 2 },
-        {
-          method: "PATCH",
-          path: "/v1/documents/x",
-          headers: { "content-type": "application/json-patch+json" },
-          bytes: "[]",
-        },
-        { method: "GET", path: "/v1/documents/x" },
-        { method: "GET", path: "/v1/documents/x/events" },
-        { method: "GET", path: "/v1/documents" },
+        patch("/v1/documents/x", []),
+        get("/v1/documents/x"),
+        get("/v1/documents/x/events"),
+        get("/v1/documents"),
         { method: "POST", path: "/v1/documents/x/evict", json: { source: "b" } },
       ]) {
         await world.problem(withOrigin(asked, origin), "BADORIGIN", 403);
@@ -225,7 +199,7 @@ suite("HTTP: pages of other origins and the exercise's addresses", () => {
         );
       }
     }
-    assert.equal((await world.good({ method: "GET", path: "/v1/documents/x" })).json, 1);
+    assert.equal((await world.good(get("/v1/documents/x"))).json, 1);
   });
 
   test("a name that points here by its owner's doing is refused all the same (DNS rebinding)", async () => {
@@ -235,7 +209,7 @@ suite("HTTP: pages of other origins and the exercise's addresses", () => {
       const headers = { host: "evil.example", origin: "http://evil.example" };
       await world.problem({ method, path, headers, bytes: "[]" }, "BADORIGIN", 403);
     }
-    assert.equal(text(await world.good({ method: "GET", path: "/get" })), "{}");
+    assert.equal(text(await world.good(get("/get"))), "{}");
   });
 
   test("beyond loopback only own pages and those that the configuration names may", async () => {
@@ -246,11 +220,7 @@ suite("HTTP: pages of other origins and the exercise's addresses", () => {
       origins: ["https://console.example"],
     });
     for (const origin of foreign)
-      for (const asked of [
-        write,
-        { method: "GET", path: "/get" },
-        { method: "GET", path: "/d/x/vclock" },
-      ]) {
+      for (const asked of [write, get("/get"), get("/d/x/vclock")]) {
         const answered = await world.ask(withOrigin(asked, origin, { host }));
         assert.equal(answered.status, 403, origin);
         assert.equal(answered.headers["truba-error"], "BADORIGIN");
@@ -275,16 +245,16 @@ suite("HTTP: pages of other origins and the exercise's addresses", () => {
     for (const origin of foreign)
       await world.problem(withOrigin(as("write", write), origin), "BADORIGIN", 403);
     await world.problem(write, "NOAUTH", 401);
-    await world.problem({ method: "GET", path: "/get" }, "NOAUTH", 401);
-    const plain = await world.ask({ method: "GET", path: "/vclock" });
+    await world.problem(get("/get"), "NOAUTH", 401);
+    const plain = await world.ask(get("/vclock"));
     assert.deepEqual([plain.status, plain.headers["www-authenticate"]], [401, "Bearer"]);
     await world.problem(as("read", write), "NOPERM", 403);
     await world.good(as("write", write));
-    await world.good(as("read", { method: "GET", path: "/get" }));
+    await world.good(as("read", get("/get")));
     const path = "/v1/documents/default";
     await world.problem(as("read", { method: "PUT", path, json: 1 }), "NOPERM", 403);
     await world.good(as("write", { method: "PUT", path, json: {} }));
-    await world.good(as("read", { method: "GET", path: `${path}/status` }));
+    await world.good(as("read", get(`${path}/status`)));
     const evict = { method: "POST", path: `${path}/evict`, json: { source: "nobody" } };
     await world.problem(as("write", evict), "NOPERM", 403);
     await world.problem(as("admin", evict), "NOMEMBER", 404);

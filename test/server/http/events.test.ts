@@ -1,9 +1,11 @@
+/** Tasks and sessions as server-sent events: credit, back pressure and the end of a stream. */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import type { Address } from "../../../src/base/network.ts";
 import type { Problem } from "../../../src/server/http/problem.ts";
 import { EventReader } from "./event-reader.ts";
 import { HttpWorld, base64 } from "./http-world.ts";
+import { until } from "../../client/ways.ts";
 
 interface Task {
   readonly task: number;
@@ -23,14 +25,6 @@ const tasksOf = async (reader: EventReader, count: number): Promise<Task[]> => {
     tasks.push(...(data as Task[]));
   }
   return tasks;
-};
-
-const until = async (condition: () => Promise<boolean>): Promise<void> => {
-  for (let i = 0; i < 200; i++) {
-    if (await condition()) return;
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
-  assert.fail("not in time");
 };
 
 suite("HTTP: server-sent events", () => {
@@ -84,7 +78,7 @@ suite("HTTP: server-sent events", () => {
     const { reader } = await open("/v1/queues/gone/tasks?credit=2&leaseMs=60000");
     await tasksOf(reader, 2);
     reader.close();
-    await until(async () => (await counts("gone"))["waiting"] === 3);
+    await until(async () => (await counts("gone"))["waiting"] === 3, "the tasks are back");
     const { json } = await world.good(post("queues/gone/pop", { count: 3 }));
     assert.deepEqual(
       (json as { tasks: Task[] }).tasks.map(({ payload }) => payload),
@@ -102,7 +96,7 @@ suite("HTTP: server-sent events", () => {
     await assert.rejects(reader.next(80), /no event in time/);
     assert.deepEqual(await counts("stop"), { waiting: 1, delayed: 0, leased: 1, dead: 0 });
     reader.close();
-    await until(async () => (await counts("stop"))["waiting"] === 2);
+    await until(async () => (await counts("stop"))["waiting"] === 2, "the tasks are back");
     await world.problem(post(`subscriptions/${id}/credit`, { count: 1 }), "NOSUBSCRIPTION", 404);
     await world.problem(
       { method: "DELETE", path: `/v1/subscriptions/${id}` },
@@ -160,35 +154,7 @@ suite("HTTP: server-sent events", () => {
     reader.resume();
     assert.equal((await tasksOf(reader, 60)).length, 60);
     reader.close();
-    await until(async () => (await counts("large"))["waiting"] === 60);
-  });
-
-  const refused: readonly (readonly [string, string, string, number])[] = [
-    ["a queue that is not there", "/v1/queues/nowhere/tasks?credit=1", "NOQUEUE", 404],
-    ["a name that is none", "/v1/queues/a%20b/tasks?credit=1", "BADQUEUENAME", 400],
-    ["no credit", "/v1/queues/default/tasks", "BADVALUE", 400],
-    ["too much credit", "/v1/queues/default/tasks?credit=10001", "BADVALUE", 400],
-    ["a lease out of range", "/v1/queues/default/tasks?credit=1&leaseMs=1", "BADVALUE", 400],
-    ["a kind that is not there", "/v1/sessions/due?kinds=nothing&credit=1", "NOKIND", 404],
-    ["no kinds", "/v1/sessions/due?credit=1", "BADVALUE", 400],
-  ];
-  for (const [title, path, code, status] of refused) {
-    test(`${title} is ${code}, before anything is sent`, async () => {
-      await world.problem({ method: "GET", path }, code, status);
-    });
-  }
-
-  test("what a page may embed is not begun: an image or a script does not ask for events", async () => {
-    for (const headers of [
-      { accept: "image/avif,image/webp,*/*;q=0.8" },
-      { accept: "*/*", "sec-fetch-dest": "script" },
-      { accept: "application/json" },
-    ])
-      await world.problem(
-        { method: "GET", path: "/v1/queues/default/tasks?credit=1", headers },
-        "BADVALUE",
-        406,
-      );
+    await until(async () => (await counts("large"))["waiting"] === 60, "the tasks are back");
   });
 
   test("HEAD does not begin a stream", async () => {
