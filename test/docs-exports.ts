@@ -14,6 +14,8 @@ export interface Exported {
 export function exportsOf(root: string, door: string): Exported[] {
   const { program } = parse(join(root, door));
   return program.body.flatMap((statement) => {
+    if (statement.type === "ExportAllDeclaration")
+      return exportsOf(root, join(dirname(door), statement.source.value));
     if (statement.type !== "ExportNamedDeclaration" || statement.source === null)
       throw new Error(`${door} has a ${statement.type}; a door only re-exports, by name`);
     const file = join(dirname(join(root, door)), statement.source.value);
@@ -70,7 +72,7 @@ function silentMembers(
   for (const member of body.body) {
     const isMethod =
       member.type === "TSMethodSignature" ||
-      (member.type === "MethodDefinition" && member.kind === "method");
+      (member.type === "MethodDefinition" && member.kind === "method" && !member.accessibility);
     if (!isMethod || member.key.type !== "Identifier" || member.computed) continue;
     const { name } = member.key;
     // Overloads share the first one's.

@@ -15,15 +15,13 @@
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import * as fs from "node:fs";
-import { connect, createServer } from "node:net";
-import type { Server } from "node:net";
+import { connect, createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { systemErrorCode, TrubaError } from "./errors.ts";
 import type { LockListener } from "./file-system.ts";
-import { claimFolder, ownerFile, ownerText, usualPaces } from "./folder-owner.ts";
-import type { Paces } from "./folder-owner.ts";
+import { claimFolder, ownerFile, ownerText, type Paces, usualPaces } from "./folder-owner.ts";
 
 /** A release function; `busy`: another process has the lock; `missing`: not available here. */
 type Taken = (() => void) | "busy" | "missing";

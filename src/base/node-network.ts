@@ -1,8 +1,7 @@
 /** TCP over `node:net`. Half-open: a peer that shuts its sending side still gets its answers. */
-import { limits } from "./limits.ts";
-import { createServer, Socket } from "node:net";
-import type { Server } from "node:net";
+import { createServer, type Server, Socket } from "node:net";
 import { assert } from "./assert.ts";
+import { limits } from "./limits.ts";
 import type { Address, Connection, ConnectionEvents, Listener, Network } from "./network.ts";
 
 /** Connections that wait to be accepted; the operating system lowers it to its own limit. */

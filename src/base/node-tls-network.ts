@@ -1,7 +1,6 @@
 /** Outgoing TLS connections, over `node:tls`. The server's side is `node-tls.ts`. */
 import { isIP } from "node:net";
-import { connect } from "node:tls";
-import type { ConnectionOptions } from "node:tls";
+import { connect, type ConnectionOptions } from "node:tls";
 import type { Address, Connection, Listener, Network } from "./network.ts";
 import { NodeConnection } from "./node-network.ts";
 

@@ -3,8 +3,7 @@
  * because its events are the only documented way to verify the peer's certificate.
  */
 import type { Socket } from "node:net";
-import { createServer } from "node:tls";
-import type { Server, TlsOptions, TLSSocket } from "node:tls";
+import { createServer, type Server, type TlsOptions, type TLSSocket } from "node:tls";
 import { assert } from "./assert.ts";
 import { limits } from "./limits.ts";
 import type { Address, Connection, ConnectionEvents, Encryption } from "./network.ts";

@@ -1,14 +1,17 @@
 /** `truba bench`: load on a running node over RESP, and how long each request took. */
-import { systemErrorCode, errorText } from "../base/errors.ts";
+import { errorText, systemErrorCode } from "../base/errors.ts";
 import type { Network } from "../base/network.ts";
 import { randomBelow } from "../base/random.ts";
 import { SeededRandom } from "../base/seeded-random.ts";
-import { RespError } from "../protocol/resp-reply.ts";
-import type { RespReply } from "../protocol/resp-reply.ts";
+import { RespError, type RespReply } from "../protocol/resp-reply.ts";
 import { encodeRequest } from "../protocol/resp-request-writer.ts";
 import { addressText } from "./address.ts";
-import { parseBenchOptions } from "./bench-options.ts";
-import type { BenchOptions, BenchTest, BenchTexts } from "./bench-options.ts";
+import {
+  type BenchOptions,
+  type BenchTest,
+  type BenchTexts,
+  parseBenchOptions,
+} from "./bench-options.ts";
 import { CommandFailure } from "./command-failure.ts";
 import { LatencyHistogram } from "./latency-histogram.ts";
 import { jsonLine, Progress, tableText } from "./output.ts";

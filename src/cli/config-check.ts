@@ -4,13 +4,15 @@
  */
 import type { KindSettings } from "../machines/sessions/kinds.ts";
 import { addressText } from "./address.ts";
+import {
+  badConfigurationExitCode,
+  loadConfiguration,
+  type LoadedConfiguration,
+} from "./configuration.ts";
 import { systemConfigurationFiles } from "./configuration-file.ts";
 import { problemsText } from "./configuration-problem.ts";
-import { badConfigurationExitCode, loadConfiguration } from "./configuration.ts";
-import type { LoadedConfiguration } from "./configuration.ts";
 import type { ConfiguredHandler } from "./handler-settings.ts";
-import { environmentNameOf, keyOf, optionNames } from "./options.ts";
-import type { Configuration } from "./options.ts";
+import { type Configuration, environmentNameOf, keyOf, optionNames } from "./options.ts";
 import { jsonLine, tableText } from "./output.ts";
 import { endOfCertificate } from "./tls-files.ts";
 

@@ -3,8 +3,16 @@
  * and maps. Each part keeps its line number.
  */
 import { readFileSync } from "node:fs";
-import { isMap, isNode, isScalar, isSeq, Lexer, LineCounter, parseDocument } from "yaml";
-import type { YAMLMap } from "yaml";
+import {
+  isMap,
+  isNode,
+  isScalar,
+  isSeq,
+  Lexer,
+  LineCounter,
+  parseDocument,
+  type YAMLMap,
+} from "yaml";
 import { errorText, systemErrorCode } from "../base/errors.ts";
 import { readText } from "../base/given-text.ts";
 import { limits } from "../base/limits.ts";

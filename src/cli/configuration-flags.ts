@@ -1,8 +1,7 @@
 /** The options of the table as flags of the command line. */
 import { Option as Flag } from "@commander-js/extra-typings";
-import { meantOption, type ConfigurationProblem } from "./configuration-problem.ts";
-import { environmentNameOf, keyOf, optionNames, options } from "./options.ts";
-import type { OptionName } from "./options.ts";
+import { type ConfigurationProblem, meantOption } from "./configuration-problem.ts";
+import { environmentNameOf, keyOf, type OptionName, optionNames, options } from "./options.ts";
 
 /** One commander flag per option. Defaults are only in the help, so they override no source. */
 export function configurationFlags(): Flag[] {

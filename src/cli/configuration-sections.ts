@@ -4,18 +4,24 @@
  */
 import { errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
-import { checkedQueueName } from "../machines/queues/queue-request-check.ts";
-import { kindDefaults, kindNumberMax } from "../machines/sessions/kinds.ts";
-import type { KindSettings } from "../machines/sessions/kinds.ts";
-import { roles } from "../server/access.ts";
-import type { TokenSettings } from "../server/access.ts";
-import type { ConfigurationFiles, FileNode, FileSetting } from "./configuration-file.ts";
 import { shown } from "../base/shown-value.ts";
 import { suggestion } from "../base/suggestion.ts";
+import { checkedQueueName } from "../machines/queues/queue-request-check.ts";
+import { kindDefaults, kindNumberMax, type KindSettings } from "../machines/sessions/kinds.ts";
+import { roles, type TokenSettings } from "../server/access.ts";
+import type { ConfigurationFiles, FileNode, FileSetting } from "./configuration-file.ts";
 import type { ConfigurationProblem } from "./configuration-problem.ts";
-import { type ConfiguredHandler, HandlerReader, handlerParts } from "./handler-settings.ts";
-import { choice, duration, listedName, refusalOf, sha256, size, whole } from "./value-kinds.ts";
-import type { ValueKind } from "./value-kinds.ts";
+import { type ConfiguredHandler, handlerParts, HandlerReader } from "./handler-settings.ts";
+import {
+  choice,
+  duration,
+  listedName,
+  refusalOf,
+  sha256,
+  size,
+  type ValueKind,
+  whole,
+} from "./value-kinds.ts";
 
 export interface Sections {
   readonly tokens: readonly TokenSettings[];

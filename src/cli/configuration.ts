@@ -3,26 +3,35 @@
  * against the option table. One pass finds all problems and their locations; bad input never
  * throws.
  */
+import { bareText } from "../base/given-text.ts";
 import type { TlsFiles } from "../base/node-tls.ts";
+import { shown } from "../base/shown-value.ts";
+import { suggestion } from "../base/suggestion.ts";
 import { readPostgresAddress } from "../postgres/address.ts";
 import type { PostgresOptions } from "../postgres/primary.ts";
 import { addressText, isLoopback } from "./address.ts";
-import { readConfigurationFile } from "./configuration-file.ts";
-import type { ConfigurationFiles, FileNode, FileSetting } from "./configuration-file.ts";
+import {
+  type ConfigurationFiles,
+  type FileNode,
+  type FileSetting,
+  readConfigurationFile,
+} from "./configuration-file.ts";
 import { flagTexts, unplacedProblems } from "./configuration-flags.ts";
-import { bareText } from "../base/given-text.ts";
-import { shown } from "../base/shown-value.ts";
-import { suggestion } from "../base/suggestion.ts";
-import { meantOption, type ConfigurationProblem } from "./configuration-problem.ts";
-import { readSections, sectionNames, whatIs } from "./configuration-sections.ts";
-import type { Sections } from "./configuration-sections.ts";
-import { documentKeyOf, environmentNameOf, keyOf, optionNames, options } from "./options.ts";
-import type { Configuration, OptionName } from "./options.ts";
-import { tokenVariable } from "./reach.ts";
+import { type ConfigurationProblem, meantOption } from "./configuration-problem.ts";
+import { readSections, sectionNames, type Sections, whatIs } from "./configuration-sections.ts";
+import {
+  type Configuration,
+  documentKeyOf,
+  environmentNameOf,
+  keyOf,
+  type OptionName,
+  optionNames,
+  options,
+} from "./options.ts";
 import { readPeerToken } from "./peer-token.ts";
+import { tokenVariable } from "./reach.ts";
+import { type NamedFile, readTlsFiles } from "./tls-files.ts";
 import { refusalOf, type ValueKind } from "./value-kinds.ts";
-import { readTlsFiles } from "./tls-files.ts";
-import type { NamedFile } from "./tls-files.ts";
 
 /** The exit code of a process that refuses its configuration. */
 export const badConfigurationExitCode = 2;

@@ -1,15 +1,14 @@
 /** A data directory at rest, for the commands that look at it and change nothing. */
 import type { Environment } from "../base/environment.ts";
-import { TrubaError, errorText } from "../base/errors.ts";
-import { userOfFolder } from "../base/folder-lock.ts";
+import { errorText, TrubaError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
+import { userOfFolder } from "../base/folder-lock.ts";
 import { silentLogger } from "../base/logger.ts";
 import { NodeFileSystem } from "../base/node-file-system.ts";
 import { NodeNetwork } from "../base/node-network.ts";
 import { SystemClock } from "../base/system-clock.ts";
 import { SystemRandom } from "../base/system-random.ts";
-import { readOrMakeIdentity } from "../node/identity.ts";
-import type { StoredIdentity } from "../node/identity.ts";
+import { readOrMakeIdentity, type StoredIdentity } from "../node/identity.ts";
 import { CommandFailure } from "./command-failure.ts";
 import { pathArgument } from "./path-argument.ts";
 

@@ -1,6 +1,5 @@
 /** The flags and help of `truba doc`. The commands are in doc-commands.ts, loaded on demand. */
-import type { Command } from "@commander-js/extra-typings";
-import { InvalidArgumentError } from "@commander-js/extra-typings";
+import { type Command, InvalidArgumentError } from "@commander-js/extra-typings";
 import { withReachFlags } from "./reach-flags.ts";
 
 const exitCodes =

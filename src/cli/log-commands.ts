@@ -1,18 +1,21 @@
 /** `truba log dump` and `truba log verify`: read-only views of a stopped node's data directory. */
 import { once } from "node:events";
-import { TrubaError, errorText } from "../base/errors.ts";
-import type { ScannedRecord } from "../wal/batch-reader.ts";
-import { kindName } from "../wal/format.ts";
-import { scanWal } from "../wal/scan.ts";
-import type { ScanEvent } from "../wal/scan.ts";
-import { openDataDirectory } from "./data-directory.ts";
+import { errorText, TrubaError } from "../base/errors.ts";
 import { fromStoredBody } from "../log/stored-entry.ts";
 import { entryKinds } from "../raft/vocabulary.ts";
-import { entryContent, membersContent, operationText } from "./log-entry.ts";
-import type { EntryContent, MembersContent } from "./log-entry.ts";
+import type { ScannedRecord } from "../wal/batch-reader.ts";
+import { kindName } from "../wal/format.ts";
+import { type ScanEvent, scanWal } from "../wal/scan.ts";
+import { openDataDirectory } from "./data-directory.ts";
+import {
+  entryContent,
+  type EntryContent,
+  membersContent,
+  type MembersContent,
+  operationText,
+} from "./log-entry.ts";
 import { cellText, jsonLine, pairsText } from "./output.ts";
-import { verifyData } from "./verify.ts";
-import type { Verification } from "./verify.ts";
+import { type Verification, verifyData } from "./verify.ts";
 
 interface LogOptions {
   readonly data: string;

@@ -1,9 +1,8 @@
 /** The operations of a log entry, as `truba log dump` shows them. */
-import { OperationReader, operationCodes } from "../machines/operation.ts";
-import { changeKinds, decodeChange } from "../raft/membership-change.ts";
-import { batchHeaderBytes, readBatchHeader } from "../partition/batch.ts";
-import type { BatchHeader } from "../partition/batch.ts";
+import { operationCodes, OperationReader } from "../machines/operation.ts";
 import { keyOfOperation } from "../machines/records/record-encoding.ts";
+import { type BatchHeader, batchHeaderBytes, readBatchHeader } from "../partition/batch.ts";
+import { changeKinds, decodeChange } from "../raft/membership-change.ts";
 
 export interface EntryOperation {
   /** `recordSet`, `group`, …; `code 99` for one of a newer version. */

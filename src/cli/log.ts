@@ -1,6 +1,5 @@
 /** Structured log lines of the process: one JSON object per line on standard error, by pino. */
-import { pino } from "pino";
-import type { DestinationStream } from "pino";
+import { type DestinationStream, pino } from "pino";
 import { type Logger, unfailingLogger } from "../base/logger.ts";
 import { LogOutput } from "./log-output.ts";
 import type { LogLevel } from "./options.ts";

@@ -12,8 +12,8 @@ import { defaultSchema } from "../postgres/address.ts";
 import { logAddress, schemaName } from "./log-options.ts";
 import {
   address,
-  addressOrOff,
   addresses,
+  addressOrOff,
   choice,
   duration,
   humanName,
@@ -22,9 +22,9 @@ import {
   path,
   peerAddresses,
   size,
+  type ValueKind,
   whole,
 } from "./value-kinds.ts";
-import type { ValueKind } from "./value-kinds.ts";
 
 export interface Option extends ValueKind {
   /** The value's placeholder in the help; `undefined` for a switch, which is `true` when given. */

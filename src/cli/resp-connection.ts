@@ -1,9 +1,8 @@
 /** The command line's RESP connection to a running node: requests out, replies in, in order. */
 import { errorText } from "../base/errors.ts";
 import type { Address, Connection, Network } from "../base/network.ts";
+import { RespPush, type RespReply } from "../protocol/resp-reply.ts";
 import { RespReplyDecoder } from "../protocol/resp-reply-decoder.ts";
-import { RespPush } from "../protocol/resp-reply.ts";
-import type { RespReply } from "../protocol/resp-reply.ts";
 import { encodeRequest } from "../protocol/resp-request-writer.ts";
 import { addressText } from "./address.ts";
 

@@ -7,12 +7,12 @@
  *     70  emergency stop: writes can no longer be made durable, or a bug was found
  */
 import type { Environment } from "../base/environment.ts";
-import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
+import { errorText, systemErrorCode, TrubaError } from "../base/errors.ts";
 import { meantPath } from "../base/given-path.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
-import { NodeFileSystem } from "../base/node-file-system.ts";
 import type { Address } from "../base/network.ts";
+import { NodeFileSystem } from "../base/node-file-system.ts";
 import { NodeNetwork } from "../base/node-network.ts";
 import { NodeTls } from "../base/node-tls.ts";
 import { SystemClock } from "../base/system-clock.ts";
@@ -23,22 +23,25 @@ import type { Links } from "../documents/links/links.ts";
 import { Node } from "../node/node.ts";
 import { PostgresStore } from "../postgres/postgres-store.ts";
 import { ClientPort } from "../server/client-port.ts";
-import { commandTable } from "../server/command-table.ts";
 import { CommandIndex } from "../server/command-index.ts";
+import { commandTable } from "../server/command-table.ts";
 import { HttpPort } from "../server/http/http-port.ts";
+import { connectionBounds, openFilesMax } from "../server/open-files.ts";
+import { processFacts } from "../server/process-facts.ts";
 import { ServerContext } from "../server/server-context.ts";
 import { addressText, isLoopback } from "./address.ts";
 import { advertisedHttp, clientAccess, clusterOptions } from "./cluster-options.ts";
+import {
+  badConfigurationExitCode,
+  loadConfiguration,
+  type LoadedConfiguration,
+} from "./configuration.ts";
 import { systemConfigurationFiles } from "./configuration-file.ts";
 import { problemsText } from "./configuration-problem.ts";
-import { badConfigurationExitCode, loadConfiguration } from "./configuration.ts";
-import type { LoadedConfiguration } from "./configuration.ts";
 import { documentLinks } from "./document-links.ts";
 import { createLogger } from "./log.ts";
 import { nodeDeliveries } from "./node-deliveries.ts";
-import { connectionBounds, openFilesMax } from "../server/open-files.ts";
 import { type Configuration, environmentNameOf, keyOf, optionNames } from "./options.ts";
-import { processFacts } from "../server/process-facts.ts";
 import { StopSignals } from "./stop-signals.ts";
 import { endOfCertificate } from "./tls-files.ts";
 

@@ -1,11 +1,10 @@
 /** `truba status`: a running node's status, as a short table or as JSON. */
 import { errorText } from "../base/errors.ts";
+import { shown } from "../base/shown-value.ts";
 import type { MemberStatus } from "../protocol/heartbeat.ts";
-import { RespError } from "../protocol/resp-reply.ts";
-import type { RespReply } from "../protocol/resp-reply.ts";
+import { RespError, type RespReply } from "../protocol/resp-reply.ts";
 import { parseAddress } from "./address.ts";
 import { badUsageExitCode, CommandFailure } from "./command-failure.ts";
-import { shown } from "../base/shown-value.ts";
 import { jsonLine, pairsText, tableText } from "./output.ts";
 import { networkOf, tokenOf } from "./reach.ts";
 import type { ReachFlags } from "./reach-flags.ts";

@@ -2,13 +2,11 @@
 import { randomBytes } from "node:crypto";
 import { stringify } from "yaml";
 import { limits } from "../base/limits.ts";
-import { hashOf, roles } from "../server/access.ts";
-import type { TokenSettings } from "../server/access.ts";
-import { badUsageExitCode, CommandFailure } from "./command-failure.ts";
 import { shown } from "../base/shown-value.ts";
+import { hashOf, roles, type TokenSettings } from "../server/access.ts";
+import { badUsageExitCode, CommandFailure } from "./command-failure.ts";
 import { jsonLine } from "./output.ts";
-import { choice, listedName } from "./value-kinds.ts";
-import type { ValueKind } from "./value-kinds.ts";
+import { choice, listedName, type ValueKind } from "./value-kinds.ts";
 
 interface TokenOptions {
   readonly name: string;

@@ -6,14 +6,11 @@
 import { TrubaError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import { documentsGroup } from "../documents/storage/journal.ts";
-import { checkCheckpoints } from "../state/checkpoint-check.ts";
-import type { CheckpointReport } from "../state/checkpoint-check.ts";
+import { checkCheckpoints, type CheckpointReport } from "../state/checkpoint-check.ts";
 import { Replay } from "../wal/replay.ts";
-import { scanWal } from "../wal/scan.ts";
-import type { Finding } from "../wal/scan.ts";
+import { type Finding, scanWal } from "../wal/scan.ts";
 import type { DataDirectory } from "./data-directory.ts";
-import { Progress } from "./output.ts";
-import type { TextSink } from "./output.ts";
+import { Progress, type TextSink } from "./output.ts";
 import { type DocumentsReport, DocumentsVerification } from "./verify-documents.ts";
 
 export interface Verification extends DocumentsReport {

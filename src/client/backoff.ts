@@ -45,10 +45,7 @@ export class Backoff {
 /** Resolves after `delayMs`, or rejects earlier with the signal's reason. */
 export function pause(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
-    if (signal?.aborted === true) {
-      reject(signal.reason as Error);
-      return;
-    }
+    signal?.throwIfAborted();
     const abort = (): void => {
       timer.cancel();
       reject(signal?.reason as Error);

@@ -18,12 +18,13 @@ import type {
   DocumentResponseOf,
   DocumentVerb,
 } from "../protocol/document-requests.ts";
+import type { Accepted } from "../protocol/documents.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
 import { verbKinds } from "../protocol/verb-summary.ts";
 import { Backoff, pause } from "./backoff.ts";
 import type { CallOptions, Channel } from "./channel.ts";
-import type { NamesOf } from "./options.ts";
 import { findChange, markedPatch } from "./marked-change.ts";
+import type { NamesOf } from "./options.ts";
 import { RequestIds } from "./request-ids.ts";
 
 /** How one call may be limited. */
@@ -42,8 +43,17 @@ export interface WriteOptions extends CallLimits {
   readonly requestId?: string | undefined;
 }
 
+/** Options of `queues`, `schedules` and `documents`. */
+export interface ListOptions extends CallLimits {
+  /** Behind this name. */
+  readonly after?: string;
+  /** At most so many, 1 to 1,000. Default 100. */
+  readonly count?: number;
+}
+
 export const limitNames: NamesOf<CallLimits> = { signal: true };
 export const writeNames: NamesOf<WriteOptions> = { ...limitNames, requestId: true };
+export const listNames: NamesOf<ListOptions> = { after: true, count: true, ...limitNames };
 
 const noLimits: CallLimits = {};
 
@@ -54,11 +64,11 @@ const repeatMaxMs = 0.9 * limits.onceWindowMs;
 const leftToTheCaller: ReadonlySet<ErrorCode> = new Set(["QUEUEFULL", "DISKFULL", "DATALOCKED"]);
 
 /** How long a call is tried again, and after which errors. */
-interface Bounds {
+interface RetryBounds {
   readonly signal?: AbortSignal | undefined;
   /** By the monotonic clock. */
   readonly endMs: number;
-  readonly mayTry?: (error: unknown) => error is TrubaError;
+  readonly mayTry: (error: unknown) => error is TrubaError;
 }
 
 /** A write that waits for its turn. */
@@ -67,6 +77,15 @@ interface WaitingWrite {
   /** False if the write was aborted and takes no place. */
   begin(): boolean;
   refuse(error: Error): void;
+}
+
+/** The seams that a client runs on. */
+export interface ClientWorld {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly hold?: ProcessHold | undefined;
+  /** Default: the console. */
+  readonly logger?: Logger | undefined;
 }
 
 export class Caller {
@@ -84,14 +103,7 @@ export class Caller {
   /** Keeps the process alive between attempts, when no connection does. */
   readonly #hold: ProcessHold | undefined;
 
-  constructor(parts: {
-    channel: Channel;
-    clock: Clock;
-    random: Random;
-    timeoutMs: number;
-    hold?: ProcessHold | undefined;
-    logger?: Logger | undefined;
-  }) {
+  constructor(parts: ClientWorld & { channel: Channel; timeoutMs: number }) {
     this.channel = parts.channel;
     this.clock = parts.clock;
     this.random = parts.random;
@@ -103,29 +115,28 @@ export class Caller {
   }
 
   /** Does one request. Rejects with TrubaError, or with the signal's reason. */
-  async call<V extends Verb>(
+  call<V extends Verb>(
     verb: V,
     request: RequestOf<V>,
     limited: WriteOptions = noLimits,
   ): Promise<ResponseOf<V>> {
     const waitMs = "waitMs" in request ? request.waitMs : 0;
-    if (takesRequestId(verb))
-      return this.#once((options) => this.channel.call(verb, request, options), limited, waitMs);
-    const options = callOptions(undefined, limited.signal);
-    const endMs = this.#endMs(waitMs);
-    try {
-      return await this.channel.call(verb, request, options);
-    } catch (error) {
-      const again = (untilMs: number): Promise<ResponseOf<V>> =>
-        this.channel.call(verb, request, { ...options, untilMs });
-      return await this.#again(again, error, { signal: limited.signal, endMs });
-    }
+    const attempt = (options: CallOptions) => this.channel.call(verb, request, options);
+    if (takesRequestId(verb)) return this.#once(attempt, limited, waitMs);
+    return this.retried(attempt, limited, waitMs);
   }
 
-  /** Asks a channel something that is no verb and changes nothing, as often as it takes. */
-  reach<T>(ask: (untilMs?: number) => Promise<T>, signal?: AbortSignal): Promise<T> {
-    const endMs = this.#endMs(0);
-    return ask().catch((error: unknown) => this.#again(ask, error, { signal, endMs }));
+  /** Makes attempts without a request id, until one succeeds or `mayTry` refuses its error. */
+  retried<T>(
+    attempt: (options: CallOptions) => Promise<T>,
+    { signal }: CallLimits = noLimits,
+    waitMs = 0,
+    mayTry = isTriedAgain,
+  ): Promise<T> {
+    const endMs = this.#endMs(waitMs);
+    return attempt({ signal }).catch((error: unknown) =>
+      this.#again(() => attempt({ signal, untilMs: endMs }), error, { signal, endMs, mayTry }),
+    );
   }
 
   /** Does several as one atomic group, as {@link Channel.atomic}. */
@@ -146,7 +157,7 @@ export class Caller {
     signal?.throwIfAborted();
     if (this.#writes < limits.clientWritesMaxCount) this.#writes++;
     else await this.#turn(signal);
-    const options = callOptions(requestId ?? this.#ids.next(), signal);
+    const options = { requestId: requestId ?? this.#ids.next(), signal };
     const number = requestId === undefined ? this.#ids.last : 0;
     const endMs = this.#endMs(waitMs);
     const sentMs = this.clock.wallMs();
@@ -164,7 +175,7 @@ export class Caller {
         return isTriedAgain(last) && !(maybeDone && !isKnown());
       };
       try {
-        const again = (untilMs: number): Promise<T> => attempt({ ...options, untilMs });
+        const again = (): Promise<T> => attempt({ ...options, untilMs: endMs });
         return await this.#again(again, error, { signal, endMs, mayTry });
       } catch (last) {
         if (this.clock.monotonicMs() >= endMs) this.#refuseOverdue();
@@ -230,30 +241,19 @@ export class Caller {
   document<V extends DocumentVerb>(
     verb: V,
     request: DocumentRequestOf<V>,
-    { signal }: CallLimits = noLimits,
+    limited?: CallLimits,
   ): Promise<DocumentResponseOf<V>> {
-    const options = callOptions(undefined, signal);
-    const endMs = this.#endMs("waitMs" in request ? request.waitMs : 0);
+    const waitMs = "waitMs" in request ? request.waitMs : 0;
     const isRepeatable = verbKinds[verb] === "read" || verb === "doc.evict";
-    return this.channel
-      .document(verb, request, options)
-      .catch((error: unknown) =>
-        this.#again(
-          (untilMs) => this.channel.document(verb, request, { ...options, untilMs }),
-          error,
-          { signal, endMs, mayTry: isRepeatable ? isTriedAgain : isRefusal },
-        ),
-      );
+    const attempt = (options: CallOptions) => this.channel.document(verb, request, options);
+    return this.retried(attempt, limited, waitMs, isRepeatable ? isTriedAgain : isRefusal);
   }
 
   /**
    * Patches a document. On an unreliable network the patch gets a mark, which is looked up before
    * each resend, so it takes effect once (P3).
    */
-  async patch(
-    request: DocumentRequestOf<"doc.patch">,
-    limited: CallLimits = noLimits,
-  ): Promise<DocumentResponseOf<"doc.patch">> {
+  async patch(request: DocumentRequestOf<"doc.patch">, limited?: CallLimits): Promise<Accepted> {
     const { channel } = this;
     if (channel.comesAndGoes !== true || request.dryRun === true)
       return this.document("doc.patch", request, limited);
@@ -262,28 +262,21 @@ export class Caller {
     this.#ids.settle(this.#ids.last);
     const marked = { ...request, patch: markedPatch(request.patch, mark) };
     const change = { document: request.document, mark, sentMs: channel.serverNowMs() };
-    const options = callOptions(undefined, limited.signal);
-    const endMs = this.#endMs(0);
+    let attempts = 0;
     // `channel.moves` when an attempt was first left unanswered.
     let lostAt: number | undefined;
-    const send = (given: CallOptions): Promise<DocumentResponseOf<"doc.patch">> => {
-      const { moves } = channel;
-      return channel.document("doc.patch", marked, given).catch((error: unknown) => {
-        if (!isRefusal(error)) lostAt ??= moves;
-        throw error;
-      });
-    };
-    const again = async (untilMs: number): Promise<DocumentResponseOf<"doc.patch">> => {
-      const found = await findChange(channel, change, { ...options, untilMs });
+    return this.retried(async (options) => {
+      const found = attempts++ > 0 ? await findChange(channel, change, options) : undefined;
       if (found !== undefined) return found;
       // The lost node may hold the change and pass it on later. So it is only looked for.
       if (lostAt !== undefined && lostAt !== channel.moves)
         throw new TrubaError("UNKNOWNOUTCOME", "the node that got the change does not answer");
-      return send({ ...options, untilMs });
-    };
-    return send(options).catch((error: unknown) =>
-      this.#again(again, error, { signal: limited.signal, endMs }),
-    );
+      const { moves } = channel;
+      return channel.document("doc.patch", marked, options).catch((error: unknown) => {
+        if (!isRefusal(error)) lostAt ??= moves;
+        throw error;
+      });
+    }, limited);
   }
 
   /** The delay after `attempts` failures, the last of which was `error`. */
@@ -292,9 +285,9 @@ export class Caller {
   }
 
   async #again<T>(
-    attempt: (untilMs: number) => Promise<T>,
+    attempt: () => Promise<T>,
     first: unknown,
-    { signal, endMs, mayTry = isTriedAgain }: Bounds,
+    { signal, endMs, mayTry }: RetryBounds,
   ): Promise<T> {
     let last = first;
     let maybeDone = false;
@@ -307,7 +300,7 @@ export class Caller {
       try {
         await pause(this.clock, waitMs, signal);
         // The machine may have slept meanwhile.
-        if (mayTry(last)) return await attempt(endMs);
+        if (mayTry(last)) return await attempt();
       } catch (error) {
         last = error;
       } finally {
@@ -338,13 +331,6 @@ export function takesRequestId(verb: Verb): boolean {
   if (withoutId.has(verb)) return false;
   const kind = verbKinds[verb];
   return kind === "write" || kind === "admin";
-}
-
-function callOptions(requestId: string | undefined, signal: AbortSignal | undefined): CallOptions {
-  return {
-    ...(requestId === undefined ? {} : { requestId }),
-    ...(signal === undefined ? {} : { signal }),
-  };
 }
 
 /** Refusals before the log that are not retryable. */

@@ -2,6 +2,7 @@
  * A client's transport: RESP, HTTP, or the node in this process. All three take the same requests,
  * so queues, sessions, records and workers are written once.
  */
+import { TrubaError } from "../base/errors.ts";
 import type {
   DocumentRequestOf,
   DocumentResponseOf,
@@ -20,11 +21,22 @@ import type {
 
 export interface CallOptions {
   /** Makes a write exactly once (P3): the same id with the same request has the same outcome. */
-  readonly requestId?: string;
+  readonly requestId?: string | undefined;
   /** Ends the wait for tasks or for an answer. A sent request may still take effect. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** Deadline, by the monotonic clock. Default: the client's `timeout` plus any `waitMs`. */
-  readonly untilMs?: number;
+  readonly untilMs?: number | undefined;
+}
+
+export interface TaskDemand {
+  readonly queue: string;
+  readonly leaseMs?: number;
+  readonly credit: number;
+}
+
+export interface SessionDemand {
+  readonly kinds: readonly string[];
+  readonly credit: number;
 }
 
 /** Receives the items of a subscription. */
@@ -47,18 +59,9 @@ export interface Subscription {
   release?(): void;
 }
 
-/** Told of a document as it changes. */
-export interface WatchSink {
-  /** A snapshot, then consecutive changes. A new snapshot replaces too large a backlog. */
-  items(events: readonly DocumentEvent[]): void;
-  /** It brings nothing more. Told once, not after `close`. */
-  ended(error: Error): void;
-}
-
-export interface Watching {
-  /** It brings nothing more. */
-  close(): void;
-}
+/** Gets a snapshot, then consecutive changes. A new snapshot replaces too large a backlog. */
+export type WatchSink = SubscriptionSink<DocumentEvent>;
+export type Watching = Pick<Subscription, "close">;
 
 export interface Channel {
   /** The network is unreliable, as in a browser: answers get lost in ordinary use. */
@@ -80,15 +83,9 @@ export interface Channel {
    */
   atomic(requests: readonly AnyRequest[], options?: CallOptions): Promise<readonly unknown[]>;
   /** Brings tasks of a queue as they come, as far as there is credit; each is leased. */
-  tasks(
-    request: { readonly queue: string; readonly leaseMs?: number; readonly credit: number },
-    sink: SubscriptionSink<DeliveredTask>,
-  ): Subscription;
+  tasks(request: TaskDemand, sink: SubscriptionSink<DeliveredTask>): Subscription;
   /** Brings due sessions of these kinds, as far as there is credit. */
-  sessions(
-    request: { readonly kinds: readonly string[]; readonly credit: number },
-    sink: SubscriptionSink<DeliveredSession>,
-  ): Subscription;
+  sessions(request: SessionDemand, sink: SubscriptionSink<DeliveredSession>): Subscription;
   /** As `call`, for documents. A change has no request id, so a resend may apply it twice. */
   document<V extends DocumentVerb>(
     verb: V,
@@ -123,4 +120,12 @@ export interface GroupRefusal {
   readonly index: number;
   readonly code: string;
   readonly text: string;
+}
+
+export function channelClosed(): TrubaError {
+  return new TrubaError("CLOSED", "the client is closed");
+}
+
+export function connectionLost(reason: string): TrubaError {
+  return new TrubaError("NOCONNECTION", `the connection was lost: ${reason}`);
 }

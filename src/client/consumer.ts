@@ -1,10 +1,10 @@
 /** Tasks of a queue as an async iterator. */
-import { offAbort, onAbort } from "../base/abort.ts";
 import type { Caller } from "./caller.ts";
-import { type Duration, optionalMs } from "./duration.ts";
+import type { Duration } from "./duration.ts";
+import { type FeedListener, FeedReader, type Running } from "./feed-reader.ts";
+import type { LeaseKeeper } from "./lease-keeper.ts";
 import { atLeastOne, type NamesOf } from "./options.ts";
 import { type Task, type TaskCodecs, taskOf } from "./task.ts";
-import type { LeaseKeeper } from "./lease-keeper.ts";
 import { TaskFeed } from "./task-feed.ts";
 
 /** Options of `consume`. */
@@ -22,11 +22,6 @@ export interface ConsumeOptions {
 
 export const consumeNames: NamesOf<ConsumeOptions> = { prefetch: true, lease: true, signal: true };
 
-/** A background activity. Closing the database stops it. */
-export interface Running {
-  close(): void;
-}
-
 export interface ConsumerParts<Out> extends TaskCodecs<Out> {
   readonly caller: Caller;
   readonly keeper: LeaseKeeper;
@@ -41,32 +36,15 @@ export interface ConsumerParts<Out> extends TaskCodecs<Out> {
  * not be read (NOPERM). Prefetched tasks then go back; yielded tasks stay yours. Reconnects are
  * invisible to the loop.
  */
-export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDisposable, Running {
+export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDisposable {
   readonly #parts: ConsumerParts<Out>;
-  readonly #feed: TaskFeed;
-  readonly #signal: AbortSignal | undefined;
-  readonly #abort = (): void => this.close();
-  #wake: (() => void)[] = [];
-  #open = true;
-  #failure: Error | undefined;
+  readonly #reader: FeedReader<TaskFeed>;
 
   constructor(parts: ConsumerParts<Out>, options: ConsumeOptions) {
     this.#parts = parts;
-    this.#signal = options.signal;
-    this.#feed = new TaskFeed({
-      caller: parts.caller,
-      keeper: parts.keeper,
-      prefetch: atLeastOne(options.prefetch ?? (parts.isLimited ? 1 : 16), "prefetch"),
-      leaseMs: optionalMs(options.lease, "lease"),
-      ready: () => this.#wakeAll(),
-      ended: (error) => {
-        this.#failure = error;
-        this.close();
-      },
-    });
-    parts.running.add(this);
-    if (options.signal?.aborted === true) this.close();
-    else onAbort(options.signal, this.#abort);
+    const prefetch = atLeastOne(options.prefetch ?? (parts.isLimited ? 1 : 16), "prefetch");
+    const open = (listener: FeedListener) => new TaskFeed(parts, prefetch, options.lease, listener);
+    this.#reader = new FeedReader(parts.running, options.signal, open);
   }
 
   [Symbol.asyncIterator](): this {
@@ -75,19 +53,12 @@ export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDis
 
   /** Waits for the next task. */
   async next(): Promise<IteratorResult<Task<Out>, undefined>> {
-    for (;;) {
-      const held = this.#open ? this.#feed.take() : undefined;
-      if (held !== undefined) {
+    do {
+      const held = this.#reader.isOpen ? this.#reader.feed.take() : undefined;
+      if (held !== undefined)
         return { done: false, value: await taskOf(held, this.#parts.keeper, this.#parts) };
-      }
-      if (!this.#open) {
-        const failure = this.#failure;
-        this.#failure = undefined;
-        if (failure !== undefined) throw failure;
-        return { done: true, value: undefined };
-      }
-      await new Promise<void>((resolve) => void this.#wake.push(resolve));
-    }
+    } while (await this.#reader.wait());
+    return { done: true, value: undefined };
   }
 
   /** Ends the iteration. A loop calls it on early exit. */
@@ -99,19 +70,10 @@ export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDis
 
   /** Ends the iteration. Prefetched tasks go back. */
   close(): void {
-    if (!this.#open) return;
-    this.#open = false;
-    offAbort(this.#signal, this.#abort);
-    this.#parts.running.delete(this);
-    this.#feed.close();
-    this.#wakeAll();
+    this.#reader.close();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.return();
-  }
-
-  #wakeAll(): void {
-    for (const wake of this.#wake.splice(0)) wake();
   }
 }

@@ -6,16 +6,16 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
+import { present } from "../base/present.ts";
 import { slotOf } from "../placement/slots.ts";
 import type { Int64, QueueOrder, QueueSettings } from "../protocol/requests.ts";
-import { type Duration, durationMs } from "./duration.ts";
+import { type Duration, optionalMs } from "./duration.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { policiesOf, policyOptionNames, type Rate } from "./queue-policies.ts";
 import { rawValues, SchemaValues, type ValueCodec } from "./values.ts";
 
 /** The input type of a definition without a schema. */
 export type RawIn = Uint8Array | string;
-type PriorityRange = { readonly min?: Int64; readonly max?: Int64 };
 type SchemaOrNone = StandardSchemaV1 | undefined;
 /** The input type. Tests for a member, since without `strict` `undefined` passes for a schema. */
 export type InOf<S extends SchemaOrNone> = "~standard" extends keyof S
@@ -167,14 +167,14 @@ export function session<S extends SchemaOrNone = undefined>(
   const name = `session kind "${nameGiven(kind, "the kind of a session")}"`;
   const given = optionsOf<SessionOptions<S>>(options, sessionNames, name);
   const { number, delay, spread, repeats, maxBytes, silence } = given;
-  const settings: SessionSettings = {
-    ...(number === undefined ? {} : { number }),
-    ...(delay === undefined ? {} : { delayMs: durationMs(delay, `delay of ${name}`) }),
-    ...(spread === undefined ? {} : { spreadMs: durationMs(spread, `spread of ${name}`) }),
-    ...(repeats === undefined ? {} : { maxRepeats: repeats }),
-    ...(maxBytes === undefined ? {} : { maxBytes }),
-    ...(silence === undefined ? {} : { silenceMs: durationMs(silence, `silence of ${name}`) }),
-  };
+  const settings = present({
+    number,
+    delayMs: optionalMs(delay, `delay of ${name}`),
+    spreadMs: optionalMs(spread, `spread of ${name}`),
+    maxRepeats: repeats,
+    maxBytes,
+    silenceMs: optionalMs(silence, `silence of ${name}`),
+  });
   return { kind, settings, values: codecOf(given.record, name) };
 }
 
@@ -222,22 +222,11 @@ function queueSettings(
   const range = typeof priorities === "object" ? priorities : undefined;
   return {
     implementation: implementationOf(name, priorities),
-    ...(order === undefined ? {} : { order }),
-    ...(range === undefined ? {} : { priorityMin: range.min, priorityMax: range.max }),
+    ...present({ order, priorityMin: range?.min, priorityMax: range?.max }),
     ...(result === undefined ? {} : { keepMs: limits.keepDefaultMs }),
     ...policiesOf(policies, name),
-    ...(deadLetter === undefined
-      ? {}
-      : { deadLetter: deadLetter === true ? deadLetterOf(name) : deadLetter }),
+    ...present({ deadLetter: deadLetter === true ? deadLetterOf(name) : deadLetter }),
   };
-}
-
-/** The bounds of a range of priorities. */
-function rangeOf(name: string, given: object): { readonly min: Int64; readonly max: Int64 } {
-  const of = `priorities of queue "${name}"`;
-  const { min, max } = optionsOf<PriorityRange>(given, { min: true, max: true }, of);
-  if (min !== undefined && max !== undefined) return { min, max };
-  throw new TrubaError("BADVALUE", `${of} need both min and max`);
 }
 
 /** A small range is an array of queues; any other priorities are a heap. */
@@ -247,7 +236,10 @@ function implementationOf(
 ): "fifo" | "priority" | "range" {
   if (priorities === undefined) return "fifo";
   if (priorities === "any") return "priority";
-  const { min, max } = rangeOf(name, priorities);
+  const of = `priorities of queue "${name}"`;
+  const { min, max } = optionsOf(priorities, { min: true, max: true }, of);
+  if (min === undefined || max === undefined)
+    throw new TrubaError("BADVALUE", `${of} need both min and max`);
   for (const bound of [min, max]) {
     if (typeof bound === "bigint" || Number.isSafeInteger(bound)) continue;
     throw new TrubaError(

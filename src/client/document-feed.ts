@@ -3,23 +3,28 @@
  * misses events gets a snapshot.
  */
 import type { Timer } from "../base/clock.ts";
+import type { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { weightOf } from "../patch/weight.ts";
 import type { DocumentEvent } from "../protocol/documents.ts";
-import { type Caller, isTriedAgain } from "./caller.ts";
+import { isTriedAgain } from "./caller.ts";
 import type { Watching } from "./channel.ts";
+import type { DocumentParts } from "./document-values.ts";
+import { type FeedListener, FeedReader } from "./feed-reader.ts";
 
-export interface DocumentFeedOptions {
-  readonly caller: Caller;
-  readonly name: string;
-  /** There is something to {@link DocumentFeed.take}. */
-  ready(): void;
-  /** Nothing comes any more. Told once, and not after {@link DocumentFeed.close}. */
-  ended(error: Error): void;
+type FeedParts = Pick<DocumentParts<never, unknown>, "caller" | "name"> & FeedListener;
+
+/** Begins to watch a document. */
+export function documentReader(
+  { caller, name, running }: DocumentParts<never, unknown>,
+  signal: AbortSignal | undefined,
+): FeedReader<DocumentFeed> {
+  const open = (listener: FeedListener) => new DocumentFeed({ caller, name, ...listener });
+  return new FeedReader(running, signal, open);
 }
 
 export class DocumentFeed {
-  readonly #options: DocumentFeedOptions;
+  readonly #options: FeedParts;
   #pending: DocumentEvent[] = [];
   #pendingBytes = 0;
   #watching: Watching | undefined;
@@ -31,13 +36,13 @@ export class DocumentFeed {
   /** Numbers the watches, so that late events of an old watch are ignored. */
   #round = 0;
 
-  constructor(options: DocumentFeedOptions) {
+  constructor(options: FeedParts) {
     this.#options = options;
     // Not at once: the owner is still being made.
     options.caller.clock.soon(() => this.#watch());
   }
 
-  /** The next event. */
+  /** The next event. A closed feed has none. */
   take(): DocumentEvent | undefined {
     if (this.#overflown) {
       this.#overflown = false;
@@ -125,7 +130,7 @@ export class DocumentFeed {
     }
   }
 
-  #again(error: Parameters<Caller["waitMs"]>[1] | undefined): void {
+  #again(error: TrubaError | undefined): void {
     const { caller } = this.#options;
     const waitMs = caller.waitMs(++this.#failures, error);
     this.#retry = caller.clock.after(waitMs, () => this.#watch());

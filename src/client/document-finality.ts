@@ -1,9 +1,7 @@
 /** Waits until a transaction is final: nothing can precede it any more, so its verdict stays. */
-import { offAbort, onAbort } from "../base/abort.ts";
 import { TrubaError } from "../base/errors.ts";
-import type { HistoryPage, Verdict } from "../protocol/documents.ts";
-import type { Running } from "./consumer.ts";
-import { DocumentFeed } from "./document-feed.ts";
+import type { HistoryPage, Verdict, VerdictOf } from "../protocol/documents.ts";
+import { documentReader } from "./document-feed.ts";
 import type { DocumentParts } from "./document-values.ts";
 
 /** A transaction of a document, by its author and number. */
@@ -20,69 +18,29 @@ export async function whenFinal(
   transaction: TransactionName,
   signal: AbortSignal | undefined,
 ): Promise<Verdict> {
-  const { caller, name, running } = document;
-  const waiting = new FinalityWaiter();
-  const feed = new DocumentFeed({
-    caller,
-    name,
-    ready: () => waiting.wake(),
-    ended: (error) => waiting.fail(error),
-  });
-  const abort = (): void => waiting.fail(signal?.reason as Error);
-  onAbort(signal, abort);
-  running.add(waiting);
-  try {
-    signal?.throwIfAborted();
-    for (;;) {
-      const event = feed.take();
-      if (event === undefined) {
-        await waiting.turn();
-        continue;
-      }
-      const verdict =
-        event.kind === "snapshot"
-          ? // It may have become final before.
-            await finalVerdict(document, transaction, signal)
-          : event.verdicts.find(
-              ({ source, id, final }) =>
-                final && source === transaction.source && id === transaction.id,
-            )?.verdict;
-      if (verdict !== undefined) return verdict;
-    }
-  } catch (error) {
+  const reader = documentReader(document, signal);
+  const isIt = ({ source, id, final }: VerdictOf): boolean =>
+    final && source === transaction.source && id === transaction.id;
+  const failed = (error: unknown): undefined => {
     // Ending the wait also fails a pending request, with a less useful error.
-    throw waiting.failure ?? error;
+    if (reader.isOpen) throw error;
+  };
+  try {
+    do {
+      for (let event = reader.feed.take(); event !== undefined; event = reader.feed.take()) {
+        // Before a snapshot it may have become final unseen.
+        const verdict =
+          event.kind === "snapshot"
+            ? await finalVerdict(document, transaction, signal).catch(failed)
+            : event.verdicts.find(isIt)?.verdict;
+        if (verdict !== undefined) return verdict;
+      }
+    } while (await reader.wait());
   } finally {
-    feed.close();
-    running.delete(waiting);
-    offAbort(signal, abort);
+    reader.close();
   }
-}
-
-/** Waits for the next event or a failure. */
-class FinalityWaiter implements Running {
-  #resolve: (() => void) | undefined;
-  /** The error that ended the wait. */
-  failure: Error | undefined;
-
-  /** Resolves when woken. Rejects with `failure`. */
-  async turn(): Promise<void> {
-    if (this.failure === undefined) await new Promise<void>((resolve) => (this.#resolve = resolve));
-    if (this.failure !== undefined) throw this.failure;
-  }
-
-  wake(): void {
-    this.#resolve?.();
-  }
-
-  fail(error: Error): void {
-    this.failure ??= error;
-    this.wake();
-  }
-
-  close(): void {
-    this.fail(new TrubaError("CLOSED", "the database was closed"));
-  }
+  signal?.throwIfAborted();
+  throw new TrubaError("CLOSED", "the database was closed");
 }
 
 /** Searches the history from its end. `undefined`: the transaction is not final. */

@@ -1,14 +1,13 @@
 /** A document's updates as an async iterator, applied to a local copy. */
-import { offAbort, onAbort } from "../base/abort.ts";
 import { sha256Hex } from "../base/browser-sha256.ts";
 import type { Json } from "../base/json.ts";
-import { decodePatch } from "../patch/patch.ts";
 import { parseJson } from "../patch/json-text.ts";
+import { decodePatch } from "../patch/patch.ts";
 import { Tree } from "../patch/tree.ts";
 import type { DocumentEvent, VectorClock, VerdictOf } from "../protocol/documents.ts";
-import type { Running } from "./consumer.ts";
-import { DocumentFeed } from "./document-feed.ts";
+import { type DocumentFeed, documentReader } from "./document-feed.ts";
 import type { DocumentParts } from "./document-values.ts";
+import type { FeedReader } from "./feed-reader.ts";
 import type { NamesOf } from "./options.ts";
 
 /** Options of `subscribe`. */
@@ -48,35 +47,18 @@ const anyChange = { upsert: false, maxWeight: Infinity };
  * BADVALUE if the document does not fit its schema. A reconnect shows only as a snapshot.
  */
 export class DocumentSubscription<Out>
-  implements AsyncIterableIterator<DocumentUpdate<Out>>, AsyncDisposable, Running
+  implements AsyncIterableIterator<DocumentUpdate<Out>>, AsyncDisposable
 {
   readonly #parts: DocumentParts<never, Out>;
-  readonly #feed: DocumentFeed;
-  readonly #signal: AbortSignal | undefined;
-  readonly #abort = (): void => this.close();
+  readonly #reader: FeedReader<DocumentFeed>;
   #tree: Tree | undefined;
   /** Steps are taken one after the other. */
   #last: Promise<unknown> = Promise.resolve();
-  #wake: () => void = () => {};
-  #open = true;
-  #failure: Error | undefined;
 
   /** Use `subscribe` of a document. */
   constructor(parts: DocumentParts<never, Out>, { signal }: DocumentSubscribeOptions) {
     this.#parts = parts;
-    this.#signal = signal;
-    this.#feed = new DocumentFeed({
-      caller: parts.caller,
-      name: parts.name,
-      ready: () => this.#wake(),
-      ended: (error) => {
-        this.#failure = error;
-        this.close();
-      },
-    });
-    parts.running.add(this);
-    if (signal?.aborted === true) this.close();
-    else onAbort(signal, this.#abort);
+    this.#reader = documentReader(parts, signal);
   }
 
   [Symbol.asyncIterator](): this {
@@ -98,12 +80,7 @@ export class DocumentSubscription<Out>
 
   /** Ends the iteration. */
   close(): void {
-    if (!this.#open) return;
-    this.#open = false;
-    offAbort(this.#signal, this.#abort);
-    this.#parts.running.delete(this);
-    this.#feed.close();
-    this.#wake();
+    this.#reader.close();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -112,22 +89,16 @@ export class DocumentSubscription<Out>
 
   async #next(): Promise<IteratorResult<DocumentUpdate<Out>, undefined>> {
     for (;;) {
-      if (!this.#open) {
-        const failure = this.#failure;
-        this.#failure = undefined;
-        if (failure !== undefined) throw failure;
-        return { done: true, value: undefined };
-      }
-      const event = this.#feed.take();
+      const event = this.#reader.feed.take();
       if (event === undefined) {
-        await new Promise<void>((resolve) => (this.#wake = resolve));
-        continue;
+        if (await this.#reader.wait()) continue;
+        return { done: true, value: undefined };
       }
       const value = this.#follow(event);
       if (value !== undefined) return { done: false, value: await this.#updateOf(event, value) };
       // The event does not fit the local copy. That should not happen; the node's copy wins.
       this.#tree = undefined;
-      this.#feed.restart();
+      this.#reader.feed.restart();
     }
   }
 

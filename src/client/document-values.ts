@@ -2,7 +2,7 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { Json } from "../base/json.ts";
 import type { Caller } from "./caller.ts";
-import type { Running } from "./consumer.ts";
+import type { Running } from "./feed-reader.ts";
 import { jsonText } from "./json-value.ts";
 import { SchemaValues } from "./values.ts";
 
@@ -21,10 +21,10 @@ export const anyJson: DocumentValues<unknown, Json> = {
 };
 
 /** JSON that fits a schema. */
-export function schemaValues<S extends StandardSchemaV1>(
-  schema: S,
+export function schemaValues<In, Out>(
+  schema: StandardSchemaV1<In, Out>,
   name: string,
-): DocumentValues<StandardSchemaV1.InferInput<S>, StandardSchemaV1.InferOutput<S>> {
+): DocumentValues<In, Out> {
   const values = new SchemaValues(schema, `document "${name}"`);
   const toText = new TextDecoder();
   return {

@@ -1,10 +1,10 @@
 /** A document as its users see it: read, patched, followed. */
+import { present } from "../base/present.ts";
 import { parseJson } from "../patch/json-text.ts";
 import type {
   Accepted,
   Conflict,
   DocumentStatus,
-  DocumentView,
   HistoryPage,
   HistoryQuery,
   VectorClock,
@@ -118,7 +118,10 @@ export class SharedDocument<In, Out> {
     const given = optionsOf(options, getNames, "get");
     const { at } = given;
     const request = { document: this.name, ...(at === undefined ? {} : { at: momentText(at) }) };
-    return this.#stateOf(await this.#parts.caller.document("doc.get", request, given));
+    const view = await this.#parts.caller.document("doc.get", request, given);
+    const { text, hash, vclock, transactions, final, rejected } = view;
+    const value = await this.#parts.values.check(parseJson(text, "the document"));
+    return { value, hash, vclock, transactions, final, rejected };
   }
 
   /**
@@ -204,12 +207,6 @@ export class SharedDocument<In, Out> {
     return new DocumentSubscription(this.#parts, optionsOf(options, subscribeNames, "subscribe"));
   }
 
-  async #stateOf(view: DocumentView): Promise<DocumentState<Out>> {
-    const { text, hash, vclock, transactions, final, rejected } = view;
-    const value = await this.#parts.values.check(parseJson(text, "the document"));
-    return { value, hash, vclock, transactions, final, rejected };
-  }
-
   async #until(
     accepted: Accepted,
     { until = "durable", signal }: DocumentChangeOptions & CallLimits,
@@ -223,14 +220,8 @@ export class SharedDocument<In, Out> {
   }
 }
 
-function conditions({ ifHash, dryRun }: DocumentChangeOptions): {
-  readonly ifHash?: string;
-  readonly dryRun?: boolean;
-} {
-  return {
-    ...(ifHash === undefined ? {} : { ifHash }),
-    ...(dryRun === undefined ? {} : { dryRun }),
-  };
+function conditions({ ifHash, dryRun }: DocumentChangeOptions) {
+  return present({ ifHash, dryRun });
 }
 
 /** A time goes as text that every version of a node understands. */

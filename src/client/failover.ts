@@ -12,7 +12,7 @@ import type { Random } from "../base/random.ts";
 import type { RespReply } from "../protocol/resp-reply.ts";
 import { addressText, isAddress, parseAddress } from "./addresses.ts";
 import { Backoff } from "./backoff.ts";
-import { lost } from "./channel-failures.ts";
+import { connectionLost } from "./channel.ts";
 import { KnownNodes, nodeTroubles } from "./known-nodes.ts";
 import { LogTime } from "./log-time.ts";
 import { type LinkOwner, type Patience, RespLink } from "./resp-link.ts";
@@ -108,7 +108,7 @@ export class Failover {
       const isGiven = this.#known.isGiven(address);
       try {
         const link = await this.#open(address);
-        if (!link.isOpen) throw lost("it was closed again at once");
+        if (!link.isOpen) throw connectionLost("it was closed again at once");
         if (!this.#closed && (isGiven || this.#known.isSameCluster(link.heartbeat?.clusterId))) {
           this.#adopt(link);
           return;

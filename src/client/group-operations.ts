@@ -1,10 +1,17 @@
 /** The operations of an atomic group on queues, records and sessions. */
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
+import { present } from "../base/present.ts";
 import { placedRecordKey } from "../placement/tags.ts";
-import type { AnyRequest, SessionHandle, StoredResponse } from "../protocol/requests.ts";
+import type {
+  RequestOf,
+  ResponseOf,
+  SessionHandle,
+  StoredResponse,
+  Verb,
+} from "../protocol/requests.ts";
 import type { QueueDefinition, RecordDefinition, SessionDefinition } from "./definitions.ts";
 import { type Duration, optionalDelayMs } from "./duration.ts";
-import type { SessionKeeper } from "./held-session.ts";
+import { isSessionLoss, type SessionKeeper } from "./held-session.ts";
 import { nameGiven, optionsOf } from "./options.ts";
 import { type Pushed, pushRequest, taskNames, type TaskOptions } from "./queue-options.ts";
 import {
@@ -41,16 +48,20 @@ export class Later<T> {
 }
 
 /** One recorded operation. */
-export interface Recorded {
-  readonly request: AnyRequest | Promise<AnyRequest>;
+export interface GroupOperation<V extends Verb = Verb, Result = unknown> {
+  readonly verb: V;
+  readonly request: RequestOf<V> | Promise<RequestOf<V>>;
   /** The key that decides its partition, with a label for errors; `undefined` = the group's. */
   readonly key: { readonly text: string; readonly of: string } | undefined;
-  done(response: unknown): void | Promise<void>;
+  /** The group was applied. Makes the result, which by default is the response. */
+  done?(response: ResponseOf<V>): Result | Promise<Result>;
   /** The group was not applied; `code` if because of this operation. */
   undone?(code: ErrorCode | undefined, error: Error): void;
 }
 
-export type RecordOne = (one: Recorded) => void;
+export type RecordOne = <V extends Verb, Result = ResponseOf<V>>(
+  one: GroupOperation<V, Result>,
+) => Later<Result>;
 
 /** A queue in a group. */
 export class GroupQueue<In> {
@@ -66,17 +77,8 @@ export class GroupQueue<In> {
   push(value: In, options?: TaskOptions): Later<Pushed> {
     const given = optionsOf(options, taskNames, "push in a group");
     const { name, values } = this.#definition;
-    const request = withBytes(values.encode(value), (payload) => ({
-      verb: "queue.push",
-      request: pushRequest(name, payload, given),
-    }));
-    const later = new Later<Pushed>();
-    this.#record({
-      request,
-      key: { text: name, of: "queue" },
-      done: (response) => Later.settle(later, response as Pushed),
-    });
-    return later;
+    const request = withBytes(values.encode(value), (bytes) => pushRequest(name, bytes, given));
+    return this.#record({ verb: "queue.push", request, key: { text: name, of: "queue" } });
   }
 }
 
@@ -93,39 +95,25 @@ export class GroupRecords<In> {
   /** Answers the record's version. */
   set(key: string, value: In, options?: SetOptions): Later<{ readonly version: number }> {
     const given = optionsOf(options, conditionNames, "set in a group");
-    const request = withBytes(this.#definition.values.encode(value), (bytes) => ({
-      verb: "record.set",
-      request: setRequest(key, bytes, given),
-    }));
-    const later = new Later<{ readonly version: number }>();
-    this.#record({
-      request,
-      key: recordKey(key),
-      done: (response) => Later.settle(later, response as { version: number }),
-    });
-    return later;
+    const encoded = this.#definition.values.encode(value);
+    const request = withBytes(encoded, (bytes) => setRequest(key, bytes, given));
+    return this.#record({ verb: "record.set", request, key: recordKey(key) });
   }
 
   /** Answers whether there was one. */
   delete(key: string, options?: DeleteOptions): Later<boolean> {
-    const request = deleteRequest(key, optionsOf(options, versionNames, "delete in a group"));
-    const later = new Later<boolean>();
-    this.#record({
-      request: { verb: "record.delete", request },
+    return this.#record({
+      verb: "record.delete",
+      request: deleteRequest(key, optionsOf(options, versionNames, "delete in a group")),
       key: recordKey(key),
-      done: (response) =>
-        Later.settle(later, (response as { status: string }).status === "deleted"),
+      done: ({ status }) => status === "deleted",
     });
-    return later;
   }
 
   /** The group is not applied unless the record has this version; 0 = unless there is none. */
   check(key: string, version: number): void {
-    this.#record({
-      request: { verb: "record.check", request: { key, ifVersion: version } },
-      key: recordKey(key),
-      done() {},
-    });
+    const request = { key, ifVersion: version };
+    this.#record({ verb: "record.check", request, key: recordKey(key) });
   }
 }
 
@@ -145,67 +133,41 @@ export class GroupSessions<In, Out> {
   new(data?: In, options?: SessionPlace): Later<Session<In, Out>> {
     const { kind, values } = this.#definition;
     const { tag, detached = false } = optionsOf(options, placeNames, "new in a group");
-    const rest = { kind, ...(tag === undefined ? {} : { tag }), ...(detached ? { detached } : {}) };
-    const encoded = data === undefined ? undefined : values.encode(data);
-    const request: Recorded["request"] =
-      encoded === undefined
-        ? { verb: "session.new", request: rest }
-        : withBytes(encoded, (bytes) => ({
-            verb: "session.new",
-            request: { ...rest, data: bytes },
-          }));
-    const later = new Later<Session<In, Out>>();
+    const encoded = this.#encode(data);
     const keeper = this.#keeper;
-    this.#record({
-      request,
-      key: tag === undefined ? undefined : { text: `{${tag}}`, of: "session tag" },
+    return this.#record({
+      verb: "session.new",
+      request: withData({ kind, ...present({ tag, detached: detached || undefined }) }, encoded),
+      key: tagKey(tag),
       async done(response) {
-        const held = keeper.hold(response as SessionHandle, { detached });
-        const bytes = await encoded;
-        const known = bytes === undefined ? [] : [await values.decode(bytes)];
+        const held = keeper.hold(response, { detached });
+        const records = encoded === undefined ? [] : [await values.decode(await encoded)];
         const createdAtMs = keeper.caller.channel.serverNowMs();
-        const facts = { kind, repeats: 0, createdAtMs, records: known };
-        Later.settle(later, new Session({ held, keeper, values }, facts));
+        return new Session({ held, keeper, values }, { kind, repeats: 0, createdAtMs, records });
       },
     });
-    return later;
   }
 
   /** Opens a session and hands it to its handler. Answers its id. */
   start(data?: In, options?: StartOptions): Later<string> {
     const given = optionsOf(options, startNames, "start in a group");
-    const request = startRequest(this.#definition.kind, given);
-    const later = new Later<string>();
-    this.#record({
-      request: this.#withData(data, (more) => ({
-        verb: "session.new",
-        request: { ...request, ...more },
-      })),
-      key: given.tag === undefined ? undefined : { text: `{${given.tag}}`, of: "session tag" },
-      done: (response) => Later.settle(later, (response as SessionHandle).session),
+    return this.#record({
+      verb: "session.new",
+      request: withData(startRequest(this.#definition.kind, given), this.#encode(data)),
+      key: tagKey(given.tag),
+      done: ({ session }) => session,
     });
-    return later;
   }
 
   /** Wakes a session. The group is not applied if the session is gone or dead. */
   signal(id: string, data?: In): void {
     const session = nameGiven(id, "the id of a session");
-    this.#record({
-      request: this.#withData(data, (more) => ({
-        verb: "session.signal",
-        request: { session, ...more },
-      })),
-      key: { text: session, of: "session" },
-      done() {},
-    });
+    const request = withData({ session }, this.#encode(data));
+    this.#record({ verb: "session.signal", request, key: { text: session, of: "session" } });
   }
 
-  #withData(
-    record: In | undefined,
-    make: (more: { data?: Uint8Array }) => AnyRequest,
-  ): Recorded["request"] {
-    if (record === undefined) return make({});
-    return withBytes(this.#definition.values.encode(record), (data) => make({ data }));
+  #encode(record: In | undefined): Encoding | undefined {
+    return record === undefined ? undefined : this.#definition.values.encode(record);
   }
 }
 
@@ -231,40 +193,32 @@ export class GroupSession<In, Out> {
 
   /** A condition: the group is not applied unless the session is still yours. */
   touch(): void {
-    const { held } = this.#parts();
-    const { session: id, epoch } = held;
-    this.#record({
-      request: { verb: "session.touch", request: { session: id, epoch } },
-      key: { text: id, of: "session" },
-      done() {},
-      undone: (code, error) => this.#refused(code, error),
-    });
+    this.#record({ verb: "session.touch", ...this.#owned() });
   }
 
   /** The session is done; it goes. */
   delete(): void {
-    const { held } = this.#parts();
-    const { session: id, epoch } = held;
-    this.#end({ verb: "session.delete", request: { session: id, epoch } }, "deleted");
+    this.#end({ verb: "session.delete", ...this.#owned() }, "deleted");
   }
 
   /** As `store` of a session. */
   store(after?: Duration): Later<StoredResponse> {
-    const { held } = this.#parts();
-    const { session: id, epoch } = held;
-    const afterMs = optionalDelayMs(after, "after");
-    const later = new Later<StoredResponse>();
-    const request = { session: id, epoch, ...(afterMs === undefined ? {} : { afterMs }) };
-    this.#end({ verb: "session.store", request }, "stored", (response) =>
-      Later.settle(later, response as StoredResponse),
-    );
-    return later;
+    const owned = this.#owned();
+    const request = { ...owned.request, ...present({ afterMs: optionalDelayMs(after, "after") }) };
+    return this.#end({ verb: "session.store", ...owned, request }, "stored");
   }
 
-  #parts(): ReturnType<typeof Session.partsOf<In, Out>> {
-    const parts = Session.partsOf(this.#session);
-    parts.held.mustBeHeld();
-    return parts;
+  /** The parts of every operation on the session. Throws TrubaError FENCED unless it is held. */
+  #owned(): Pick<GroupOperation, "key" | "undone"> & { request: SessionHandle } {
+    const { held, keeper } = Session.partsOf(this.#session);
+    held.mustBeHeld();
+    return {
+      request: { session: held.session, epoch: held.epoch },
+      key: { text: held.session, of: "session" },
+      undone(code, error) {
+        if (isSessionLoss(code)) keeper.lose(held, error);
+      },
+    };
   }
 
   #write(
@@ -272,52 +226,49 @@ export class GroupSession<In, Out> {
     record: In,
     next: (known: Out) => readonly Out[],
   ): void {
-    const { held, values } = this.#parts();
-    const { session: id, epoch } = held;
+    const owned = this.#owned();
+    const { values } = Session.partsOf(this.#session);
     const encoded = values.encode(record);
     this.#record({
-      request: withBytes(encoded, (data) => ({ verb, request: { session: id, epoch, data } })),
-      key: { text: id, of: "session" },
+      ...owned,
+      verb,
+      request: withBytes(encoded, (data) => ({ ...owned.request, data })),
       done: async () => Session.remember(this.#session, next(await values.decode(await encoded))),
-      undone: (code, error) => this.#refused(code, error),
     });
   }
 
-  #end(
-    request: AnyRequest,
-    fate: "deleted" | "stored",
-    answered: (response: unknown) => void = () => {},
-  ): void {
-    const { held, keeper } = this.#parts();
-    this.#record({
-      request,
-      key: { text: held.session, of: "session" },
+  #end<V extends Verb>(one: GroupOperation<V>, fate: "deleted" | "stored"): Later<ResponseOf<V>> {
+    const { held, keeper } = Session.partsOf(this.#session);
+    const later = this.#record<V>({
+      ...one,
       done(response) {
-        keeper.endedInGroup(held, fate);
-        answered(response);
+        keeper.end(held, fate);
+        return response;
       },
-      undone: (code, error) => {
+      undone(code, error) {
         if (held.fate === "grouped") held.fate = "held";
-        this.#refused(code, error);
+        one.undone?.(code, error);
       },
     });
     held.fate = "grouped";
+    return later;
   }
+}
 
-  #refused(code: ErrorCode | undefined, error: Error): void {
-    const { held, keeper } = Session.partsOf(this.#session);
-    if (code === "FENCED" || code === "NOSESSION" || code === "REPEATLIMIT")
-      keeper.lose(held, error);
-  }
+function tagKey(tag: string | undefined): GroupOperation["key"] {
+  return tag === undefined ? undefined : { text: `{${tag}}`, of: "session tag" };
 }
 
 function recordKey(key: string): { text: string; of: string } {
   return { text: placedRecordKey(nameGiven(key, "the key of a record")), of: "record" };
 }
 
-function withBytes(
-  bytes: Uint8Array | Promise<Uint8Array>,
-  make: (bytes: Uint8Array) => AnyRequest,
-): AnyRequest | Promise<AnyRequest> {
+type Encoding = Uint8Array | Promise<Uint8Array>;
+
+function withData<T>(request: T, encoded: Encoding | undefined): T | Promise<T> {
+  return encoded === undefined ? request : withBytes(encoded, (data) => ({ ...request, data }));
+}
+
+function withBytes<T>(bytes: Encoding, make: (bytes: Uint8Array) => T): T | Promise<T> {
   return bytes instanceof Promise ? bytes.then(make) : make(bytes);
 }

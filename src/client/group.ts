@@ -5,25 +5,27 @@
 import { assert } from "../base/assert.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { slotOf } from "../placement/slots.ts";
-import type { AnyRequest } from "../protocol/requests.ts";
+import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
 import type { Caller, WriteOptions } from "./caller.ts";
 import type { GroupRefusal } from "./channel.ts";
 import {
   definitionOf,
-  type QueueDefinition,
   queue,
+  type QueueDefinition,
   type RawIn,
   type RecordDefinition,
   records,
-  type SessionDefinition,
   session,
+  type SessionDefinition,
 } from "./definitions.ts";
 import {
+  type GroupOperation,
   GroupQueue,
   GroupRecords,
   GroupSession,
   GroupSessions,
-  type Recorded,
+  Later,
+  type RecordOne,
 } from "./group-operations.ts";
 import type { SessionKeeper } from "./held-session.ts";
 import { optionsOf } from "./options.ts";
@@ -33,7 +35,7 @@ import { ackNames, type AckOptions, nackManner, type NackOptions, Task } from ".
 /** The argument of the `db.atomic` callback. Keys must share a partition: use one `{tag}`. */
 export class Group {
   readonly #sessions: SessionKeeper;
-  #recorded: Recorded[] = [];
+  readonly #recorded: (GroupOperation & { readonly later: Later<unknown> })[] = [];
   #open = true;
 
   /** For `db.atomic`: applies the recorded operations. */
@@ -55,53 +57,37 @@ export class Group {
   queue(name: string): GroupQueue<RawIn>;
   queue(definition: QueueDefinition<unknown, unknown> | string): GroupQueue<never> {
     const defined = definitionOf<QueueDefinition<never, unknown>>(definition, queue);
-    return new GroupQueue(defined, (one) => this.#record(one));
+    return new GroupQueue(defined, this.#record);
   }
 
   /** The task is done. The group is not applied unless its lease holds. */
   ack(task: Task<unknown>, options?: AckOptions): void {
     const { result } = optionsOf(options, ackNames, "ack");
-    this.#settle(task, "acknowledged", (leases) => {
-      const verb = "queue.ack";
-      if (result === undefined) return { verb, request: leases };
-      const request = Task.encodeResult(task, result).then((bytes): AnyRequest => ({
-        verb,
-        request: { ...leases, result: bytes },
-      }));
-      // The commit reports it, unless the callback throws first.
-      request.catch(() => {});
-      return request;
-    });
+    const leases = leasesOf(task);
+    if (result === undefined) return this.#settle(task, "queue.ack", leases);
+    const request = Task.encodeResult(task, result).then((bytes) => ({ ...leases, result: bytes }));
+    // The commit reports it, unless the callback throws first.
+    request.catch(() => {});
+    this.#settle(task, "queue.ack", request);
   }
 
   /** The task goes back, after a delay perhaps. The group is not applied unless its lease holds. */
   nack(task: Task<unknown>, options?: NackOptions): void {
     const manner = nackManner(options);
-    this.#settle(task, "given back", (leases) => ({
-      verb: "queue.nack",
-      request: { ...leases, ...manner },
-    }));
+    this.#settle(task, "queue.nack", { ...leasesOf(task), ...manner });
   }
 
   /** The group is not applied unless the task's lease holds. */
   check(task: Task<unknown>): void {
-    const { held, keeper } = Task.partsOf(task);
-    held.mustBeHeld(keeper.queue);
-    this.#record({
-      request: {
-        verb: "queue.check",
-        request: { queue: keeper.queue, leases: [{ task: held.task, lease: held.lease }] },
-      },
-      key: { text: keeper.queue, of: "queue" },
-      done() {},
-    });
+    const request = leasesOf(task);
+    this.#record({ verb: "queue.check", request, key: { text: request.queue, of: "queue" } });
   }
 
   /** Sets, deletes and checks records. */
   records<In, Out>(definition: RecordDefinition<In, Out>): GroupRecords<In>;
   records(): GroupRecords<RawIn>;
   records(definition: RecordDefinition<unknown, unknown> = records()): GroupRecords<never> {
-    return new GroupRecords(definition, (one) => this.#record(one));
+    return new GroupRecords(definition, this.#record);
   }
 
   /** Opens sessions. */
@@ -111,31 +97,25 @@ export class Group {
     definition: SessionDefinition<unknown, unknown> | string,
   ): GroupSessions<never, unknown> {
     const defined = definitionOf<SessionDefinition<never, unknown>>(definition, session);
-    return new GroupSessions(defined, this.#sessions, (one) => this.#record(one));
+    return new GroupSessions(defined, this.#sessions, this.#record);
   }
 
   /** Writes to a session that you own. The group is not applied unless you still do. */
   session<In, Out>(owned: Session<In, Out>): GroupSession<In, Out> {
-    return new GroupSession(owned, (one) => this.#record(one));
+    return new GroupSession(owned, this.#record);
   }
 
   #settle(
     task: Task<unknown>,
-    fate: "acknowledged" | "given back",
-    request: (leases: {
-      queue: string;
-      leases: { task: number; lease: number }[];
-    }) => Recorded["request"],
+    verb: "queue.ack" | "queue.nack",
+    request: GroupOperation<typeof verb>["request"],
   ): void {
     const { held, keeper } = Task.partsOf(task);
-    held.mustBeHeld(keeper.queue);
     this.#record({
-      request: request({
-        queue: keeper.queue,
-        leases: [{ task: held.task, lease: held.lease }],
-      }),
+      verb,
+      request,
       key: { text: keeper.queue, of: "queue" },
-      done: () => keeper.settledInGroup(held, fate),
+      done: () => keeper.release(held, verb === "queue.ack" ? "acknowledged" : "given back"),
       undone(code, error) {
         if (held.fate === "grouped") held.fate = "held";
         if (code === "LEASELOST") keeper.lose(held, error);
@@ -144,14 +124,16 @@ export class Group {
     held.fate = "grouped";
   }
 
-  #record(one: Recorded): void {
+  readonly #record: RecordOne = (one) => {
     if (!this.#open)
       throw new TrubaError(
         "CLOSED",
         "the atomic group is complete: its callback records operations before it returns",
       );
-    this.#recorded.push(one);
-  }
+    const later = new Later<never>();
+    this.#recorded.push({ ...one, later });
+    return later;
+  };
 
   async #commit(caller: Caller, options: WriteOptions): Promise<void> {
     this.#open = false;
@@ -159,14 +141,20 @@ export class Group {
     if (recorded.length === 0) return;
     let responses: readonly unknown[];
     try {
-      const requests = await Promise.all(recorded.map(async (one) => one.request));
-      responses = await caller.atomic(requests, options);
+      const requests = recorded.map(async ({ verb, request }) => ({
+        verb,
+        request: await request,
+      }));
+      responses = await caller.atomic((await Promise.all(requests)) as AnyRequest[], options);
     } catch (error) {
       this.#undo(error as Error);
       throw withKeys(error, recorded);
     }
     assert(responses.length === recorded.length, "a group has an answer for each operation");
-    for (const [i, one] of recorded.entries()) await one.done(responses[i]);
+    for (const [i, one] of recorded.entries()) {
+      const response = responses[i] as ResponseOf<Verb>;
+      Later.settle(one.later, one.done === undefined ? response : await one.done(response));
+    }
   }
 
   #undo(error: Error): void {
@@ -175,6 +163,13 @@ export class Group {
     for (const [i, one] of this.#recorded.entries())
       one.undone?.(i === refusal?.index ? (refusal.code as ErrorCode) : undefined, error);
   }
+}
+
+/** Throws TrubaError LEASELOST unless the task is held. */
+function leasesOf(task: Task<unknown>): RequestOf<"queue.check"> {
+  const { held, keeper } = Task.partsOf(task);
+  held.mustBeHeld(keeper.queue);
+  return { queue: keeper.queue, leases: [{ task: held.task, lease: held.lease }] };
 }
 
 /** Which operation kept a group from being applied, if one did. */
@@ -187,7 +182,7 @@ function refusalOf(error: unknown): GroupRefusal | undefined {
 }
 
 /** Adds the keys and their slots to a CROSSSLOT error, so that the user can fix them. */
-function withKeys(error: unknown, recorded: readonly Recorded[]): unknown {
+function withKeys(error: unknown, recorded: readonly GroupOperation[]): unknown {
   if (!(error instanceof TrubaError) || error.code !== "CROSSSLOT") return error;
   const bytes = new TextEncoder();
   const bySlot = new Map<number, string>();

@@ -1,15 +1,14 @@
 /** Runs a handler for each due session of a kind, step by step, until it is deleted or stored. */
-import { offAbort, onAbort } from "../base/abort.ts";
 import { TrubaError } from "../base/errors.ts";
 import type { DeliveredSession } from "../protocol/requests.ts";
-import { Attempt, type HandlerContext } from "./attempt.ts";
-import { Backoff, type BackoffOptions } from "./backoff.ts";
-import { Complaints } from "./complaints.ts";
-import type { Running } from "./consumer.ts";
-import { type Duration, optionalMs } from "./duration.ts";
+import type { HandlerContext } from "./attempt.ts";
+import type { BackoffOptions } from "./backoff.ts";
+import type { Duration } from "./duration.ts";
+import type { Running } from "./feed-reader.ts";
+import { HandlerPool } from "./handler-pool.ts";
 import { type HeldSession, type SessionKeeper, signsInSilence } from "./held-session.ts";
 import { LastingSubscription } from "./lasting-subscription.ts";
-import { atLeastOne, type NamesOf } from "./options.ts";
+import type { NamesOf } from "./options.ts";
 import { Session } from "./session.ts";
 import { processing } from "./traced-caller.ts";
 import type { ValueCodec } from "./values.ts";
@@ -69,75 +68,40 @@ export interface HandlingParts<In, Out> {
 }
 
 /** A running handler. It stops on request, when its signal aborts, or when the database closes. */
-export class Handling<In, Out> implements AsyncDisposable, Running {
+export class Handling<In, Out> extends HandlerPool<Session<never, unknown>> {
   readonly #parts: HandlingParts<In, Out>;
-  readonly #signal: AbortSignal | undefined;
-  readonly #complaints: Complaints<Session<never, unknown>>;
   readonly #handler: SessionHandler<In, Out>;
-  readonly #backoff: Backoff;
-  readonly #timeoutMs: number | undefined;
-  readonly #closed = new AbortController();
-  readonly #stop = (): void => this.#stopTaking();
   #subscription: LastingSubscription<DeliveredSession> | undefined;
   #touchEveryMs = 1_000;
   readonly #held = new Set<HeldSession>();
-  #inHand = 0;
-  #open = true;
-  #failure: Error | undefined;
-  #finished: (() => void)[] = [];
 
   constructor(
     parts: HandlingParts<In, Out>,
     options: HandleOptions,
     handler: SessionHandler<In, Out>,
   ) {
+    super(parts.keeper.caller, parts.running, `sessions of kind "${parts.kind}"`, options);
     this.#parts = parts;
-    this.#signal = options.signal;
-    const of = `sessions of kind "${parts.kind}"`;
-    this.#complaints = new Complaints(parts.keeper.caller, of, options.onError);
     this.#handler = handler;
-    this.#backoff = Backoff.of(parts.keeper.caller.random, options.backoff);
-    this.#timeoutMs = optionalMs(options.timeout, "timeout");
-    const concurrency = atLeastOne(options.concurrency ?? 1, "concurrency");
-    parts.running.add(this);
-    if (options.signal?.aborted === true) this.#stopTaking();
-    else onAbort(options.signal, this.#stop);
-    void this.#begin(concurrency);
+    this.start();
+    void this.#begin();
   }
 
   /** Sessions that are handled now. */
   get inHand(): number {
-    return this.#inHand;
+    return this.#held.size;
   }
 
-  /** Takes no more sessions and waits for those in hand. Rejects if an error had ended it. */
-  stop(): Promise<void> {
-    this.#stopTaking();
-    return this.finished();
+  protected isBusy(): boolean {
+    return this.#held.size > 0;
   }
 
-  /** Resolves when the handling has stopped; rejects if an error ended it. */
-  async finished(): Promise<void> {
-    await new Promise<void>((resolve) => {
-      this.#finished.push(resolve);
-      this.#maybeFinish();
-    });
-    if (this.#failure !== undefined) throw this.#failure;
-  }
-
-  /** Stops at once: the handlers' signals are aborted. */
-  close(): void {
-    this.#stopTaking();
-    this.#closed.abort(new TrubaError("CLOSED", "the database was closed"));
-  }
-
-  /** As {@link stop}. */
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.stop();
+  protected unsubscribe(): void {
+    this.#subscription?.close();
   }
 
   /** The kind's silence says how often a session needs a sign of life. */
-  async #begin(concurrency: number): Promise<void> {
+  async #begin(): Promise<void> {
     const { keeper, kind } = this.#parts;
     try {
       const { kinds } = await keeper.caller.call("session.kinds", {});
@@ -146,14 +110,14 @@ export class Handling<In, Out> implements AsyncDisposable, Running {
         throw new TrubaError("NOKIND", `the node knows no kind of sessions "${kind}"`);
       this.#touchEveryMs = silenceMs / signsInSilence;
     } catch (error) {
-      this.#fail(error as Error);
+      this.fail(error as Error);
       return;
     }
-    if (!this.#open) return;
+    if (!this.isTaking) return;
     const { channel } = keeper.caller;
     this.#subscription = new LastingSubscription({
       caller: keeper.caller,
-      credit: concurrency,
+      credit: this.concurrency,
       subscribe: (credit, sink) => channel.sessions({ kinds: [kind], credit }, sink),
       items: (sessions) => {
         for (const one of sessions) this.#take(one);
@@ -164,41 +128,18 @@ export class Handling<In, Out> implements AsyncDisposable, Running {
         const fenced = new TrubaError("FENCED", `its session was stored: ${error.message}`);
         for (const held of this.#held) keeper.lose(held, fenced);
       },
-      ended: (error) => this.#fail(error),
+      ended: (error) => this.fail(error),
     });
-  }
-
-  #fail(error: Error): void {
-    if (!this.#open) return;
-    this.#failure = error;
-    this.#complaints.ended(error);
-    this.#stopTaking();
-  }
-
-  #stopTaking(): void {
-    if (!this.#open) return;
-    this.#open = false;
-    offAbort(this.#signal, this.#stop);
-    this.#subscription?.close();
-    this.#maybeFinish();
-  }
-
-  #maybeFinish(): void {
-    if (this.#open || this.#inHand > 0) return;
-    this.#parts.running.delete(this);
-    for (const resolve of this.#finished.splice(0)) resolve();
   }
 
   #take(delivered: DeliveredSession): void {
     const touchEveryMs = this.#touchEveryMs;
     const held = this.#parts.keeper.hold(delivered, { detached: false, touchEveryMs });
-    this.#inHand++;
     this.#held.add(held);
     void this.#handle(held, delivered).finally(() => {
       this.#held.delete(held);
-      this.#inHand--;
       this.#subscription?.giveBack(1);
-      this.#maybeFinish();
+      this.maybeFinish();
     });
   }
 
@@ -216,7 +157,7 @@ export class Handling<In, Out> implements AsyncDisposable, Running {
     };
     const work = { destination, id, attempt, traceparent };
     await processing(this.#parts.keeper.caller, work, run).catch((error: unknown) =>
-      this.#tell(error, held, session),
+      this.report(error, session, { session: held.session }),
     );
   }
 
@@ -229,11 +170,7 @@ export class Handling<In, Out> implements AsyncDisposable, Running {
 
   /** Calls the handler once and applies its answer. True if it must be called again. */
   async #step(session: Session<In, Out>, held: HeldSession): Promise<boolean> {
-    const { clock } = this.#parts.keeper.caller;
-    const attempt = new Attempt(clock, this.#timeoutMs, [
-      () => held.signal,
-      () => this.#closed.signal,
-    ]);
+    const attempt = this.attempt(held);
     try {
       const next = await attempt.run(() => this.#handler(session, attempt));
       if (held.lostBy !== undefined) throw held.lostBy;
@@ -253,18 +190,13 @@ export class Handling<In, Out> implements AsyncDisposable, Running {
     if (held.fate !== "held") return;
     try {
       // A handler that the end of the database interrupted has not failed.
-      if (this.#closed.signal.aborted) await this.#parts.keeper.store(held, 0);
-      else await this.#parts.keeper.fail(held, this.#backoff.delayMs(repeats), failure);
+      if (this.isClosed) await this.#parts.keeper.store(held, 0);
+      else await this.#parts.keeper.fail(held, this.backoff.delayMs(repeats), failure);
     } catch (error) {
       // The node stores it after its silence.
       this.#parts.keeper.lose(held, error as Error);
-      this.#tell(error, held, session);
+      this.report(error, session, { session: held.session });
     }
-  }
-
-  #tell(error: unknown, held: HeldSession, session: Session<In, Out> | undefined): void {
-    if (this.#closed.signal.aborted) return;
-    this.#complaints.failed(error, session, { session: held.session });
   }
 }
 

@@ -1,8 +1,15 @@
 /** The sessions that a client holds: keeps those being handled alive, and signals their loss. */
-import { TrubaError } from "../base/errors.ts";
 import type { Timer } from "../base/clock.ts";
+import { type ErrorCode, TrubaError } from "../base/errors.ts";
+import { present } from "../base/present.ts";
 import { reasonOf } from "../protocol/reason.ts";
-import type { SessionHandle, StoredResponse } from "../protocol/requests.ts";
+import type {
+  RequestOf,
+  ResponseOf,
+  SessionHandle,
+  StoredResponse,
+  VerbOf,
+} from "../protocol/requests.ts";
 import type { Caller, WriteOptions } from "./caller.ts";
 import type { Traced } from "./traced-caller.ts";
 
@@ -80,55 +87,32 @@ export class SessionKeeper {
     return held;
   }
 
-  async append(held: HeldSession, data: Uint8Array, options?: WriteOptions): Promise<void> {
-    await this.#write(
-      held,
-      this.caller.call("session.append", { ...handleOf(held), data }, inTraceOf(held, options)),
-    );
+  append(held: HeldSession, data: Uint8Array, options?: WriteOptions): Promise<unknown> {
+    return this.#write(held, "session.append", { data }, inTraceOf(held, options));
   }
 
-  async replace(held: HeldSession, data: Uint8Array, options?: WriteOptions): Promise<void> {
-    await this.#write(
-      held,
-      this.caller.call("session.replace", { ...handleOf(held), data }, inTraceOf(held, options)),
-    );
+  replace(held: HeldSession, data: Uint8Array, options?: WriteOptions): Promise<unknown> {
+    return this.#write(held, "session.replace", { data }, inTraceOf(held, options));
   }
 
-  async touch(held: HeldSession, options?: WriteOptions): Promise<void> {
-    await this.#write(held, this.caller.call("session.touch", handleOf(held), options));
+  touch(held: HeldSession, options?: WriteOptions): Promise<unknown> {
+    return this.#write(held, "session.touch", {}, options);
   }
 
-  async delete(held: HeldSession, options?: WriteOptions): Promise<void> {
-    this.#end(held, "deleted");
-    await this.#lastWrite(
-      held,
-      this.caller.call("session.delete", handleOf(held), inTraceOf(held, options)),
-    );
+  delete(held: HeldSession, options?: WriteOptions): Promise<unknown> {
+    this.end(held, "deleted");
+    return this.#write(held, "session.delete", {}, inTraceOf(held, options));
   }
 
-  store(
-    held: HeldSession,
-    afterMs: number | undefined,
-    options?: WriteOptions,
-  ): Promise<StoredResponse> {
-    this.#end(held, "stored");
-    const after = afterMs === undefined ? {} : { afterMs };
-    return this.#lastWrite(
-      held,
-      this.caller.call("session.store", { ...handleOf(held), ...after }, inTraceOf(held, options)),
-    );
+  store(held: HeldSession, afterMs?: number, options?: WriteOptions): Promise<StoredResponse> {
+    this.end(held, "stored");
+    return this.#write(held, "session.store", present({ afterMs }), inTraceOf(held, options));
   }
 
   /** Stores it, and keeps the error's text as its last error. */
   fail(held: HeldSession, afterMs: number, error: unknown): Promise<StoredResponse> {
-    this.#end(held, "stored");
-    const request = { ...handleOf(held), afterMs, reason: reasonOf(error) };
-    return this.#lastWrite(held, this.caller.call("session.store", request));
-  }
-
-  /** An atomic group has deleted or stored the session. */
-  endedInGroup(held: HeldSession, fate: "deleted" | "stored"): void {
-    this.#end(held, fate);
+    this.end(held, "stored");
+    return this.#write(held, "session.store", { afterMs, reason: reasonOf(error) });
   }
 
   lose(held: HeldSession, error: Error): void {
@@ -147,7 +131,8 @@ export class SessionKeeper {
     for (const held of this.#held) this.lose(held, error);
   }
 
-  #end(held: HeldSession, fate: "deleted" | "stored"): void {
+  /** The session is deleted or stored, by this keeper or by an atomic group. */
+  end(held: HeldSession, fate: "deleted" | "stored"): void {
     held.fate = fate;
     this.#held.delete(held);
     this.#touched.delete(held);
@@ -159,28 +144,26 @@ export class SessionKeeper {
     this.#watchOn();
   }
 
-  /** If the write is refused, the owner keeps the session and may retry. */
-  async #lastWrite<T>(held: HeldSession, answer: Promise<T>): Promise<T> {
-    const fate = held.fate;
+  async #write<V extends VerbOf<"session">>(
+    held: HeldSession,
+    verb: V,
+    fields: Omit<RequestOf<V>, keyof SessionHandle>,
+    options?: WriteOptions,
+  ): Promise<ResponseOf<V>> {
+    const { session, epoch, fate } = held;
+    const request = { session, epoch, ...fields } as RequestOf<V>;
     try {
-      return await this.#write(held, answer);
-    } catch (error) {
-      // Unless it is lost meanwhile.
-      if (held.fate === fate) {
-        held.fate = "held";
-        this.#keep(held);
-      }
-      throw error;
-    }
-  }
-
-  async #write<T>(held: HeldSession, answer: Promise<T>): Promise<T> {
-    try {
-      const response = await answer;
+      const response = await this.caller.call(verb, request, options);
       held.signMs = this.caller.channel.serverNowMs();
       return response;
     } catch (error) {
-      if (error instanceof TrubaError && isLoss(error)) this.lose(held, error);
+      const isLast = verb === "session.delete" || verb === "session.store";
+      if (error instanceof TrubaError && isSessionLoss(error.code)) this.lose(held, error);
+      else if (isLast && held.fate === fate) {
+        // The owner keeps the session and may retry.
+        held.fate = "held";
+        this.#keep(held);
+      }
       throw error;
     }
   }
@@ -217,14 +200,10 @@ export class SessionKeeper {
 }
 
 /** Whether an error says that the session is somebody else's, or gone. */
-function isLoss({ code }: TrubaError): boolean {
+export function isSessionLoss(code: ErrorCode | undefined): boolean {
   return code === "FENCED" || code === "NOSESSION" || code === "REPEATLIMIT";
 }
 
 function inTraceOf({ traceparent }: HeldSession, options?: WriteOptions): WriteOptions & Traced {
   return { ...options, traceparent };
-}
-
-function handleOf({ session, epoch }: SessionHandle): SessionHandle {
-  return { session, epoch };
 }

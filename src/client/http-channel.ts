@@ -5,9 +5,10 @@
  */
 import { offAbort, onAbort } from "../base/abort.ts";
 import type { Fetch } from "../base/browser-fetch.ts";
-import { type Clock, afterSilence } from "../base/clock.ts";
+import { afterSilence, type Clock } from "../base/clock.ts";
 import { errorText, systemErrorCode, TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
+import { present } from "../base/present.ts";
 import type {
   AnyDocumentRequest,
   DocumentRequestOf,
@@ -23,20 +24,22 @@ import type {
   ResponseOf,
   Verb,
 } from "../protocol/requests.ts";
-import type {
-  CallOptions,
-  Channel,
-  Subscription,
-  SubscriptionSink,
-  Watching,
-  WatchSink,
+import {
+  type CallOptions,
+  type Channel,
+  channelClosed,
+  type SessionDemand,
+  type SubscriptionSink,
+  type TaskDemand,
+  type Watching,
+  type WatchSink,
 } from "./channel.ts";
 import { answerOf, documentExchange, documentPath, wholeExchange } from "./http-documents.ts";
 import { HttpFailover, type NodeStatus } from "./http-failover.ts";
 import { HttpStream } from "./http-stream.ts";
-import { badAnswer, refusalIn, fromWire, toWire } from "./http-wire.ts";
+import { badAnswer, fromWire, type HttpExchange, post, queryText, refusalIn } from "./http-wire.ts";
 import { nodeTroubles } from "./known-nodes.ts";
-import { LogTime, type OwnMoment } from "./log-time.ts";
+import { type ClockReading, LogTime } from "./log-time.ts";
 import { SharedStreams } from "./shared-streams.ts";
 
 export interface HttpChannelOptions {
@@ -52,26 +55,6 @@ export interface HttpChannelOptions {
   readonly discover?: boolean | undefined;
   /** For a node that wants one. */
   readonly token?: string | undefined;
-}
-
-/** One HTTP request. */
-interface Sent {
-  readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
-  readonly path: string;
-  /** Of the node that is meant. Default: the one in use. */
-  readonly url?: string;
-  /** Becomes JSON. */
-  readonly body?: unknown;
-  /** Instead of `body`: serialised JSON. */
-  readonly text?: { readonly text: string; readonly mediaType: string };
-  readonly headers?: Readonly<Record<string, string>>;
-  readonly requestId?: string | undefined;
-  readonly signal?: AbortSignal | undefined;
-  /** How long the node may take to answer, beside the time that every answer may take. */
-  readonly waitMs?: number;
-  readonly untilMs?: number | undefined;
-  /** If no answer comes: whether something may have been changed. */
-  readonly changes: boolean;
 }
 
 /** After these another node is looked for. */
@@ -95,7 +78,7 @@ export class HttpChannel implements Channel {
   #closed = false;
   readonly #time: LogTime;
   /** When the node was asked for its time last. */
-  #asked: OwnMoment;
+  #asked: ClockReading;
 
   constructor(options: HttpChannelOptions) {
     this.#options = options;
@@ -115,91 +98,50 @@ export class HttpChannel implements Channel {
     this.#asked = this.#time.moment();
   }
 
-  call<V extends Verb>(
+  async call<V extends Verb>(
     verb: V,
     request: RequestOf<V>,
-    options?: CallOptions,
-  ): Promise<ResponseOf<V>>;
-  async call(verb: Verb, request: object, options: CallOptions = {}): Promise<object> {
-    const { requestId, signal, untilMs } = options;
-    const waitMs = "waitMs" in request ? Number(request.waitMs) : 0;
-    const changes = requestId !== undefined;
-    const path = `/v1/${verb}`;
-    const body = toWire(request);
-    return fromWire(
-      await this.#send({ method: "POST", path, body, requestId, signal, waitMs, untilMs, changes }),
-    );
+    options: CallOptions = {},
+  ): Promise<ResponseOf<V>> {
+    const waitMs = "waitMs" in request ? request.waitMs : 0;
+    const changes = options.requestId !== undefined;
+    const answer = await this.#send({ ...options, ...post(verb, request), waitMs, changes });
+    return fromWire(answer) as ResponseOf<V>;
   }
 
-  async atomic(
-    requests: readonly AnyRequest[],
-    options: CallOptions = {},
-  ): Promise<readonly unknown[]> {
+  async atomic(requests: readonly AnyRequest[], options?: CallOptions): Promise<unknown[]> {
     if (requests.length === 0) return [];
-    const { requestId, signal, untilMs } = options;
-    const body = toWire({ requests });
-    const path = "/v1/batch";
-    const answer = await this.#send({
-      method: "POST",
-      path,
-      body,
-      requestId,
-      signal,
-      untilMs,
-      changes: true,
-    });
+    const answer = await this.#send({ ...options, ...post("batch", { requests }), changes: true });
     const { responses } = answer as { readonly responses?: unknown };
     if (!Array.isArray(responses)) throw badAnswer("a batch without responses");
     return responses.map(fromWire);
   }
 
-  tasks(
-    request: { readonly queue: string; readonly leaseMs?: number; readonly credit: number },
-    sink: SubscriptionSink<DeliveredTask>,
-  ): Subscription {
-    const { queue, leaseMs, credit } = request;
-    const query = new URLSearchParams({ credit: String(credit) });
-    if (leaseMs !== undefined) query.set("leaseMs", String(leaseMs));
-    return this.#stream(`/v1/queues/${encodeURIComponent(queue)}/tasks?${query.toString()}`, sink);
+  tasks({ queue, leaseMs, credit }: TaskDemand, sink: SubscriptionSink<DeliveredTask>): HttpStream {
+    const query = queryText({ credit, leaseMs });
+    return this.#stream(`/v1/queues/${encodeURIComponent(queue)}/tasks${query}`, sink);
   }
 
-  sessions(
-    request: { readonly kinds: readonly string[]; readonly credit: number },
-    sink: SubscriptionSink<DeliveredSession>,
-  ): Subscription {
-    const { kinds, credit } = request;
-    const query = new URLSearchParams({ kinds: kinds.join(","), credit: String(credit) });
-    return this.#stream(`/v1/sessions/due?${query.toString()}`, sink);
+  sessions({ kinds, credit }: SessionDemand, sink: SubscriptionSink<DeliveredSession>): HttpStream {
+    return this.#stream(`/v1/sessions/due${queryText({ kinds: kinds.join(","), credit })}`, sink);
   }
 
-  document<V extends DocumentVerb>(
+  async document<V extends DocumentVerb>(
     verb: V,
     request: DocumentRequestOf<V>,
-    options?: Omit<CallOptions, "requestId">,
-  ): Promise<DocumentResponseOf<V>>;
-  async document(
-    verb: DocumentVerb,
-    request: object,
-    { signal, untilMs }: Omit<CallOptions, "requestId"> = {},
-  ): Promise<object> {
+    options?: CallOptions,
+  ): Promise<DocumentResponseOf<V>> {
     const asked = { verb, request } as AnyDocumentRequest;
-    const exchange = documentExchange(asked);
-    return this.#send({ ...exchange, signal, untilMs }, async (response) => {
+    const answer = await this.#send({ ...options, ...documentExchange(asked) }, (response) => {
       const whole = wholeExchange(asked, response);
-      if (whole === undefined) return answerOf(asked, response);
-      return (await this.#send({ ...whole, signal, untilMs })) as object;
+      return whole === undefined ? answerOf(asked, response) : this.#send({ ...options, ...whole });
     });
+    return answer as DocumentResponseOf<V>;
   }
 
-  where(key: string, { signal, untilMs }: CallOptions = {}): Promise<KeyPlace> {
-    const path = `/v1/where?${new URLSearchParams({ key }).toString()}`;
-    return this.#send({
-      method: "GET",
-      path,
-      signal,
-      untilMs,
-      changes: false,
-    }) as Promise<KeyPlace>;
+  where(key: string, options?: CallOptions): Promise<KeyPlace> {
+    const path = `/v1/where${queryText({ key })}`;
+    return this.#send({ ...options, method: "GET", path }) as Promise<KeyPlace>;
   }
 
   watch(document: string, sink: WatchSink): Watching {
@@ -239,41 +181,28 @@ export class HttpChannel implements Channel {
     if (this.#closed) return Promise.resolve();
     this.#closed = true;
     for (const stream of this.#streams) stream.release();
-    for (const controller of this.#inFlight) controller.abort(closed());
+    for (const controller of this.#inFlight) controller.abort(channelClosed());
     return Promise.resolve();
   }
 
   async #status(url: string, untilMs: number | undefined): Promise<NodeStatus> {
-    const sent = { method: "GET", url, path: "/v1/status", untilMs, changes: false } as const;
+    const sent = { method: "GET", url, path: "/v1/status", untilMs } as const;
     const status = (await this.#send(sent)) as NodeStatus | undefined;
     if (typeof status?.timeMs !== "number") throw badAnswer("a status without its time");
     return status;
   }
 
   #sharedStreams(url: string): SharedStreams {
-    return new SharedStreams({
-      clock: this.#options.clock,
-      fetch: (method, path, { signal, body }) =>
-        this.#options.fetch(url + path, {
-          method,
-          headers: this.#headers(
-            method === "GET"
-              ? { accept: "text/event-stream" }
-              : { "content-type": "application/json" },
-          ),
-          ...(signal === undefined ? {} : { signal }),
-          ...(body === undefined ? {} : { body: JSON.stringify(body) }),
-        }),
-    });
+    const { clock } = this.#options;
+    return new SharedStreams({ clock, fetch: (sent) => this.#fetch(url, sent) });
   }
 
   #stream<Item>(path: string, sink: SubscriptionSink<Item>): HttpStream {
-    if (this.#closed) throw closed();
+    if (this.#closed) throw channelClosed();
     const stream = new HttpStream({
       clock: this.#options.clock,
       open: (signal) => this.#shared.open(path, signal),
-      post: (suffix, body) => this.#tell("POST", `/v1/subscriptions/${suffix}`, body),
-      remove: (id) => this.#tell("DELETE", `/v1/subscriptions/${id}`),
+      tell: (sent) => void this.#send(sent).catch(() => {}),
       sink: {
         items: (items: readonly Item[]) => sink.items(items),
         ended: (error) => {
@@ -289,18 +218,8 @@ export class HttpChannel implements Channel {
     return stream;
   }
 
-  /** About a subscription. If it does not arrive, the stream has ended, and tells that itself. */
-  #tell(method: "POST" | "DELETE", path: string, body?: unknown): void {
-    this.#send({ method, path, body, changes: false }).catch(() => {});
-  }
-
-  #send(sent: Sent): Promise<unknown>;
-  #send<Answer>(sent: Sent, read: (response: Response) => Promise<Answer>): Promise<Answer>;
-  async #send(
-    sent: Sent,
-    read: (response: Response) => Promise<unknown> = jsonOf,
-  ): Promise<unknown> {
-    if (this.#closed) throw closed();
+  async #send(sent: HttpExchange, read = jsonOf): Promise<unknown> {
+    if (this.#closed) throw channelClosed();
     sent.signal?.throwIfAborted();
     const controller = new AbortController();
     const abort = (): void => controller.abort(sent.signal?.reason);
@@ -315,7 +234,9 @@ export class HttpChannel implements Channel {
       await Promise.race([moving, new Promise<void>((end) => onAbort(controller.signal, end))]);
     const { url = this.#failover.url } = sent;
     try {
-      return await this.#exchange(url, sent, controller.signal, read);
+      const response = await this.#fetch(url, { ...sent, signal: controller.signal });
+      if (!response.ok) throw await refusalIn(response, sent.changes);
+      return await read(response);
     } catch (error) {
       if (sent.signal?.aborted === true) throw error;
       const isCut = controller.signal.aborted && !(error instanceof TrubaError);
@@ -330,49 +251,27 @@ export class HttpChannel implements Channel {
   }
 
   /** A silent node is asked again while there is time. */
-  #maxMs({ waitMs = 0, untilMs }: Sent): number {
+  #maxMs({ waitMs = 0, untilMs }: HttpExchange): number {
     const { clock, timeoutMs = Infinity } = this.#options;
     const leftMs = untilMs === undefined ? timeoutMs + waitMs : untilMs - clock.monotonicMs();
     return Math.max(0, Math.min(leftMs, limits.clientSilenceMs * 2 + waitMs));
   }
 
-  async #exchange(
-    url: string,
-    sent: Sent,
-    signal: AbortSignal,
-    read: (response: Response) => Promise<unknown>,
-  ): Promise<unknown> {
-    const { method, path, body, requestId } = sent;
-    const headers = this.#headers({
-      ...sent.headers,
-      ...(requestId === undefined ? {} : { "idempotency-key": requestId }),
-    });
-    const text =
-      body === undefined
-        ? sent.text
-        : { text: JSON.stringify(body), mediaType: "application/json" };
-    const response = await this.#options.fetch(url + path, {
-      method,
-      signal,
-      headers: text === undefined ? headers : { ...headers, "content-type": text.mediaType },
-      ...(text === undefined ? {} : { body: text.text }),
-    });
-    if (response.ok) return read(response);
-    const error = await refusalIn(response);
-    // A read has no outcome to be in doubt about.
-    if (error.code === "UNKNOWNOUTCOME" && !sent.changes)
-      throw new TrubaError("NOCONNECTION", error.message);
-    throw error;
-  }
-
-  #headers(more: Readonly<Record<string, string>>): Record<string, string> {
+  #fetch(url: string, sent: HttpExchange): Promise<Response> {
+    const { method, path, body, requestId, signal } = sent;
     const { token } = this.#options;
-    return token === undefined ? { ...more } : { ...more, authorization: `Bearer ${token}` };
+    const headers = present({
+      authorization: token === undefined ? undefined : `Bearer ${token}`,
+      "content-type": body === undefined ? undefined : "application/json",
+      "idempotency-key": requestId,
+      ...sent.headers,
+    });
+    return this.#options.fetch(url + path, { method, headers, ...present({ signal, body }) });
   }
 }
 
 /** The JSON of an answer; `undefined` if it has none. */
-export async function jsonOf(response: Response): Promise<unknown> {
+async function jsonOf(response: Response): Promise<unknown> {
   const text = await response.text();
   try {
     return JSON.parse(text) as unknown;
@@ -381,14 +280,10 @@ export async function jsonOf(response: Response): Promise<unknown> {
   }
 }
 
-function failureOf(cause: unknown, url: string, { changes }: Sent): TrubaError {
+function failureOf(cause: unknown, url: string, { changes }: HttpExchange): TrubaError {
   if (cause instanceof TrubaError) return cause;
   // Node's fetch tells that nothing was sent; a browser's does not.
   const isUnsent = cause instanceof Error && systemErrorCode(cause.cause) === "ECONNREFUSED";
   const code = changes && !isUnsent ? "UNKNOWNOUTCOME" : "NOCONNECTION";
   return new TrubaError(code, `${url}: ${errorText(cause)}`, { cause });
-}
-
-function closed(): TrubaError {
-  return new TrubaError("CLOSED", "the client is closed");
 }

@@ -1,24 +1,13 @@
 /** Documents over HTTP at `/v1/documents/NAME`: JSON as body, hash as ETag, counts in headers. */
-import type { AnyDocumentRequest } from "../protocol/document-requests.ts";
+import type { AnyDocumentRequest, DocumentRequestOf } from "../protocol/document-requests.ts";
 import type { DocumentView } from "../protocol/documents.ts";
-import { badAnswer } from "./http-wire.ts";
-
-/** One HTTP request. */
-export interface DocumentExchange {
-  readonly method: "GET" | "POST" | "PUT" | "PATCH";
-  readonly path: string;
-  readonly body?: unknown;
-  readonly text?: { readonly text: string; readonly mediaType: string };
-  readonly headers?: Readonly<Record<string, string>>;
-  readonly waitMs?: number;
-  readonly changes: boolean;
-}
+import { badAnswer, type HttpExchange, queryText } from "./http-wire.ts";
 
 export function documentPath(document: string): string {
   return `/v1/documents/${encodeURIComponent(document)}`;
 }
 
-export function documentExchange(asked: AnyDocumentRequest): DocumentExchange {
+export function documentExchange(asked: AnyDocumentRequest): HttpExchange {
   const { verb, request } = asked;
   if (verb === "doc.list") return read(`/v1/documents${queryText({ ...request })}`);
   const path = documentPath(request.document);
@@ -34,12 +23,12 @@ export function documentExchange(asked: AnyDocumentRequest): DocumentExchange {
     case "doc.status":
       return read(`${path}/status`);
     case "doc.put":
-      return { ...change(path, request), method: "PUT", text: json(request.value) };
+      return { ...change(path, request, "json"), method: "PUT", body: request.value };
     case "doc.patch":
-      return { ...change(path, request), method: "PATCH", text: patch(request.patch) };
+      return { ...change(path, request, "json-patch+json"), method: "PATCH", body: request.patch };
     case "doc.evict": {
       const { source, waitMs = 0 } = request;
-      const body = { source };
+      const body = JSON.stringify({ source });
       return { method: "POST", path: `${path}/evict`, body, waitMs, changes: true };
     }
     default:
@@ -51,7 +40,7 @@ export function documentExchange(asked: AnyDocumentRequest): DocumentExchange {
 export function wholeExchange(
   { verb, request }: AnyDocumentRequest,
   { headers }: Response,
-): DocumentExchange | undefined {
+): HttpExchange | undefined {
   if (verb !== "doc.get" || headers.has("truba-vclock")) return undefined;
   return read(documentPath(request.document) + queryText({ at: request.at, whole: "true" }));
 }
@@ -95,45 +84,25 @@ function viewOf(name: string, text: string, headers: Headers): DocumentView {
   };
 }
 
-function read(path: string): DocumentExchange {
-  return { method: "GET", path, changes: false };
-}
-
-interface Conditions {
-  readonly ifHash?: string;
-  readonly untilFinal?: boolean;
-  readonly dryRun?: boolean;
+function read(path: string): HttpExchange {
+  return { method: "GET", path };
 }
 
 function change(
   path: string,
-  { ifHash, untilFinal = false, dryRun = false }: Conditions,
-): Pick<DocumentExchange, "path" | "headers" | "changes"> {
+  { ifHash, untilFinal = false, dryRun = false }: Omit<DocumentRequestOf<"doc.put">, "value">,
+  subtype: string,
+): Pick<HttpExchange, "path" | "headers" | "changes"> {
   const query = queryText({
     wait: untilFinal ? "stable" : undefined,
     "dry-run": dryRun ? "true" : undefined,
   });
-  return { path: path + query, headers: condition(ifHash), changes: !dryRun };
+  const headers = { ...condition(ifHash), "content-type": `application/${subtype}` };
+  return { path: path + query, headers, changes: !dryRun };
 }
 
 function condition(ifHash: string | undefined): Readonly<Record<string, string>> {
   if (ifHash === undefined) return {};
   if (ifHash === "none") return { "if-none-match": "*" };
   return { "if-match": ifHash === "*" ? "*" : `"${ifHash}"` };
-}
-
-function json(text: string): NonNullable<DocumentExchange["text"]> {
-  return { text, mediaType: "application/json" };
-}
-
-function patch(text: string): NonNullable<DocumentExchange["text"]> {
-  return { text, mediaType: "application/json-patch+json" };
-}
-
-function queryText(fields: Readonly<Record<string, string | number | undefined>>): string {
-  const query = new URLSearchParams();
-  for (const [name, value] of Object.entries(fields))
-    if (value !== undefined) query.set(name, String(value));
-  const text = query.toString();
-  return text === "" ? "" : `?${text}`;
 }

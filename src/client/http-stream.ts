@@ -1,19 +1,24 @@
 /** One subscription over HTTP: a stream of server-sent events, and requests that give it credit. */
-import { type Clock, type Timer, afterSilence } from "../base/clock.ts";
+import { afterSilence, type Clock, type Timer } from "../base/clock.ts";
 import { errorText, TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Subscription, SubscriptionSink } from "./channel.ts";
 import { EventStreamDecoder, type ServerEvent } from "./event-stream.ts";
-import { badAnswer, errorFrom, itemsFrom, refusalIn } from "./http-wire.ts";
+import {
+  badAnswer,
+  errorFrom,
+  type HttpExchange,
+  itemsFrom,
+  post,
+  refusalIn,
+} from "./http-wire.ts";
 
 export interface HttpStreamParts {
   readonly clock: Clock;
   /** Begins the stream. */
   open(signal: AbortSignal): Promise<Response>;
-  /** Tells the node something of the subscription: `ID/credit`. */
-  post(suffix: string, body: unknown): void;
-  /** It is to bring nothing more. */
-  remove(id: string): void;
+  /** Sends a request about the subscription. If it does not arrive, the stream has ended too. */
+  tell(sent: HttpExchange): void;
   readonly sink: SubscriptionSink<unknown>;
   /** The stream has ended. */
   over(): void;
@@ -50,14 +55,14 @@ export class HttpStream implements Subscription {
   credit(count: number): void {
     if (this.#state !== "open") return;
     this.#credit += count;
-    this.#tellCredit();
+    this.#tell();
   }
 
   /** The stream stays open, because ending it would return the delivered items. */
   close(): void {
     if (this.#state !== "open") return;
     this.#state = "closing";
-    if (this.#id !== undefined) this.#parts.remove(this.#id);
+    this.#tell();
   }
 
   release(): void {
@@ -71,7 +76,7 @@ export class HttpStream implements Subscription {
   async #run(): Promise<void> {
     this.#listen();
     const response = await this.#parts.open(this.#controller.signal);
-    if (!response.ok) throw await this.#problem(response);
+    if (!response.ok) throw await refusalIn(response);
     if (response.body === null) throw badAnswer("a stream without a body");
     const reader = response.body.getReader();
     for (;;) {
@@ -80,11 +85,6 @@ export class HttpStream implements Subscription {
       this.#listen();
       for (const event of this.#decoder.push(value as Uint8Array)) this.#take(event);
     }
-  }
-
-  async #problem(response: Response): Promise<TrubaError> {
-    const error = await refusalIn(response);
-    return error.code === "UNKNOWNOUTCOME" ? new TrubaError("NOCONNECTION", error.message) : error;
   }
 
   #take({ event, data }: ServerEvent): void {
@@ -98,8 +98,7 @@ export class HttpStream implements Subscription {
 
   #opened(id: string): void {
     this.#id = id;
-    if (this.#state === "open") this.#tellCredit();
-    else this.#parts.remove(id);
+    this.#tell();
   }
 
   /** The node ends the stream, and the delivered items go back. */
@@ -115,9 +114,12 @@ export class HttpStream implements Subscription {
     if (this.#state === "open") this.#parts.sink.items(items);
   }
 
-  #tellCredit(): void {
-    if (this.#id === undefined || this.#credit === 0) return;
-    this.#parts.post(`${this.#id}/credit`, { count: this.#credit });
+  /** Sends the close or the new credit, once the id is known. */
+  #tell(): void {
+    if (this.#id === undefined) return;
+    const path = `subscriptions/${this.#id}`;
+    if (this.#state !== "open") this.#parts.tell({ method: "DELETE", path: `/v1/${path}` });
+    else if (this.#credit > 0) this.#parts.tell(post(`${path}/credit`, { count: this.#credit }));
     this.#credit = 0;
   }
 

@@ -3,17 +3,42 @@
  * text, and errors are RFC 9457 problems.
  */
 import { type ErrorCode, errorTable, TrubaError } from "../base/errors.ts";
-import type { Json } from "../base/json.ts";
-import type { Rejection } from "../protocol/documents.ts";
+import { present } from "../base/present.ts";
 import { bytesNames, int64Names } from "../protocol/verb-summary.ts";
 import { fromBase64, toBase64 } from "./base64.ts";
-import type { GroupRefusal } from "./channel.ts";
+import type { CallOptions, GroupRefusal } from "./channel.ts";
+
+/** One HTTP request. */
+export interface HttpExchange extends CallOptions {
+  readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
+  readonly path: string;
+  /** Of the node that is meant. Default: the one in use. */
+  readonly url?: string;
+  /** JSON text. */
+  readonly body?: string | undefined;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** How long the node may take to answer, beside the time that every answer may take. */
+  readonly waitMs?: number;
+  /** If no answer comes: whether something may have been changed. */
+  readonly changes?: boolean;
+}
 
 const bytesFields = new Set(bytesNames);
 const int64Fields = new Set(int64Names);
 
+/** `?a=1&b=2`, without the fields that are `undefined`. */
+export function queryText(fields: Readonly<Record<string, string | number | undefined>>): string {
+  const text = new URLSearchParams(present(fields) as Record<string, string>).toString();
+  return text === "" ? "" : `?${text}`;
+}
+
+/** Posts a request to a path below `/v1/`. */
+export function post(path: string, request: object): HttpExchange {
+  return { method: "POST", path: `/v1/${path}`, body: JSON.stringify(toWire(request)) };
+}
+
 /** A request as JSON has it. */
-export function toWire(value: unknown): unknown {
+function toWire(value: unknown): unknown {
   if (typeof value === "bigint") return value.toString();
   if (typeof value !== "object" || value === null) return value;
   if (value instanceof Uint8Array) return toBase64(value);
@@ -41,10 +66,13 @@ export function badAnswer(what: string): TrubaError {
 }
 
 /** The error of a refusal. A proxy may say that it forwarded nothing, and when to retry. */
-export async function refusalIn(response: Response): Promise<TrubaError> {
+export async function refusalIn(response: Response, changes = false): Promise<TrubaError> {
   const { status, headers } = response;
   const problem: unknown = await response.json().catch(() => undefined);
   const error = errorFrom(problem, status);
+  // A read has no outcome to be in doubt about.
+  if (error.code === "UNKNOWNOUTCOME" && !changes)
+    return new TrubaError("NOCONNECTION", error.message);
   const seconds = Number(headers.get("retry-after") ?? NaN);
   if (error.retryAfterMs !== undefined || !(seconds >= 0)) return error;
   const { code, message, cause, retryable } = error;
@@ -81,23 +109,9 @@ export function errorFrom(problem: unknown, status: number): TrubaError {
 /** With the cause that it has in the node itself. */
 function patchFailed(problem: Readonly<Record<string, unknown>>, text: string): TrubaError {
   const { operation, op, path, reason, expected, actual } = problem;
-  if (
-    typeof operation !== "number" ||
-    typeof op !== "string" ||
-    typeof path !== "string" ||
-    typeof reason !== "string"
-  )
+  if (typeof operation !== "number" || [op, path, reason].some((one) => typeof one !== "string"))
     return new TrubaError("PATCHFAILED", text);
-  const cause: Rejection = {
-    kind: "rejected",
-    operation,
-    op,
-    path,
-    reason,
-    text,
-    ...(expected === undefined ? {} : { expected: expected as Json }),
-    ...(actual === undefined ? {} : { actual: actual as Json }),
-  };
+  const cause = present({ kind: "rejected", operation, op, path, reason, text, expected, actual });
   return new TrubaError("PATCHFAILED", text, { cause });
 }
 

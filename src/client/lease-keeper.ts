@@ -2,7 +2,6 @@
  * Settles the tasks of one queue, batching the acks, nacks and extensions of each turn. It also
  * extends the leases of running tasks, returns tasks buffered too long, and signals lost leases.
  */
-import { must } from "../base/assert.ts";
 import type { Timer } from "../base/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
@@ -22,15 +21,15 @@ interface Manner extends NackManner {
   readonly leaseMs?: number;
 }
 
-interface Waiter {
-  resolve(): void;
-  reject(error: unknown): void;
+interface Settlement {
+  readonly held: HeldTask;
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
 }
 
-interface Batch {
+interface SettlementBatch {
   readonly manner: Manner;
-  readonly tasks: HeldTask[];
-  readonly waiters: (Waiter | undefined)[];
+  readonly settlements: Settlement[];
 }
 
 const acknowledge: Manner = { verb: "queue.ack" };
@@ -41,8 +40,8 @@ export class LeaseKeeper {
   readonly #caller: Caller;
   readonly #held = new Set<HeldTask>();
   /** Of this turn. */
-  #batches: Batch[] = [];
-  #acks: Batch | undefined;
+  #batches: SettlementBatch[] = [];
+  #acks: SettlementBatch | undefined;
   /** Log time in this turn. */
   #turnMs = 0;
   #underWay = 0;
@@ -84,7 +83,7 @@ export class LeaseKeeper {
   /** Throws TrubaError LEASELOST if the task is not held; rejects with it if the node says so. */
   ack(held: HeldTask, result?: Uint8Array): Promise<void> {
     this.#mustBeHeld(held);
-    this.#release(held, "acknowledged");
+    this.release(held, "acknowledged");
     if (result !== undefined) return this.#add(this.#open({ ...acknowledge, result }), held);
     if (this.#acks === undefined) this.#acks = this.#open(acknowledge);
     return this.#add(this.#acks, held);
@@ -93,18 +92,14 @@ export class LeaseKeeper {
   /** As {@link ack}. */
   nack(held: HeldTask, manner: NackManner = {}): Promise<void> {
     this.#mustBeHeld(held);
-    this.#release(held, "given back");
+    this.release(held, "given back");
     return this.#add(this.#batchOf({ ...manner, verb: "queue.nack" }), held);
   }
 
   /** The lease begins anew. Throws and rejects as {@link ack}. */
-  extend(held: HeldTask, leaseMs?: number): Promise<void> {
+  extend(held: HeldTask, leaseMs: number): Promise<void> {
     this.#mustBeHeld(held);
-    const manner: Manner = {
-      verb: "queue.extend",
-      ...(leaseMs === undefined ? {} : { leaseMs }),
-    };
-    return this.#add(this.#batchOf(manner), held);
+    return this.#add(this.#batchOf({ verb: "queue.extend", leaseMs }), held);
   }
 
   /** Rejects with TrubaError LEASELOST if the task is not held. */
@@ -121,14 +116,9 @@ export class LeaseKeeper {
     }
   }
 
-  /** An atomic group has settled the task. */
-  settledInGroup(held: HeldTask, fate: "acknowledged" | "given back"): void {
-    this.#release(held, fate);
-  }
-
   /** Returns a buffered task without counting the delivery. */
   refuse(held: HeldTask): void {
-    this.#release(held, "given back");
+    this.release(held, "given back");
     this.#add(this.#batchOf({ verb: "queue.nack", uncounted: true }), held).catch(() => {
       // It comes back when its lease ends.
     });
@@ -170,47 +160,41 @@ export class LeaseKeeper {
     this.lose(held, leaseLost(this.queue, held, "its lease ended"));
   }
 
-  #release(held: HeldTask, fate: "acknowledged" | "given back"): void {
+  /** The task is settled, by this keeper or by an atomic group. */
+  release(held: HeldTask, fate: "acknowledged" | "given back"): void {
     held.fate = fate;
     // A group may be answered after its task was taken for lost, which has told the holder.
     if (this.#held.delete(held)) held.holder?.gone();
   }
 
-  #batchOf(manner: Manner): Batch {
+  #batchOf(manner: Manner): SettlementBatch {
     for (const batch of this.#batches) if (sameManner(batch.manner, manner)) return batch;
     return this.#open(manner);
   }
 
-  #open(manner: Manner): Batch {
-    const batch: Batch = { manner, tasks: [], waiters: [] };
+  #open(manner: Manner): SettlementBatch {
+    const batch: SettlementBatch = { manner, settlements: [] };
     if (this.#batches.length === 0) this.#caller.clock.soon(() => this.#send());
     this.#batches.push(batch);
     return batch;
   }
 
-  #add(batch: Batch, held: HeldTask): Promise<void> {
-    return new Promise((resolve, reject) => {
-      batch.tasks.push(held);
-      batch.waiters.push({ resolve, reject });
-    });
+  #add(batch: SettlementBatch, held: HeldTask): Promise<void> {
+    return new Promise((resolve, reject) => batch.settlements.push({ held, resolve, reject }));
   }
 
   #send(): void {
     const batches = this.#batches;
     this.#batches = [];
     this.#acks = undefined;
-    for (const { manner, tasks, waiters } of batches) {
-      for (let at = 0; at < tasks.length; at += limits.takeMaxCount) {
-        const end = at + limits.takeMaxCount;
-        this.#sendPart({ manner, tasks: tasks.slice(at, end), waiters: waiters.slice(at, end) });
-      }
-    }
+    for (const { manner, settlements } of batches)
+      for (let at = 0; at < settlements.length; at += limits.takeMaxCount)
+        this.#sendPart(manner, settlements.slice(at, at + limits.takeMaxCount));
   }
 
-  #sendPart(batch: Batch): void {
-    const { manner, tasks } = batch;
+  #sendPart(manner: Manner, batch: readonly Settlement[]): void {
     const { verb, ...how } = manner;
-    const leases: Lease[] = tasks.map(({ task, lease }) => ({ task, lease }));
+    const leases: Lease[] = batch.map(({ held: { task, lease } }) => ({ task, lease }));
     const request: RequestOf<SettleVerb> = { queue: this.queue, leases, ...how };
     this.#underWay++;
     this.#caller
@@ -231,25 +215,24 @@ export class LeaseKeeper {
       });
   }
 
-  #answer({ tasks, waiters }: Batch, lost: ReadonlySet<number>, leaseEndsAtMs: number): void {
-    for (let i = 0; i < tasks.length; i++) {
-      const held = must(tasks[i]);
+  #answer(batch: readonly Settlement[], lost: ReadonlySet<number>, leaseEndsAtMs: number): void {
+    for (const { held, resolve, reject } of batch) {
       if (lost.size > 0 && lost.has(held.task)) {
         const error = leaseLost(this.queue, held, "its lease did not hold any more");
         this.lose(held, error);
-        waiters[i]?.reject(error);
+        reject(error);
         continue;
       }
       if (leaseEndsAtMs > 0) held.leaseEndsAtMs = leaseEndsAtMs;
-      waiters[i]?.resolve();
+      resolve();
     }
   }
 
-  #fail({ tasks, waiters }: Batch, error: unknown): void {
+  #fail(batch: readonly Settlement[], error: unknown): void {
     const isLost = error instanceof TrubaError && error.code === "LEASELOST";
-    for (let i = 0; i < tasks.length; i++) {
-      if (isLost) this.lose(must(tasks[i]), error);
-      waiters[i]?.reject(error);
+    for (const { held, reject } of batch) {
+      if (isLost) this.lose(held, error);
+      reject(error);
     }
   }
 

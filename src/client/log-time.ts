@@ -8,7 +8,7 @@ import type { Clock } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
 
 /** A moment by the client's own clocks. */
-export interface OwnMoment {
+export interface ClockReading {
   readonly wallMs: number;
   readonly monotonicMs: number;
 }
@@ -19,7 +19,7 @@ const freshMs = 1_000;
 export class LogTime {
   readonly #clock: Clock;
   #stampMs: number;
-  #seen: OwnMoment;
+  #seen: ClockReading;
   #isStamped = false;
   #listeners: (() => void)[] = [];
 
@@ -36,7 +36,7 @@ export class LogTime {
   }
 
   /** The current moment, to pass to {@link stamped} as `asked`. */
-  moment(): OwnMoment {
+  moment(): ClockReading {
     return { wallMs: this.#clock.wallMs(), monotonicMs: this.#clock.monotonicMs() };
   }
 
@@ -44,7 +44,7 @@ export class LogTime {
    * Takes the node's time, requested at `asked`. Returns false if the answer may be stale; then ask
    * once more with `again`. That answer always counts, since the connection may just be slow.
    */
-  stamped(stampMs: number, asked: OwnMoment, again = false): boolean {
+  stamped(stampMs: number, asked: ClockReading, again = false): boolean {
     const isFresh = again || this.sinceMs(asked) <= freshMs;
     const aheadMs = stampMs - this.now();
     // A stale stamp is still a lower bound.
@@ -62,7 +62,7 @@ export class LogTime {
   }
 
   /** Elapsed time by the wall clock or the monotonic clock, whichever is larger. */
-  sinceMs({ wallMs, monotonicMs }: OwnMoment): number {
+  sinceMs({ wallMs, monotonicMs }: ClockReading): number {
     const monotonic = this.#clock.monotonicMs() - monotonicMs;
     return Math.max(monotonic, this.#clock.wallMs() - wallMs);
   }

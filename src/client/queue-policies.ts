@@ -1,7 +1,8 @@
 /** The settings of a queue that may be altered, from options to the fields of a request. */
 import { TrubaError } from "../base/errors.ts";
+import { present } from "../base/present.ts";
 import type { QueuePolicies } from "../protocol/requests.ts";
-import { type Duration, durationMs } from "./duration.ts";
+import { type Duration, durationMs, optionalMs } from "./duration.ts";
 import { type NamesOf, optionsOf } from "./options.ts";
 
 /** At most `max` deliveries in any period of length `per` (default 1 s). */
@@ -40,21 +41,17 @@ export function policiesOf(changes: QueueChanges, queue: string): QueuePolicies 
   const { maxSize, maxPayload, lease, maxDeliveries, deadLetter, dedupWindow } = changes;
   const { concurrency, rate, keep } = changes;
   const of = `of queue "${queue}"`;
-  return {
-    ...(maxSize === undefined ? {} : { maxSize }),
-    ...(maxPayload === undefined ? {} : { maxPayloadBytes: maxPayload }),
-    ...(lease === undefined ? {} : { leaseMs: durationMs(lease, `lease ${of}`) }),
-    ...(maxDeliveries === undefined ? {} : { maxDeliveries }),
-    ...(deadLetter === undefined ? {} : { deadLetter }),
-    ...(dedupWindow === undefined
-      ? {}
-      : { dedupMs: durationMs(dedupWindow, `dedup window ${of}`) }),
-    ...(concurrency === undefined ? {} : { concurrency }),
+  return present({
+    maxSize,
+    maxPayloadBytes: maxPayload,
+    leaseMs: optionalMs(lease, `lease ${of}`),
+    maxDeliveries,
+    deadLetter,
+    dedupMs: optionalMs(dedupWindow, `dedup window ${of}`),
+    concurrency,
     ...(rate === undefined ? {} : rateOf(rate, `the rate ${of}`)),
-    ...(keep === undefined
-      ? {}
-      : { keepMs: keep === null ? null : durationMs(keep, `keep ${of}`) }),
-  };
+    keepMs: keep === null ? null : optionalMs(keep, `keep ${of}`),
+  });
 }
 
 function rateOf(rate: Rate | null, name: string): QueuePolicies {

@@ -1,8 +1,9 @@
 /** A queue as its users see it. */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
+import { present } from "../base/present.ts";
 import { shown } from "../base/shown-value.ts";
-import { type DeliveredTask, type QueueStats, policyDefaults } from "../protocol/requests.ts";
+import { type DeliveredTask, policyDefaults, type QueueStats } from "../protocol/requests.ts";
 import {
   type Caller,
   type CallLimits,
@@ -10,15 +11,11 @@ import {
   writeNames,
   type WriteOptions,
 } from "./caller.ts";
-import {
-  Consumer,
-  consumeNames,
-  type ConsumeOptions,
-  type ConsumerParts,
-  type Running,
-} from "./consumer.ts";
+import { consumeNames, type ConsumeOptions, Consumer, type ConsumerParts } from "./consumer.ts";
 import type { QueueDefinition } from "./definitions.ts";
 import { optionalMs } from "./duration.ts";
+import type { Running } from "./feed-reader.ts";
+import type { LeaseKeeper } from "./lease-keeper.ts";
 import { handlerGiven, nameGiven, optionsOf } from "./options.ts";
 import { eventsOf, type EventsOptions, type SeenEvent } from "./queue-events.ts";
 import {
@@ -37,10 +34,9 @@ import {
   pushRequest,
 } from "./queue-options.ts";
 import { policiesOf, policyOptionNames, type QueueChanges } from "./queue-policies.ts";
-import { decoded, resultOf, type SeenTask, type TaskStatus } from "./seen-task.ts";
 import { Schedules } from "./schedules.ts";
+import { decoded, resultOf, type SeenTask, type TaskStatus } from "./seen-task.ts";
 import { type Task, taskOf } from "./task.ts";
-import type { LeaseKeeper } from "./lease-keeper.ts";
 import type { ResultOptions } from "./task-ends.ts";
 import { type TaskHandler, Worker, workNames, type WorkOptions } from "./worker.ts";
 
@@ -264,12 +260,7 @@ export class Queue<In, Out, Result = unknown> {
   async peek(options?: PeekOptions): Promise<SeenTask<Out>[]> {
     const given = optionsOf(options, peekNames, "peek");
     const { count, state, after } = given;
-    const request = {
-      queue: this.name,
-      ...(count === undefined ? {} : { count }),
-      ...(state === undefined ? {} : { state }),
-      ...(after === undefined ? {} : { after }),
-    };
+    const request = { queue: this.name, ...present({ count, state, after }) };
     const { tasks } = await this.#caller.call("queue.peek", request, given);
     return Promise.all(tasks.map((task) => decoded<SeenTask<Out>>(task, this.#definition)));
   }
@@ -294,8 +285,7 @@ export class Queue<In, Out, Result = unknown> {
   /** Drops waiting and delayed tasks, or dead tasks; returns how many. Leased tasks stay. */
   async purge(options?: { readonly state?: "waiting" | "dead" } & WriteOptions): Promise<number> {
     const given = optionsOf(options, { state: true, ...writeNames }, "purge");
-    const { state } = given;
-    const request = { queue: this.name, ...(state === undefined ? {} : { state }) };
+    const request = { queue: this.name, ...present({ state: given.state }) };
     return (await this.#caller.call("queue.purge", request, given)).count;
   }
 
@@ -314,8 +304,7 @@ export class Queue<In, Out, Result = unknown> {
   /** Requeues one dead task or all, also from the dead-letter queue. Returns how many. */
   async revive(options?: { readonly task?: number } & WriteOptions): Promise<number> {
     const given = optionsOf(options, { task: true, ...writeNames }, "revive");
-    const { task } = given;
-    const request = { queue: this.name, ...(task === undefined ? {} : { task }) };
+    const request = { queue: this.name, ...present({ task: given.task }) };
     return (await this.#caller.call("queue.revive", request, given)).count;
   }
 

@@ -1,5 +1,6 @@
 /** Records as their users see them. */
 import { TrubaError } from "../base/errors.ts";
+import { present } from "../base/present.ts";
 import type { RecordStatusResponse, RequestOf } from "../protocol/requests.ts";
 import {
   type Caller,
@@ -122,10 +123,7 @@ export function setRequest(
   return {
     key: nameGiven(key, "the key of a record"),
     value,
-    ...(ifAbsent === undefined ? {} : { ifAbsent }),
-    ...(ifPresent === undefined ? {} : { ifPresent }),
-    ...(ifVersion === undefined ? {} : { ifVersion }),
-    ...(expiryMs === undefined ? {} : { expiryMs }),
+    ...present({ ifAbsent, ifPresent, ifVersion, expiryMs }),
   };
 }
 

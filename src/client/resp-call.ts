@@ -1,81 +1,102 @@
-/** One request in flight: its reply becomes the response. */
+/** One request of a RESP channel, from its wait for a connection to its reply. */
 import { offAbort, onAbort } from "../base/abort.ts";
-import type { TrubaError } from "../base/errors.ts";
-import type { RespReply } from "../protocol/resp-reply.ts";
-import type { ReplySink } from "./resp-link.ts";
-import { responseIn } from "./resp-responses.ts";
+import { must } from "../base/assert.ts";
+import { TrubaError } from "../base/errors.ts";
+import type { AnyRequest } from "../protocol/requests.ts";
+import { RespError, type RespReply } from "../protocol/resp-reply.ts";
+import type { ReplySink, RespLink } from "./resp-link.ts";
+import { writeRequest } from "./resp-requests.ts";
+import { badAnswer, errorIn, responseIn } from "./resp-responses.ts";
 
-export interface CallSettled {
-  resolve(response: object): void;
-  reject(error: Error): void;
-  lost(): void;
+/** A request that waits for a connection. */
+export interface Unsent {
+  /** Deadline, by the monotonic clock. Absent: none. */
+  readonly endMs?: number;
+  send(link: RespLink): void;
+  refuse(error: TrubaError): void;
 }
 
-export class RespCall implements ReplySink {
-  readonly endMs: number;
-  readonly #read: (reply: RespReply) => object;
-  readonly #settled: CallSettled;
-  #signal: AbortSignal | undefined;
-  #abort: (() => void) | undefined;
+/** The wire form of a request and of its response. */
+export interface RespExchange {
+  write(link: RespLink): void;
+  /** Makes the response of the reply, or throws TrubaError. */
+  read(reply: RespReply): object;
   /** Receives a response that arrives after the caller has given up. */
-  abandoned: ((response: object) => void) | undefined;
-  #isSettled = false;
+  abandoned?(response: object): void;
+}
 
-  /** `read` makes the response of the reply, or throws TrubaError. */
-  constructor(
-    endMs: number,
-    settled: CallSettled,
-    read: (reply: RespReply) => object = responseIn,
-  ) {
+export class RespCall implements Unsent, ReplySink {
+  readonly endMs: number;
+  readonly response: Promise<object>;
+  readonly #exchange: RespExchange;
+  readonly #signal: AbortSignal | undefined;
+  readonly #abort = (): void => this.refuse(this.#signal?.reason as Error);
+  /** `undefined` once the caller has its answer. */
+  #caller: { resolve(response: object): void; reject(error: Error): void } | undefined;
+
+  constructor(exchange: RespExchange, endMs: number, signal: AbortSignal | undefined) {
+    this.#exchange = exchange;
     this.endMs = endMs;
-    this.#settled = settled;
-    this.#read = read;
-  }
-
-  get isSettled(): boolean {
-    return this.#isSettled;
-  }
-
-  /** The caller waits only as long as the signal lets it. */
-  heed(signal: AbortSignal): void {
     this.#signal = signal;
-    this.#abort = () => {
-      this.#isSettled = true;
-      this.#settled.reject(signal.reason as Error);
-    };
-    if (signal.aborted) this.#abort();
-    else onAbort(signal, this.#abort);
+    this.response = new Promise((resolve, reject) => (this.#caller = { resolve, reject }));
+    onAbort(signal, this.#abort);
+  }
+
+  send(link: RespLink): void {
+    if (this.#caller === undefined) return;
+    this.#exchange.write(link);
+    link.expect(this);
   }
 
   reply(value: RespReply): void {
-    let response: object;
     try {
-      response = this.#read(value);
+      const response = this.#exchange.read(value);
+      if (this.#caller === undefined) this.#exchange.abandoned?.(response);
+      else this.#caller.resolve(response);
+      this.#settled();
     } catch (error) {
       this.refuse(error as TrubaError);
-      return;
-    }
-    if (this.#isSettled) this.abandoned?.(response);
-    else {
-      this.#settle();
-      this.#settled.resolve(response);
     }
   }
 
-  refuse(error: TrubaError): void {
-    if (this.#isSettled) return;
-    this.#settle();
-    this.#settled.reject(error);
+  refuse(error: Error): void {
+    this.#caller?.reject(error);
+    this.#settled();
   }
 
   lost(): void {
-    if (this.#isSettled) return;
-    this.#settle();
-    this.#settled.lost();
+    this.refuse(new TrubaError("UNKNOWNOUTCOME", "the connection was lost before the answer came"));
   }
 
-  #settle(): void {
-    this.#isSettled = true;
-    if (this.#abort !== undefined) offAbort(this.#signal, this.#abort);
+  #settled(): void {
+    this.#caller = undefined;
+    offAbort(this.#signal, this.#abort);
   }
+}
+
+/** An atomic group: MULTI, requests, REQUEST id and EXEC in a row, with a reply each. */
+export function groupExchange(requests: readonly AnyRequest[], requestId?: string): RespExchange {
+  // If a request is refused while the group is put together, EXEC's reply says less.
+  let refusal: RespError | undefined;
+  const queued: ReplySink = {
+    reply(value) {
+      if (value instanceof RespError) refusal ??= value;
+    },
+  };
+  return {
+    write(link) {
+      link.write(["MULTI"]);
+      for (const request of requests) writeRequest(link.out, request, undefined);
+      if (requestId !== undefined) link.write(["REQUEST", requestId]);
+      link.write(["EXEC"]);
+      const beforeExec = requests.length + (requestId === undefined ? 1 : 2);
+      for (let i = 0; i < beforeExec; i++) link.expect(queued);
+    },
+    read(reply) {
+      if (reply instanceof RespError) throw errorIn(refusal ?? reply);
+      if (!Array.isArray(reply)) throw badAnswer("an array", reply);
+      // Behind them stands the OK for the request id.
+      return requests.map((_, i) => responseIn(must(reply[i])));
+    },
+  };
 }

@@ -3,9 +3,8 @@
  * address, with back-off. Requests in flight get UNKNOWNOUTCOME. Unsent requests wait for the next
  * connection, or get NOCONNECTION if no address answers.
  */
-import { offAbort, onAbort } from "../base/abort.ts";
-import { must } from "../base/assert.ts";
-import type { TrubaError } from "../base/errors.ts";
+import { afterSilence, type Timer } from "../base/clock.ts";
+import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type {
   AnyDocumentRequest,
@@ -13,9 +12,7 @@ import type {
   DocumentResponseOf,
   DocumentVerb,
 } from "../protocol/document-requests.ts";
-import type { DocumentEvent } from "../protocol/documents.ts";
 import type { KeyPlace } from "../protocol/heartbeat.ts";
-import type { RespReply } from "../protocol/resp-reply.ts";
 import type {
   AnyRequest,
   DeliveredSession,
@@ -24,204 +21,103 @@ import type {
   ResponseOf,
   Verb,
 } from "../protocol/requests.ts";
-import { AnswerWatch, type Unsent } from "./answer-watch.ts";
-import type { CallOptions, Channel, SubscriptionSink, Watching, WatchSink } from "./channel.ts";
+import {
+  type CallOptions,
+  type Channel,
+  channelClosed,
+  connectionLost,
+  type SessionDemand,
+  type SubscriptionSink,
+  type TaskDemand,
+  type Watching,
+  type WatchSink,
+} from "./channel.ts";
 import { Failover, type FailoverOptions } from "./failover.ts";
-import { closed, lost, overloaded, unknownOutcome } from "./channel-failures.ts";
-import { RespCall } from "./resp-call.ts";
+import { groupExchange, RespCall, type RespExchange, type Unsent } from "./resp-call.ts";
 import { documentAnswerIn } from "./resp-documents.ts";
-import { RespGroup } from "./resp-group.ts";
-import type { RespLink } from "./resp-link.ts";
-import { writeRequest } from "./resp-requests.ts";
-import { readPush, RespSubscription, type Subject } from "./resp-subscription.ts";
-import { type EventsPage, eventsWaiting, takeWaiting } from "./resp-waiting.ts";
+import { secondsText, writeRequest } from "./resp-requests.ts";
+import { responseIn, textIn } from "./resp-responses.ts";
+import { firstItems, RespSubscription, type RespSubscriptionParts } from "./resp-subscription.ts";
 
 export interface RespChannelOptions extends FailoverOptions {
   /** How long a request may take. Default: as long as its connection lasts. */
   readonly timeoutMs?: number;
 }
 
-/** A subscription of any kind: pushes are handed to it as they come. */
-type AnySubscription =
-  | RespSubscription<DeliveredTask>
-  | RespSubscription<DeliveredSession>
-  | RespSubscription<EventsPage>
-  | RespSubscription<DocumentEvent>;
-
 export class RespChannel implements Channel {
   readonly #options: RespChannelOptions;
   readonly #failover: Failover;
-  readonly #subscriptions = new Set<AnySubscription>();
+  readonly #subscriptions = new Set<RespSubscription>();
   /** Of the present connection, by the node's ids. */
-  readonly #byId = new Map<number, AnySubscription>();
+  readonly #byId = new Map<number, RespSubscription>();
   readonly #unsent: Unsent[] = [];
   #lossListeners: (() => void)[] = [];
   #closed = false;
-  readonly #watch: AnswerWatch;
+  /** Times out all requests; runs while any is pending. */
+  #timer: Timer | undefined;
 
   constructor(options: RespChannelOptions) {
     this.#options = options;
-    this.#watch = new AnswerWatch(options.clock, options.timeoutMs, () => ({
-      unsent: this.#unsent,
-      link: this.#failover.link,
-    }));
     this.#failover = new Failover(options, {
       connected: (link) => {
         for (const unsent of this.#unsent.splice(0)) unsent.send(link);
       },
       lost: (_link, reason) => this.#lose(reason),
       unreachable: (error) => this.#refuseUnsent(error),
-      push: (items) => this.#push(items),
+      push: ([kind, id, ...content]) => this.#byId.get(id as number)?.pushed(textIn(kind), content),
     });
   }
 
   call<V extends Verb>(
     verb: V,
     request: RequestOf<V>,
-    options?: CallOptions,
-  ): Promise<ResponseOf<V>>;
-  call(verb: Verb, request: object, options: CallOptions = {}): Promise<object> {
+    options: CallOptions = {},
+  ): Promise<ResponseOf<V>> {
     const asked = { verb, request } as AnyRequest;
-    if (
-      (asked.verb === "queue.pop" || asked.verb === "session.take") &&
-      (asked.request.waitMs ?? 0) > 0
-    )
-      return takeWaiting(this, this.#options, asked, options);
-    if (asked.verb === "queue.events" && (asked.request.waitMs ?? 0) > 0)
-      return eventsWaiting(this, this.#options, asked.request, options);
-    return new Promise((resolve, reject) => {
-      const endMs = this.#watch.endMs(options.untilMs);
-      const call = new RespCall(endMs, { resolve, reject, lost: () => reject(unknownOutcome()) });
-      if (asked.verb === "queue.pop" || asked.verb === "session.take")
-        call.abandoned = (response) => this.#giveBack(asked, response);
-      if (options.signal !== undefined) {
-        call.heed(options.signal);
-        if (call.isSettled) return;
-      }
-      const link = this.#failover.link;
-      if (link !== undefined && this.#hasRoom(link)) {
-        writeRequest(link.out, asked, options.requestId);
-        link.expect(call);
-        this.#watch.on();
-        return;
-      }
-      this.#later({
-        endMs,
-        send(opened) {
-          if (call.isSettled) return;
-          writeRequest(opened.out, asked, options.requestId);
-          opened.expect(call);
-        },
-        refuse: (error) => call.refuse(error),
-      });
+    if (isBlocking(asked)) return this.#wait(asked, options) as Promise<ResponseOf<V>>;
+    return this.#ask(options, {
+      write: ({ out }) => writeRequest(out, asked, options.requestId),
+      read: responseIn,
+      abandoned: (response) => this.#giveBack(asked, response),
     });
   }
 
   document<V extends DocumentVerb>(
     verb: V,
     request: DocumentRequestOf<V>,
-    options?: Omit<CallOptions, "requestId">,
-  ): Promise<DocumentResponseOf<V>>;
-  document(
-    verb: DocumentVerb,
-    request: object,
-    { signal, untilMs }: Omit<CallOptions, "requestId"> = {},
-  ): Promise<object> {
-    return new Promise((resolve, reject) => {
-      const settled = { resolve, reject, lost: () => reject(unknownOutcome()) };
-      const endMs = this.#watch.endMs(untilMs);
-      const call = new RespCall(endMs, settled, documentAnswerIn);
-      if (signal !== undefined) call.heed(signal);
-      this.#later({
-        endMs,
-        send(link) {
-          if (call.isSettled) return;
-          writeRequest(link.out, { verb, request } as AnyDocumentRequest, undefined);
-          link.expect(call);
-        },
-        refuse: (error) => call.refuse(error),
-      });
+    options: CallOptions = {},
+  ): Promise<DocumentResponseOf<V>> {
+    return this.#ask(options, {
+      write: ({ out }) => writeRequest(out, { verb, request } as AnyDocumentRequest, undefined),
+      read: documentAnswerIn,
     });
   }
 
-  where(key: string, { signal, untilMs }: CallOptions = {}): Promise<KeyPlace> {
-    return new Promise((resolve, reject) => {
-      const endMs = this.#watch.endMs(untilMs);
-      const call = new RespCall(endMs, { resolve, reject, lost: () => reject(unknownOutcome()) });
-      if (signal !== undefined) call.heed(signal);
-      this.#later({
-        endMs,
-        send(link) {
-          link.write(["TRUBA.WHERE", key]);
-          link.expect(call);
-        },
-        refuse: (error) => call.refuse(error),
-      });
-    });
-  }
-
-  /** Brings the next answer of `queue.events` that has events. */
-  events(
-    from: { readonly queue: string; readonly after: number },
-    sink: SubscriptionSink<EventsPage>,
-  ): RespSubscription<EventsPage> {
-    return this.#subscribe(from, 1, sink, () => {});
-  }
-
-  watch(document: string, sink: WatchSink): Watching {
-    return this.#subscribe({ document }, 0, sink, () => {});
+  where(key: string, options: CallOptions = {}): Promise<KeyPlace> {
+    const words = ["TRUBA.WHERE", key];
+    return this.#ask(options, { write: (link) => link.write(words), read: responseIn });
   }
 
   atomic(requests: readonly AnyRequest[], options: CallOptions = {}): Promise<readonly unknown[]> {
     if (requests.length === 0) return Promise.resolve([]);
-    return new Promise((resolve, reject) => {
-      const { signal, requestId, untilMs } = options;
-      const endMs = this.#watch.endMs(untilMs);
-      const abort = (): void => reject(must(signal).reason as Error);
-      if (signal?.aborted === true) {
-        abort();
-        return;
-      }
-      onAbort(signal, abort);
-      const done = (): void => offAbort(signal, abort);
-      const refuse = (error: TrubaError): void => {
-        done();
-        reject(error);
-      };
-      const group = new RespGroup(requests, endMs, {
-        resolve: (responses) => {
-          done();
-          resolve(responses);
-        },
-        reject: refuse,
-        lost: () => refuse(unknownOutcome()),
-      });
-      this.#later({
-        endMs,
-        send(link) {
-          if (signal?.aborted !== true) group.write(link, requestId);
-        },
-        refuse,
-      });
-    });
+    return this.#ask(options, groupExchange(requests, options.requestId));
   }
 
-  tasks(
-    request: { readonly queue: string; readonly leaseMs?: number; readonly credit: number },
-    sink: SubscriptionSink<DeliveredTask>,
-  ): RespSubscription<DeliveredTask> {
-    const { queue, leaseMs, credit } = request;
-    return this.#subscribe({ queue, leaseMs }, credit, sink, (tasks) =>
-      this.#giveBackTasks(queue, tasks),
-    );
+  tasks(demand: TaskDemand, sink: SubscriptionSink<DeliveredTask>): RespSubscription {
+    const { queue, leaseMs, credit } = demand;
+    const lease = leaseMs === undefined ? [] : ["LEASE", secondsText(leaseMs)];
+    const tooLate = (tasks: readonly DeliveredTask[]): void => this.#giveBackTasks(queue, tasks);
+    return this.#subscribe({ words: ["QUEUE.SUBSCRIBE", queue, ...lease], credit, sink, tooLate });
   }
 
-  sessions(
-    request: { readonly kinds: readonly string[]; readonly credit: number },
-    sink: SubscriptionSink<DeliveredSession>,
-  ): RespSubscription<DeliveredSession> {
-    const { kinds, credit } = request;
-    return this.#subscribe({ kinds }, credit, sink, (sessions) => this.#giveBackSessions(sessions));
+  sessions(demand: SessionDemand, sink: SubscriptionSink<DeliveredSession>): RespSubscription {
+    const words = ["SESSION.SUBSCRIBE", demand.kinds.join(",")];
+    const tooLate = (late: readonly DeliveredSession[]): void => this.#giveBackSessions(late);
+    return this.#subscribe({ words, credit: demand.credit, sink, tooLate });
+  }
+
+  watch(document: string, sink: WatchSink): Watching {
+    return this.#subscribe({ words: ["DOC.WATCH", document], sink });
   }
 
   onLoss(listener: () => void): void {
@@ -243,91 +139,122 @@ export class RespChannel implements Channel {
   /** Resolves when connected. Rejects with CLOSED, or the last error once all addresses failed. */
   ready(untilMs?: number): Promise<void> {
     return new Promise((resolve, reject) => {
-      const endMs = this.#watch.endMs(untilMs);
-      this.#later({ endMs, send: () => resolve(), refuse: reject });
+      this.#later({ endMs: this.#endMs(untilMs), send: () => resolve(), refuse: reject });
     });
   }
 
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
-    this.#watch.end();
-    this.#refuseUnsent(closed());
+    this.#timer?.cancel();
+    this.#refuseUnsent(channelClosed());
     const over = this.#failover.close();
-    this.#endSubscriptions(closed());
+    this.#endSubscriptions(channelClosed());
     await over;
   }
 
-  #subscribe<Item extends DeliveredTask | DeliveredSession | DocumentEvent | EventsPage>(
-    subject: Subject,
-    credit: number,
-    sink: SubscriptionSink<Item>,
-    tooLate: (items: readonly Item[]) => void,
-  ): RespSubscription<Item> {
-    const subscription = new RespSubscription<Item>({
-      subject,
-      credit,
-      sink,
-      tooLate,
-      forget: () => this.#forget(subscription as unknown as AnySubscription),
-    });
-    const kept = subscription as unknown as AnySubscription;
-    this.#subscriptions.add(kept);
-    this.#later({
-      send: (link) =>
-        subscription.begin(link, () => void this.#byId.set(must(subscription.id), kept)),
-      refuse: (error) => subscription.ended(error),
-    });
-    return subscription;
+  #ask<Answer>({ signal, untilMs }: CallOptions, exchange: RespExchange): Promise<Answer> {
+    const call = new RespCall(exchange, this.#endMs(untilMs), signal);
+    try {
+      signal?.throwIfAborted();
+      this.#later(call);
+    } catch (error) {
+      call.refuse(error as Error);
+    }
+    return call.response as Promise<Answer>;
   }
 
-  #forget(subscription: AnySubscription): void {
-    this.#subscriptions.delete(subscription);
-    const { id } = subscription;
-    if (id !== undefined && this.#byId.get(id) === subscription) this.#byId.delete(id);
+  /**
+   * Replies come in order, so a request that blocked at the node would delay all later ones.
+   * Instead it is tried without waiting, and then a subscription brings the first items.
+   */
+  async #wait({ verb, request }: Blocking, { signal, untilMs }: CallOptions): Promise<object> {
+    const { clock, timeoutMs } = this.#options;
+    const { waitMs = 0, ...now } = request;
+    const wait = { clock, timeoutMs, signal, waitMs: Math.min(waitMs, limits.waitMaxMs) };
+    const credit = request.count ?? 1;
+    if (verb === "queue.pop") {
+      const taken = await this.call(verb, now as typeof request, { signal, untilMs });
+      if (taken.tasks.length > 0) return taken;
+      return { tasks: await firstItems((sink) => this.tasks({ ...request, credit }, sink), wait) };
+    }
+    if (verb === "session.take") {
+      const taken = await this.call(verb, now as typeof request, { signal, untilMs });
+      if (taken.sessions.length > 0) return taken;
+      const demand = { ...request, credit };
+      return { sessions: await firstItems((sink) => this.sessions(demand, sink), wait) };
+    }
+    const page = await this.call(verb, now as typeof request, { signal, untilMs });
+    if (page.events.length > 0 || page.missed > 0) return page;
+    const words = ["QUEUE.WATCH", request.queue, "AFTER", String(page.last)];
+    const [next] = await firstItems((sink) => this.#subscribe({ words, credit: 1, sink }), wait);
+    return next ?? page;
+  }
+
+  #subscribe(parts: RespSubscriptionParts): RespSubscription {
+    const subscription = new RespSubscription(parts, {
+      opened: (id) => this.#byId.set(id, subscription),
+      over: (id) => {
+        this.#subscriptions.delete(subscription);
+        if (id !== undefined && this.#byId.get(id) === subscription) this.#byId.delete(id);
+      },
+    });
+    this.#subscriptions.add(subscription);
+    this.#later(subscription);
+    return subscription;
   }
 
   /** Sends at once, or when there is a connection. */
   #later(unsent: Unsent): void {
-    const link = this.#failover.link;
-    this.#watch.on();
-    if (this.#closed) unsent.refuse(closed());
-    else if (link !== undefined) {
-      if (this.#hasRoom(link)) unsent.send(link);
-      else unsent.refuse(overloaded(link));
-    } else if (this.#unsent.length >= limits.clientPendingMaxCount) unsent.refuse(overloaded());
-    else this.#unsent.push(unsent);
+    const { link } = this.#failover;
+    const { clientPendingMaxCount: maxCount, clientPendingMaxBytes: maxBytes } = limits;
+    const count = link?.inFlight ?? this.#unsent.length;
+    this.#startTimer();
+    if (this.#closed) unsent.refuse(channelClosed());
+    else if (count >= maxCount || (link?.unsentBytes ?? 0) >= maxBytes) {
+      const text = `the client has ${count} requests without an answer; the limit is ${maxCount}, or ${maxBytes} bytes that have not left`;
+      const retryAfterMs = limits.overloadedRetryAfterMs;
+      unsent.refuse(new TrubaError("OVERLOADED", text, { retryAfterMs }));
+    } else if (link === undefined) this.#unsent.push(unsent);
+    else unsent.send(link);
   }
 
-  #hasRoom(link: RespLink): boolean {
-    return (
-      link.inFlight < limits.clientPendingMaxCount &&
-      link.unsentBytes < limits.clientPendingMaxBytes
-    );
+  /** The deadline of a new request: its own, or else the default timeout. */
+  #endMs(untilMs: number | undefined): number {
+    return untilMs ?? this.#options.clock.monotonicMs() + (this.#options.timeoutMs ?? Infinity);
+  }
+
+  #startTimer(): void {
+    const { clock, timeoutMs } = this.#options;
+    if (this.#timer !== undefined || this.#closed || timeoutMs === undefined) return;
+    // After a stall of the process, received replies are read first.
+    this.#timer = afterSilence(clock, Math.min(1_000, Math.max(5, timeoutMs / 10)), () => {
+      this.#timer = undefined;
+      const { link } = this.#failover;
+      const nowMs = clock.monotonicMs();
+      const text = `no answer within ${timeoutMs} ms`;
+      link?.refuseOverdue(nowMs, () => new TrubaError("UNKNOWNOUTCOME", text));
+      for (const one of this.#unsent.splice(0)) {
+        if ((one.endMs ?? Infinity) > nowMs) this.#unsent.push(one);
+        else one.refuse(new TrubaError("NOCONNECTION", text));
+      }
+      if (this.#unsent.length > 0 || (link?.inFlight ?? 0) > 0) this.#startTimer();
+    });
   }
 
   #lose(reason: string): void {
     // Report the loss of held work before any unknown outcome.
     for (const listener of this.#lossListeners) listener();
-    this.#endSubscriptions(lost(reason));
+    this.#endSubscriptions(connectionLost(reason));
   }
 
   #endSubscriptions(error: TrubaError): void {
     this.#byId.clear();
-    for (const subscription of this.#subscriptions) subscription.ended(error);
+    for (const subscription of this.#subscriptions) subscription.refuse(error);
   }
 
   #refuseUnsent(error: TrubaError): void {
     for (const unsent of this.#unsent.splice(0)) unsent.refuse(error);
-  }
-
-  #push(items: readonly RespReply[]): void {
-    const push = readPush(items);
-    if (push === undefined) return;
-    const subscription = this.#byId.get(push.id);
-    if (subscription === undefined) return;
-    if (push.error !== undefined) subscription.ended(push.error);
-    else subscription.items(push.items as never);
   }
 
   /** Returns the items of a take whose caller has gone. */
@@ -352,4 +279,12 @@ export class RespChannel implements Channel {
       this.call("session.store", { session, epoch, afterMs: 0 }).catch(() => {});
     }
   }
+}
+
+type Blocking = Extract<AnyRequest, { verb: "queue.pop" | "session.take" | "queue.events" }>;
+
+function isBlocking(asked: AnyRequest): asked is Blocking {
+  const { verb, request } = asked;
+  const mayBlock = verb === "queue.pop" || verb === "session.take" || verb === "queue.events";
+  return mayBlock && (request.waitMs ?? 0) > 0;
 }

@@ -2,12 +2,12 @@
  * One connection to a node, with replies in request order. It does the handshake, tracks the node's
  * time and detects silence. Its owner handles a lost connection.
  */
-import { type Clock, type Timer, afterSilence } from "../base/clock.ts";
+import { afterSilence, type Clock, type Timer } from "../base/clock.ts";
 import { errorText, systemErrorCode, TrubaError } from "../base/errors.ts";
 import type { Address, Connection, Network } from "../base/network.ts";
 import type { Heartbeat } from "../protocol/heartbeat.ts";
-import { RespReplyDecoder } from "../protocol/resp-reply-decoder.ts";
 import { RespError, RespPush, type RespReply } from "../protocol/resp-reply.ts";
+import { RespReplyDecoder } from "../protocol/resp-reply-decoder.ts";
 import { addressText } from "./addresses.ts";
 import type { LogTime } from "./log-time.ts";
 import { RequestBuffer } from "./request-buffer.ts";
@@ -21,7 +21,7 @@ export interface ReplySink {
   refuse?(error: TrubaError): void;
   reply(value: RespReply): void;
   /** None will come: the connection is lost. */
-  lost(): void;
+  lost?(): void;
 }
 
 export interface LinkOwner {
@@ -350,7 +350,7 @@ export class RespLink {
     const sinks = this.#sinks.slice(this.#answered);
     this.#sinks = [];
     this.#answered = 0;
-    for (const sink of sinks) sink.lost();
+    for (const sink of sinks) sink.lost?.();
   }
 }
 

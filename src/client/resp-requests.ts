@@ -1,8 +1,8 @@
 /** Requests as the words of RESP, by the table of verbs. */
 import { must } from "../base/assert.ts";
+import type { AnyDocumentRequest } from "../protocol/document-requests.ts";
 import type { AnyRequest, Lease } from "../protocol/requests.ts";
 import type { VerbField } from "../protocol/verb-facts.ts";
-import type { AnyDocumentRequest } from "../protocol/document-requests.ts";
 import { verbs, wordVerbs } from "../protocol/verbs.ts";
 import { fixedWord, type RequestBuffer } from "./request-buffer.ts";
 
@@ -56,7 +56,9 @@ export function writeRequest(
     else if (field.type === "payloads") writePayloads(out, value as readonly Uint8Array[]);
     else if (field.type !== "flag") writeValue(out, field, value);
   }
-  writeRequestId(out, requestId);
+  if (requestId === undefined) return;
+  out.fixed(requestWord);
+  out.text(requestId);
 }
 
 function wordsOf(field: VerbField, word: Buffer | undefined, value: unknown): number {
@@ -86,12 +88,6 @@ function writeLeases(out: RequestBuffer, leases: readonly Lease[]): void {
 function writePayloads(out: RequestBuffer, payloads: readonly Uint8Array[]): void {
   out.text(String(payloads.length));
   for (const payload of payloads) out.raw(payload);
-}
-
-function writeRequestId(out: RequestBuffer, requestId: string | undefined): void {
-  if (requestId === undefined) return;
-  out.fixed(requestWord);
-  out.text(requestId);
 }
 
 /** Milliseconds as seconds with up to three decimals, never in exponents. */

@@ -44,8 +44,8 @@ export function textIn(reply: RespReply | undefined): string {
 /** The error that a reply is. */
 export function errorIn(reply: RespError): TrubaError {
   if (reply.code === "EXECABORT") return groupError(reply.text);
-  const { text, retryAfterMs } = splitRetry(reply.text);
-  const options = retryAfterMs === undefined ? {} : { retryAfterMs };
+  const [, text = reply.text, ms] = /^(.*); retry after (\d+) ms$/s.exec(reply.text) ?? [];
+  const options = ms === undefined ? {} : { retryAfterMs: Number(ms) };
   return new TrubaError(codeOf(reply.code), text, options);
 }
 
@@ -63,12 +63,6 @@ function groupError(line: string): TrubaError {
   const cause: GroupRefusal = { index: Number(index), code, text };
   const message = `operation ${index} was refused, nothing was applied: ${code} ${text}`;
   return new TrubaError("EXECABORT", message, { cause });
-}
-
-function splitRetry(line: string): { text: string; retryAfterMs?: number } {
-  const parts = /^(.*); retry after (\d+) ms$/s.exec(line);
-  if (parts === null) return { text: line };
-  return { text: parts[1] ?? "", retryAfterMs: Number(parts[2]) };
 }
 
 function objectOf(map: Map<RespReply, RespReply>): object {

@@ -1,44 +1,33 @@
 /** One subscription of a RESP channel: opened by a command, fed by pushes, closed by a command. */
+import { offAbort, onAbort } from "../base/abort.ts";
+import type { Clock } from "../base/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { RespError, type RespReply } from "../protocol/resp-reply.ts";
 import type { Subscription, SubscriptionSink } from "./channel.ts";
-import { fixedWord } from "./request-buffer.ts";
+import type { Unsent } from "./resp-call.ts";
 import { documentAnswerIn } from "./resp-documents.ts";
-import type { ReplySink, RespLink } from "./resp-link.ts";
-import { secondsText } from "./resp-requests.ts";
+import type { RespLink } from "./resp-link.ts";
 import { badAnswer, codeOf, errorIn, itemsIn, textIn } from "./resp-responses.ts";
 
-const words = {
-  tasks: fixedWord("QUEUE.SUBSCRIBE"),
-  sessions: fixedWord("SESSION.SUBSCRIBE"),
-  document: fixedWord("DOC.WATCH"),
-  events: fixedWord("QUEUE.WATCH"),
-  after: fixedWord("AFTER"),
-  credit: fixedWord("CREDIT"),
-  lease: fixedWord("LEASE"),
-  give: fixedWord("SUBSCRIPTION.CREDIT"),
-  close: fixedWord("SUBSCRIPTION.CLOSE"),
-} as const;
-
-/** The source of a subscription's items. */
-export type Subject =
-  | { readonly queue: string; readonly leaseMs: number | undefined }
-  | { readonly queue: string; readonly after: number }
-  | { readonly kinds: readonly string[] }
-  | { readonly document: string };
-
-export interface RespSubscriptionParts<Item> {
-  readonly subject: Subject;
-  readonly credit: number;
-  readonly sink: SubscriptionSink<Item>;
+export interface RespSubscriptionParts {
+  /** The command that opens it, without the credit. */
+  readonly words: readonly string[];
+  /** Absent for a document, which needs none. */
+  readonly credit?: number;
+  readonly sink: SubscriptionSink<object>;
   /** Gives back items that arrived after `close`. */
-  readonly tooLate: (items: readonly Item[]) => void;
-  /** It is over: forget it. */
-  readonly forget: (subscription: RespSubscription<Item>) => void;
+  tooLate?(items: readonly object[]): void;
 }
 
-export class RespSubscription<Item> implements Subscription {
-  readonly #parts: RespSubscriptionParts<Item>;
+/** Keeps subscriptions by the id that their pushes name. */
+interface SubscriptionRegistry {
+  opened(id: number): void;
+  over(id: number | undefined): void;
+}
+
+export class RespSubscription implements Subscription, Unsent {
+  readonly #parts: RespSubscriptionParts;
+  readonly #registry: SubscriptionRegistry;
   #link: RespLink | undefined;
   #id: number | undefined;
   /** Granted before it could be told. */
@@ -46,43 +35,33 @@ export class RespSubscription<Item> implements Subscription {
   #state: "open" | "closing" | "over" = "open";
   #drained: (() => void) | undefined;
 
-  constructor(parts: RespSubscriptionParts<Item>) {
+  constructor(parts: RespSubscriptionParts, registry: SubscriptionRegistry) {
     this.#parts = parts;
-    this.#credit = parts.credit;
+    this.#registry = registry;
+    this.#credit = parts.credit ?? 0;
   }
 
-  /** The id by which pushes name it, once the node has told it. */
-  get id(): number | undefined {
-    return this.#id;
-  }
-
-  /** Subscribes over a connection. */
-  begin(link: RespLink, opened: () => void): void {
-    if (this.#state !== "open") {
-      this.#end();
-      return;
-    }
+  /** Subscribes over a connection. The channel reports the loss of that connection. */
+  send(link: RespLink): void {
+    if (this.#state !== "open") return;
+    const { words, credit } = this.#parts;
     this.#link = link;
-    this.#writeSubscribe(link);
+    link.write(credit === undefined ? words : [...words, "CREDIT", String(this.#credit)]);
     this.#credit = 0;
-    link.expect({
-      reply: (value) => this.#opened(value, opened),
-      // The connection's end is told to the channel.
-      lost() {},
-    });
+    link.expect({ reply: (value) => this.#opened(value) });
   }
 
   credit(count: number): void {
     if (this.#state !== "open") return;
     this.#credit += count;
-    if (this.#id !== undefined) this.#tellCredit();
+    this.#tell();
   }
 
   close(): void {
     if (this.#state !== "open") return;
     this.#state = "closing";
     if (this.#link === undefined) this.#end();
-    else if (this.#id !== undefined) this.#writeClose(this.#link, this.#id);
+    else this.#tell();
   }
 
   /** Closes, but passes late items to the sink. Calls `drained` when no more can come. */
@@ -92,106 +71,113 @@ export class RespSubscription<Item> implements Subscription {
     else this.close();
   }
 
-  /** The node pushed items. */
-  items(items: readonly Item[]): void {
-    if (this.#state === "open" || this.#drained !== undefined) this.#parts.sink.items(items);
-    else this.#parts.tooLate(items);
+  /** Takes a push of the node. Throws TrubaError BADANSWER. */
+  pushed(kind: string, [content, text]: readonly RespReply[]): void {
+    if (kind === "truba.ended") this.refuse(new TrubaError(codeOf(textIn(content)), textIn(text)));
+    else if (kind === "truba.document") this.#deliver([documentAnswerIn(content ?? null)]);
+    else if (kind === "truba.tasks" || kind === "truba.sessions" || kind === "truba.events")
+      this.#deliver(itemsIn(content));
   }
 
   /** The node, or the connection, ended it. */
-  ended(error: Error): void {
+  refuse(error: Error): void {
     if (this.#state === "over") return;
-    const isHeard = this.#state === "open" || this.#drained !== undefined;
-    if (isHeard) this.#parts.sink.ended(error);
+    if (this.#state === "open" || this.#drained !== undefined) this.#parts.sink.ended(error);
     this.#end();
   }
 
-  #opened(value: RespReply, opened: () => void): void {
+  #deliver(items: readonly object[]): void {
+    if (this.#state === "open" || this.#drained !== undefined) this.#parts.sink.items(items);
+    else this.#parts.tooLate?.(items);
+  }
+
+  #opened(value: RespReply): void {
     if (this.#state === "over") return;
-    if (value instanceof RespError) this.ended(errorIn(value));
-    else if (typeof value !== "number") this.ended(badAnswer("a subscription's id", value));
+    if (value instanceof RespError) this.refuse(errorIn(value));
+    else if (typeof value !== "number") this.refuse(badAnswer("a subscription's id", value));
     else {
       this.#id = value;
-      opened();
-      if (this.#state === "closing" && this.#link !== undefined)
-        this.#writeClose(this.#link, value);
-      else this.#tellCredit();
+      this.#registry.opened(value);
+      this.#tell();
     }
   }
 
-  #writeSubscribe({ out }: RespLink): void {
-    const { subject } = this.#parts;
-    if ("document" in subject) {
-      out.begin(2);
-      out.fixed(words.document);
-      out.text(subject.document);
-      return;
-    }
-    if ("kinds" in subject) {
-      out.begin(4);
-      out.fixed(words.sessions);
-      out.text(subject.kinds.join(","));
-    } else if ("after" in subject) {
-      out.begin(6);
-      out.fixed(words.events);
-      out.text(subject.queue);
-      out.fixed(words.after);
-      out.text(String(subject.after));
-    } else {
-      out.begin(subject.leaseMs === undefined ? 4 : 6);
-      out.fixed(words.tasks);
-      out.text(subject.queue);
-    }
-    out.fixed(words.credit);
-    out.text(String(this.#credit));
-    if (!("leaseMs" in subject) || subject.leaseMs === undefined) return;
-    out.fixed(words.lease);
-    out.text(secondsText(subject.leaseMs));
-  }
-
-  #tellCredit(): void {
+  /** Sends the close or the new credit, once the id is known. */
+  #tell(): void {
     const link = this.#link;
-    if (this.#credit === 0 || link === undefined || !link.isOpen) return;
-    link.out.begin(3);
-    link.out.fixed(words.give);
-    link.out.text(String(this.#id));
-    link.out.text(String(this.#credit));
-    this.#credit = 0;
-    link.expect(ignored);
-  }
-
-  #writeClose(link: RespLink, id: number): void {
+    if (link === undefined || this.#id === undefined) return;
     if (!link.isOpen) {
-      this.#end();
-      return;
+      if (this.#state === "closing") this.#end();
+    } else if (this.#state === "closing") {
+      link.write(["SUBSCRIPTION.CLOSE", String(this.#id)]);
+      link.expect({ reply: () => this.#end(), lost: () => this.#end() });
+    } else if (this.#credit > 0) {
+      // The reply does not matter, even if the subscription has just ended.
+      void link.ask(["SUBSCRIPTION.CREDIT", String(this.#id), String(this.#credit)]);
+      this.#credit = 0;
     }
-    link.out.begin(2);
-    link.out.fixed(words.close);
-    link.out.text(String(id));
-    link.expect({ reply: () => this.#end(), lost: () => this.#end() });
   }
 
   #end(): void {
     if (this.#state === "over") return;
     this.#state = "over";
-    this.#parts.forget(this);
+    this.#registry.over(this.#id);
     this.#drained?.();
   }
 }
 
-/** The reply to a credit does not matter, even if the subscription has just ended. */
-const ignored: ReplySink = { reply() {}, lost() {} };
+interface ItemsWait {
+  readonly clock: Clock;
+  readonly waitMs: number;
+  /** How long the node may take to confirm the close. */
+  readonly timeoutMs: number | undefined;
+  readonly signal: AbortSignal | undefined;
+}
 
-/** Parses a push into its subscription id and content. Throws TrubaError BADANSWER. */
-export function readPush(
-  items: readonly RespReply[],
-): { readonly id: number; readonly items?: object[]; readonly error?: TrubaError } | undefined {
-  const kind = textIn(items[0]);
-  const id = items[1];
-  if (typeof id !== "number") return undefined;
-  if (kind === "truba.tasks" || kind === "truba.sessions" || kind === "truba.events")
-    return { id, items: itemsIn(items[2]) };
-  if (kind === "truba.document") return { id, items: [documentAnswerIn(items[2] ?? null)] };
-  if (kind !== "truba.ended") return undefined;
-  return { id, error: new TrubaError(codeOf(textIn(items[2])), textIn(items[3])) };
+/**
+ * The first items of a subscription; empty if none come in time. All items that arrive before the
+ * node confirms the close are included, so none is lost.
+ */
+export function firstItems(
+  subscribe: (sink: SubscriptionSink<object>) => RespSubscription,
+  { clock, waitMs, timeoutMs, signal }: ItemsWait,
+): Promise<readonly object[]> {
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const came: object[] = [];
+    let isClosing = false;
+    const stopWaiting = (): void => {
+      timer.cancel();
+      offAbort(signal, abort);
+    };
+    const finish = (): void => {
+      if (isClosing) return;
+      isClosing = true;
+      stopWaiting();
+      // Hand out the received items even if the node hangs: they are leased already.
+      if (timeoutMs !== undefined) timer = clock.after(timeoutMs, () => resolve(came));
+      subscription.closeDrained(() => {
+        timer.cancel();
+        resolve(came);
+      });
+    };
+    const ended = (error: Error): void => {
+      stopWaiting();
+      reject(error);
+    };
+    const abort = (): void => {
+      // The channel gives back late items.
+      subscription.close();
+      ended(signal?.reason as Error);
+    };
+    let timer = clock.after(waitMs, finish);
+    onAbort(signal, abort);
+    const subscription = subscribe({
+      items: (items) => {
+        came.push(...items);
+        finish();
+      },
+      ended,
+    });
+  });
 }

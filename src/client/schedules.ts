@@ -5,11 +5,12 @@ import {
   type Caller,
   type CallLimits,
   limitNames,
+  listNames,
+  type ListOptions,
   writeNames,
   type WriteOptions,
 } from "./caller.ts";
 import { momentMs } from "./duration.ts";
-import { type ListOptions, listNames } from "./list-options.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { type ValueCodec, withValue } from "./values.ts";
 

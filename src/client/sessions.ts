@@ -1,5 +1,6 @@
 /** Sessions of one kind as their users see them. */
 import { TrubaError } from "../base/errors.ts";
+import { present } from "../base/present.ts";
 import { shown } from "../base/shown-value.ts";
 import type {
   KindInfo,
@@ -10,9 +11,9 @@ import type {
   StoredResponse,
 } from "../protocol/requests.ts";
 import { type CallLimits, limitNames, writeNames, type WriteOptions } from "./caller.ts";
-import type { Running } from "./consumer.ts";
 import type { SessionDefinition } from "./definitions.ts";
 import { type Duration, optionalDelayMs } from "./duration.ts";
+import type { Running } from "./feed-reader.ts";
 import { handleNames, type HandleOptions, Handling, type SessionHandler } from "./handling.ts";
 import type { SessionKeeper } from "./held-session.ts";
 import { handlerGiven, nameGiven, type NamesOf, optionsOf } from "./options.ts";
@@ -128,9 +129,7 @@ export class Sessions<In, Out> {
     const bytes = data === undefined ? undefined : await values.encode(data);
     const request = {
       kind: this.kind,
-      ...(bytes === undefined ? {} : { data: bytes }),
-      ...(tag === undefined ? {} : { tag }),
-      ...(detached ? { detached } : {}),
+      ...present({ data: bytes, tag, detached: detached || undefined }),
     };
     const { caller } = this.#keeper;
     const createdAtMs = caller.channel.serverNowMs();
@@ -205,13 +204,10 @@ export class Sessions<In, Out> {
     const { state, tag, failed, createdBefore, steps, after, count } = given;
     const request = {
       kind: this.kind,
-      ...(state === undefined ? {} : { state }),
-      ...(tag === undefined ? {} : { tag }),
+      ...present({ state, tag, after, count }),
       ...(failed === true ? { failed } : {}),
       ...(createdBefore === undefined ? {} : { createdBeforeMs: createdBeforeMs(createdBefore) }),
       ...(steps === true ? { steps } : {}),
-      ...(after === undefined ? {} : { after }),
-      ...(count === undefined ? {} : { count }),
     };
     const { sessions } = await this.#keeper.caller.call("session.list", request, given);
     return steps === true ? Promise.all(sessions.map((one) => this.#seen(one))) : sessions;

@@ -7,24 +7,19 @@ import { offAbort, onAbort } from "../base/abort.ts";
 import type { Clock } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
 import { EventStreamDecoder } from "./event-stream.ts";
+import { type HttpExchange, post } from "./http-wire.ts";
 
 export interface SharedStreamsParts {
   readonly clock: Clock;
-  /** Sends a request to the node; `body` becomes JSON. */
-  fetch(method: "GET" | "POST" | "DELETE", path: string, more: Asked): Promise<Response>;
+  fetch(sent: HttpExchange): Promise<Response>;
 }
 
-interface Asked {
-  readonly signal?: AbortSignal;
-  readonly body?: unknown;
-}
-
-const address = "/v1/streams";
+const headers = { accept: "text/event-stream" };
 const comment = new TextEncoder().encode(":\n\n");
 
 export class SharedStreams {
   readonly #parts: SharedStreamsParts;
-  #connection: Connection | undefined;
+  #connection: Multiplex | undefined;
   /** The node lacks the route, or several nodes share one host name. */
   #isImpossible = false;
 
@@ -35,22 +30,22 @@ export class SharedStreams {
   /** The stream at the path. Rejects when the connection is lost. */
   async open(path: string, signal: AbortSignal): Promise<Response> {
     if (!this.#isImpossible) {
-      this.#connection ??= new Connection(this.#parts, (connection) => {
+      this.#connection ??= new Multiplex(this.#parts, (connection) => {
         if (this.#connection === connection) this.#connection = undefined;
       });
       const answer = await this.#connection.open(path, signal);
       if (answer !== undefined) return answer;
       this.#isImpossible = true;
     }
-    return this.#parts.fetch("GET", path, { signal });
+    return this.#parts.fetch({ method: "GET", path, headers, signal });
   }
 }
 
 type Controller = ReadableStreamDefaultController<Uint8Array>;
 
-class Connection {
+class Multiplex {
   readonly #parts: SharedStreamsParts;
-  readonly #over: (connection: Connection) => void;
+  readonly #over: (connection: Multiplex) => void;
   readonly #abort = new AbortController();
   readonly #streams = new Map<number, Controller>();
   /** Asked for, and not begun yet. */
@@ -61,7 +56,7 @@ class Connection {
   /** The connection's id, or the node's refusal. */
   readonly #id: Promise<string | Response>;
 
-  constructor(parts: SharedStreamsParts, over: (connection: Connection) => void) {
+  constructor(parts: SharedStreamsParts, over: (connection: Multiplex) => void) {
     this.#parts = parts;
     this.#over = over;
     this.#beatMs = parts.clock.monotonicMs();
@@ -108,9 +103,7 @@ class Connection {
       close();
     };
     onAbort(signal, abort);
-    const answer = await this.#parts.fetch("POST", `${address}/${id}`, {
-      body: { stream: number, path },
-    });
+    const answer = await this.#parts.fetch(post(`streams/${id}`, { stream: number, path }));
     if (answer.ok) {
       // It was aborted while opening, so its items must go back.
       if (!this.#streams.has(number)) this.#remove(id, number);
@@ -130,11 +123,12 @@ class Connection {
 
   /** If it does not arrive, the connection has ended, and the stream with it. */
   #remove(id: string, number: number): void {
-    this.#parts.fetch("DELETE", `${address}/${id}/${number}`, {}).catch(() => {});
+    this.#parts.fetch({ method: "DELETE", path: `/v1/streams/${id}/${number}` }).catch(() => {});
   }
 
   async #run(opened: (id: string | Response) => void): Promise<void> {
-    const answer = await this.#parts.fetch("GET", address, { signal: this.#abort.signal });
+    const { signal } = this.#abort;
+    const answer = await this.#parts.fetch({ method: "GET", path: "/v1/streams", headers, signal });
     if (!answer.ok || answer.body === null) return opened(answer);
     const decoder = new EventStreamDecoder();
     const reader = answer.body.getReader();

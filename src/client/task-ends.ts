@@ -15,20 +15,20 @@ export interface ResultOptions extends CallLimits {
   readonly onProgress?: (progress: unknown) => void;
 }
 
-type Status = ResponseOf<"queue.task">;
+type TaskReport = ResponseOf<"queue.task">;
 
-interface Waiter extends ResultOptions {
+interface ResultWaiter extends ResultOptions {
   readonly task: number;
   /** The progress that it was told last. */
   told?: string;
-  resolve(end: Status): void;
+  resolve(end: TaskReport): void;
   reject(error: unknown): void;
 }
 
 export class TaskEnds {
   readonly #caller: Caller;
   readonly #queue: string;
-  readonly #waiters = new Map<number, Set<Waiter>>();
+  readonly #waiters = new Map<number, Set<ResultWaiter>>();
   #reader: AbortController | undefined;
   #hasCursor = false;
 
@@ -38,11 +38,11 @@ export class TaskEnds {
   }
 
   /** Rejects with TrubaError, with the signal's reason, or with an error of `onProgress`. */
-  async wait(task: number, options: ResultOptions): Promise<Status> {
+  async wait(task: number, options: ResultOptions): Promise<TaskReport> {
     const { signal } = options;
     signal?.throwIfAborted();
-    const waiter: Waiter = { ...options, task, resolve() {}, reject() {} };
-    const end = new Promise<Status>((resolve, reject) => {
+    const waiter: ResultWaiter = { ...options, task, resolve() {}, reject() {} };
+    const end = new Promise<TaskReport>((resolve, reject) => {
       Object.assign(waiter, { resolve, reject });
     });
     const abort = (): void => waiter.reject(signal?.reason);
@@ -61,7 +61,7 @@ export class TaskEnds {
     }
   }
 
-  get #all(): Waiter[] {
+  get #all(): ResultWaiter[] {
     return [...this.#waiters.values()].flatMap((waiters) => [...waiters]);
   }
 
@@ -97,14 +97,14 @@ export class TaskEnds {
     this.#hasCursor = false;
   }
 
-  #tell(waiter: Waiter, event: QueueEvent): void {
+  #tell(waiter: ResultWaiter, event: QueueEvent): void {
     if (event.type === "done") waiter.resolve({ ...event, state: "done" });
     else if (event.type === "progress") tellProgress(waiter, event.progress);
     // Other ends can be undone, perhaps before the waiter came: the present state decides.
     else if (event.type !== "failed") void this.#look(waiter);
   }
 
-  async #look(waiter: Waiter): Promise<void> {
+  async #look(waiter: ResultWaiter): Promise<void> {
     try {
       const request = { queue: this.#queue, task: waiter.task };
       const status = await lastingRead(this.#caller, "queue.task", request, waiter);
@@ -116,7 +116,7 @@ export class TaskEnds {
   }
 }
 
-function tellProgress(waiter: Waiter, progress: string | undefined): void {
+function tellProgress(waiter: ResultWaiter, progress: string | undefined): void {
   if (progress === undefined || progress === waiter.told) return;
   waiter.told = progress;
   try {

@@ -1,18 +1,25 @@
 /** The database as its users see it, over any channel: in process, TCP or HTTP. */
-import { type Clock, nextTurn } from "../base/clock.ts";
-import { TrubaError } from "../base/errors.ts";
-import { limits } from "../base/limits.ts";
-import type { Logger } from "../base/logger.ts";
-import { HeldSet, type ProcessHold } from "../base/process-hold.ts";
-import type { Random } from "../base/random.ts";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
+import { nextTurn } from "../base/clock.ts";
+import { TrubaError } from "../base/errors.ts";
 import type { Json } from "../base/json.ts";
+import { limits } from "../base/limits.ts";
+import { present } from "../base/present.ts";
+import { HeldSet } from "../base/process-hold.ts";
 import type { KeyPlace } from "../protocol/heartbeat.ts";
 import type { QueueStats } from "../protocol/requests.ts";
 import type { ScheduleInfo } from "../protocol/schedule-verbs.ts";
-import { Caller, type CallLimits, limitNames, writeNames, type WriteOptions } from "./caller.ts";
+import {
+  Caller,
+  type CallLimits,
+  type ClientWorld,
+  limitNames,
+  listNames,
+  type ListOptions,
+  writeNames,
+  type WriteOptions,
+} from "./caller.ts";
 import type { Channel } from "./channel.ts";
-import type { Running } from "./consumer.ts";
 import {
   definitionOf,
   queue,
@@ -26,14 +33,14 @@ import {
 import { SharedDocument } from "./document.ts";
 import { anyJson, type DocumentValues, schemaValues } from "./document-values.ts";
 import { type Duration, durationMs } from "./duration.ts";
+import type { Running } from "./feed-reader.ts";
 import { Group } from "./group.ts";
 import { SessionKeeper } from "./held-session.ts";
-import { type ListOptions, listNames } from "./list-options.ts";
+import { LeaseKeeper } from "./lease-keeper.ts";
 import { functionGiven, nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { Queue } from "./queue.ts";
 import { Records } from "./records.ts";
 import { Sessions } from "./sessions.ts";
-import { LeaseKeeper } from "./lease-keeper.ts";
 import { type OpenTelemetry, TracedCaller } from "./traced-caller.ts";
 
 /** Refuses a callback of `atomic` that returns a promise, with a type that says why. */
@@ -71,7 +78,7 @@ export class Truba implements AsyncDisposable {
   /** For `connect`: waits up to `timeout` for the channel, and closes the database on failure. */
   static async reached(db: Truba, ready: (untilMs?: number) => Promise<void>): Promise<Truba> {
     try {
-      await db.#caller.reach(ready);
+      await db.#caller.retried(({ untilMs }) => ready(untilMs));
       return db;
     } catch (error) {
       await db.close();
@@ -80,17 +87,7 @@ export class Truba implements AsyncDisposable {
   }
 
   /** For authors of channels; others use `open` or `connect`. `close` closes the channel too. */
-  constructor(
-    channel: Channel,
-    world: {
-      clock: Clock;
-      random: Random;
-      hold?: ProcessHold | undefined;
-      /** Receives errors that belong to no call. Default: the console. */
-      logger?: Logger | undefined;
-    },
-    options: TrubaOptions = {},
-  ) {
+  constructor(channel: Channel, world: ClientWorld, options: TrubaOptions = {}) {
     const parts = { channel, ...world, timeoutMs: clientTimeoutMs(options) };
     const { opentelemetry } = options;
     this.#caller =
@@ -121,11 +118,7 @@ export class Truba implements AsyncDisposable {
   /** Settings and counts of queues, by name. */
   async queues(options?: ListOptions): Promise<readonly QueueStats[]> {
     const given = optionsOf(options, listNames, "queues");
-    const { after, count } = given;
-    const request = {
-      ...(after === undefined ? {} : { after }),
-      ...(count === undefined ? {} : { count }),
-    };
+    const request = present({ after: given.after, count: given.count });
     return (await this.#caller.call("queue.list", request, given)).queues;
   }
 
@@ -183,14 +176,14 @@ export class Truba implements AsyncDisposable {
    * not exist. Rejects with BADKEY if it cannot be one.
    */
   async where(key: string, options?: CallLimits): Promise<KeyPlace> {
-    const { signal } = optionsOf(options, limitNames, "where");
+    const limited = optionsOf(options, limitNames, "where");
     nameGiven(key, "the key");
     const { channel } = this.#caller;
-    return this.#caller.reach((untilMs) => {
+    return this.#caller.retried((call) => {
       if (channel.where === undefined)
         throw new TrubaError("NOTSUPPORTED", "this channel knows no nodes");
-      return channel.where(key, { ...(signal && { signal }), ...(untilMs && { untilMs }) });
-    }, signal);
+      return channel.where(key, call);
+    }, limited);
   }
 
   /**
@@ -255,7 +248,9 @@ export class Truba implements AsyncDisposable {
     await nextTurn(this.#caller.clock);
     await Promise.all([...this.#leaseKeepers.values()].map((keeper) => keeper.settled()));
     await this.#caller.channel.close();
-    this.#release(new TrubaError("CLOSED", "the database was closed"));
+    const error = new TrubaError("CLOSED", "the database was closed");
+    for (const keeper of this.#leaseKeepers.values()) keeper.loseAll(error);
+    this.#sessionKeeper.loseAll(error);
   }
 
   #leaseKeeper(queueName: string): LeaseKeeper {
@@ -272,10 +267,5 @@ export class Truba implements AsyncDisposable {
     for (const keeper of this.#leaseKeepers.values())
       keeper.loseAll(new TrubaError("LEASELOST", text));
     this.#sessionKeeper.loseConnected(new TrubaError("FENCED", text));
-  }
-
-  #release(error: TrubaError): void {
-    for (const keeper of this.#leaseKeepers.values()) keeper.loseAll(error);
-    this.#sessionKeeper.loseAll(error);
   }
 }

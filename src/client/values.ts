@@ -30,41 +30,34 @@ export const rawValues: ValueCodec<Uint8Array | string, Uint8Array> = {
 };
 
 /** JSON checked by a schema (https://standardschema.dev); `name` appears in error messages. */
-export class SchemaValues<S extends StandardSchemaV1> implements ValueCodec<
-  StandardSchemaV1.InferInput<S>,
-  StandardSchemaV1.InferOutput<S>
-> {
-  readonly #schema: S;
+export class SchemaValues<In, Out> implements ValueCodec<In, Out> {
+  readonly #schema: StandardSchemaV1<In, Out>;
   readonly #name: string;
 
-  constructor(schema: S, name: string) {
+  constructor(schema: StandardSchemaV1<In, Out>, name: string) {
     this.#schema = schema;
     this.#name = name;
   }
 
-  encode(value: StandardSchemaV1.InferInput<S>): Uint8Array | Promise<Uint8Array> {
+  encode(value: In): Uint8Array | Promise<Uint8Array> {
     const text = jsonText(value, `the value of ${this.#name}`);
     const checked = this.check(JSON.parse(text));
     if (checked instanceof Promise) return checked.then(() => toBytes.encode(text));
     return toBytes.encode(text);
   }
 
-  decode(
-    bytes: Uint8Array,
-  ): StandardSchemaV1.InferOutput<S> | Promise<StandardSchemaV1.InferOutput<S>> {
+  decode(bytes: Uint8Array): Out | Promise<Out> {
     return this.check(this.#fromJson(bytes));
   }
 
   /** The schema's output for a value. */
-  check(
-    value: unknown,
-  ): StandardSchemaV1.InferOutput<S> | Promise<StandardSchemaV1.InferOutput<S>> {
+  check(value: unknown): Out | Promise<Out> {
     const result = this.#schema["~standard"].validate(value);
     if (result instanceof Promise) return result.then((settled) => this.#valueOf(settled));
     return this.#valueOf(result);
   }
 
-  #valueOf(result: StandardSchemaV1.Result<unknown>): StandardSchemaV1.InferOutput<S> {
+  #valueOf(result: StandardSchemaV1.Result<Out>): Out {
     if (result.issues === undefined) return result.value;
     const problems = result.issues.map((issue) => `${pathText(issue.path)}: ${issue.message}`);
     throw new TrubaError(
@@ -90,19 +83,16 @@ export async function withValue<Facts extends object, Name extends string, Value
   name: Name,
   decode: () => Value | Promise<Value>,
 ): Promise<Facts & { readonly [N in Name]: Value }> {
-  let get: () => Value;
+  const seen = { ...facts } as Facts & { readonly [N in Name]: Value };
   try {
-    const value = await decode();
-    return { ...facts, [name]: value } as Facts & { readonly [N in Name]: Value };
+    return Object.assign(seen, { [name]: await decode() });
   } catch (error) {
-    get = () => {
+    const get = (): never => {
       throw error;
     };
+    // Not enumerable, so that the rest can be printed.
+    return Object.defineProperty(seen, name, { get });
   }
-  // Not enumerable, so that the rest can be printed.
-  return Object.defineProperty({ ...facts }, name, { get }) as Facts & {
-    readonly [N in Name]: Value;
-  };
 }
 
 /** `items[2].name`; `value` for the whole. */

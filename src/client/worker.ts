@@ -1,11 +1,9 @@
 /** Runs a handler for each task of a queue. */
-import { offAbort, onAbort } from "../base/abort.ts";
-import { TrubaError } from "../base/errors.ts";
-import { Attempt, type HandlerContext } from "./attempt.ts";
-import { Backoff, type BackoffOptions } from "./backoff.ts";
-import { Complaints } from "./complaints.ts";
-import type { ConsumerParts, Running } from "./consumer.ts";
-import { type Duration, optionalMs } from "./duration.ts";
+import type { HandlerContext } from "./attempt.ts";
+import type { BackoffOptions } from "./backoff.ts";
+import type { ConsumerParts } from "./consumer.ts";
+import type { Duration } from "./duration.ts";
+import { HandlerPool } from "./handler-pool.ts";
 import type { HeldTask } from "./held-task.ts";
 import { atLeastOne, type NamesOf } from "./options.ts";
 import { nackManner, Task, taskOf } from "./task.ts";
@@ -54,50 +52,24 @@ export const workNames: NamesOf<WorkOptions> = {
 export type TaskHandler<Out> = (task: Task<Out>, context: HandlerContext) => unknown;
 
 /** Runs until it is stopped, its signal aborts, the queue ends or the database is closed. */
-export class Worker<Out> implements AsyncDisposable, Running {
+export class Worker<Out> extends HandlerPool<Task<unknown>> {
   readonly #parts: ConsumerParts<Out>;
-  readonly #signal: AbortSignal | undefined;
-  readonly #complaints: Complaints<Task<unknown>>;
   readonly #handler: TaskHandler<Out>;
   readonly #feed: TaskFeed;
-  readonly #backoff: Backoff;
-  readonly #concurrency: number;
-  readonly #timeoutMs: number | undefined;
-  /** Aborted when the database is closed under the handlers. */
-  readonly #closed = new AbortController();
-  readonly #stop = (): void => this.#stopTaking();
   #inHand = 0;
   #settling = 0;
-  #open = true;
-  #failure: Error | undefined;
-  #finished: (() => void)[] = [];
 
   constructor(parts: ConsumerParts<Out>, options: WorkOptions, handler: TaskHandler<Out>) {
+    super(parts.caller, parts.running, `queue "${parts.keeper.queue}"`, options);
     this.#parts = parts;
-    this.#signal = options.signal;
-    const of = `queue "${parts.keeper.queue}"`;
-    this.#complaints = new Complaints(parts.caller, of, options.onError);
     this.#handler = handler;
-    this.#backoff = Backoff.of(parts.caller.random, options.backoff);
-    this.#concurrency = atLeastOne(options.concurrency ?? 1, "concurrency");
-    this.#timeoutMs = optionalMs(options.timeout, "timeout");
-    const ahead = parts.isLimited ? 0 : this.#concurrency;
-    const prefetch = atLeastOne(options.prefetch ?? this.#concurrency + ahead, "prefetch");
-    this.#feed = new TaskFeed({
-      caller: parts.caller,
-      keeper: parts.keeper,
-      prefetch: Math.max(prefetch, this.#concurrency),
-      leaseMs: optionalMs(options.lease, "lease"),
+    const ahead = parts.isLimited ? 0 : this.concurrency;
+    const prefetch = atLeastOne(options.prefetch ?? this.concurrency + ahead, "prefetch");
+    this.#feed = new TaskFeed(parts, Math.max(prefetch, this.concurrency), options.lease, {
       ready: () => this.#fill(),
-      ended: (error) => {
-        this.#failure = error;
-        this.#complaints.ended(error);
-        this.#stopTaking();
-      },
+      ended: (error) => this.fail(error),
     });
-    parts.running.add(this);
-    if (options.signal?.aborted === true) this.#stopTaking();
-    else onAbort(options.signal, this.#stop);
+    this.start();
   }
 
   /** Handlers that run now. */
@@ -105,58 +77,20 @@ export class Worker<Out> implements AsyncDisposable, Running {
     return this.#inHand;
   }
 
-  /** Takes no more tasks and waits until those in hand settle. Rejects if an error ended it. */
-  async stop(): Promise<void> {
-    this.#stopTaking();
-    await this.#whenFinished();
-    if (this.#failure !== undefined) throw this.#failure;
+  protected isBusy(): boolean {
+    return this.#inHand > 0 || this.#settling > 0;
   }
 
-  /** Resolves when the worker has stopped; rejects if an error ended it. */
-  async finished(): Promise<void> {
-    await this.#whenFinished();
-    if (this.#failure !== undefined) throw this.#failure;
-  }
-
-  /** Stops at once: the handlers' signals are aborted. */
-  close(): void {
-    this.#stopTaking();
-    this.#closed.abort(new TrubaError("CLOSED", "the database was closed"));
-  }
-
-  /** As {@link stop}. */
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.stop();
-  }
-
-  #stopTaking(): void {
-    if (!this.#open) return;
-    this.#open = false;
-    offAbort(this.#signal, this.#stop);
+  protected unsubscribe(): void {
     this.#feed.close();
-    this.#maybeFinish();
   }
 
-  #whenFinished(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#finished.push(resolve);
-      this.#maybeFinish();
-    });
-  }
-
-  #maybeFinish(): void {
-    if (this.#open || this.#inHand > 0 || this.#settling > 0) return;
-    this.#parts.running.delete(this);
-    const finished = this.#finished.splice(0);
-    if (finished.length === 0) return;
-    // Prefetched tasks are on their way back.
-    void this.#parts.keeper.settled().then(() => {
-      for (const resolve of finished) resolve();
-    });
+  protected override givenBack(): Promise<void> {
+    return this.#parts.keeper.settled();
   }
 
   #fill(): void {
-    while (this.#open && this.#inHand < this.#concurrency) {
+    while (this.isTaking && this.#inHand < this.concurrency) {
       const held = this.#feed.take();
       if (held === undefined) return;
       this.#inHand++;
@@ -167,10 +101,7 @@ export class Worker<Out> implements AsyncDisposable, Running {
   async #handle(held: HeldTask): Promise<void> {
     const { caller, keeper, results } = this.#parts;
     held.kept = true;
-    const attempt = new Attempt(caller.clock, this.#timeoutMs, [
-      () => held.signal,
-      () => this.#closed.signal,
-    ]);
+    const attempt = this.attempt(held);
     const made = taskOf(held, keeper, this.#parts);
     const task = made instanceof Promise ? await made : made;
     try {
@@ -195,14 +126,14 @@ export class Worker<Out> implements AsyncDisposable, Running {
       attempt.end();
       this.#inHand--;
       this.#fill();
-      this.#maybeFinish();
+      this.maybeFinish();
     }
   }
 
   #putOff(held: HeldTask, reason: unknown): Promise<void> {
     // A handler that the end of the worker interrupted has not failed.
-    if (this.#closed.signal.aborted) return this.#parts.keeper.nack(held, { uncounted: true });
-    const delay = this.#backoff.delayMs(held.deliveries);
+    if (this.isClosed) return this.#parts.keeper.nack(held, { uncounted: true });
+    const delay = this.backoff.delayMs(held.deliveries);
     return this.#parts.keeper.nack(held, nackManner({ delay, reason }));
   }
 
@@ -213,14 +144,11 @@ export class Worker<Out> implements AsyncDisposable, Running {
       .catch((error: unknown) => this.#tell(error, task))
       .finally(() => {
         this.#settling--;
-        this.#maybeFinish();
+        this.maybeFinish();
       });
   }
 
   #tell(error: unknown, task: Task<unknown>): void {
-    // Failures are expected once the database is closed.
-    if (this.#closed.signal.aborted) return;
-    const { task: number, deliveries } = task;
-    this.#complaints.failed(error, task, { task: number, deliveries });
+    this.report(error, task, { task: task.task, deliveries: task.deliveries });
   }
 }

@@ -1,8 +1,5 @@
 /** The result of `open`: a database that can also serve other processes. */
-import type { Clock } from "../base/clock.ts";
-import type { Logger } from "../base/logger.ts";
-import type { ProcessHold } from "../base/process-hold.ts";
-import type { Random } from "../base/random.ts";
+import type { ClientWorld } from "../client/caller.ts";
 import type { Channel } from "../client/channel.ts";
 import { Truba, type TrubaOptions } from "../client/truba.ts";
 
@@ -49,12 +46,7 @@ export class EmbeddedTruba extends Truba {
   /** For `open`; others take that. */
   constructor(
     channel: Channel,
-    world: {
-      clock: Clock;
-      random: Random;
-      hold: ProcessHold | undefined;
-      logger: Logger | undefined;
-    },
+    world: ClientWorld,
     options: TrubaOptions,
     ports: Pick<EmbeddedTruba, "listen" | "metrics">,
   ) {

@@ -2,8 +2,10 @@
 import { checksum } from "../base/checksum.ts";
 import type { Clock } from "../base/clock.ts";
 import { consoleLogger } from "../base/console-logger.ts";
+import { unitsMs } from "../base/duration.ts";
 import { TrubaError } from "../base/errors.ts";
 import { readPath } from "../base/given-path.ts";
+import { bareText } from "../base/given-text.ts";
 import { limits } from "../base/limits.ts";
 import { type Logger, silentLogger, unfailingLogger } from "../base/logger.ts";
 import { MemoryFileSystem } from "../base/memory-file-system.ts";
@@ -18,11 +20,13 @@ import { type Duration, optionalMs } from "../client/duration.ts";
 import { type NamesOf, optionsOf } from "../client/options.ts";
 import { checkedOpenTelemetry } from "../client/traced-caller.ts";
 import { clientTimeoutMs, trubaNames, type TrubaOptions } from "../client/truba.ts";
-import { type KindSettings, kindDefaults } from "../machines/sessions/kinds.ts";
+import { kindDefaults, type KindSettings } from "../machines/sessions/kinds.ts";
 import { LocalChannel } from "../node/local-channel.ts";
 import { Node } from "../node/node.ts";
+import type { StoreOptions } from "../node/store/store-start.ts";
+import { defaultSchema, readPostgresAddress, readSchemaName } from "../postgres/address.ts";
+import { PostgresStore } from "../postgres/postgres-store.ts";
 import { EmbeddedTruba } from "./embedded-truba.ts";
-import { storeOptionsOf } from "./log-options.ts";
 import { Ports } from "./ports.ts";
 
 /** The default size of a log segment, smaller than a server's. */
@@ -128,20 +132,7 @@ export async function open(
   // The client checks these too, but by then the folder would be locked.
   clientTimeoutMs(options);
   if (options.opentelemetry !== undefined) checkedOpenTelemetry(options.opentelemetry);
-  checkOption("partitions", options.partitions, 1, limits.partitionsMaxCount);
-  checkOption(
-    "segmentBytes",
-    options.segmentBytes,
-    limits.walSegmentMinBytes,
-    limits.walSegmentMaxBytes,
-  );
-  checkOption("diskReserveBytes", options.diskReserveBytes, 0, Number.MAX_SAFE_INTEGER);
-  checkOption(
-    "requestIdsBytes",
-    options.requestIdsBytes,
-    limits.requestIdsMinBytes,
-    limits.requestIdsMaxBytes,
-  );
+  checkRanges(options);
   const clock = (inMemory ? where.clock : undefined) ?? new SystemClock();
   const random = new SystemRandom();
   // Writes that a database has lost must be reported, with a logger or without.
@@ -193,15 +184,11 @@ function isMemory(where: unknown): where is MemoryOptions {
 
 /** Programs in JavaScript give anything. */
 function directoryOf(where: unknown, options: object | undefined): string {
-  if (isMemory(options)) {
-    const text = "open got a folder and { memory: true }: it is one or the other";
-    throw new TrubaError("BADCONFIG", text);
-  }
+  if (isMemory(options)) refuse("open got a folder and { memory: true }: it is one or the other");
   const reading = readPath(where);
   if ("path" in reading) return reading.path;
   const given = where instanceof URL ? where.href : where;
-  throw new TrubaError(
-    "BADCONFIG",
+  return refuse(
     `the folder to open is ${shown(given)}; it ${reading.problem}. For a database in memory: open({ memory: true })`,
   );
 }
@@ -212,10 +199,44 @@ function kindOf({ kind, settings }: SessionKind): KindSettings {
   return { ...kindDefaults, ...settings, name: kind, number };
 }
 
-function checkOption(name: string, value: number | undefined, min: number, max: number): void {
-  if (value === undefined || (Number.isSafeInteger(value) && value >= min && value <= max)) return;
-  throw new TrubaError(
-    "BADCONFIG",
-    `${name} is ${value}; it must be a whole number from ${min} to ${max}`,
-  );
+const ranges = [
+  ["partitions", 1, limits.partitionsMaxCount],
+  ["segmentBytes", limits.walSegmentMinBytes, limits.walSegmentMaxBytes],
+  ["diskReserveBytes", 0, Number.MAX_SAFE_INTEGER],
+  ["requestIdsBytes", limits.requestIdsMinBytes, limits.requestIdsMaxBytes],
+] as const;
+
+function checkRanges(options: OpenOptions): void {
+  for (const [name, min, max] of ranges) {
+    const { [name]: value = min } = options;
+    if (!Number.isSafeInteger(value) || value < min || value > max)
+      refuse(`${name} is ${value}; it must be a whole number from ${min} to ${max}`);
+  }
+}
+
+/** `undefined` for the own log. Throws TrubaError BADCONFIG. */
+function storeOptionsOf(
+  given: Partial<MemoryOptions>,
+  parts: { clock: Clock; logger: Logger },
+): StoreOptions | undefined {
+  const { log = "own", logSchema = defaultSchema }: { log?: unknown; logSchema?: unknown } = given;
+  const { keep } = optionsOf(given.documents, { keep: true }, "documents", "BADCONFIG");
+  if (keep !== undefined && keep !== "disk")
+    refuse(`documents.keep is ${shown(keep)}; it must be "disk"`);
+  const deadAfterMs = optionalMs(given.deadAfter, "deadAfter");
+  if (deadAfterMs !== undefined && (deadAfterMs < unitsMs.s || deadAfterMs > unitsMs.d))
+    refuse(`deadAfter is ${deadAfterMs} ms; it must be from 1s to 1d`);
+  const schema = readSchemaName(typeof logSchema === "string" ? logSchema : "");
+  if (typeof schema !== "string") refuse(`logSchema is ${shown(logSchema)}; it ${schema.problem}`);
+  if (log === "own") return undefined;
+  const address = readPostgresAddress(bareText(String(log)));
+  if ("problem" in address) refuse(`log ${address.problem}`);
+  if (given.clock !== undefined)
+    refuse("clock cannot go with a log in PostgreSQL: the database keeps the time");
+  const store = new PostgresStore({ address, schema }, parts);
+  return { store, deadAfterMs, keepsDocuments: keep === "disk" };
+}
+
+function refuse(text: string): never {
+  throw new TrubaError("BADCONFIG", text);
 }

@@ -8,22 +8,29 @@
  * Where RFC 6902 is silent: the root can be replaced but not removed; a move in place does nothing.
  */
 import { must } from "../base/assert.ts";
+import type { Json } from "../base/json.ts";
 import { limits } from "../base/limits.ts";
 import { isArray, jsonEqual } from "./canonical.ts";
 import {
+  type Container,
   copyOf,
   isContainer,
   member,
-  setMember,
-  type Container,
   type MutableObject,
+  setMember,
 } from "./container.ts";
 import type { PatchFailure } from "./failure.ts";
-import type { Json } from "../base/json.ts";
 import type { Operation, Patch } from "./patch.ts";
 import { arrayIndex, pointerText } from "./pointer.ts";
-import { intoItself, mismatch, noPlace, tooDeep, tooLarge, tooMuchWork } from "./problem.ts";
-import type { PatchProblem } from "./problem.ts";
+import {
+  intoItself,
+  mismatch,
+  noPlace,
+  type PatchProblem,
+  tooDeep,
+  tooLarge,
+  tooMuchWork,
+} from "./problem.ts";
 import { insertElement, removeElement, Undo } from "./undo.ts";
 import { depthOf, elementWeight, nameWeight, weightOf } from "./weight.ts";
 

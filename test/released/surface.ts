@@ -2,7 +2,6 @@
  * The names that programs use: exports, methods of the library, flags, commands with their words, routes with their fields, error codes. One line for each.
  * `node --import tsx test/released/surface.ts > test/released/VERSION.txt` stores those of a version that is released.
  */
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { errorCodes } from "../../src/base/errors.ts";
@@ -10,12 +9,13 @@ import { keyOf, optionNames } from "../../src/cli/options.ts";
 import { open } from "../../src/index.ts";
 import { commandTable } from "../../src/server/command-table.ts";
 import { jsonSchemaOf } from "../../src/server/http/json-schema.ts";
+import { exportsOf } from "../docs-exports.ts";
 import { HttpWorld } from "../server/http/http-world.ts";
 
 export async function surface(): Promise<readonly string[]> {
   return [
-    ...exportsOf("index"),
-    ...exportsOf("browser"),
+    ...exported("index"),
+    ...exported("browser"),
     ...(await methods()),
     ...optionNames.map((name) => `flag --${keyOf(name)}`),
     ...commandTable().flatMap(({ name, arguments: given = [], subcommands = [] }) => [
@@ -29,14 +29,9 @@ export async function surface(): Promise<readonly string[]> {
 }
 
 /** Values and types, as the source of a door lists them. */
-function exportsOf(door: string): readonly string[] {
+function exported(door: string): readonly string[] {
   const root = join(import.meta.dirname, "..", "..");
-  const source = readFileSync(join(root, "src", `${door}.ts`), "utf8");
-  return [...source.matchAll(/^export (?:type )?\{(.*?)\}/gms)]
-    .flatMap(([, names = ""]) => names.split(","))
-    .map((name) => name.trim().replace(/^type /, ""))
-    .filter((name) => name !== "")
-    .map((name) => `export ${door}: ${name}`);
+  return exportsOf(root, `src/${door}.ts`).map(({ name }) => `export ${door}: ${name}`);
 }
 
 function inheritedNames(part: object): string[] {

@@ -4,8 +4,7 @@
  * must be typed.
  */
 import { isUtf8 } from "node:buffer";
-import { RespError } from "../../protocol/resp-reply.ts";
-import type { RespReply } from "../../protocol/resp-reply.ts";
+import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import { cellText, pairsText, tableText } from "../output.ts";
 import { placeText } from "../where.ts";
 import { type Fields, fieldsOf } from "./reply-fields.ts";

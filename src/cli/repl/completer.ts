@@ -2,10 +2,9 @@
  * Tab completion. Commands, options and choices come from the tables. Names of queues, kinds and
  * documents come from the node and are cached for a few seconds.
  */
-import type { VerbField } from "../../protocol/verb-facts.ts";
-import type { WordVerb } from "../../protocol/verbs.ts";
-import { wordVerbNames } from "../../protocol/verbs.ts";
 import type { RespReply } from "../../protocol/resp-reply.ts";
+import type { VerbField } from "../../protocol/verb-facts.ts";
+import { type WordVerb, wordVerbNames } from "../../protocol/verbs.ts";
 import { recordVerbs } from "./record-verbs.ts";
 import { fieldsOf, textOf } from "./reply-fields.ts";
 import { ownWords } from "./typed-line.ts";

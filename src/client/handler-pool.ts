@@ -1,0 +1,123 @@
+/** The life cycle that workers of a queue and handlers of sessions share. */
+import { offAbort, onAbort } from "../base/abort.ts";
+import type { Clock } from "../base/clock.ts";
+import { TrubaError } from "../base/errors.ts";
+import { Attempt } from "./attempt.ts";
+import { Backoff, type BackoffOptions } from "./backoff.ts";
+import type { Caller } from "./caller.ts";
+import { Complaints, type OnError } from "./complaints.ts";
+import { type Duration, optionalMs } from "./duration.ts";
+import type { Running } from "./feed-reader.ts";
+import { atLeastOne } from "./options.ts";
+
+interface PoolOptions<Subject> {
+  readonly concurrency?: number;
+  readonly timeout?: Duration;
+  readonly backoff?: BackoffOptions;
+  readonly signal?: AbortSignal;
+  readonly onError?: OnError<Subject>;
+}
+
+export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
+  protected readonly backoff: Backoff;
+  protected readonly concurrency: number;
+  readonly #clock: Clock;
+  readonly #running: Set<Running>;
+  readonly #signal: AbortSignal | undefined;
+  readonly #complaints: Complaints<Subject>;
+  readonly #timeoutMs: number | undefined;
+  /** Aborted when the database is closed under the handlers. */
+  readonly #closed = new AbortController();
+  readonly #waiters: (() => void)[] = [];
+  #isTaking = true;
+  #failure: Error | undefined;
+
+  /** `of` names the queue or kind in the log. */
+  constructor(caller: Caller, running: Set<Running>, of: string, options: PoolOptions<Subject>) {
+    this.#clock = caller.clock;
+    this.#running = running;
+    this.#signal = options.signal;
+    this.#complaints = new Complaints(caller, of, options.onError);
+    this.backoff = Backoff.of(caller.random, options.backoff);
+    this.concurrency = atLeastOne(options.concurrency ?? 1, "concurrency");
+    this.#timeoutMs = optionalMs(options.timeout, "timeout");
+  }
+
+  /** Takes no more work and waits until the work in hand settles. Rejects if an error ended it. */
+  stop(): Promise<void> {
+    this.#stopTaking();
+    return this.finished();
+  }
+
+  /** Resolves when it has stopped; rejects if an error ended it. */
+  async finished(): Promise<void> {
+    await new Promise<void>((resolve) => {
+      this.#waiters.push(resolve);
+      this.maybeFinish();
+    });
+    await this.givenBack?.();
+    if (this.#failure !== undefined) throw this.#failure;
+  }
+
+  /** Stops at once: the handlers' signals are aborted. */
+  close(): void {
+    this.#stopTaking();
+    this.#closed.abort(new TrubaError("CLOSED", "the database was closed"));
+  }
+
+  /** As {@link stop}. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  protected abstract isBusy(): boolean;
+  protected abstract unsubscribe(): void;
+  /** Resolves when prefetched work is back at the node. */
+  protected givenBack?(): Promise<void>;
+
+  protected get isTaking(): boolean {
+    return this.#isTaking;
+  }
+
+  protected get isClosed(): boolean {
+    return this.#closed.signal.aborted;
+  }
+
+  /** Called by the subclass once it is constructed. */
+  protected start(): void {
+    this.#running.add(this);
+    if (this.#signal?.aborted === true) this.#stopTaking();
+    else onAbort(this.#signal, this.#stopTaking);
+  }
+
+  protected attempt(held: { readonly signal: AbortSignal }): Attempt {
+    const sources = [() => held.signal, () => this.#closed.signal];
+    return new Attempt(this.#clock, this.#timeoutMs, sources);
+  }
+
+  protected report(error: unknown, subject: Subject | undefined, facts: object): void {
+    // Failures are expected once the database is closed.
+    if (!this.isClosed) this.#complaints.failed(error, subject, facts);
+  }
+
+  protected fail(error: Error): void {
+    if (!this.#isTaking) return;
+    this.#failure = error;
+    this.#complaints.ended(error);
+    this.#stopTaking();
+  }
+
+  protected maybeFinish(): void {
+    if (this.#isTaking || this.isBusy()) return;
+    this.#running.delete(this);
+    for (const resolve of this.#waiters.splice(0)) resolve();
+  }
+
+  readonly #stopTaking = (): void => {
+    if (!this.#isTaking) return;
+    this.#isTaking = false;
+    offAbort(this.#signal, this.#stopTaking);
+    this.unsubscribe();
+    this.maybeFinish();
+  };
+}

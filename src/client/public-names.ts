@@ -1,0 +1,97 @@
+/** The exports that both doors of the package share. Only the doors import this file. */
+export { type ErrorCode, TrubaError } from "../base/errors.ts";
+export type { HandlerContext } from "./attempt.ts";
+export type { BackoffOptions } from "./backoff.ts";
+export type { CallLimits, ListOptions, WriteOptions } from "./caller.ts";
+export type { GroupRefusal } from "./channel.ts";
+export type { Consumer, ConsumeOptions } from "./consumer.ts";
+export {
+  queue,
+  type QueueDefinition,
+  type QueueOptions,
+  type RecordDefinition,
+  records,
+  session,
+  type SessionDefinition,
+  type SessionOptions,
+} from "./definitions.ts";
+export type {
+  DocumentChangeOptions,
+  DocumentGetOptions,
+  DocumentState,
+  PatchOperation,
+  SharedDocument,
+} from "./document.ts";
+export type {
+  DocumentSubscribeOptions,
+  DocumentSubscription,
+  DocumentUpdate,
+} from "./document-subscription.ts";
+export type { Duration } from "./duration.ts";
+export type { Group } from "./group.ts";
+export type {
+  GroupQueue,
+  GroupRecords,
+  GroupSession,
+  GroupSessions,
+  Later,
+} from "./group-operations.ts";
+export type { HandleOptions, Handling, NextOperation, SessionHandler } from "./handling.ts";
+export type {
+  CreateOptions,
+  MoveOptions,
+  PeekOptions,
+  PopOptions,
+  Pushed,
+  PushOptions,
+  TaskOptions,
+} from "./queue-options.ts";
+export type { EventsOptions, SeenEvent } from "./queue-events.ts";
+export type { QueueChanges, Rate } from "./queue-policies.ts";
+export type { Queue } from "./queue.ts";
+export type { SeenTask, TaskStatus } from "./seen-task.ts";
+export type { DeleteOptions, Records, RecordValue, SetOptions, SetResult } from "./records.ts";
+export type { Session } from "./session.ts";
+export type {
+  NewSessionOptions,
+  SeenSession,
+  SessionListOptions,
+  SessionPlace,
+  Sessions,
+  StartOptions,
+} from "./sessions.ts";
+export type { OpenTelemetry } from "./traced-caller.ts";
+export type { ResultOptions } from "./task-ends.ts";
+export type { AckOptions, NackOptions, Task } from "./task.ts";
+export type { ScheduleOptions, Schedules, SeenSchedule } from "./schedules.ts";
+export type { Truba, TrubaOptions } from "./truba.ts";
+export type { TaskHandler, Worker, WorkOptions } from "./worker.ts";
+export type { Json, JsonArray, JsonObject } from "../base/json.ts";
+export type {
+  Accepted,
+  Agreement,
+  Conflict,
+  DocumentStatus,
+  HistoryPage,
+  HistoryQuery,
+  MemberStatus,
+  PlacedTransaction,
+  Rejection,
+  Source,
+  Stamp,
+  VectorClock,
+  Verdict,
+  VerdictOf,
+} from "../protocol/documents.ts";
+export type { Int64 } from "../protocol/field.ts";
+export type { KeyPlace, ListedNode } from "../protocol/heartbeat.ts";
+export type {
+  KindInfo,
+  QueueStats,
+  SessionInfo,
+  SessionState,
+  StoredResponse,
+  TaskFailure,
+  TaskState,
+} from "../protocol/requests.ts";
+export type { ScheduleInfo } from "../protocol/schedule-verbs.ts";
