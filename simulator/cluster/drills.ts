@@ -1,6 +1,6 @@
 /**
  * The last phase of a seed with the shipped cluster: its promises in fair weather. A short absence
- * costs no checkpoint, a closed connection gives its task back at any node, and a killed leader is
+ * costs no checkpoint and no lease, and a closed connection gives its task back. A killed leader is
  * followed within a second, while the writes of a connection keep their order.
  */
 import { must } from "../../src/base/assert.ts";
@@ -12,6 +12,8 @@ import { submitProbe } from "./liveness.ts";
 import { Violation } from "./violation.ts";
 
 const lookEveryMs = 20;
+/** Long enough for a look of the leader to find the node silent. */
+const pauseMs = 2_200;
 
 export class Drills {
   readonly #cluster: Cluster;
@@ -56,6 +58,13 @@ export class Drills {
       calls.done = true;
     })();
     await this.#until("a follower has handed a task out", 5_000, () => calls.done);
+    if (this.#cluster.swarm.deadAfterMs > pauseMs) {
+      follower.clock?.pause();
+      await this.#cluster.pass(pauseMs);
+      follower.clock?.resume();
+      if (this.#leader?.node?.partitions.some(({ stack }) => stack.heldBy(owner) > 0) !== true)
+        throw new Violation(-1, `h${follower.number} paused for ${pauseMs} ms, and lost its lease`);
+    }
     requests.closeOwner(owner);
     await this.#until("the task of a closed connection is back", 2_000, () =>
       follower.node?.partitions.every(({ stack }) => stack.heldBy(owner) === 0),

@@ -87,6 +87,7 @@ export class Host {
   /** Partitions whose replica is coming or going. */
   readonly #following = new Set<number>();
   readonly #pathNumbers = new Map<string, number>();
+  readonly #echoes = new Map<number, Message>();
 
   constructor(number: number, world: HostWorld) {
     this.number = number;
@@ -137,6 +138,7 @@ export class Host {
     });
     this.#clock = clock;
     this.#transport = new Transport({
+      echoes: this.#echoes,
       host: this.number,
       clock,
       network,

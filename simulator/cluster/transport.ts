@@ -57,6 +57,7 @@ export class Transport implements PeerSender {
   readonly #onInstalled: () => void;
   readonly #onSend: (partition: number, message: Message) => void;
   readonly #server: TransferServer;
+  readonly #echoes: Map<number, Message>;
   /** Fetches under way, by partition. */
   readonly #clients = new Map<number, TransferClient>();
   /** Checkpoints announced, by partition and replica. */
@@ -70,6 +71,11 @@ export class Transport implements PeerSender {
     network: MessageNetwork<Packet>;
     directory: Directory;
     trace: Trace;
+    /**
+     * By partition: the first answer to a read that this host ever got. The network holds a
+     * duplicate back until the worst moment, when a later run asks with the same token.
+     */
+    echoes: Map<number, Message>;
     /** A checkpoint of another host was fetched and installed. */
     onInstalled: () => void;
     /** A message leaves. */
@@ -80,6 +86,7 @@ export class Transport implements PeerSender {
     this.#network = parts.network;
     this.#directory = parts.directory;
     this.#trace = parts.trace;
+    this.#echoes = parts.echoes;
     this.#onInstalled = parts.onInstalled;
     this.#onSend = parts.onSend;
     this.#server = new TransferServer(parts.clock, async (partition) => {
@@ -98,6 +105,9 @@ export class Transport implements PeerSender {
       const to = this.#directory.copy(partition, message.to);
       if (to === undefined) continue;
       this.#onSend(partition, message);
+      const echo = this.#echoes.get(partition);
+      if (message.type === messageTypes.readIndex && echo?.context === message.context)
+        this.#clock.soon(() => this.#step(partition, echo, to.host));
       if (this.#trace.verbose) this.#tell(partition, message, to.host);
       if (message.type === messageTypes.snapshot) this.#watch(partition, message.to);
       const bytes = encodeMessage(message);
@@ -133,10 +143,11 @@ export class Transport implements PeerSender {
 
   #step(partition: number, message: Message, from: number): void {
     const group = this.#node?.group(partition);
-    // It was for a replica that was here before, or will be.
-    if (group === undefined || group.replica !== message.to) return;
-    if (message.type === messageTypes.snapshot) this.#fetch(partition, message, from);
-    else group.step(message);
+    if (message.type === messageTypes.readIndexResponse && !this.#echoes.has(partition))
+      this.#echoes.set(partition, message);
+    // A message for an earlier replica on this host is the core's to ignore.
+    if (message.type !== messageTypes.snapshot) group?.step(message);
+    else if (group?.replica === message.to) this.#fetch(partition, message, from);
   }
 
   #fetch(partition: number, message: Message, from: number): void {
