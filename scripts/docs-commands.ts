@@ -35,14 +35,7 @@ export function commandsTable(): string {
       if (detailed.includes(group))
         return [`## ${titles[group]}`, "", ...commands.flatMap(sectionOf)];
       const rows = commands.flatMap(rowsOf);
-      return [
-        `## ${titles[group]}`,
-        "",
-        "| Command | What it does |",
-        "| --- | --- |",
-        ...rows,
-        "",
-      ];
+      return [`## ${titles[group]}`, "", "| Command | Effect |", "| --- | --- |", ...rows, ""];
     })
     .flat()
     .join("\n");
@@ -64,8 +57,8 @@ function sectionOf(command: Command): readonly string[] {
     `${name} ${usage}`.trim(),
     "```",
     "",
-    help,
-    facts.join(" "),
+    ...wrapped(help),
+    ...wrapped(facts.join(" ")),
     "",
     ...described,
   ];
@@ -80,6 +73,11 @@ function rowsOf({ name, usage, help, subcommands }: Command): readonly string[] 
 function row(name: string, usage: string, help: string): string {
   const call = usage === "" ? name : `${name} ${usage}`;
   return `| \`${cell(call)}\` | ${cell(help)} |`;
+}
+
+/** Breaks prose at blanks into lines of at most 100 columns. */
+function wrapped(text: string): readonly string[] {
+  return text.match(/\S.{0,99}(?=\s|$)|\S+/g) ?? [];
 }
 
 function cell(text: string): string {

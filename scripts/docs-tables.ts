@@ -71,7 +71,7 @@ function elsewhere({ taskFlux, mpy6a }: ErrorKind): string {
 function limitsTable(source: string): string {
   const entries = describedEntries("limits.ts", source, "limits");
   const names = Object.keys(limits) as readonly (keyof typeof limits)[];
-  const head = ["| Limit | Value | What it bounds |", "| --- | --- | --- |"];
+  const head = ["| Limit | Value | Meaning |", "| --- | --- | --- |"];
   return grouped(entries, names, head, (name) => {
     const text = entries.get(name)?.text ?? "";
     return `| \`${name}\` | ${quantity(name, limits[name])} | ${cell(text)} |`;

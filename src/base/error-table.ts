@@ -1,13 +1,14 @@
 /**
- * Every error that a caller can meet. Codes are stable: clients branch on them, texts may be reworded. `docs/errors.md` is made from this table.
+ * Every error that a caller can meet. Codes are stable: clients branch on them, texts may be
+ * reworded. `docs/errors.md` is made from this table.
  */
 
 export interface ErrorKind {
   /** HTTP status (RFC 9110). */
   readonly status: number;
-  /** Whether the same request may succeed later without being changed, and cannot be done twice by that: nothing of it was done. */
+  /** Whether the request had no effect, and may succeed later unchanged. */
   readonly retryable: boolean;
-  /** What it means and what to do: the text of docs/errors.md. */
+  /** Cause and remedy: the text of docs/errors.md. */
   readonly meaning: string;
   /** Code of the same error in TaskFlux (`ErrorType`), or of a policy violation there. */
   readonly taskFlux?: { readonly error: number } | { readonly policy: number };
@@ -26,7 +27,7 @@ export const errorKinds = {
     status: 400,
     retryable: false,
     meaning:
-      "The key is not 1 to 512 bytes; in the line protocol and at the prompt: not a UUID of version 4 (RFC 9562), with or without a {tag} before it.",
+      "The key is not 1 to 512 bytes. The line protocol and the prompt need a UUID of version 4 (RFC 9562), with an optional {tag} before it.",
   },
   BADVALUE: {
     status: 400,
@@ -47,7 +48,7 @@ export const errorKinds = {
   EXECABORT: {
     status: 409,
     retryable: false,
-    meaning: "An atomic group was not applied; the text names what failed first, and why.",
+    meaning: "An atomic group was not applied; the text names the first failure.",
   },
   NOTSUPPORTED: {
     status: 501,
@@ -64,7 +65,7 @@ export const errorKinds = {
   VERSIONCONFLICT: {
     status: 409,
     retryable: false,
-    meaning: "The record's version is not the one that IFVERSION named. Read it again.",
+    meaning: "The record's version differs from IFVERSION. Read it again.",
   },
   // Queues
   BADQUEUENAME: {
@@ -82,8 +83,7 @@ export const errorKinds = {
   QUEUEEXISTS: {
     status: 409,
     retryable: false,
-    meaning:
-      "There is a queue of this name already, or one of another type where IFABSENT was said.",
+    meaning: "A queue of this name exists; with IFABSENT, it has another type.",
     taskFlux: { error: 3 },
   },
   BADPRIORITYRANGE: {
@@ -120,7 +120,7 @@ export const errorKinds = {
   QUEUEFULL: {
     status: 429,
     retryable: true,
-    meaning: "The queue has as many tasks as its greatest size says; nothing was added.",
+    meaning: "The queue has reached its maximum size; nothing was added.",
     taskFlux: { policy: 1 },
   },
   PAYLOADTOOLARGE: {
@@ -140,7 +140,7 @@ export const errorKinds = {
     status: 409,
     retryable: false,
     meaning:
-      "The lease does not hold: it ended, or the task was given back, acknowledged or deleted. Somebody else may have the task.",
+      "The lease ended, or the task was given back, acknowledged or deleted. Another consumer may have the task.",
   },
   NOTASK: {
     status: 404,
@@ -166,7 +166,7 @@ export const errorKinds = {
   TOOMANY: {
     status: 409,
     retryable: false,
-    meaning: "There are as many of these as there may be; the text names them and the limit.",
+    meaning: "A count has reached its limit; the text names both.",
   },
   // Sessions
   BADSESSION: {
@@ -183,8 +183,7 @@ export const errorKinds = {
   FENCED: {
     status: 409,
     retryable: false,
-    meaning:
-      "The epoch is not the session's: it was stored or given to somebody else meanwhile. Let it go.",
+    meaning: "The epoch is stale: the session was stored, or has another owner. Stop work on it.",
   },
   SESSIONTOOLONG: {
     status: 413,
@@ -213,8 +212,7 @@ export const errorKinds = {
   KINDCLOSED: {
     status: 409,
     retryable: false,
-    meaning:
-      "The kind of sessions is closed, by a command or because no node names it any more: there are no new ones.",
+    meaning: "The kind takes no new sessions: a command closed it, or no node names it any more.",
   },
   // Schedules
   NOSCHEDULE: {
@@ -241,7 +239,7 @@ export const errorKinds = {
   BADPATCH: {
     status: 400,
     retryable: false,
-    meaning: "It is not a JSON Patch (RFC 6902); the text names the operation and what is wrong.",
+    meaning: "It is not a JSON Patch (RFC 6902); the text names the operation and its fault.",
   },
   PATCHFAILED: {
     status: 409,
@@ -252,18 +250,18 @@ export const errorKinds = {
   HASHCONFLICT: {
     status: 412,
     retryable: false,
-    meaning: "The document is not the one that the request was made for. Read it again.",
+    meaning: "The document does not have the expected hash. Read it again.",
   },
   DOCUMENTDAMAGED: {
     status: 500,
     retryable: false,
     meaning:
-      "The files of this document are damaged; the text names which and where. Nothing of them was changed, and all other documents work.",
+      "This document's files are damaged; the text names file and offset. They were not changed, and other documents work.",
   },
   HISTORYTRIMMED: {
     status: 410,
     retryable: false,
-    meaning: "The history of the document does not reach back so far: it was given up by choice.",
+    meaning: "That part of the document's history was trimmed (`history-days`).",
   },
   NOMEMBER: {
     status: 404,
@@ -287,13 +285,13 @@ export const errorKinds = {
     status: 409,
     retryable: false,
     meaning:
-      "The request id is older than what the server remembers, and unknown: the request was not done now. If it was sent for the first time, it was never done, and the clocks differ as the text says; else nobody knows.",
+      "The request id is unknown and too old, so the request was not done now. On a first attempt, the clocks differ as the text says. An earlier attempt may have been done.",
   },
   REQUESTDONE: {
     status: 409,
     retryable: false,
     meaning:
-      "A request of this id was done before, and its answer was too large to be remembered. It was not done again; read what it has changed.",
+      "This request was done before, and its answer was too large to keep. It was not done again; read the changed data.",
   },
   REQUESTREUSED: {
     status: 409,
@@ -342,28 +340,28 @@ export const errorKinds = {
   NOCONNECTION: {
     status: 503,
     retryable: true,
-    meaning: "The client has reached no node in the time that it had; nothing was sent.",
+    meaning: "The client reached no node within its timeout; nothing was sent.",
   },
   CLOSED: {
     status: 503,
     retryable: false,
-    meaning: "The client, or what was opened of it, is closed.",
+    meaning: "The client, or an object opened from it, is closed.",
   },
   BADANSWER: {
     status: 502,
     retryable: false,
-    meaning: "The node answered what this client does not understand.",
+    meaning: "The client does not understand the node's answer.",
   },
   // The node
   OVERLOADED: {
     status: 429,
     retryable: true,
-    meaning: "The node has as much in hand as it may; nothing of the request was done.",
+    meaning: "The node is at a limit of its load; nothing was done.",
   },
   DISKFULL: {
     status: 507,
     retryable: true,
-    meaning: "New data has no room; nothing was done. Reads and what makes room go on.",
+    meaning: "New data has no room; nothing was done. Reads, pops and deletions go on.",
   },
   NOQUORUM: {
     status: 503,
@@ -374,12 +372,12 @@ export const errorKinds = {
   BADCHANGE: {
     status: 409,
     retryable: false,
-    meaning: "The members of a partition cannot be changed so now; the text says why.",
+    meaning: "This change of a partition's members is not possible now; the text says why.",
   },
   NOTLEADER: {
     status: 421,
     retryable: true,
-    meaning: "This node has no copy of the partition; nothing was done.",
+    meaning: "This node has no replica of the partition; nothing was done.",
   },
   LOADING: {
     status: 503,
@@ -389,8 +387,7 @@ export const errorKinds = {
   UNKNOWNOUTCOME: {
     status: 504,
     retryable: false,
-    meaning:
-      "The write may or may not have happened. Only with the request id that it had it can be sent again without being done twice.",
+    meaning: "The write may or may not have happened. Repeat it only with the same request id.",
   },
   SHUTTINGDOWN: {
     status: 503,
@@ -400,7 +397,7 @@ export const errorKinds = {
   MAXCONNECTIONS: {
     status: 503,
     retryable: true,
-    meaning: "The node has as many connections as it may; nothing was done.",
+    meaning: "The node is at its limit of connections, and closes this one; nothing was done.",
   },
   STOPPED: {
     status: 503,
@@ -418,7 +415,7 @@ export const errorKinds = {
     status: 500,
     retryable: false,
     meaning:
-      "Acknowledged data on disk is damaged or missing. The node refuses to start on it; the text names what and where.",
+      "Acknowledged data on disk is damaged or missing. The node refuses to start; the text names the data and the place.",
   },
   DATAVERSION: {
     status: 500,

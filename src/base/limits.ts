@@ -1,5 +1,5 @@
 /**
- * Every limit of P8, units in the names. `docs/limits.md` lists the same names and values; a test holds the two together.
+ * Every limit of P8, units in the names. `docs/limits.md` is made from this file.
  */
 export const limits = {
   // Requests
@@ -7,7 +7,7 @@ export const limits = {
   valueMaxBytes: 1_048_576,
   /** Longest key of a record. */
   recordKeyMaxBytes: 512,
-  /** Longest `{tag}` of a session, and of a UUID that may be in capitals; without the braces. */
+  /** Longest `{tag}` of a session or before a case-insensitive UUID, without the braces. */
   tagMaxBytes: 64,
   /** Longest request id. */
   requestIdMaxBytes: 64,
@@ -67,15 +67,15 @@ export const limits = {
   keepMaxMs: 2_592_000_000,
   /** Events that one queue keeps; over it the oldest goes. */
   keptEventsMaxCount: 1_000_000,
-  /** Tasks that one pop takes, tasks that one acknowledgement names, sessions that one take takes. */
+  /** Tasks or sessions in one pop, take or acknowledgement. */
   takeMaxCount: 1_024,
-  /** Payloads that one pop hands out, but for its first task. */
+  /** Payloads of one pop; its first task comes at any size. */
   takeMaxBytes: 4_194_304,
   /** How long a pop or take may wait. */
   waitMaxMs: 60_000,
   /** Subscriptions of one connection. */
   connectionSubscriptionsMaxCount: 1_024,
-  /** Pops, takes and subscriptions of one node that wait; over it OVERLOADED. */
+  /** Waiters (pops, takes, subscriptions) of one node; over it OVERLOADED. */
   waitersMaxCount: 100_000,
   /** Streams of events on one shared connection (`/v1/streams`). */
   sharedStreamsMaxCount: 1_024,
@@ -107,7 +107,7 @@ export const limits = {
   silenceDefaultMs: 30_000,
   /** Shortest silence that a kind may ask for. */
   silenceMinMs: 1_000,
-  /** Kept of the reason of a failure; the rest is cut off. */
+  /** Longest reason of a failure; the rest is cut off. */
   reasonMaxBytes: 1_024,
 
   // Handlers over HTTP
@@ -145,13 +145,13 @@ export const limits = {
   scheduleRetryMaxMs: 60_000,
 
   // Documents
-  /** Longest name of a source of documents, of UTF-8. */
+  /** Longest name of a source of documents, in UTF-8. */
   documentSourceMaxBytes: 128,
   /** Longest name of a document. */
   documentNameMaxBytes: 128,
   /** Documents of one node; over it OVERLOADED. */
   documentsMaxCount: 10_000,
-  /** Largest document, as canonical text; an operation that makes it larger fails, on all nodes alike. */
+  /** Largest document, as canonical text; an operation beyond it fails on all nodes alike. */
   documentMaxBytes: 16_777_216,
   /** Largest patch. */
   documentPatchMaxBytes: 1_048_576,
@@ -161,19 +161,19 @@ export const limits = {
   documentHashedMaxBytes: 262_144,
   /** How deep a document may nest. */
   documentDepthMaxCount: 256,
-  /** Transactions of one document for which it is remembered how to undo them; what comes before them makes the document be folded anew. */
+  /** Undoable transactions of one document; an arrival before them forces a fresh fold. */
   documentTailMaxCount: 200_000,
-  /** Operations in one change that watchers are told; a longer one becomes a snapshot. */
+  /** Operations in one change sent to watchers; a longer change becomes a snapshot. */
   documentChangeMaxOperations: 1_000,
-  /** After so long without use a document leaves memory. */
+  /** Idle time after which a document leaves memory. */
   documentIdleMs: 60_000,
   /** How often nodes tell each other their clocks. */
   documentHeartbeatMs: 1_000,
-  /** After so long without a word from a Truba node its link is closed. */
+  /** Silence after which the link to a Truba node is closed. */
   documentLinkSilenceMs: 10_000,
-  /** Sent on one link and not yet taken; over it nothing more is sent. */
+  /** Unread output of one link; over it sending pauses. */
   documentLinkBufferMaxBytes: 1_048_576,
-  /** Transactions in one message between Truba nodes, but for its first one. */
+  /** Transactions in one message between Truba nodes; the first goes at any size. */
   documentBatchMaxBytes: 262_144,
   /** Longest message that a node reads from another one; a longer one closes the link. */
   documentMessageMaxBytes: 8_388_608,
@@ -185,71 +185,71 @@ export const limits = {
   documentLinksMaxCount: 256,
   /** Truba nodes that a node knows as members of its documents. */
   documentNodesMaxCount: 1_024,
-  /** How far ahead of the clock it is promised in the log that no transaction is made before it. */
+  /** How far the logged ceiling is ahead of the clock; after a restart, stamps begin there. */
   documentClockReserveMs: 5_000,
-  /** What a node waits before it dials a peer again, at least. */
+  /** Shortest pause before a node redials a peer. */
   documentRedialMinMs: 250,
-  /** What a node waits before it dials a peer again, at most. */
+  /** Longest pause before a node redials a peer. */
   documentRedialMaxMs: 30_000,
   /** Transactions in one page of a document's history. */
   documentHistoryMaxCount: 1_000,
   /** Idempotency keys of changes of documents that a node remembers; over it OVERLOADED. */
   documentKeysMaxCount: 500_000,
-  /** Transactions of one source that are held back for one that is missing; over it they are dropped and asked for again. */
+  /** Transactions of one source buffered after a gap; more are dropped and requested again. */
   documentGapMaxCount: 10_000,
 
   // Protocol
   /** Arguments of one RESP command. */
   respArgumentsMaxCount: 32_768,
-  /** All bytes of one RESP command; of what is longer the bytes are skipped and the command is refused. */
+  /** Longest RESP command; a longer one is skipped and refused. */
   respCommandMaxBytes: 8_388_608,
-  /** Longest argument of a RESP command: a value and some slack, so that what is a little too long is refused by the command. */
+  /** Longest RESP argument: a value plus slack, so that the command itself refuses a near miss. */
   respArgumentMaxBytes: 1_114_112,
-  /** Longest RESP bulk that is skipped politely; a longer one closes the connection. */
+  /** Longest RESP bulk that is skipped; a longer one closes the connection. */
   respSkipMaxBytes: 536_870_912,
   /** Longest inline RESP command. */
   respInlineMaxBytes: 65_536,
   /** How deep the aggregates of a RESP reply may nest. */
   respReplyMaxDepth: 32,
-  /** From so many bytes on a value is kept apart in an answer, as bytes. */
+  /** From this size on, a value in an answer is kept as a separate buffer. */
   respAnswerTextMaxBytes: 16_384,
-  /** Longest line of the line protocol: a value and what stands before it. */
+  /** Longest line of the line protocol: a value with its command and key. */
   lineMaxBytes: 1_049_600,
-  /** Within so many bytes a connection's protocol is decided. */
+  /** Bytes within which a connection's protocol is detected. */
   firstBytesMaxBytes: 1_024,
 
   // Connections
-  /** Files that the node may need at once for itself: its log, its checkpoints, a merge of them. Connections leave room for them. */
+  /** File descriptors reserved for the log, checkpoints and merges. */
   ownFilesMaxCount: 128,
-  /** Connections of clients at one time; over it, or three quarters of the other files that the process may open, a new one is told MAXCONNECTIONS and closed. */
+  /** Client connections, within 3/4 of the unreserved descriptors; over it MAXCONNECTIONS. */
   connectionsMaxCount: 12_000,
-  /** Requests of one connection that wait for their answers; over it the connection is not read. */
+  /** Unanswered requests of one connection; over it the connection is not read. */
   connectionPendingMaxCount: 16_384,
-  /** Answers waiting to be taken by one client; over it the connection is not read. */
+  /** Unread answers of one client; over it the connection is not read. */
   connectionOutputPauseBytes: 1_048_576,
-  /** Values in one answer, of a command that reads several records; over it the command is refused. */
+  /** Values in the answer to a read of several records; over it the command is refused. */
   answerMaxBytes: 33_554_432,
-  /** Answers waiting to be taken by one client; over it the connection is closed. */
+  /** Unread answers of one client; over it the connection is closed. */
   connectionOutputMaxBytes: 67_108_864,
-  /** Answers waiting to be taken, of all clients on all ports; over it slow readers are sent nothing more. */
+  /** Unread answers of all clients on all ports; over it slow readers are sent nothing more. */
   unreadAnswersMaxBytes: 268_435_456,
-  /** How long a client may take nothing of its answers while others wait for that room; after that it is closed. */
+  /** How long a client may read nothing while others wait for that memory; then it is closed. */
   unreadStallMaxMs: 5_000,
-  /** Requests that have begun to arrive, and commands queued by MULTI, of all connections; over it the connection that sent last is closed. */
+  /** Partial requests and MULTI queues of all connections; over it the last sender is closed. */
   requestsHeldMaxBytes: 268_435_456,
   /** How long a started request may take to arrive whole. */
   requestArrivalMaxMs: 60_000,
-  /** Longest name that a connection may give itself, and longest name or version of its library. */
+  /** Longest name of a connection, and longest name or version of its library. */
   clientNameMaxBytes: 256,
   /** Failed attempts of one connection to authenticate; after them it is closed. */
   authenticationFailuresMaxCount: 8,
-  /** What the answer to a failed attempt waits, times the failures of its connection so far. */
+  /** Delay of the answer to a failed attempt, times the connection's failures so far. */
   authenticationFailureDelayMs: 200,
   /** How long a connection may stay without having authenticated, where a token is wanted. */
   authenticationMaxMs: 30_000,
   /** Requests that a connection may send before it has authenticated; after them it is closed. */
   unauthenticatedMaxRequests: 64,
-  /** Part of a request that a connection may hold before it has authenticated; over it the connection is closed. */
+  /** Partial request of an unauthenticated connection; over it the connection is closed. */
   unauthenticatedHeldMaxBytes: 16_384,
   /** How long a TLS handshake may take. */
   tlsHandshakeMaxMs: 10_000,
@@ -259,27 +259,27 @@ export const limits = {
   // The client
   /** Requests of one client that have no answer yet; over it OVERLOADED. */
   clientPendingMaxCount: 65_536,
-  /** Writes of one client that are under way; those above it wait for their turn. */
+  /** Writes of one client in flight; further writes wait. */
   clientWritesMaxCount: 16_384,
-  /** Requests of one client that have not left it; over it OVERLOADED. */
+  /** Unsent requests of one client; over it OVERLOADED. */
   clientPendingMaxBytes: 67_108_864,
-  /** Changes of a document that wait for a loop; over it they are dropped, and it is told a snapshot. */
+  /** Unread changes of a document's subscription; over it a snapshot replaces them. */
   clientDocumentPendingMaxCount: 1_024,
-  /** Bytes of these, about. */
+  /** Approximate size of those changes. */
   clientDocumentPendingMaxBytes: 16_777_216,
   /** How long a client tries a request again unless its option says otherwise. */
   clientTimeoutMs: 30_000,
-  /** What a client waits before its second attempt; twice as long before each one after it. */
+  /** A client's pause before its second attempt; it doubles for each later attempt. */
   clientRetryMinMs: 20,
-  /** What a client waits between two attempts at most. */
+  /** A client's longest pause between two attempts. */
   clientRetryMaxMs: 2_000,
   /** How long one attempt to reach a node may take. */
   clientConnectMaxMs: 5_000,
-  /** After so long without a byte from its node a client asks it for one; after twice as long the connection counts as lost. */
+  /** Silence after which a client pings its node; after twice as long the connection is lost. */
   clientSilenceMs: 5_000,
 
   // HTTP
-  /** Connections of the HTTP port at one time; over it, or a quarter of the other files that the process may open, a new one is told MAXCONNECTIONS and closed. */
+  /** HTTP connections, within 1/4 of the unreserved descriptors; over it MAXCONNECTIONS. */
   httpConnectionsMaxCount: 4_096,
   /** Request line and headers of one request. */
   httpHeadersMaxBytes: 16_384,
@@ -287,21 +287,21 @@ export const limits = {
   httpBodyMaxBytes: 8_388_608,
   /** How long the headers of a request may take to arrive. */
   httpHeadersArrivalMaxMs: 20_000,
-  /** Requests of one connection that wait for their answers; over it the connection is not read. */
+  /** Unanswered requests of one connection; over it the connection is not read. */
   httpPipelinedMaxCount: 64,
   /** How often slow requests are looked for. */
   httpSlowCheckEveryMs: 5_000,
-  /** A connection that is silent for so long is asked whether its other end is still there. */
+  /** Silence after which TCP probes the other end of a connection. */
   tcpKeepAliveMs: 60_000,
   /** How long a connection may stay without a request. */
   httpKeepAliveMs: 75_000,
-  /** How often a stream of events sends something, so that proxies keep it. */
+  /** How often a stream of events sends a keep-alive, for proxies. */
   eventKeepAliveMs: 15_000,
-  /** How long the client of a stream of events may take nothing; over it the stream is closed. */
+  /** How long the client of a stream of events may read nothing; then the stream is closed. */
   eventStallMaxMs: 60_000,
-  /** Tasks or sessions that a stream of events asks for ahead of what its client has taken. */
+  /** Tasks or sessions that a stream of events prefetches for its client. */
   eventWindowCount: 32,
-  /** Queues that have numbers of their own in metrics and on the page; of the others only the sums are told. */
+  /** Queues listed singly in metrics and on the page; the others count only in the sums. */
   queuesShownMaxCount: 200,
 
   // Pipeline
@@ -309,13 +309,13 @@ export const limits = {
   batchMaxBytes: 1_048_576,
   /** A batch is sealed when it holds so many. */
   batchMaxOperations: 8_192,
-  /** Gathered and unconfirmed bytes of one node; over it connections that write are not read, and other callers wait. */
+  /** Uncommitted bytes of a node; over it writing connections are not read, and callers wait. */
   pipelineMaxBytes: 67_108_864,
-  /** Gathered and unconfirmed operations of one node; over it connections that write are not read, and other callers wait. */
+  /** Uncommitted operations of a node, with the same effect. */
   pipelineMaxOperations: 262_144,
-  /** What OVERLOADED tells the client to wait. */
+  /** The wait that OVERLOADED advises. */
   overloadedRetryAfterMs: 50,
-  /** An apply turn yields after this: with a slice of background work beside it, it takes 5 ms. */
+  /** An apply turn yields after this; with a slice of background work it takes 5 ms. */
   applyTurnMaxMs: 3,
   /** Rows one `due` operation handles. */
   dueMaxRows: 1_024,
@@ -323,9 +323,9 @@ export const limits = {
   digestEveryOperations: 65_536,
   /** While log time is ahead of the wall clock it goes slower by this part. */
   logTimeSlewRatio: 1 / 16,
-  /** What log time may be ahead of what was expected before it counts as a jump. */
+  /** An unexpected advance of log time beyond this counts as a jump. */
   logTimeJumpMs: 1_000,
-  /** After a jump of log time nothing ends for being due for so long: what clients sent in time is read first. */
+  /** Pause of all deadlines after a jump of log time, so that timely requests are read first. */
   logTimeRestMs: 100,
   /** How often log time is written into a log with deadlines while the wall clock is behind it. */
   logTimeNoteMs: 60_000,
@@ -333,17 +333,17 @@ export const limits = {
   // Once
   /** How long a request id is known, whatever the clocks do meanwhile. */
   onceWindowMs: 600_000,
-  /** Memory of one node for request ids unless the option says otherwise; over it new ones wait. */
+  /** Default memory of one node for request ids; over it new ids wait. */
   requestIdsBytes: 536_870_912,
   /** Least memory for request ids that the option may ask for. */
   requestIdsMinBytes: 1_048_576,
   /** Most memory for request ids that the option may ask for. */
   requestIdsMaxBytes: 68_719_476_736,
-  /** So long after that memory was full requests with a new id wait; then they get OVERLOADED. */
+  /** How long that memory may stay full before requests with a new id get OVERLOADED. */
   requestIdWaitMaxMs: 5_000,
-  /** What OVERLOADED tells the client to wait then. */
+  /** The wait that OVERLOADED advises then. */
   requestIdRetryAfterMs: 1_000,
-  /** Largest answer that is remembered; of a larger one only that it was done. */
+  /** Largest answer that is remembered; beyond it a repeat gets REQUESTDONE. */
   requestAnswerMaxBytes: 4_096,
   /** How far a request id's time may be ahead of log time. */
   requestAheadMaxMs: 60_000,
@@ -353,17 +353,17 @@ export const limits = {
   walSegmentBytes: 67_108_864,
   /** Smallest log segment that the option may ask for. */
   walSegmentMinBytes: 16_777_216,
-  /** Live segments of the log, the one being written included, from which on a round of checkpoints begins. */
+  /** Live segments of the log, the open one included, that start a round of checkpoints. */
   checkpointSegmentsCount: 3,
   /** Largest log segment that the option may ask for. */
   walSegmentMaxBytes: 1_073_741_824,
-  /** What one sync may carry; a turn with more takes several. */
+  /** Bytes of one sync; a turn with more takes several. */
   walBatchMaxBytes: 8_388_608,
-  /** Free disk space that new data must leave, beside what the next segment of the log needs: on a full disk what makes room is done in it. */
+  /** Disk space kept free, besides the log's next segment, for operations that make room. */
   diskReserveBytes: 268_435_456,
   /** The largest part of a small disk that this reserve takes. */
   diskReserveMaxRatio: 1 / 8,
-  /** On a disk below this size the segments of the log are the smallest that the option may ask for, unless it does. */
+  /** On a disk below this size, log segments default to `walSegmentMinBytes`. */
   smallDiskBytes: 4_294_967_296,
   /** How often free disk space is looked at. */
   diskCheckEveryMs: 1_000,
@@ -375,13 +375,13 @@ export const limits = {
   walSyncStallMs: 100,
   /** How long after a stall syncs stay in the thread pool. */
   walSyncWaryMs: 10_000,
-  /** Time without one confirmed batch, while some wait, before the emergency stop. */
+  /** Time with pending batches but no commit before the emergency stop. */
   confirmSilenceMaxMs: 60_000,
 
   // State
   /** Event loop time that a checkpoint or a merge takes at once. */
   backgroundSliceMs: 2,
-  /** Rows and what belongs to them in one block of a run. */
+  /** Rows, with their headers, in one block of a run. */
   runBlockBytes: 65_536,
   /** One write of a run file. */
   runWriteBytes: 262_144,
@@ -395,15 +395,15 @@ export const limits = {
   mergeRunsMaxCount: 64,
   /** Longest manifest of a partition's runs. */
   manifestMaxBytes: 1_048_576,
-  /** Disk space of a partition's runs before merging is looked at. */
+  /** Disk space of a partition's runs before a merge is considered. */
   mergeMinBytes: 1_048_576,
 
   // Cluster
   /** Partitions of a cluster, fixed at bootstrap. */
   partitionsMaxCount: 1_024,
-  /** Full copies of a partition. */
+  /** Highest replication factor. */
   replicationFactorMax: 7,
-  /** The replication factor grows with the nodes up to here, unless somebody names one. */
+  /** The default replication factor grows with the nodes up to this. */
   replicationFactorUnnamedMax: 3,
   /** Members of a cluster, dead ones included. */
   membersMaxCount: 64,
@@ -415,45 +415,48 @@ export const limits = {
   peerSilenceMaxMs: 3_000,
   /** Longest pause between two attempts to reach a node. */
   peerRedialMaxMs: 5_000,
-  /** Silence after which a node's leases and sessions return, unless `--dead-after` says otherwise. */
+  /** Default `--dead-after`: silence after which a node's leases and sessions return. */
   deadAfterMs: 10_000,
   /** A leader whose sync takes longer hands the lead over. */
   leaderSyncMaxMs: 500,
   /** Segments of the log that a leader keeps while it sends a checkpoint. */
   transferSegmentsMaxCount: 16,
-  /** How often the groups of a node are told that time has passed; election and heartbeat are counted in it. */
+  /** One tick of Raft, the unit of election timeouts and heartbeats. */
   raftTickMs: 50,
-  /** Ticks without a leader after which a copy campaigns, at least; up to twice as many, at random. */
+  /** Least ticks without a leader before a replica campaigns; at random up to twice as many. */
   raftElectionTicks: 10,
   /** Ticks between two heartbeats. */
   raftHeartbeatTicks: 2,
-  /** Entries in one append to another copy; a larger one goes alone. */
+  /** Entries in one append to another replica; a larger entry goes alone. */
   raftMessageMaxBytes: 1_048_576,
-  /** Appends on their way to one copy and not yet answered. */
+  /** Unanswered appends to one replica. */
   raftInflightMaxMessages: 256,
-  /** Bytes on their way to one copy and not yet answered. */
+  /** Bytes of the unanswered appends to one replica. */
   raftInflightMaxBytes: 8_388_608,
-  /** Proposed to one group and not yet committed; over it OVERLOADED. More than `pipelineMaxBytes` and the largest operation, so that what a node has taken fits. */
+  /**
+   * Uncommitted bytes of one group; over it OVERLOADED. It exceeds `pipelineMaxBytes` plus the
+   * largest operation, so that all of a node's accepted writes fit.
+   */
   raftUncommittedMaxBytes: 100_663_296,
   /** Committed entries of one group that wait to be applied. */
   raftApplyingMaxBytes: 8_388_608,
-  /** Entries of one group that are kept in memory for other copies once they are durable and applied. */
+  /** Durable and applied entries of one group that stay in memory for other replicas. */
   raftCacheBytes: 1_048_576,
-  /** Largest batch that a group takes: what the smallest log segment can hold, so that every copy can. */
+  /** Largest batch of a group. It fits the smallest log segment, and so every replica. */
   raftEntryMaxBytes: 8_384_512,
   /** After so many ticks without leading, a write that is not decided has an unknown outcome. */
   raftUndecidedMaxTicks: 60,
-  /** So many looks in a row, one a second, that find no leader: then operations wait for one no longer. */
+  /** Checks in a row, one a second, that find no leader before operations stop waiting. */
   leaderlessMaxLooks: 3,
   /** How long a node leaves a ready task to the waiters of other nodes, when it is their turn. */
   popYieldMs: 20,
-  /** What NOTLEADER tells the client to wait. */
+  /** The wait that NOTLEADER advises. */
   notLeaderRetryAfterMs: 100,
   /** How long a stop may take before the process ends anyway. */
   shutdownMaxMs: 10_000,
 
   // A log in PostgreSQL
-  /** Bytes that one round trip appends, and bytes that it reads; at least one entry of each log. */
+  /** Bytes that one round trip appends, and that it reads; at least one entry of each log. */
   storeExchangeBytes: 4_194_304,
   /** Growth of a partition's log between two checkpoints. */
   storeCheckpointBytes: 16_777_216,

@@ -2,7 +2,7 @@
  * A partition's waiters: subscriptions, and pops and takes that found nothing. They wait in the
  * memory of their client's node and cost the log nothing. When work arrives their pops are
  * proposed, and all pops of a turn share one entry and one sync
- * (docs/ARCHITECTURE.md#whoever-waits-costs-the-log-nothing).
+ * (docs/ARCHITECTURE.md#waiters-cost-the-log-nothing).
  *
  * Each source has a wait queue, first come first served. No more items are requested than exist:
  * those of proposed but unapplied pops count as gone.

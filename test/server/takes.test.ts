@@ -1,4 +1,4 @@
-/** Takes and subscriptions over RESP: order, owners, greedy clients (P4, P8; docs/queues-and-sessions.md#who-holds-what). */
+/** Takes and subscriptions over RESP: order, owners, greedy clients (P4, P8; docs/queues-and-sessions.md#holders). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
