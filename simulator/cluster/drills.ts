@@ -8,7 +8,7 @@ import { limits } from "../../src/base/limits.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Host } from "./host.ts";
-import { submitProbe } from "./liveness.ts";
+import { Liveness, submitProbe } from "./liveness.ts";
 import { Violation } from "./violation.ts";
 
 const lookEveryMs = 20;
@@ -43,7 +43,16 @@ export class Drills {
     if (follower === undefined) return;
     await this.#closedConnection(follower);
     await this.#shortAbsence(leader, follower);
+    if (this.#cluster.swarm.faultEveryMs.rot !== undefined) await this.#damage(follower);
     if (must(this.#cluster.joined).voters > 1) await this.#failover(leader, follower);
+  }
+
+  /** Among other faults damage is seldom allowed, since it needs all other replicas whole. */
+  async #damage(follower: Host): Promise<void> {
+    await this.settle();
+    if (!this.#cluster.nemesis.rot(follower)) return;
+    follower.die("kill");
+    await new Liveness(this.#cluster).require(() => Promise.resolve());
   }
 
   async #closedConnection(follower: Host): Promise<void> {

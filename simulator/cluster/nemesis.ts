@@ -50,7 +50,7 @@ export class Nemesis {
       kill: () => this.#end("kill"),
       powerLoss: () => this.#end("power loss"),
       powerLossAtWrite: () => this.#powerLossAtWrite(),
-      rot: () => this.#rot(),
+      rot: () => this.rot(this.#anyRunning()),
       slowDisk: () => this.#slowDisk(),
       fullDisk: () => this.#fullDisk(),
       syncError: () => this.#diskError("sync", "EIO"),
@@ -242,9 +242,9 @@ export class Nemesis {
   }
 
   /** Bits turn over in what was written long ago; the process ends soon after, and the next one must find out. */
-  #rot(): boolean {
+  /** Flips bits in a file of the host, unless the cluster cannot do without it. */
+  rot(host: Host | undefined): boolean {
     const { random } = this.#world;
-    const host = this.#anyRunning();
     if (host === undefined || !this.#world.mayLose(host)) return false;
     const path = this.#rotting(host);
     if (path === undefined) return false;
@@ -296,7 +296,7 @@ const isSegment = /\/wal\/[0-9a-f]{16}\.wal$/;
 function rottingRange(host: Host, path: string): { from: number; to: number } {
   const { length } = host.files.contents(path);
   if (!isSegment.test(path)) return { from: 0, to: length };
-  // On a replica of the disk: looking is no operation of the node.
+  // On a copy of the disk: looking is no operation of the node.
   const nodeId = host.node?.identity.nodeId ?? 0;
   const { segments, position } = readLog(
     host.files.clone(),
