@@ -1,6 +1,7 @@
 /**
- * `npm run bench -- --against CHECKOUT`: this build beside that of another checkout, each with its own client, turn about, over records, tasks and sessions. Ends with code 1 when
- * the median of a ratio is below {@link LEAST}.
+ * `npm run bench -- --against CHECKOUT`: this build beside that of another checkout, each with its
+ * own client, turn about, over records, tasks and sessions. Ends with code 1 when the median of a
+ * ratio is below {@link LEAST}.
  */
 
 import { existsSync } from "node:fs";
@@ -43,7 +44,10 @@ function perSecondOfCpu({ perSecond, cpu }: Run): number {
   return perSecond / Math.max(1, cpu.server);
 }
 
-/** This build's operations for a second of the server's processor, to the earlier one's: the median of the rounds. Others on the machine disturb it less than the clock. */
+/**
+ * This build's operations for a second of the server's processor, to the earlier one's: the median
+ * of the rounds. Others on the machine disturb it less than the clock.
+ */
 function effort({ samples }: Cell): string {
   const ratios = (samples.truba ?? []).flatMap((run, round) => {
     const other = samples.earlier?.[round];
@@ -99,7 +103,7 @@ export async function main(): Promise<void> {
     for (let round = 0; round < rounds; round++) {
       process.stderr.write(`round ${round + 1} of ${rounds}\n`);
       await runRound(round, { servers: BUILDS, cellSeconds, repeats }, records, arena);
-      // One round at a time, so that what changes on the machine falls on all cells.
+      // One round at a time, so that a change in the machine's load affects all cells.
       await runCells(
         arena,
         { ...(values.quick ? QUICK : FULL), repeats, rounds: 1 },

@@ -1,11 +1,11 @@
 /**
- * The floor: the least a Node process can do and still answer `SET` over RESP only after fdatasync. It parses, appends
- * to a zero-filled file, syncs once per turn of the event loop, and answers from a Map. Truba is measured against it to
- * show what the structure above a bare log costs.
+ * The floor: the least a Node process can do and still answer `SET` over RESP only after fdatasync.
+ * It parses, appends to a zero-filled file, syncs once per turn of the event loop, and answers from
+ * a Map. Truba is measured against it to show the cost of the layers above a bare log.
  *
- * It is a ceiling and no store: a value is in the Map before it is durable (another connection may read it early), the
- * log starts over at its front when the file is full, nothing is read back at start, and nothing limits a client that
- * does not read its answers. A client is still answered `+OK` only when its record is on the disk.
+ * It is a ceiling, not a store. Other connections may read a value before it is durable, and a full
+ * log starts over. Nothing is read back at start, and unread answers have no limit. But `+OK` still
+ * comes only when the record is on disk.
  *
  * The log is a row of batches, one for each turn that had a SET:
  *
@@ -19,7 +19,8 @@
  * With followers, a batch leaves for them before the own fdatasync, and is answered when one of
  * them has it on disk too. Followers apply nothing, and a GET may overtake a pipelined SET.
  *
- * It imports nothing of ours, so that the benchmark can translate this one file and run it on plain `node`.
+ * It imports nothing of ours, so that the benchmark can translate this one file and run it on plain
+ * `node`.
  */
 
 import { closeSync, fdatasyncSync, openSync, writeSync } from "node:fs";
@@ -47,7 +48,7 @@ const NINE = 0x39;
 /** Turns an ASCII capital into its small letter. */
 const LOWER = 0x20;
 
-/** The group commit: what gathered in one turn goes out in one write and one fdatasync. */
+/** The group commit: the records of one turn go out in one write and one fdatasync. */
 export class Log {
   readonly #file: number;
   readonly #bytes: number;
@@ -56,7 +57,10 @@ export class Log {
   #position = 0;
   #number = 0;
 
-  /** Overwrites the log of an earlier run. Fills the file with zeros first: overwriting allocated blocks halves the price of fdatasync. */
+  /**
+   * Overwrites the log of an earlier run. Fills the file with zeros first: overwriting allocated
+   * blocks halves the price of fdatasync.
+   */
   constructor(path: string, bytes = LOG_BYTES) {
     this.#bytes = bytes;
     this.#file = openSync(path, "w+");
@@ -78,7 +82,7 @@ export class Log {
     this.#length = needed;
   }
 
-  /** Durable on return. Throws what the disk throws: the process then ends, as nothing can be promised any more. */
+  /** Durable on return. A disk error is thrown and ends the process. */
   commit(followers?: Followers): void {
     const batch = this.#batch;
     const length = this.#length;
@@ -148,12 +152,17 @@ function follow(log: Log, leader: Socket): void {
   });
 }
 
-/** One client: bytes of a command not complete yet, and the answers that leave in the next write. */
+/**
+ * One client: bytes of a command not complete yet, and the answers that leave in the next write.
+ */
 class Connection {
   readonly socket: Socket;
   rest: Buffer | undefined = undefined;
   answers = "";
-  /** True while a SET of this turn is not durable yet: its answer and all behind it wait for the commit. */
+  /**
+   * True while a SET of this turn is not durable yet: its answer and all behind it wait for the
+   * commit.
+   */
   waiting = false;
 
   constructor(socket: Socket) {
@@ -226,7 +235,8 @@ export class BareServer {
         if (next === MALFORMED || chunk.length - at > MAX_COMMAND_BYTES) {
           connection.answers += "-ERR Protocol error\r\n";
           connection.socket.pause();
-          // Behind the commit of this turn, so that the answers to good commands before the bad one still leave.
+          // Behind the commit of this turn, so that the answers to good commands before the bad one
+          // still leave.
           setImmediate(() => connection.socket.destroySoon());
         } else {
           connection.rest = at === 0 ? chunk : chunk.subarray(at);
@@ -245,7 +255,9 @@ export class BareServer {
     if (!connection.waiting) connection.send();
   }
 
-  /** Finds the arguments of the command at `at`; the offset behind it, or INCOMPLETE or MALFORMED. */
+  /**
+   * Finds the arguments of the command at `at`; the offset behind it, or INCOMPLETE or MALFORMED.
+   */
   #parse(chunk: Buffer, at: number): number {
     if (chunk[at] !== STAR) return MALFORMED;
     const end = chunk.length;
@@ -288,7 +300,10 @@ export class BareServer {
     return chunk.toString("latin1", this.#starts[index] ?? 0, this.#ends[index] ?? 0);
   }
 
-  /** Answers the command just parsed. True if it is a SET, which must be in the log before the answer leaves. */
+  /**
+   * Answers the command just parsed. True if it is a SET, which must be in the log before the
+   * answer leaves.
+   */
   #execute(connection: Connection, chunk: Buffer): boolean {
     const start = this.#starts[0] ?? 0;
     const length = (this.#ends[0] ?? 0) - start;
@@ -323,7 +338,8 @@ export class BareServer {
   #wait(connection: Connection): void {
     if (connection.waiting) return;
     connection.waiting = true;
-    // Immediates run when all sockets of this turn have been read: that is the group of the group commit.
+    // Immediates run when all sockets of this turn have been read: that is the group of the group
+    // commit.
     if (this.#waiting.push(connection) === 1) setImmediate(() => this.#commit());
   }
 

@@ -1,6 +1,7 @@
 /**
- * How long a checkpoint holds the event loop: a million records of 128 bytes are written to runs in this process, while Node's own histogram measures how
- * late its loop is. First the same without a checkpoint, for what the machine does by itself; then all records anew; then after a tenth of them changed.
+ * How long a checkpoint holds the event loop. A million records of 128 bytes are written to runs,
+ * while Node's histogram measures the loop's delay. Three phases: no checkpoint (the baseline), all
+ * records, and a changed tenth.
  *
  *     node --import tsx bench/checkpoint-delay.ts [--records 1000000] [--dir DIR]
  */

@@ -1,6 +1,7 @@
 /**
- * Documents of three real nodes on this machine, each with its disk, all linked to each other: transactions per second, and how long it takes from the moment a
- * patch is sent until every node shows it. Writers take the nodes in turn; what is shown is what a plain connection of `/ws` is told, which is durable there.
+ * Documents on three real, fully linked nodes on this machine. Measures transactions per second,
+ * and the time from sending a patch until every node shows it. Writers take the nodes in turn. A
+ * patch counts as shown when `/ws` sends it, so it is durable there.
  *
  *     npm run build && node --import tsx bench/documents-cluster.ts [--writers 1,16,64] [--seconds N] [--rounds N] [--dir DIR] [--json FILE] [--source]
  *
@@ -201,7 +202,7 @@ function percentiles(times: readonly number[]): { readonly p50: number; readonly
   return { p50: percentile(sorted, 0.5), p99: percentile(sorted, 0.99) };
 }
 
-/** Killed with this process, whatever happens to it. */
+/** They always die with this process. */
 async function startNodes(directory: string): Promise<RunningNode[]> {
   const ports = await freePorts(2 * nodeCount);
   const http = ports.slice(nodeCount);

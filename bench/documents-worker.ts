@@ -1,6 +1,6 @@
 /**
- * One library in a process of its own, so that its memory and what the compiler learned of it are not the others'. Runs the cells that `documents.ts` names, one
- * at a time, and answers what it has measured; not to be started by hand.
+ * Runs one library in its own process, so that libraries share no memory or compiled code.
+ * `documents.ts` starts it, names one cell at a time, and receives the measurements.
  */
 import { cells } from "./documents/cells.ts";
 import type { Measurement } from "./documents/cells.ts";
@@ -12,7 +12,7 @@ import { CpuWatch } from "./measure.ts";
 export type Question = { readonly cell: string } | { readonly rates: true };
 
 export interface Answer {
-  /** What others used of the processors meanwhile, in percent of one core. */
+  /** Other programs' processor use meanwhile, in percent of one core. */
   readonly otherPercent: number;
   readonly measured?: Measurement;
   readonly rates?: Rates;

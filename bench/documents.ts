@@ -1,6 +1,7 @@
 /**
- * Documents: the cells of crdt-benchmarks that have maps and lists of numbers, and a partition that heals, for Truba's replica beside yjs, automerge and loro, turn
- * about; then what only Truba is asked: appends, a large document, bytes of a catch-up. No disk and no network: `documents-cluster.ts` has these.
+ * Truba's document replica beside yjs, automerge and loro, in turns: the map and list cells of
+ * crdt-benchmarks, and a healing partition. Then Truba alone: appends, a large document, bytes of a
+ * catch-up. `documents-cluster.ts` adds disk and network.
  *
  *     node --import tsx bench/documents.ts [--only B1.8,heal] [--libraries truba,yjs] [--rounds N] [--json FILE]
  */
@@ -20,7 +21,7 @@ import type { Rates } from "./documents/rates.ts";
 
 const workerPath = fileURLToPath(new URL("documents-worker.ts", import.meta.url));
 const roundCount = 5;
-/** What takes longer is measured once. */
+/** A slower cell is measured only once. */
 const slowMs = 2_500;
 
 const { values } = parseArgs({

@@ -1,6 +1,8 @@
 /**
- * The library in this process beside SQLite, which people take for one process: better-sqlite3 12 with a write-ahead log and `synchronous = FULL`, so that both answer after the disk has. Both in
- * turns in one run, on one disk. SQLite is not among the development dependencies, since it is compiled or downloaded as it is installed:
+ * The library in this process beside SQLite, the usual choice for one process. better-sqlite3 12
+ * runs with a write-ahead log and `synchronous = FULL`, so that both answer after the sync. Both in
+ * turns in one run, on one disk. SQLite is not among the development dependencies, since it is
+ * compiled or downloaded as it is installed:
  *
  *     npm run build && npm install --no-save better-sqlite3@12
  *     node --import tsx bench/embedded.ts [--rounds 7] [--seconds 1] [--dir DIR]
@@ -40,7 +42,7 @@ const hurry = 64;
 
 const key = (number: number) =>
   `00000000-0000-4000-8000-${String(number % keys).padStart(12, "0")}`;
-/** SQLite does not write what has not changed. */
+/** SQLite skips unchanged values. */
 const value = (number: number) => String(number).padStart(valueBytes, "x");
 
 async function openTruba(directory: string): Promise<Contender> {

@@ -1,11 +1,12 @@
 /**
- * How long a server leaves others waiting: one connection sends PING every millisecond and notes when each answer
- * comes, first while the server is idle, then while another process overwrites a million records, which forces
- * checkpoints. A PING needs no disk, so its answer is late only if the event loop was held.
+ * How long a server leaves others waiting. One connection sends PING every millisecond and notes
+ * when each answer comes. First the server is idle; then another process overwrites a million
+ * records, which forces checkpoints. A PING needs no disk, so its answer is late only if the event
+ * loop was held.
  *
- * The PINGs do not wait for each other (a held loop delays twenty of them and all twenty are counted), and the delay of
- * the prober's own timer is reported beside them: on few cores the prober is late as well, and its lateness is not the
- * server's. What is seen from outside is an upper bound. A server may also show its own measure, see `ownFields`.
+ * The PINGs do not wait for each other, so a stall counts once for each delayed PING. On few cores
+ * the prober is late too, so its own timer's delay is reported beside them. The result is an upper
+ * bound. A server may also report its own measure: see `ownFields`.
  *
  *     node --import tsx bench/event-loop.ts [--servers truba] [--quick] [--seconds N] [--dir DIR] [--json FILE]
  */
@@ -52,7 +53,7 @@ export interface Phase {
   readonly proberMax: number;
   readonly writesPerSecond: number;
   readonly cpu: CpuUse;
-  /** What the server says of itself after the phase, if it does. */
+  /** The server's own figures after the phase, if any. */
   readonly own: Readonly<Record<string, number>>;
   /** Checkpoints that ended during the phase; undefined if the server does not say. */
   readonly checkpoints: number | undefined;
@@ -71,9 +72,8 @@ export function delaysOf(milliseconds: readonly number[]): Delays {
 }
 
 /**
- * What the server says of itself in its answer to INFO: `event_loop_delay_…`, its own histogram, which knows the loop
- * from inside and does not count the prober's lateness, and `checkpoints_completed`, without which a short wait proves
- * nothing about checkpoints. Empty for a server without these fields.
+ * The server's own figures from INFO, or none. `event_loop_delay_…` excludes the prober's lateness.
+ * `checkpoints_completed` shows whether a short delay proves anything about checkpoints.
  */
 export function ownFields(info: unknown): Record<string, number> {
   const fields: Record<string, number> = {};
@@ -111,7 +111,10 @@ class Prober {
     }, 1);
   }
 
-  /** Waits for the answers still due. Throws if they do not come: a PING without an answer is no sample to drop. */
+  /**
+   * Waits for the answers still due. Throws if they do not come: a PING without an answer is no
+   * sample to drop.
+   */
   async stop(): Promise<Delays> {
     clearInterval(this.#timer);
     const deadline = performance.now() + LAST_ANSWERS_TIMEOUT_MS;
@@ -164,7 +167,8 @@ async function measure(
     await sleep(seconds * 1000);
     return 0;
   });
-  // Pipelined, and no more connections than a turn takes without effort: the turns themselves must stay short.
+  // Pipelined, and no more connections than a turn takes without effort: the turns themselves must
+  // stay short.
   const load = { command: "SET", valueBytes: VALUE_BYTES, connections: 4, pipeline: 16 } as const;
   const { perSecond } = await runLoad(server.port, load, 50_000, rows);
   const busy = await probe(server, "overwriting", async () => {
@@ -197,8 +201,8 @@ function report(phases: readonly Phase[]): string {
 }
 
 /**
- * The target, for Truba under load. A long wait misses it; a short one meets it only if a checkpoint is known to have
- * run meanwhile.
+ * The target, for Truba under load. A long wait misses it; a short one meets it only if a
+ * checkpoint is known to have run meanwhile.
  */
 export function verdicts(phases: readonly Phase[]): string[] {
   const lines: string[] = [];

@@ -1,7 +1,7 @@
 /**
- * Group commit in process, without a network: so many SETs of 128 bytes always in flight through a whole node (gather, log, sync, apply, answer), beside
- * what the disk allows: as many bytes per write and fdatasync, into a file that is zero-filled as the log's segments are. Both in turns in one run,
- * so that a busy machine slows both.
+ * Group commit in process, without a network. A fixed number of 128-byte SETs is always in flight
+ * through a whole node (gather, log, sync, apply, answer). The baseline writes and syncs as many
+ * bytes into a zero-filled file. Both in turns in one run, so that a busy machine slows both.
  *
  *     node --import tsx bench/group-commit.ts [--in-flight 1024] [--rounds 10] [--dir DIR]
  */
@@ -82,7 +82,7 @@ class Client {
   }
 }
 
-/** Real files; notes what the log's synchronous writes and syncs take. */
+/** Real files that time the log's synchronous writes and syncs. */
 class MeasuredFiles extends NodeFileSystem {
   spentMs = 0;
 

@@ -1,10 +1,12 @@
 /**
- * What much work at once costs, as there is more of it: a purge, a revival, giving back what a connection held, the checkpoint of a document.
+ * How the cost of bulk work grows: a purge, a revival, a closed connection's leases, a document's
+ * checkpoint.
  *
  *     node --expose-gc --import tsx bench/growth.ts [--rows 100000,300000,1000000] [--dir DIR]
  *
- * Figures are processor time of the main thread, which other work on the machine disturbs least. A slice is one round of the event loop: what a client may have to wait for. Pauses of the
- * garbage collector are told apart: how long they are is up to V8 and to all that the process holds.
+ * Figures are processor time of the main thread, which other work on the machine disturbs least. A
+ * slice is one round of the event loop, which a client may have to wait for. Pauses of the garbage
+ * collector are shown apart, since they depend on V8 and on the whole heap.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -98,7 +100,7 @@ async function until(isDone: () => Promise<boolean>): Promise<void> {
   while (!(await isDone())) await sleep(2);
 }
 
-/** What is measured with so many rows; `name` is in no other measurement. */
+/** The costs with so many rows; `name` is unique to this measurement. */
 async function measure(node: Node, rows: number, name: string): Promise<Map<string, Cost>> {
   const { requests, documents } = node;
   const costs = new Map<string, Cost>();

@@ -3,8 +3,9 @@
  *
  *     node --import tsx bench/handlers.ts [--sessions 20000] [--rounds 3] [--concurrency 48]
  *
- * The handler runs in this process and deletes each session. The ceiling is a process that posts the
- * same signed requests to it and stores nothing. A cluster shares the concurrency among its nodes.
+ * The handler runs in this process and deletes each session. The ceiling is a process that posts
+ * the same signed requests to it and stores nothing. A cluster shares the concurrency among its
+ * nodes.
  */
 import { fork } from "node:child_process";
 import { once } from "node:events";
@@ -87,7 +88,7 @@ async function rate(send: () => Promise<unknown>): Promise<number> {
   return quantile(rates, 0.5);
 }
 
-/** Of one session at a time: one that is due at once, and one that waits for its due time. */
+/** Delays of single sessions: due at once, and due later. */
 async function delays(db: Truba): Promise<string[]> {
   const jobs = db.sessions("job");
   const started: number[] = [];

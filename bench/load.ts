@@ -1,6 +1,6 @@
 /**
- * Filling a server with records whose keys and values follow from a seed, so that a later run can ask for any of them
- * and know the answer without having kept it.
+ * Fills a server with records that follow from a seed. A later run can check any of them without
+ * having kept it.
  */
 
 import { SeededRandom } from "../src/base/seeded-random.ts";
@@ -31,7 +31,10 @@ export function recordKey(records: RecordSet, index: number): string {
   return `${a}-${b.slice(0, 4)}-4${b.slice(5)}-${variant}${c.slice(1, 4)}-${c.slice(4)}${d}`;
 }
 
-/** The value of record `index` after `version` overwrites: random hexadecimal digits, so it does not compress by half. */
+/**
+ * The value of record `index` after `version` overwrites: random hexadecimal digits, so it does not
+ * compress by half.
+ */
 export function recordValue(records: RecordSet, index: number, version: number): string {
   const random = new SeededRandom(
     (records.seed ^ Math.imul(index + 1, GOLDEN) ^ Math.imul(version + 1, 0x85ebca6b)) | 0,
@@ -42,8 +45,8 @@ export function recordValue(records: RecordSet, index: number, version: number):
 }
 
 /**
- * Sets every record once and resolves to the seconds it took, when all are acknowledged. Rejects on the first answer
- * that is not OK.
+ * Sets every record once and resolves to the seconds it took, when all are acknowledged. Rejects on
+ * the first answer that is not OK.
  */
 export function loadRecords(port: number, records: RecordSet, version = 0): Promise<number> {
   const key = (index: number): string => recordKey(records, index);

@@ -1,6 +1,7 @@
 /**
- * What the benchmarks read from the machine: processor time (ours and everybody else's), resident memory, bytes of a
- * folder, the price of one fdatasync; and the few statistics they print. Linux only: it reads /proc.
+ * Readings of the machine: processor time (ours and other programs'), resident memory, bytes of a
+ * folder, the price of one fdatasync; and the few statistics they print. Linux only: it reads
+ * /proc.
  */
 
 import { execFileSync } from "node:child_process";
@@ -9,7 +10,10 @@ import { readSync, rmSync, statfsSync, writeSync } from "node:fs";
 import { arch, cpus, release } from "node:os";
 import { join } from "node:path";
 
-/** Kernel clock ticks per second in /proc (USER_HZ), 100 on every Linux architecture that Node runs on. */
+/**
+ * Kernel clock ticks per second in /proc (USER_HZ), 100 on every Linux architecture that Node runs
+ * on.
+ */
 const TICKS_PER_SECOND = 100;
 const PROBE_BYTES = 4096;
 const PROBE_FILE_BYTES = 16 * 1024 * 1024;
@@ -37,7 +41,10 @@ export function spread(values: readonly number[]): Spread {
   return { median: (low + high) / 2, min, max, runs: sorted.length };
 }
 
-/** The nearest-rank percentile, `fraction` in (0, 1]. `sorted` rises. Throws a RangeError on an empty list. */
+/**
+ * The nearest-rank percentile, `fraction` in (0, 1]. `sorted` rises. Throws a RangeError on an
+ * empty list.
+ */
 export function percentile(sorted: ArrayLike<number>, fraction: number): number {
   const rank = Math.max(1, Math.ceil(sorted.length * fraction));
   const value = sorted[rank - 1];
@@ -45,19 +52,28 @@ export function percentile(sorted: ArrayLike<number>, fraction: number): number 
   return value;
 }
 
-/** Fields of /proc/PID/stat from the third on: the name in parentheses may hold blanks and more parentheses. */
+/**
+ * Fields of /proc/PID/stat from the third on: the name in parentheses may hold blanks and more
+ * parentheses.
+ */
 function processFields(pid: number | "self"): string[] {
   const text = readFileSync(`/proc/${pid}/stat`, "latin1");
   return text.slice(text.lastIndexOf(")") + 2).split(" ");
 }
 
-/** Processor time in ticks that a process has used, all its threads together. Throws if the process is gone. */
+/**
+ * Processor time in ticks that a process has used, all its threads together. Throws if the process
+ * is gone.
+ */
 function processTicks(pid: number): number {
   const fields = processFields(pid);
   return Number(fields[11]) + Number(fields[12]);
 }
 
-/** Processor time in seconds that a process has used, in steps of 10 ms. Throws if the process is gone. */
+/**
+ * Processor time in seconds that a process has used, in steps of 10 ms. Throws if the process is
+ * gone.
+ */
 export function processorSeconds(pid: number): number {
   return processTicks(pid) / TICKS_PER_SECOND;
 }
@@ -79,11 +95,17 @@ function busyTicks(): number {
 export interface CpuUse {
   readonly server: number;
   readonly client: number;
-  /** All else on the machine: other programs, kernel threads, the host's stolen time. May be a little below zero. */
+  /**
+   * All else on the machine: other programs, kernel threads, the host's stolen time. May be a
+   * little below zero.
+   */
   readonly other: number;
 }
 
-/** Measures who used the processors from its making until `read()`. The load generator must have ended by then, unless its process is named. */
+/**
+ * Measures processor use from its construction until `read()`. The load generator must have ended
+ * by then, unless its process is named.
+ */
 export class CpuWatch {
   readonly #server: number | undefined;
   readonly #client: number | undefined;
@@ -92,7 +114,7 @@ export class CpuWatch {
   readonly #clientTicks: number;
   readonly #serverTicks: number;
 
-  /** Without a server's process: one that is started while it watches is named in the end. */
+  /** Without `serverPid`, name a server that starts meanwhile when reading. */
   constructor(serverPid: number | undefined, clientPid?: number) {
     this.#server = serverPid;
     this.#client = clientPid;
@@ -121,7 +143,7 @@ export class MainThreadTime {
   readonly #text = Buffer.alloc(64);
 
   read(): number {
-    // The kernel writes down what the thread has used so far when it is asked for the whole process.
+    // Asking for the process's usage makes the kernel update the thread's count.
     process.cpuUsage();
     const bytes = readSync(this.#file, this.#text, 0, this.#text.length, 0);
     return Number.parseInt(this.#text.toString("latin1", 0, bytes), 10) / 1e6;
@@ -152,7 +174,7 @@ export function directoryBytes(path: string): number {
       total += directoryBytes(child);
       continue;
     }
-    // Files come and go while a server runs; one that went between the two calls occupies nothing.
+    // A running server may remove the file between the two calls.
     const found = lstatSync(child, { throwIfNoEntry: false });
     if (found !== undefined) total += found.blocks * 512;
   }
@@ -166,7 +188,9 @@ export interface Machine {
   readonly kernel: string;
   readonly node: string;
   readonly redis: string;
-  /** Write of 4 KiB over a zero-filled file and fdatasync, one after the other, for about a second. */
+  /**
+   * Write of 4 KiB over a zero-filled file and fdatasync, one after the other, for about a second.
+   */
   readonly fdatasync: {
     readonly perSecond: number;
     readonly p50Ms: number;

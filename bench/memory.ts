@@ -1,6 +1,6 @@
 /**
- * A million records of 128 bytes: what they cost in memory and on disk, how long the server is away after kill -9, and
- * what overwriting all of them adds. One server after the other, the same records for each.
+ * A million records of 128 bytes: memory, disk, restart time after kill -9, and the growth from
+ * overwriting them all. Each server in turn gets the same records.
  *
  *     node --import tsx bench/memory.ts [--servers redis,truba] [--quick] [--dir DIR] [--json FILE]
  */
@@ -21,7 +21,7 @@ import { machineReport, markdownTable, mebibytes } from "./table.ts";
 const RECORDS = 1_000_000;
 const QUICK_RECORDS = 100_000;
 const VALUE_BYTES = 128;
-/** Time in which a server may finish what it does in the background before its memory is read. */
+/** Time for a server's background work before its memory is read. */
 const SETTLE_MS = 5_000;
 const WATCH_EVERY_MS = 50;
 const RETRY_MS = 2;
@@ -39,7 +39,10 @@ interface MemoryResult {
   readonly loadedPeakBytes: number;
   readonly loadedBytes: number;
   readonly loadedDiskBytes: number;
-  /** From the start of the new process to the first correct value; undefined for the bare server, which forgets. */
+  /**
+   * From the start of the new process to the first correct value; undefined for the bare server,
+   * which forgets.
+   */
   readonly restartSeconds: number | undefined;
   readonly restartedBytes: number | undefined;
   readonly overwriteSeconds: number;
@@ -96,8 +99,8 @@ async function measure(name: ServerName, records: RecordSet, arena: Arena): Prom
 }
 
 /**
- * Starts the server again on its folder, and asks for the last record loaded from the first moment on: refused
- * connections and error answers (Redis says LOADING) are asked again, a wrong value is an acknowledged write lost.
+ * Restarts the server on its folder, and polls for the last record loaded. Refused connections and
+ * errors (Redis says LOADING) are retried. A wrong value means a lost acknowledged write.
  */
 async function restart(
   dead: RunningServer,
@@ -105,7 +108,8 @@ async function restart(
   arena: Arena,
 ): Promise<{ readonly server: RunningServer; readonly seconds: number }> {
   const start = performance.now();
-  // The port is known only when `start` resolves, and that is when the server says it is ready; both count.
+  // The port is known only when `start` resolves, and that is when the server says it is ready;
+  // both count.
   const server = await arena.start(dead.name, dead.data);
   const last = records.count - 1;
   const expected = recordValue(records, last, 0);
@@ -140,7 +144,7 @@ async function askOnce(port: number, key: string): Promise<string | null | Error
   }
 }
 
-/** Reads records spread over the whole set. Throws on the first that does not hold what was acknowledged. */
+/** Reads a sample of the whole set. Throws on the first wrong value. */
 async function checkRecords(port: number, records: RecordSet, version: number): Promise<void> {
   const client = await RespClient.connect(port);
   const step = Math.max(1, Math.floor(records.count / CHECKED_RECORDS));

@@ -1,4 +1,4 @@
-/** A node in this process, with the real disk and clock and without a port, for benchmarks that measure what happens in it. */
+/** A node in this process, with the real disk and clock and without a port. */
 import { join } from "node:path";
 import type { FileSystem } from "../src/base/file-system.ts";
 import { silentLogger } from "../src/base/logger.ts";

@@ -1,4 +1,4 @@
-/** What the benchmark of queues runs, and what it holds the results against. */
+/** The cells and targets of the queue benchmark. */
 
 import type { Job } from "./brokers/process.ts";
 import type { Cell, Pair, Target } from "./table.ts";

@@ -1,4 +1,7 @@
-/** Whether a push costs more when many tasks wait: one priority queue with 400,000 of different priorities, one that is empty, pushed into in turns. */
+/**
+ * Whether a push costs more in a deep queue. Pushes alternate between an empty priority queue and
+ * one with 400,000 tasks of different priorities.
+ */
 
 import { BrokerProcess } from "./brokers/process.ts";
 import { CpuWatch, spread } from "./measure.ts";
@@ -10,7 +13,10 @@ export interface DepthResult {
   /** Pushes in a second, median. */
   readonly deepPerSecond: number;
   readonly emptyPerSecond: number;
-  /** Time of a push into the deep queue to that into the empty one: the median over the rounds, each compared with itself. */
+  /**
+   * Time of a push into the deep queue to that into the empty one: the median over the rounds, each
+   * compared with itself.
+   */
   readonly ratio: number;
   readonly noisy: boolean;
 }

@@ -1,6 +1,6 @@
 /**
- * What waiting costs: a thousand connections that each wait for a task, and one with subscriptions. Before and after the time that counts it is checked that they
- * do wait: a task that is pushed reaches exactly one of them, at once.
+ * The cost of waiters: a thousand connections that wait for a task, and one with subscriptions.
+ * Before and after the measurement, a pushed task must reach exactly one of them at once.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -11,14 +11,16 @@ import { RespClient } from "./resp-client.ts";
 import type { Arena } from "./servers.ts";
 
 const SUBSCRIPTIONS = 10;
-/** Longer than the measurement, within what the server allows. */
+/** Longer than the measurement, within the server's limit. */
 const WAIT_SECONDS = 60;
 const WAKE_TIMEOUT_MS = 1_000;
 
 export interface IdleResult {
   readonly consumers: number;
   readonly seconds: number;
-  /** Processor use of the server in percent of one core, with the consumers and before they came. */
+  /**
+   * Processor use of the server in percent of one core, with the consumers and before they came.
+   */
   readonly percent: number;
   readonly basePercent: number;
   /** From a push to the consumer that was waiting. */
@@ -28,7 +30,7 @@ export interface IdleResult {
 export interface IdleOptions {
   readonly consumers: number;
   readonly seconds: number;
-  /** Until what the start and the connections left behind is done: some seconds after them Node collects garbage once more. */
+  /** Time to settle: Node collects garbage some seconds after the start and the connects. */
   readonly settleMs: number;
 }
 
@@ -85,12 +87,12 @@ class Waiters {
       this.#woken?.();
     };
     for (const client of clients) {
-      // One that is closed while it waits is rejected.
+      // Closing a waiting connection rejects its pop.
       client.ask("QUEUE.POP", "idle", "WAIT", String(WAIT_SECONDS)).then(answered, () => {});
     }
   }
 
-  /** Pushes one task and resolves to the milliseconds until somebody has it. Rejects unless exactly one has. */
+  /** Pushes one task and times its delivery, in ms. Rejects unless exactly one waiter gets it. */
   async wake(db: Truba): Promise<number> {
     const before = this.answered;
     const start = performance.now();

@@ -1,6 +1,7 @@
 /**
- * The queue machine by itself: no log, no network, no other process. A million tasks of 100 bytes are pushed, the memory that they hold is looked at, an empty machine takes
- * their rows as from a checkpoint, then all of them are popped and acknowledged. What a server does above this costs extra; this is the ceiling.
+ * The queue machine alone, without log or network: a server's ceiling. Pushes a million tasks of
+ * 100 bytes and measures their memory. An empty machine then loads their rows as from a checkpoint,
+ * and all are popped and acknowledged.
  *
  *     node --import tsx --expose-gc bench/queue-machine.ts [--tasks 1000000] [--bytes 100] [--type fifo] [--priorities 1] [--groups 0] [--pop 16] [--held]
  */
@@ -56,7 +57,7 @@ class Machine {
     this.#writer.end();
   }
 
-  /** Applies what was written; only this is timed. */
+  /** Applies the written operations; only this is timed. */
   apply(settle: (outcome: Outcome) => void): void {
     const bytes = this.#writer.take();
     const start = performance.now();

@@ -1,4 +1,4 @@
-/** Waiting tasks, and nothing else: what they cost in memory and on disk, and how long nobody can pop after kill -9. */
+/** Waiting tasks: their memory and disk use, and the time until the first pop after kill -9. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -29,7 +29,7 @@ export interface QueueMemoryResult {
 export interface MemoryOptions {
   readonly tasks: number;
   readonly bytes: number;
-  /** Time in which a server may finish what it does in the background before its memory is read. */
+  /** Time for a server's background work before its memory is read. */
   readonly settleMs: number;
 }
 

@@ -16,10 +16,13 @@ import {
   type Verdict,
 } from "./table.ts";
 
-/** RSS of Redis with a million waiting jobs of BullMQ, measured on another day: for a run that leaves BullMQ out. */
+/**
+ * RSS of Redis with a million waiting jobs of BullMQ, measured on another day: for a run that
+ * leaves BullMQ out.
+ */
 const BULLMQ_BYTES = 692 * 2 ** 20;
 
-/** What was not measured is missing or empty. */
+/** Unmeasured parts are missing or empty. */
 export interface QueueResults {
   readonly cells: readonly QueueCell[];
   readonly depth: DepthResult | undefined;
@@ -27,7 +30,7 @@ export interface QueueResults {
   readonly idle: IdleResult | undefined;
 }
 
-/** One target and what became of it. */
+/** One target and its result. */
 export interface Finding {
   readonly what: string;
   readonly target: string;
@@ -35,7 +38,7 @@ export interface Finding {
   readonly verdict: Verdict["verdict"];
 }
 
-/** All targets, those that were not measured included. */
+/** All targets, including unmeasured ones. */
 export function findings(results: QueueResults, targets: readonly Target[]): Finding[] {
   const ratios = judge(results.cells, targets).map(({ target, ratio, verdict }): Finding => ({
     what: target.cell,
@@ -147,7 +150,7 @@ function seconds(value: number): string {
   return `${value.toFixed(2)} s`;
 }
 
-/** Memory, disk and restart of those that were asked. */
+/** Memory, disk and restart of the chosen servers. */
 export function memoryReport(results: readonly QueueMemoryResult[]): string {
   const row = (name: string, text: (result: QueueMemoryResult) => string): string[] => [
     name,

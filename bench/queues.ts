@@ -1,6 +1,7 @@
 /**
- * Tasks: push, and pop and acknowledge, by the clients that people use, against Truba, BullMQ, RabbitMQ and beanstalkd, turn about; then what only Truba is asked:
- * sessions, a deep queue, memory and restart beside BullMQ, consumers that wait. See README.md for method and results.
+ * Push, pop and acknowledge through the usual clients of Truba, BullMQ, RabbitMQ and beanstalkd, in
+ * turns. Then Truba alone: sessions, a deep queue, waiters, and memory and restart beside BullMQ.
+ * See README.md for method and results.
  *
  *     node --import tsx bench/queues.ts [--quick] [--rounds N] [--servers truba,bullmq] [--parts cells,depth,memory,idle] [--dir DIR] [--truba MAIN.js] [--json FILE]
  */
@@ -90,7 +91,10 @@ interface Contender {
   readonly client: BrokerProcess;
 }
 
-/** Cells of one round: each broker runs each of its cells once, on queues of the round, in an order that rotates. */
+/**
+ * Cells of one round: each broker runs each of its cells once, on queues of the round, in an order
+ * that rotates.
+ */
 class Round {
   readonly #scale: Scale;
   readonly #contenders: readonly Contender[];
@@ -114,7 +118,7 @@ class Round {
   }
 
   async #runCell(cell: QueueCell, contender: Contender): Promise<void> {
-    // What has just started is still being compiled: the second of two short runs says how many tasks fill the time.
+    // The first short run warms up the compiler; the second says how many tasks fill the time.
     const { calibrationTasks: few, warmUpSeconds, cellSeconds } = this.#scale;
     const cold = await this.#measure(cell, contender, few);
     const warmUp = Math.max(few, Math.round(cold.perSecond * warmUpSeconds));

@@ -1,6 +1,6 @@
 /**
- * An own RabbitMQ below a folder of the benchmark: its own data, ports, plugins (none) and cookie, and its own mapper of Erlang's names to ports, so that it
- * neither meets a RabbitMQ of the machine nor leaves anything running.
+ * A private RabbitMQ in the benchmark's folder, with its own data, ports, cookie and Erlang port
+ * mapper, and no plugins. So it neither meets the machine's RabbitMQ nor leaves anything running.
  */
 
 import { writeFileSync } from "node:fs";
@@ -32,7 +32,10 @@ export class RabbitMq {
     };
   }
 
-  /** Environment of the server with this folder and this port for clients. One at a time: they would have one name. */
+  /**
+   * Environment of the server with this folder and this port for clients. One at a time: they would
+   * have one name.
+   */
   environment(data: string, port: number): NodeJS.ProcessEnv {
     const configuration = join(this.#directory, "rabbitmq.conf");
     const plugins = join(this.#directory, "rabbitmq-plugins");

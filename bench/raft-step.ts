@@ -1,7 +1,7 @@
 /**
- * The core alone: three voters in memory, entries of 128 bytes proposed to the leader in batches, each message stepped at its receiver and each write durable at
- * once, until all three have applied all. Beside it, in turns in the same run, what the machine needs for the entries themselves: making each one and putting it
- * into three arrays.
+ * The core alone: three voters in memory replicate and apply batches of 128-byte entries. Messages
+ * arrive and writes are durable at once. The baseline, in turns in the same run, makes each entry
+ * and puts it into three arrays.
  *
  *     node --import tsx bench/raft-step.ts [--batch 64] [--rounds 10]
  */

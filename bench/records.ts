@@ -1,9 +1,11 @@
 /**
- * `npm run bench`: SET and GET by redis-benchmark against the bare server, Redis and Truba, turn about, so that a slow
- * spell of the machine falls on all three. See README.md for method and results.
+ * `npm run bench`: SET and GET by redis-benchmark against the bare server, Redis and Truba, turn
+ * about, so that a slow spell of the machine falls on all three. See README.md for method and
+ * results.
  *
- * In every round the servers start on empty folders; then for each cell each server runs once, in an order that
- * rotates. A run in which others used more than 30 % of a core is repeated, twice at most.
+ * In every round the servers start on empty folders; then for each cell each server runs once, in
+ * an order that rotates. A run in which others used more than 30 % of a core is repeated, twice at
+ * most.
  */
 
 import { writeFileSync } from "node:fs";
@@ -41,7 +43,10 @@ interface Options extends Play {
   readonly json: string | undefined;
 }
 
-/** One size of value after another: between them the servers are filled anew, so that every GET finds its key. */
+/**
+ * One size of value after another: between them the servers are filled anew, so that every GET
+ * finds its key.
+ */
 const VALUE_SIZES: readonly {
   readonly bytes: number;
   readonly shapes: readonly (readonly [number, number])[];
@@ -100,7 +105,10 @@ export async function runRound(
   for (const server of servers) await arena.remove(server);
 }
 
-/** Writes every key of the key space once and reads two of them back: a GET of a missing key would be too cheap. */
+/**
+ * Writes every key of the key space once and reads two of them back: a GET of a missing key would
+ * be too cheap.
+ */
 async function fill(server: RunningServer, valueBytes: number): Promise<void> {
   const value = benchmarkValue(valueBytes);
   await setAll(server.port, { count: KEY_SPACE, key: benchmarkKey, value: () => value });

@@ -1,11 +1,14 @@
 /**
- * What we take from Redis: the server as the durable peer (each reply only after its append-only file is synced) and
- * `redis-benchmark` as the load of all servers, so that no client of ours flatters one of them.
+ * Redis as the durable peer: it replies only after syncing its append-only file. `redis-benchmark`
+ * loads all servers, so that no client of ours flatters one of them.
  */
 
 import { execFile } from "node:child_process";
 
-/** Flags that make Redis sync before it answers, and keep it from rewriting its file in the middle of a cell. */
+/**
+ * Flags that make Redis sync before it answers, and keep it from rewriting its file in the middle
+ * of a cell.
+ */
 export function redisArguments(port: number, data: string): string[] {
   const network = [
     "--bind",
@@ -21,12 +24,15 @@ export function redisArguments(port: number, data: string): string[] {
   return [...network, ...durable, "--auto-aof-rewrite-percentage", "0"];
 }
 
-/** Keys are UUIDs of version 4 in form: redis-benchmark writes twelve random digits over `__rand_int__`. */
+/**
+ * Keys are UUIDs of version 4 in form: redis-benchmark writes twelve random digits over
+ * `__rand_int__`.
+ */
 export const KEY_PATTERN = "00000000-0000-4000-8000-__rand_int__";
 export const KEY_SPACE = 100_000;
 const LOAD_TIMEOUT_MS = 120_000;
 
-/** One kind of load: what each of `connections` sends, `pipeline` requests at a time. */
+/** One kind of load: each of `connections` sends `pipeline` requests at a time. */
 export interface Load {
   readonly command: "SET" | "GET";
   readonly valueBytes: number;
@@ -34,7 +40,7 @@ export interface Load {
   readonly pipeline: number;
 }
 
-/** What redis-benchmark reported. Its latencies are those of a whole pipeline, not of one request in it. */
+/** The report of redis-benchmark. Its latencies are for a whole pipeline, not one request. */
 export interface LoadResult {
   readonly perSecond: number;
   readonly p50Ms: number;
@@ -47,7 +53,9 @@ export function benchmarkKey(index: number): string {
   return KEY_PATTERN.replace("__rand_int__", String(index).padStart(12, "0"));
 }
 
-/** The value of the cells: letters and digits without a pattern that a compressing server could use. */
+/**
+ * The value of the cells: letters and digits without a pattern that a compressing server could use.
+ */
 export function benchmarkValue(bytes: number): string {
   let value = "";
   for (
@@ -60,7 +68,10 @@ export function benchmarkValue(bytes: number): string {
   return value.slice(0, bytes);
 }
 
-/** Sends `requests` requests and waits for the last answer. Rejects if redis-benchmark is missing or an answer is an error. */
+/**
+ * Sends `requests` requests and waits for the last answer. Rejects if redis-benchmark is missing or
+ * an answer is an error.
+ */
 export async function runLoad(
   port: number,
   load: Load,
@@ -75,7 +86,8 @@ export async function runLoad(
     "-n",
     String(requests),
   ];
-  // The explicit command: `-t set` would choose keys of its own form, and Redis 7.0 knows no placeholder for the value.
+  // The explicit command: `-t set` would choose keys of its own form, and Redis 7.0 knows no
+  // placeholder for the value.
   const command = [load.command, KEY_PATTERN];
   if (load.command === "SET") command.push(benchmarkValue(load.valueBytes));
   const text = await new Promise<string>((resolve, reject) => {
@@ -103,7 +115,10 @@ export async function runLoad(
   return parseReport(text);
 }
 
-/** Reads the report of `redis-benchmark --csv`, by the names of its columns. Throws if it is another text. */
+/**
+ * Reads the report of `redis-benchmark --csv`, by the names of its columns. Throws if it is another
+ * text.
+ */
 export function parseReport(text: string): LoadResult {
   const lines = text.split("\n").filter((line) => line.startsWith('"'));
   const names = cells(lines[0] ?? "");
@@ -122,7 +137,10 @@ export function parseReport(text: string): LoadResult {
   };
 }
 
-/** The quoted cells of one line. redis-benchmark does not escape; our commands hold no quotation mark. */
+/**
+ * The quoted cells of one line. redis-benchmark does not escape; our commands hold no quotation
+ * mark.
+ */
 function cells(line: string): string[] {
   return Array.from(line.matchAll(/"([^"]*)"/g), (match) => match[1] ?? "");
 }

@@ -1,6 +1,8 @@
 /**
- * What request ids take in memory: records set at a steady rate, each with an id, in the state machines of a node's 16 partitions. Time is log time, so it
- * takes as long as the machines do; there is no log, network or other process. Checkpoints are taken as a node takes them, without a disk, so forgotten rows leave memory.
+ * The memory of request ids: records set at a steady rate, each with an id, in the state machines
+ * of a node's 16 partitions. Time is log time, so it takes as long as the machines do; there is no
+ * log, network or other process. Checkpoints are taken as a node takes them, without a disk, so
+ * forgotten rows leave memory.
  *
  *     node --import tsx --expose-gc bench/request-ids.ts [--rate 50000] [--seconds 720] [--ids library|others] [--flight 64]
  */
@@ -48,7 +50,7 @@ class Partition {
   readonly stack = new MachineStack(this.state, this.moment, { releasedMaxBytes: 0 });
 
   written = 0;
-  /** How far it was at which moment; what is old enough is forgotten, as a leader has it done. */
+  /** Operation numbers by time, to forget old ids as a leader does. */
   readonly #notes: { readonly ms: number; readonly number: number }[] = [];
 
   apply(bytes: Buffer, timestamp: number): void {
@@ -115,7 +117,7 @@ async function checkpoint(): Promise<void> {
   for (const { state } of partitions) await state.thaw(state.freeze(), true, clock);
 }
 
-/** Heap and what lies beside it. */
+/** Heap and external memory. */
 function memoryBytes(): number {
   must(globalThis.gc, "run it with --expose-gc")();
   const { heapUsed, external } = process.memoryUsage();
@@ -143,7 +145,7 @@ for (let ms = 0; ms < seconds * 1_000; ms += batchMs) {
   const counted = sum(({ stack }) => stack.once.bytes);
   if (counted >= (limits.requestIdsBytes * 7) / 8) fullMs ??= ms;
   if ((ms + batchMs) % 60_000 === 0 || ms + checkpointEveryMs >= seconds * 1_000) {
-    // What was forgotten since the last checkpoint is still there.
+    // Rows forgotten since the last checkpoint still take memory.
     const bytes = memoryBytes() - before;
     most = Math.max(most, bytes);
     const rows = sum(({ stack }) => stack.once.count).toLocaleString("en");

@@ -1,6 +1,7 @@
 /**
- * A small RESP2 client for the benchmarks' own questions (loading, probing, checking). It is not the client of Truba and
- * shares no code with the server: the same mistake on both sides would go unseen.
+ * A small RESP2 client for the benchmarks' own questions (loading, probing, checking). It is not
+ * the client of Truba and shares no code with the server: the same mistake on both sides would go
+ * unseen.
  */
 
 import type { Socket } from "node:net";
@@ -21,7 +22,7 @@ export function command(...words: string[]): string {
   return text;
 }
 
-/** Bytes in, replies out, whatever the cuts between them. Throws on bytes that are no RESP2. */
+/** Bytes in, replies out, in chunks of any size. Throws on bytes that are no RESP2. */
 export class ReplyDecoder {
   #text = "";
   #at = 0;

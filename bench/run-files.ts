@@ -1,6 +1,7 @@
 /**
- * `node --import tsx bench/run-files.ts [--rows N] [--directory DIR]`: writes a checkpoint of a million rows of 176 bytes on disk
- * (header 10, key 36, body 130), overwrites half of them, merges the two runs and loads the result. Prints the rates and the longest time for which the
+ * `node --import tsx bench/run-files.ts [--rows N] [--directory DIR]`: writes a checkpoint of a
+ * million rows of 176 bytes on disk (header 10, key 36, body 130). Then it overwrites half of them,
+ * merges the two runs and loads the result. Prints the rates and the longest time for which the
  * event loop stood still.
  */
 import { mkdtempSync, rmSync } from "node:fs";
@@ -102,7 +103,7 @@ try {
   await measured("write", live, ROWS, () => store.addDelta(new StoredRows(source, 1), {}));
   await measured("load", live, ROWS, () => store.load(() => {}));
   await store.addDelta(new StoredRows(source, 2), {});
-  // A live size of nothing makes it merge whatever the size.
+  // A live size of zero forces the merge.
   await measured("merge", 1.5 * live, 1.5 * ROWS, () => store.maybeMerge(0));
   const again = await CheckpointStore.open({ ...environment, ...place });
   let sum = 0;

@@ -1,6 +1,6 @@
 /**
- * The servers that are compared, each with the one command that starts it, and their processes: started on a free port
- * with a folder of their own, stopped by process id, and gone when the benchmark ends, however it ends.
+ * The compared servers, their commands and their processes. Each gets a free port and its own
+ * folder. All are stopped by process id, however the benchmark ends.
  */
 
 import { execFileSync, spawn } from "node:child_process";
@@ -24,7 +24,7 @@ const START_TIMEOUT_MS = 60_000;
 const STOP_TIMEOUT_MS = 10_000;
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
-/** Those that keep records, and those that keep tasks; `bullmq` is a Redis that nothing but BullMQ uses. */
+/** Servers of records, and servers of tasks; `bullmq` is a Redis for BullMQ alone. */
 export const STORES = ["bare", "redis", "truba"] as const;
 export const BROKERS = ["truba", "bullmq", "rabbitmq", "beanstalkd"] as const;
 /** `earlier` is another build of Truba, to which this one is held: see against.ts. */
@@ -54,7 +54,10 @@ export function unavailable(name: ServerName): string | undefined {
   }
 }
 
-/** Reads `--servers bare,redis`. Throws on a name that is none of `known`, and if none is left; those that cannot run here are left out, with a word. */
+/**
+ * Reads `--servers bare,redis`. Reports and skips servers that cannot run here. Throws on an
+ * unknown name, or if none is left.
+ */
 export function chooseServers<Name extends ServerName>(
   list: string | undefined,
   known: readonly Name[],
@@ -87,11 +90,11 @@ export interface RunningServer {
   readonly port: number;
   readonly pid: number;
   readonly data: string;
-  /** What runs: a program of the PATH, or the path of one, which for Truba is a module of Node. */
+  /** A program on the PATH, or its path; for Truba, a Node module. */
   readonly program: string;
 }
 
-/** All that a benchmark has running, below one folder of its own. Call `close()` in the end, whatever happened. */
+/** A benchmark's running servers, below one folder. Always call `close()`. */
 export class Arena {
   readonly directory: string;
   readonly #children = new Map<number, ChildProcess>();
@@ -106,16 +109,23 @@ export class Arena {
   #rabbitMq: Promise<RabbitMq> | undefined;
   #folders = 0;
 
-  /** `parent` must lie on the disk to be measured; `builds` are the programs of other builds of Truba. */
+  /**
+   * `parent` must lie on the disk to be measured; `builds` are the programs of other builds of
+   * Truba.
+   */
   constructor(parent = tmpdir(), builds: { truba?: string; earlier?: string } = {}) {
     this.#builds = { truba: TRUBA, earlier: TRUBA, ...builds };
     this.directory = mkdtempSync(join(parent, "truba-bench-"));
     for (const signal of SIGNALS) process.once(signal, this.#onSignal);
-    // Also on an error that nobody caught, EPIPE of a closed terminal among them: no server may stay behind.
+    // Also on an error that nobody caught, EPIPE of a closed terminal among them: no server may
+    // stay behind.
     process.once("exit", this.#onExit);
   }
 
-  /** Starts a server, on the folder of an earlier run or a fresh one. Rejects if it ends or is not ready in a minute. */
+  /**
+   * Starts a server, on the folder of an earlier run or a fresh one. Rejects if it ends or is not
+   * ready in a minute.
+   */
   async start(
     name: ServerName,
     data = this.#freshFolder(name),
@@ -160,7 +170,7 @@ export class Arena {
     rmSync(server.data, { recursive: true, force: true });
   }
 
-  /** Kills what still runs and removes the folder. */
+  /** Kills the remaining servers and removes the folder. */
   async close(): Promise<void> {
     for (const signal of SIGNALS) process.off(signal, this.#onSignal);
     process.off("exit", this.#onExit);
@@ -208,7 +218,10 @@ export class Arena {
     });
   }
 
-  /** A server just killed may still make a file while its folder is being emptied: hence the retries. */
+  /**
+   * A server just killed may still make a file while its folder is being emptied: hence the
+   * retries.
+   */
   #removeDirectory(): void {
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 20, retryDelay: 50 });
   }
@@ -311,7 +324,7 @@ function waitForReady(name: ServerName, child: ChildProcess): Promise<void> {
 /** For servers that say nothing. */
 async function untilConnected(child: ChildProcess, port: number): Promise<void> {
   const end = performance.now() + START_TIMEOUT_MS;
-  // Nobody reads what it has to say.
+  // Discard its output.
   child.stdout?.resume();
   child.stderr?.resume();
   while (performance.now() < end) {

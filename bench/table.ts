@@ -1,5 +1,6 @@
 /**
- * Samples in, a table in Markdown and verdicts out: the part of the benchmarks that can be checked without running one.
+ * Samples in, a table in Markdown and verdicts out: the part of the benchmarks that can be checked
+ * without running one.
  */
 
 import { spread } from "./measure.ts";
@@ -30,7 +31,7 @@ export interface RecordCell extends Cell<Sample> {
   readonly load: Load;
 }
 
-/** What is printed for one server in one cell. */
+/** The printed figure for one server in one cell. */
 export interface Figure<R extends Run = Run> {
   readonly perSecond: Spread;
   /** The runs that were used: the quiet ones, or all if none was. */
@@ -41,7 +42,10 @@ export interface Figure<R extends Run = Run> {
   readonly made: number;
 }
 
-/** The median of the quiet runs; of all runs, and marked so, if none was quiet. Undefined without runs. */
+/**
+ * The median of the quiet runs; of all runs, and marked so, if none was quiet. Undefined without
+ * runs.
+ */
 export function figureOf<R extends Run>(samples: readonly R[] | undefined): Figure<R> | undefined {
   if (samples === undefined || samples.length === 0) return undefined;
   const quiet = samples.filter((sample) => sample.cpu.other <= QUIET_PERCENT);
@@ -72,16 +76,23 @@ export const TARGETS: readonly Target[] = [
 
 /** How two servers compare in one cell. */
 export interface Ratio {
-  /** The median over the rounds, each compared with itself: a slow spell of the machine falls on both sides. */
+  /**
+   * The median over the rounds, each compared with itself: a slow spell of the machine falls on
+   * both sides.
+   */
   readonly value: number;
   /** Of the rounds that it is made of. */
   readonly min: number;
   readonly max: number;
-  /** No round was quiet for both servers: the value is made of disturbed rounds and proves nothing. */
+  /**
+   * No round was quiet for both servers: the value is made of disturbed rounds and proves nothing.
+   */
   readonly noisy: boolean;
 }
 
-/** Pairs the runs of two servers round by round. Undefined without a round that both took part in. */
+/**
+ * Pairs the runs of two servers round by round. Undefined without a round that both took part in.
+ */
 export function ratioOf(cell: Cell | undefined, of: ServerName, to: ServerName): Ratio | undefined {
   const below = cell?.samples[to] ?? [];
   const rounds = (cell?.samples[of] ?? []).flatMap((above, round) => {
@@ -97,7 +108,10 @@ export function ratioOf(cell: Cell | undefined, of: ServerName, to: ServerName):
   return { value: median, min, max, noisy: quiet.length === 0 };
 }
 
-/** A disturbed measurement neither meets nor misses a target; `ratio` is undefined where a server was left out. */
+/**
+ * A disturbed measurement neither meets nor misses a target; `ratio` is undefined where a server
+ * was left out.
+ */
 export interface Verdict {
   readonly target: Target;
   readonly ratio: Ratio | undefined;

@@ -1,6 +1,6 @@
 /**
- * The log's own cost: batches of n records through the log, and the same number of bytes by a bare write + fdatasync into a file of
- * zeros, on the same disk, in turns, so that both see the same weather.
+ * The log's own cost: batches of n records, beside a bare write + fdatasync of as many bytes into a
+ * zero-filled file. Both run in turns on one disk, so they see the same noise.
  *
  *     node --import tsx bench/wal.ts [directory]      default: a temporary directory
  */
@@ -17,7 +17,9 @@ const rounds = 8;
 const batchesPerRound = 400;
 const rawBytes = 64 * 1_048_576;
 
-/** Bare writes of `bytes` each, one after the other, each synced, into a file that is already there. */
+/**
+ * Bare writes of `bytes` each, one after the other, each synced, into a file that is already there.
+ */
 class RawFile {
   readonly #descriptor = openSync(join(root, "raw"), "w+");
   #position = 0;

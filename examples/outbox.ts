@@ -1,10 +1,13 @@
 /**
- * The outbox: a shop takes orders from a queue. Handling one means four changes that must all happen or none: the task is acknowledged, the order is written, a mail is queued, and the
- * step is noted in the session that ships it. In Truba they are one entry of the log, so there is no state between them, wherever the process dies.
+ * The outbox: a shop takes orders from a queue. Each order needs four changes, all or none. The
+ * task is acknowledged, the order is written, a mail is queued, and the step is noted in the
+ * session that ships it. In Truba they are one entry of the log, so there is no state between them,
+ * wherever the process dies.
  *
  *     npx tsx examples/outbox.ts [DIRECTORY] [ORDERS]
  *
- * Kill it at any moment and start it again: no order is lost, none is written twice, no mail is missing.
+ * Kill it at any moment and start it again: no order is lost, none is written twice, no mail is
+ * missing.
  */
 import { open, queue, records, session } from "../src/index.ts";
 
@@ -13,7 +16,7 @@ interface Order {
   readonly item: string;
 }
 
-// One {tag} for all of it: what is changed together lives on one partition.
+// One {tag} for all: an atomic group works on one partition.
 const orders = queue("{shop}orders", { lease: "30s" });
 const mails = queue("{shop}mails");
 const shipments = session("shipment", { delay: "1s", spread: 0, repeats: 0 });
@@ -48,7 +51,7 @@ await using _worker = db.queue(orders).work({ concurrency: 8 }, async (task) => 
 
 await using _shipping = db.sessions(shipments).handle({ concurrency: 8 }, (shipment) => {
   const steps = shipment.records.map((record) => Buffer.from(record).toString());
-  // Opened by a process that died before it had the order: somebody else has it.
+  // Opened by a process that died before it had the order: another worker has it.
   if (!steps.includes("ordered")) return { delete: true };
   if (!steps.includes("shipped")) return { append: "shipped" };
   return { delete: true };

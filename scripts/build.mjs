@@ -1,5 +1,6 @@
 /**
- * `npm run build`: makes dist/ from nothing. `--within`, for npm's own steps `prepare` and `prepack`: only if it is older than the sources, and with what is installed.
+ * `npm run build`: makes dist/ from nothing. `--within`, for npm's own steps `prepare` and
+ * `prepack`: only if it is older than the sources, and with the installed packages.
  */
 import "./node-version.mjs";
 

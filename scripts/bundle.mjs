@@ -1,17 +1,21 @@
 /**
- * The code that the package ships, made from src/ with all that it stands on: each door of the library is one file, and the command line is in parts that are loaded when
- * they are asked for. So whoever installs Truba installs nothing else, and `import "truba"` reads one file. A database that listens loads the ports of the command line.
+ * Bundles src/ with all its dependencies. Each entry point of the library is one file, and the
+ * command line loads its parts on demand. So users install nothing else, and `import "truba"` reads
+ * one file. A database that listens loads the ports of the command line.
  */
 import fs from "node:fs";
 import { createRequire } from "node:module";
 import path from "node:path";
 
-/** Packages of CommonJS ask for Node's modules by `require`, which ECMAScript modules do not have. */
+/**
+ * Packages of CommonJS ask for Node's modules by `require`, which ECMAScript modules do not have.
+ */
 const withRequire = `import { createRequire as requireOf } from "node:module";
 const require = requireOf(import.meta.url);`;
 
 /**
- * Syntax is shortened, as the package has a limit; names and lines stay, so that a stack trace leads somewhere.
+ * Syntax is shortened, as the package has a limit; names and lines stay, so that a stack trace
+ * leads somewhere.
  * @type {import("esbuild").BuildOptions}
  */
 const node = { platform: "node", target: "node20.19", minifySyntax: true, external: ["pg"] };

@@ -1,6 +1,7 @@
 /**
- * The declarations that the package ships: those that its doors reach, and no others. The compiler leaves the sources' `.ts` in their imports, which only the newest
- * compilers of users can follow; `.js` all can.
+ * The package ships only the declarations that its entry points reach. The compiler leaves the
+ * sources' `.ts` in their imports, which only the newest compilers of users can follow; `.js` all
+ * can.
  */
 import fs from "node:fs";
 import path from "node:path";
@@ -8,14 +9,14 @@ import path from "node:path";
 const doors = ["index.d.ts", "browser.d.ts"];
 const specifier = /((?:from |import\()")(\.{1,2}\/[^"\n]*)\.ts(?=")/g;
 
-/** What the declarations take from a package comes with them, so that types need no other one either. */
+/** Types imported from a package are shipped too, so that users need not install it. */
 const carried = { from: "@standard-schema/spec", as: "standard-schema" };
 
 /** `await using` is not yet in the libraries of types that projects name by themselves. */
 const disposable = `/// <reference lib="esnext.disposable" />\n`;
 
 /**
- * Rewrites the declarations that the compiler has written into dist/, and removes those that no door reaches.
+ * Rewrites the compiler's declarations in dist/, and removes the unreachable ones.
  * @param {string} root
  */
 export function finishDeclarations(root) {

@@ -1,6 +1,7 @@
 /**
- * The tables of the reference pages; here those of docs/errors.md and docs/limits.md, made from src/base/error-table.ts and src/base/limits.ts: values from the
- * code itself, explanations from the comments that stand before them. `npm run docs` writes them, a test compares them.
+ * The tables of the reference pages; here those of docs/errors.md and docs/limits.md, made from
+ * src/base/error-table.ts and src/base/limits.ts: values from the code itself, explanations from
+ * the comments that stand before them. `npm run docs` writes them, a test compares them.
  */
 import { parseSync, Visitor } from "oxc-parser";
 import type { Comment } from "oxc-parser";
@@ -25,7 +26,10 @@ export const documents = [
 const begin = "<!-- The table is made by `npm run docs`. -->";
 const end = "<!-- End of the table. -->";
 
-/** The document with the table between the two markers replaced. Throws an Error when the markers are not there. */
+/**
+ * The document with the table between the two markers replaced. Throws an Error when the markers
+ * are not there.
+ */
 export function withTable(document: string, table: string): string {
   const from = document.indexOf(begin);
   const to = document.indexOf(end);
@@ -106,7 +110,10 @@ function grouped<Name extends string>(
   return `${lines.join("\n")}\n`;
 }
 
-/** The entries of the object literal that the constant `constant` is made of, with the comments before each. */
+/**
+ * The entries of the object literal that the constant `constant` is made of, with the comments
+ * before each.
+ */
 function describedEntries(file: string, source: string, constant: string): Map<string, Described> {
   const parsed = parseSync(file, source);
   if (parsed.errors.length > 0) throw new Error(`${file}: ${parsed.errors[0]?.message}`);

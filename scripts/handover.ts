@@ -1,13 +1,16 @@
 /**
- * `node --import tsx scripts/handover.ts --by pm2 --rounds 20`: a program under load is replaced again and again, the next process being there before the last
- * has gone. In the end every acknowledged task must be there, none may have been acknowledged twice, and never may two have had the folder.
+ * `node --import tsx scripts/handover.ts --by pm2 --rounds 20`: a program under load is replaced
+ * again and again, the next process being there before the last has gone. In the end every
+ * acknowledged task must be there, none may have been acknowledged twice, and never may two have
+ * had the folder.
  *
  *     --by cluster      two workers of `node:cluster` that open the folder, replaced one by one
  *     --by containers   processes with networks of their own (`unshare -n`); every second one is killed (kill -9), the others are told to stop
  *     --by pm2          `pm2 reload` of two workers that open the folder; the command is `PM2` or found by PATH
  *     --by pm2-serve    `pm2 reload` of two workers that run `truba serve --wait-for-data 60`, with a client that goes on
  *
- * Exit code 0 also where the program that it takes is missing: it says so. PM2 is no dependency of this project:
+ * Exit code 0 also where the program that it takes is missing: it says so. PM2 is no dependency of
+ * this project:
  *
  *     npm install --prefix /tmp/pm2 pm2; PM2=/tmp/pm2/node_modules/.bin/pm2 npm run test:long -- --only pm2,pm2-serve
  */
@@ -127,12 +130,14 @@ async function reloadServer(handover: Handover): Promise<void> {
   } finally {
     pm2("kill");
   }
-  // Where PM2 puts what its workers write past it.
+  // PM2 logs here any output that bypasses its streams.
   const owners = serversIn(readFileSync(join(pm2Home, "pm2.log"), "utf8"));
   assert.ok(owners > rounds, `${owners} nodes have had the folder`);
 }
 
-/** Counts the nodes that have opened the folder. Throws when one did before the last had stopped. */
+/**
+ * Counts the nodes that have opened the folder. Throws when one did before the last had stopped.
+ */
 function serversIn(log: string): number {
   let owner: string | undefined;
   let count = 0;

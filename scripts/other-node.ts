@@ -1,6 +1,7 @@
 /**
- * Runs the package's suite on another version of Node: `node --import tsx scripts/other-node.ts 24`.
- * The binary comes from the npm package `node`. The package must have been built.
+ * Runs the package's suite on another version of Node:
+ * `node --import tsx scripts/other-node.ts 24`. The binary comes from the npm package `node`. The
+ * package must have been built.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { delimiter, join } from "node:path";

@@ -1,7 +1,7 @@
 /**
- * Makes a clone ready to run: installs the dependencies when node_modules does not hold what package-lock.json says, and
- * compiles src/ into dist/ when a source is newer. Nothing else needs to have been done before; when all is there, this
- * costs some milliseconds. Several starts at once wait for the first.
+ * Makes a fresh clone ready to run. Installs the dependencies if node_modules differs from
+ * package-lock.json, and builds dist/ if a source is newer. With nothing to do it takes
+ * milliseconds. Concurrent starts wait for the first.
  */
 import { spawn, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -20,7 +20,7 @@ export const root = path.dirname(path.dirname(fileURLToPath(import.meta.url)));
 const dist = path.join(root, "dist");
 const stamp = path.join(dist, ".built");
 const tsc = path.join(root, "node_modules", "typescript", "bin", "tsc");
-/** npm's own list of what it installed. */
+/** npm's own list of installed packages. */
 const installedList = path.join(root, "node_modules", ".package-lock.json");
 const unreachable =
   /ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ECONNRESET|ETIMEDOUT|EHOSTUNREACH|ENETUNREACH|ENOTCACHED|ERR_SOCKET_TIMEOUT|SELF_SIGNED_CERT|UNABLE_TO_/;
@@ -28,7 +28,7 @@ const unreachable =
 /** A problem whose text is for the user as it stands. */
 export class PrepareError extends Error {}
 
-/** Installs and builds what is missing. Throws {@link PrepareError}. */
+/** Installs and builds as needed. Throws {@link PrepareError}. */
 export async function prepare({ build = true } = {}) {
   if (installed() && (!build || built())) return;
   await withLock(async () => {
@@ -38,8 +38,10 @@ export async function prepare({ build = true } = {}) {
 }
 
 /**
- * Builds if a source has changed, and installs nothing: npm asks for it in the middle of an installation, which must not begin another one. Where the tools for it were left out, as by `npm install --omit=dev`,
- * it says so and leaves the building to `npm start`. Throws {@link PrepareError}.
+ * Builds if a source has changed, and installs nothing: npm asks for it in the middle of an
+ * installation, which must not begin another one. Where the tools for it were left out, as by
+ * `npm install --omit=dev`, it says so and leaves the building to `npm start`. Throws
+ * {@link PrepareError}.
  */
 export async function buildWithin() {
   if (built()) return;
@@ -55,7 +57,7 @@ export async function compile() {
   // The compiler's complaint first: it says more of the same mistake.
   for (const each of made) if (each.status === "rejected") throw each.reason;
   finishDeclarations(root);
-  // What changed meanwhile must count as newer than the build.
+  // A file changed meanwhile must count as newer than the build.
   fs.writeFileSync(stamp, ways());
   fs.utimesSync(stamp, started / 1000, started / 1000);
 }
@@ -97,7 +99,7 @@ function packagesOf(file) {
   }
 }
 
-/** Installs what the lock file says: from nothing by `npm ci`, and by `npm install` where only a few packages have changed. */
+/** Installs by the lock file: `npm ci` at first, `npm install` when few packages changed. */
 function install() {
   process.stderr.write("Installing dependencies …\n");
   const anew = packagesOf(installedList) === undefined;
@@ -111,7 +113,7 @@ function install() {
 }
 
 /**
- * Runs npm, the very one that runs this script if one does, and keeps quiet about it.
+ * Runs npm quietly; under npm, the same npm that runs this script.
  * @param {string[]} command
  */
 function npm(...command) {
@@ -137,7 +139,10 @@ function built() {
   return newest(path.join(root, "src")) <= time;
 }
 
-/** A hash of all that decides how the sources are built. Its parts go by their content: npm writes the lock file anew without changing it. */
+/**
+ * A hash of all that decides how the sources are built. Its parts go by their content: npm writes
+ * the lock file anew without changing it.
+ */
 function ways() {
   const hash = createHash("sha256");
   for (const name of [
@@ -158,7 +163,8 @@ function modified(file) {
 }
 
 /**
- * When a file below the folder was last changed, added or removed (a folder's own time tells the last two).
+ * When a file below the folder was last changed, added or removed (a folder's own time tells the
+ * last two).
  * @param {string} folder
  * @returns {number}
  */
@@ -172,8 +178,8 @@ function newest(folder) {
 }
 
 /**
- * Runs the task while no other process prepares the same folder. The lock names its owner, so that one left behind by a
- * killed process is seen and removed.
+ * Runs the task while no other process prepares the same folder. The lock names its owner, so that
+ * one left behind by a killed process is seen and removed.
  * @param {() => Promise<void>} task
  */
 async function withLock(task) {

@@ -1,7 +1,8 @@
 /**
- * `npm start`: makes the clone ready and serves. `npm start -- --listen 127.0.0.1:9000` passes options on.
+ * `npm start`: makes the clone ready and serves. `npm start -- --listen 127.0.0.1:9000` passes
+ * options on.
  *
- * The server runs in this very process and not in a child, so signals, exit codes and kill -9 mean what they say.
+ * The server runs in this process, so signals, exit codes and kill -9 apply to it directly.
  */
 import "./node-version.mjs";
 

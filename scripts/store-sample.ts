@@ -1,10 +1,12 @@
 /**
- * Stores a data folder as a built Truba writes it, for test/stored/: what a released version has left on disk must open whole in every later one.
+ * Stores a data folder as a built Truba writes it, for test/stored/. A released version's folder
+ * must open whole in every later one.
  *
  *     BUILT_MAIN=/path/of/that/version/dist/cli/main.js node --import tsx scripts/store-sample.ts test/stored/0.4.0
  *
- * The node is killed while it serves. Behind its checkpoint the log has enough operations for two digests, so that whoever replays it is checked by what the writer
- * had. `said.json` beside the files has each request with an id and its answer, and what the same version reads in the folder after a restart.
+ * The node is killed while it serves. Behind its checkpoint the log has enough operations for two
+ * digests, so that a replay is checked against the writer's state. `said.json` beside the files has
+ * each request with an id and its answer, and the same version's reads after a restart.
  */
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -58,7 +60,10 @@ class Writer {
     return Array.isArray(reply) ? fieldsOf(reply) : new Map();
   }
 
-  /** Sends a write, or a group, once with an id of version 7, once with a foreign one and once with one of the library. */
+  /**
+   * Sends a write, or a group, once with an id of version 7, once with a foreign one and once with
+   * one of the library.
+   */
   async once(commands: (n: number) => readonly (readonly string[])[]): Promise<void> {
     const number = ++this.#number;
     for (const id of [
@@ -185,7 +190,7 @@ function taskOf(reply: unknown): { task: string; lease: string } {
   return { task: textAt(fields, "task"), lease: textAt(fields, "lease") };
 }
 
-/** What the version itself finds after a restart; nothing of it depends on when it is asked. */
+/** The version's own reads after a restart; none depends on the time. */
 async function readBack(client: Client, repeats: readonly Said[]): Promise<readonly Said[]> {
   const keys = [...repeats.keys(), 900].map((n) => ["RECORD.GET", keyOf(n)]);
   const queues = ["first-jobs", "second-jobs"].flatMap((queue) => [

@@ -1,8 +1,10 @@
 /**
- * What survives a power loss. A chooser is asked for every sector that was written and not synced, in the order of the writes over the whole
- * disk, and for every unsynced change of names. So a test can enumerate torn points, and a seed can draw them.
+ * Chooses the survivors of a power loss. A chooser is asked for every unsynced sector, in the order
+ * of the writes over the whole disk, and for every unsynced change of names. So a test can
+ * enumerate torn points, and a seed can draw them.
  *
- * The choice is harsher than a page cache: of two unsynced writes to one sector the later may survive without the earlier.
+ * The choice is harsher than a page cache: of two unsynced writes to one sector the later may
+ * survive without the earlier.
  */
 import { must } from "../src/base/assert.ts";
 import { chance, randomBelow } from "../src/base/random.ts";
@@ -21,14 +23,21 @@ export interface SectorWrite {
 }
 
 export interface CrashChooser {
-  /** Whether the sector survives; a number is a tear: only so many of its bytes, from the first on. */
+  /**
+   * Whether the sector survives; a number is a tear: only so many of its bytes, from the first on.
+   */
   keep(index: number, sector: SectorWrite): boolean | number;
-  /** Whether a change of names survives; asked only if all that it builds upon has. Default: all do. */
+  /**
+   * Whether a change of names survives; asked only if all that it builds upon has. Default: all do.
+   */
   keepName?(
     index: number,
     change: { readonly kind: NameChange["kind"]; readonly path: string },
   ): boolean;
-  /** Whether a file is as long as it was written, with zeros where bytes were lost. Default: it ends with what survived. */
+  /**
+   * Whether a file is as long as it was written, with zeros where bytes were lost. Default: it ends
+   * with the last surviving byte.
+   */
   keepLength?(path: string): boolean;
 }
 
@@ -43,7 +52,10 @@ export function keepFirst(count: number, tornBytes = 0): CrashChooser {
   return { keep: (index) => (index < count ? true : index === count ? tornBytes : false) };
 }
 
-/** Draws the style of the loss first, so that the pure ones (nothing, all, all up to a point) are met too, then each sector and name. */
+/**
+ * Draws the style of the loss first, so that the pure ones (nothing, all, all up to a point) are
+ * met too, then each sector and name.
+ */
 export function randomChooser(random: Random, sectors: number): CrashChooser {
   const probabilities = [0, 0.1, 0.5, 0.9, 1] as const;
   const draw = (): number => must(probabilities[randomBelow(random, probabilities.length)]);
@@ -83,7 +95,7 @@ export function visitSectors(
   }
 }
 
-/** Lets the power go: what the chooser keeps is durable, all other unsynced writes and names are gone. */
+/** Cuts the power. Of the unsynced writes and names, only the chosen ones survive. */
 export function losePower(tree: NameTree, choose: Random | CrashChooser): void {
   const files = tree.files();
   let sectors = 0;

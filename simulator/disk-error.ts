@@ -16,8 +16,8 @@ export class DiskError extends Error {
 }
 
 /**
- * The process that makes this call is dead: the power went, or it was killed. Code under test may take it for an EIO; nothing that
- * it still does has an effect.
+ * The process that makes this call is dead: the power went, or it was killed. Code under test may
+ * take it for an EIO; nothing that it still does has an effect.
  */
 export class PowerLossError extends Error {
   override readonly name = "PowerLossError";

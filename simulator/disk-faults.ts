@@ -1,6 +1,6 @@
 /** Errors that a test plants: which calls fail, how often, with which code. */
 
-/** What is done to the disk. */
+/** The operations on a disk. */
 export type OperationKind =
   | "open"
   | "create"

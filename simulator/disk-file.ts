@@ -1,6 +1,6 @@
 /**
- * One file of the simulated disk: what is durable, what the process sees (the page cache), and between the two the writes that no sync
- * has covered yet, in order. A power loss chooses among their sectors.
+ * One file of the simulated disk: its durable bytes, its page cache, and the unsynced writes in
+ * order. A power loss chooses among their sectors.
  */
 import { isZero, PagedBytes } from "../src/base/paged-bytes.ts";
 
@@ -74,20 +74,20 @@ export class DiskFile {
   }
 
   /**
-   * A sync that failed, as on Linux: the pages count as clean afterwards. The process goes on seeing what it wrote, no later sync makes it
-   * durable unless it is written again, and a power loss takes it.
+   * A sync that failed, as on Linux: the pages count as clean afterwards. The process still sees
+   * its data, but a power loss takes it unless it is rewritten and synced.
    */
   failSync(sequence: number): void {
     this.#takePending(sequence);
   }
 
-  /** Changes what is durable and what is seen alike, as a fault of the medium does. */
+  /** Changes the durable and the cached bytes alike, as a fault of the medium does. */
   damage(change: (bytes: PagedBytes) => void): void {
     change(this.#durable);
     change(this.#current);
   }
 
-  /** Puts the first `keptBytes` of one sector of a write onto what is durable: part of a power loss. */
+  /** During a power loss, makes the first `keptBytes` of one written sector durable. */
   keepSector(write: PendingWrite, sector: { offset: number; keptBytes: number }): void {
     const { offset, keptBytes } = sector;
     const position = write.position + offset;
@@ -95,7 +95,10 @@ export class DiskFile {
     else this.#durable.write(write.bytes.subarray(offset, offset + keptBytes), position);
   }
 
-  /** Ends a power loss: what is durable is all that is left, at its full length if the file system had recorded that already. */
+  /**
+   * Ends a power loss: only the durable bytes remain, at the file's full length if the file system
+   * had recorded that already.
+   */
   loseRest(keepLength: boolean): void {
     if (keepLength) {
       for (const { position, length } of this.#pending) this.#durable.extend(position + length);

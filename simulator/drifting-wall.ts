@@ -1,4 +1,7 @@
-/** A wall clock that follows the monotonic one with an offset and an error in its rate, as those of machines do. */
+/**
+ * A wall clock that follows the monotonic one with an offset and an error in its rate, as those of
+ * machines do.
+ */
 export class DriftingWall {
   #baseWallMs: number;
   #baseMonotonicMs: number;

@@ -1,6 +1,6 @@
 /**
- * One direction between two ends: what is sent arrives after a latency and in order. While the way is blocked it waits, as TCP's does
- * that is sent again and again, and arrives after the way is free.
+ * One direction between two ends: data arrives in order, after a latency. While the way is blocked
+ * the data waits, as with TCP's retransmissions.
  */
 import type { Clock } from "../src/base/clock.ts";
 
@@ -36,7 +36,7 @@ export class Lane {
     clock.after(this.#lastArrivalMs - now, () => this.#arriveNext());
   }
 
-  /** The way may be free again: what waited arrives after a latency. */
+  /** The way may be free again: the waiting data arrives after a latency. */
   retry(): void {
     this.#world.clock.after(this.#world.drawLatencyMs(), () => this.#arriveHeld());
   }

@@ -10,7 +10,7 @@
  *     npm run simulate -- --network streams         every run has this network, or `datagrams`
  *     npm run simulate -- --store --seeds 50        nodes on one database, in the place of Raft
  *
- * Ends with exit code 1 at the first seed that finds something, having said what, how to see it again, and what happened before.
+ * Exits with code 1 at the first violation, and prints it with its replay command and last events.
  */
 import { parseArgs } from "node:util";
 import { SystemClock } from "../src/base/system-clock.ts";
@@ -20,7 +20,7 @@ import type { Topic, TraceLine } from "./cluster/trace.ts";
 import { type StoreReport, runStoreSeed } from "./store/store-run.ts";
 
 const progressEveryMs = 15_000;
-/** Lines of the shortened trace, and what stands in it. */
+/** The length and contents of the shortened trace. */
 const shortLinesMax = 60;
 const shortTopics: ReadonlySet<Topic> = new Set<Topic>([
   "client",
@@ -135,7 +135,7 @@ async function tellViolation({ seed, hash, violation }: SeedReport | StoreReport
       if (!shortTopics.has(line.topic)) return;
       if (partition >= 0 && line.partition >= 0 && line.partition !== partition) return;
       lines.push(line.text);
-      // What leads nowhere after that repeats itself.
+      // After that, a stuck run only repeats itself.
       if (line.text.endsWith("all is healed")) healedAt = lines.length;
     },
   });

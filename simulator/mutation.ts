@@ -1,14 +1,16 @@
 /**
- * A mutant: a small textual patch that plants one bug in a copy of the source, so that the shipped code carries no switch for it.
+ * A mutant: a small textual patch that plants one bug in a copy of the source, so that the shipped
+ * code carries no switch for it.
  *
- *     what is wrong with it, in a line
+ *     the bug, in a line
  *     === src/raft/replica.ts
  *     --- find
  *     the lines that are there, exactly once in that file
  *     --- replace
  *     the lines that come in their place
  *
- * Further `---` pairs of the same file and further files may follow. A patch whose lines are not found, or found twice, is out of date and an error.
+ * Further `---` pairs of the same file and further files may follow. A patch whose lines are not
+ * found, or found twice, is out of date and an error.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -65,7 +67,9 @@ export function parseMutant(name: string, text: string): Mutant {
   return { name, title, edits };
 }
 
-/** Plants the bug in the copy under `root`. Throws an Error when the patch does not fit the source. */
+/**
+ * Plants the bug in the copy under `root`. Throws an Error when the patch does not fit the source.
+ */
 export function applyMutant(mutant: Mutant, root: string): void {
   for (const { file, find, replace } of mutant.edits) {
     const path = join(root, file);

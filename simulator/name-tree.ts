@@ -1,9 +1,10 @@
 /**
- * The names of the simulated disk. A directory has the names that the process sees and those that are durable; between the two
- * stand the changes that no sync of a directory has covered yet.
+ * The names of the simulated disk. A directory has the names that the process sees and those that
+ * are durable; between the two stand the changes that no sync of a directory has covered yet.
  *
- * After a power loss any of these changes may be missing, but of the changes to one name only the last ones: a directory is
- * written as it is at some moment, name by name. A rename is one change of two names, never half done.
+ * After a power loss any of these changes may be missing, but of the changes to one name only the
+ * last ones. A directory is written as it is at some moment, name by name. A rename is one change
+ * of two names, never half done.
  */
 import { posix } from "node:path";
 import { must } from "../src/base/assert.ts";
@@ -115,11 +116,14 @@ export class NameTree {
     this.#change({ kind: "unlink", path, removed, added: undefined });
   }
 
-  /** Makes the names of a directory durable; of a rename into another directory only with that one's sync. */
+  /**
+   * Makes the names of a directory durable; of a rename into another directory only with that one's
+   * sync.
+   */
   syncDirectory(path: string): void {
     const directory = this.directory(path, "open");
     const synced = new Set<NameChange>();
-    // Backwards: what a synced change builds upon is durable with it.
+    // Backwards: a synced change makes its prerequisites durable too.
     for (const change of this.#changes.toReversed()) {
       const home = (change.added ?? must(change.removed)).directory;
       if (home === directory || [...synced].some((later) => touchOneName(change, later))) {
@@ -136,7 +140,7 @@ export class NameTree {
     this.#changes = [];
   }
 
-  /** Power loss: asks for each change, in order, whether it survives, unless one that it builds upon has not. */
+  /** Power loss: asks in order whether each change survives, unless a prerequisite was lost. */
   crash(keep: (change: NameChange, index: number) => boolean): void {
     const lost: NameChange[] = [];
     for (const [index, change] of this.#changes.entries()) {

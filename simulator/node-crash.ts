@@ -1,6 +1,7 @@
 /**
- * Power loss, as random as a seed makes it: a node under load with small segments and many checkpoints, whose process ends at a drawn operation of
- * its disk, also while it recovers, again and again. After each start all is compared (node-simulation.ts). One seed is one run, to the byte.
+ * Seeded power losses of a node under load, with small segments and many checkpoints. Its process
+ * dies again and again at a drawn disk operation, also during recovery. After each start all is
+ * compared (node-simulation.ts). One seed is one run, to the byte.
  */
 import { must } from "../src/base/assert.ts";
 import { chance, randomBelow } from "../src/base/random.ts";
@@ -205,7 +206,10 @@ class Run {
     if (!(await this.#open())) throw new SimulationError("the node does not start");
   }
 
-  /** Two copies of the disk, started apart, have the same digests. That they are right, `open` compares with the model. */
+  /**
+   * Two copies of the disk, started apart, have the same digests. That they are right, `open`
+   * compares with the model.
+   */
   async #compareReplicas(): Promise<void> {
     const found: string[] = [];
     const copies = [this.#simulation.fork(), this.#simulation.fork()];
@@ -230,7 +234,7 @@ class Run {
       await this.#comeUp();
     }
     await simulation.clock.advanceSettled(3_000);
-    // What the node proposes by itself may be under way at any moment, but not for long.
+    // The node's own operations may be under way at any moment, but not for long.
     for (let i = 0; i < 100 && !simulation.quiet; i++) {
       await simulation.clock.advanceSettled(7);
       simulation.reconcile();

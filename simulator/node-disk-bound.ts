@@ -1,6 +1,7 @@
 /**
- * P8: what a node takes on the disk follows from what lives, not from how long it has run: one record that is never touched again, beside others that
- * are overwritten without end. All files count, at every step, also while a merge writes its result.
+ * P8: a node's disk use follows from its live data, not from its age. One record is never touched
+ * again, while others are overwritten without end. All files count at every step, even during a
+ * merge.
  *
  *     node --import tsx simulator/node-disk-bound.ts --overwrites 10000000
  */

@@ -1,6 +1,7 @@
 /**
- * One partition's state machines once more, in plain JavaScript: records, once and groups, without tables, slabs,
- * undo lists or checkpoints. It is fed the batches that are in the log; a node must answer and hold what the model does.
+ * One partition's state machines once more, in plain JavaScript: records, once and groups, without
+ * tables, slabs, undo lists or checkpoints. It is fed the batches that are in the log; a node's
+ * answers and state must match it.
  */
 import { must, unreachable } from "../src/base/assert.ts";
 import { limits } from "../src/base/limits.ts";
@@ -101,7 +102,7 @@ export class PartitionModel {
     return { kind: "error", code, text: "" };
   }
 
-  /** What a group read is not remembered. */
+  /** A group's reads are not remembered. */
   #readAgain(outcome: Outcome, { operation }: LoggedOperation): Outcome {
     if (outcome.kind !== "group" || operation.kind !== "group") return outcome;
     const outcomes = outcome.outcomes.map((inner, index) => {

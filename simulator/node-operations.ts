@@ -1,7 +1,7 @@
 /**
- * Operations as plain data, and both ways between them and bytes: what simulated clients ask for, and what the simulator reads back out of the
- * batches that a node made of it. The reading is written anew from the drawings in src/ (batch.ts, operation.ts, records.ts), so that a mistake in the
- * shipped code is not made here as well.
+ * Operations as plain data, encoded for simulated clients and decoded from a node's batches. The
+ * reading is written anew from the drawings in src/ (batch.ts, operation.ts, records.ts), so that a
+ * mistake in the shipped code is not made here as well.
  */
 import { assert, must, unreachable } from "../src/base/assert.ts";
 import { operationCodes } from "../src/machines/operation.ts";
@@ -41,10 +41,10 @@ export interface PlainGroup {
   readonly operations: readonly PlainRecordOperation[];
 }
 
-/** What a client can ask for. */
+/** A client's operations. */
 export type PlainOperation = PlainRecordOperation | PlainGroup;
 
-/** What the node proposes by itself. */
+/** The node's own operations. */
 export type OwnOperation =
   | { readonly kind: "due" | "digest" }
   | { readonly kind: "forget"; readonly upTo: number };
@@ -114,7 +114,10 @@ function encodeRecordOperation(
   writer.end();
 }
 
-/** Reads a batch; `undefined` for an entry of the log engine itself, and for the one with which a writer begins. */
+/**
+ * Reads a batch; `undefined` for an entry of the log engine itself, and for the one with which a
+ * writer begins.
+ */
 export function decodeBatch(bytes: Buffer): LoggedBatch | undefined {
   if (bytes.length === 0) return undefined;
   assert(bytes.readUInt32LE(0) === 3, "a batch has format 3");

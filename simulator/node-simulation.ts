@@ -1,12 +1,13 @@
 /**
- * One node on a simulated disk, with clients that remember what they were told and a model of what must be so. It lives, dies as the test says, and is started again; then all is compared:
+ * One node on a simulated disk, with clients that remember their answers, and a model. It lives,
+ * dies as the test says, and is started again; then all is compared:
  *
- *     P1  what was answered is there, with its version; and answers are what the model answers
+ *     P1  answered writes are there, with their versions; answers equal the model's
  *     P3  a request id takes effect once; a repeat gets the first answer
- *     P7  what was refused is not there; what is unknown is there whole or not at all, in the order of the log
+ *     P7  refused writes are absent; unknown ones are whole or absent, in log order
  *     P5  number, log time, rows and horizon are those of the model
  *
- * Errors found are thrown as `SimulationError`; who runs it adds the seed.
+ * Errors found are thrown as `SimulationError`; the caller adds the seed.
  */
 import { createHash } from "node:crypto";
 import { must } from "../src/base/assert.ts";
@@ -42,11 +43,11 @@ interface Appended {
   readonly position: number;
   readonly bytes: Buffer;
   readonly batch: LoggedBatch;
-  /** Who asked, in the order of the batch; `undefined` for the node's own. */
+  /** The requests, in the order of the batch; `undefined` for the node's own. */
   readonly issued: readonly (Issued | undefined)[];
 }
 
-/** What is known of one partition. */
+/** The known facts of one partition. */
 interface PartitionView {
   readonly model: PartitionModel;
   /** Given to the log and not fed to the model yet. */
@@ -63,7 +64,7 @@ export interface SimulationOptions {
 }
 
 export const dataDirectory = "/srv/data";
-/** What a client may be told of an operation that was not done, or of which nobody knows. */
+/** The errors allowed for an operation that was not done, or whose outcome is unknown. */
 const unanswered: ReadonlySet<string> = new Set(["UNKNOWNOUTCOME", "STOPPED", "TOOLARGE"]);
 
 export class NodeSimulation {
@@ -79,7 +80,7 @@ export class NodeSimulation {
   #node: Node | undefined;
   #fatal: Error | undefined;
   #recovered = "";
-  /** What a sink may not throw. */
+  /** A violation found in a sink, which must not throw. */
   #violation: string | undefined;
 
   constructor(
@@ -128,7 +129,7 @@ export class NodeSimulation {
     return must(this.#process);
   }
 
-  /** The world as it is now, without the process, to let it go on in another way: `die` comes next. */
+  /** Clones the world without its process, to continue in another way: `die` comes next. */
   fork(seed = this.options.seed): NodeSimulation {
     this.#checkUnanswered();
     const views = this.#views.map(({ model, appended }) => ({
@@ -147,7 +148,7 @@ export class NodeSimulation {
     );
   }
 
-  /** Starts the node and compares what it has found with what must be there. Says whether it came up; throws if it may not have failed. */
+  /** Starts the node and checks its state. Returns whether it came up; throws if it had to. */
   async open(): Promise<boolean> {
     const process = new ProcessClock(this.clock);
     this.#process = process;
@@ -177,9 +178,9 @@ export class NodeSimulation {
     return true;
   }
 
-  /** Before any turn of the new node: what it has recovered, and from now on what it appends. */
+  /** Before the new node's first turn: takes its recovered state, and watches its appends. */
   #adopt(node: Node): void {
-    // What a crash has left behind may be removed or not: a node opens on a disk that has just died.
+    // Removing a crash's leftovers may fail silently, so a node can open on a dead disk.
     if (!this.files.alive) throw new Error("the power went while the node opened");
     this.#node = node;
     this.#recovered = digestsOf(node);
@@ -194,7 +195,7 @@ export class NodeSimulation {
     }
   }
 
-  /** Feeds the model with what of the last life has turned out to be in the log. */
+  /** Feeds the model the previous life's batches that reached the log. */
   #compareLog(node: Node, partition: Partition, view: PartitionView): void {
     const { model } = view;
     const end = partition.position;
@@ -248,7 +249,7 @@ export class NodeSimulation {
     };
   }
 
-  /** Asks the node for an operation. Its outcome will stand in what is returned, unless the node dies. */
+  /** Submits an operation. The returned object gets its outcome, unless the node dies. */
   issue(partition: number, operation: PlainOperation, requestId?: string): Issued {
     const text = `${requestId} ${textOfOperation(operation)}`;
     const issued: Issued = { partition, operation, requestId, text, outcome: undefined };
@@ -309,7 +310,7 @@ export class NodeSimulation {
     );
   }
 
-  /** P3, from outside: what is remembered under an id of version 7 is one outcome, and never another. */
+  /** P3, from outside: an id of version 7 always has the same outcome. */
   #compareRepeat(requestId: string, outcome: Outcome): void {
     if (requestId[14] !== "7" || outcome.kind === "error") return;
     const text = outcome.kind === "group" ? statusesOf(outcome) : textOfOutcome(outcome);
@@ -333,7 +334,7 @@ export class NodeSimulation {
     }
   }
 
-  /** Number and digest of every partition as the last start has found them, before the node proposed anything. */
+  /** Each partition's number and digest at the last start, before any new proposal. */
   get recovered(): string {
     return this.#recovered;
   }
@@ -350,9 +351,7 @@ export class NodeSimulation {
     this.#end();
   }
 
-  /**
-   * The process ends without warning: killed, or with a power loss of which the chooser keeps what it likes. What it has told its clients before counts.
-   */
+  /** Ends the process by a kill, or by a power loss with a chooser. Its earlier answers count. */
   async die(how: "kill" | Random | CrashChooser): Promise<void> {
     this.#checkUnanswered();
     this.#process?.kill();
@@ -364,7 +363,7 @@ export class NodeSimulation {
     this.#end();
   }
 
-  /** What was answered with an error instead of an outcome must be an error that says so. */
+  /** An operation without an outcome must have one of the allowed errors. */
   #checkUnanswered(): void {
     if (this.#node === undefined) return;
     this.reconcile();

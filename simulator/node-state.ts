@@ -1,4 +1,4 @@
-/** What a partition holds, beside what the model says that it must hold. */
+/** Compares a partition's state with the model's. */
 import type { Node } from "../src/node/node.ts";
 import type { Partition } from "../src/partition/partition.ts";
 import type { ModelRecord, PartitionModel } from "./node-model.ts";

@@ -1,4 +1,7 @@
-/** What simulated clients ask for: few keys, some much more often than others; conditions that sometimes hold; groups; request ids, and repeats of them. */
+/**
+ * The load on one node: few keys, some much more often than others; conditions that sometimes hold;
+ * groups; request ids, and repeats of them.
+ */
 import { must } from "../src/base/assert.ts";
 import { chance, randomBelow } from "../src/base/random.ts";
 import type { Random } from "../src/base/random.ts";
@@ -50,7 +53,7 @@ export class Workload {
     }
     if (this.#asked.length > 0 && chance(random, 0.1)) {
       const again = must(this.#asked[randomBelow(random, this.#asked.length)]);
-      // Now and then somebody uses an id for something else.
+      // Now and then a client reuses an id for another operation.
       this.#ask(
         simulation,
         chance(random, 0.1) ? { ...again, operation: this.#operation(again.partition) } : again,
@@ -66,7 +69,7 @@ export class Workload {
     this.#ask(simulation, { partition, operation, requestId: this.#requestId(simulation) });
   }
 
-  /** Looks at the answers; to be called when a life has ended, so that what is unknown is asked again. */
+  /** Reads the answers. Call it after a life ends, to repeat requests of unknown outcome. */
   collect(lifeEnded: boolean): void {
     const open: Issued[] = [];
     for (const one of this.#issued) {

@@ -1,6 +1,6 @@
 /**
- * The clock of one simulated process. It shares the time line of a {@link SimulatedClock} with the other processes and has a wall
- * clock of its own. When the process dies, what it had planned does not happen.
+ * The clock of one simulated process. It shares the time line of a {@link SimulatedClock} with the
+ * other processes and has a wall clock of its own. Its tasks and timers die with it.
  */
 import type { Clock, Timer } from "../src/base/clock.ts";
 import { DriftingWall } from "./drifting-wall.ts";

@@ -1,11 +1,12 @@
 /**
- * Virtual time. It stands still while code runs and moves only when a test moves it, so a run of hours takes milliseconds and the
- * same calls give the same order of tasks.
+ * Virtual time. It stands still while code runs and moves only when a test moves it, so a run of
+ * hours takes milliseconds and the same calls give the same order of tasks.
  *
- * The order: `soon` tasks first in, first out; then timers by (due, creation), one at a time, each followed by the `soon` tasks that
- * it caused. Promises are settled by the event loop of the machine, which this clock does not own: the methods that return promises
- * let it turn once between steps, and one turn runs all microtasks there are. So code under test that awaits only simulated things
- * runs alike each time.
+ * The order: `soon` tasks first in, first out; then timers by (due, creation), one at a time, each
+ * followed by the `soon` tasks that it caused. Promises are settled by the event loop of the
+ * machine, which this clock does not own. The methods that return promises let it turn once between
+ * steps, and one turn runs all microtasks there are. So code under test that awaits only simulated
+ * things runs alike each time.
  */
 import { assert } from "../src/base/assert.ts";
 import type { Clock, Timer } from "../src/base/clock.ts";
@@ -58,18 +59,24 @@ export class SimulatedClock implements Clock {
     this.#wall.jump(ms);
   }
 
-  /** From now on the wall clock gains `ratio` of the time that passes: 0.001 is 1 ms per second, negative is slow. */
+  /**
+   * From now on the wall clock gains `ratio` of the time that passes: 0.001 is 1 ms per second,
+   * negative is slow.
+   */
   driftWall(ratio: number): void {
     this.#wall.drift(ratio, this.#nowMs);
   }
 
-  /** Time passes and nothing runs, as during a call that blocks. Timers that fall due meanwhile run late. */
+  /**
+   * Time passes and nothing runs, as during a call that blocks. Timers that fall due meanwhile run
+   * late.
+   */
   elapse(ms: number): void {
     assert(ms >= 0, "time does not go back");
     this.#nowMs += ms;
   }
 
-  /** Runs what is ready at this instant, and what that makes ready, until nothing is. Returns the number of tasks run. */
+  /** Runs ready tasks, and the tasks that they cause, until none is left. Returns their number. */
   runReady(): number {
     let count = 0;
     while (this.#runOne()) {
@@ -87,7 +94,10 @@ export class SimulatedClock implements Clock {
     this.#nowMs = Math.max(this.#nowMs, end);
   }
 
-  /** Runs until neither tasks nor timers are left, at most `maxMs` of virtual time; says whether none are left. */
+  /**
+   * Runs until neither tasks nor timers are left, at most `maxMs` of virtual time; says whether
+   * none are left.
+   */
   runUntilIdle(options: { maxMs: number }): boolean {
     const end = this.#nowMs + options.maxMs;
     this.runReady();
@@ -118,8 +128,8 @@ export class SimulatedClock implements Clock {
   }
 
   /**
-   * Runs until the promise settles and gives its outcome. Throws if it is still open when nothing is left to run, or after `maxMs` of
-   * virtual time (default one hour): it would never settle.
+   * Runs until the promise settles and gives its outcome. Throws if it is still open when nothing
+   * is left to run, or after `maxMs` of virtual time (default one hour): it would never settle.
    */
   async drive<T>(promise: Promise<T>, options: { maxMs?: number } = {}): Promise<T> {
     const end = this.#nowMs + (options.maxMs ?? 3_600_000);
@@ -158,7 +168,7 @@ export class SimulatedClock implements Clock {
     return task;
   }
 
-  /** Says whether there was a timer up to `endMs`. One that is late by `elapse` runs now. */
+  /** Says whether there was a timer up to `endMs`. A timer made late by `elapse` runs now. */
   #moveToNextTimer(endMs: number): boolean {
     const due = this.#timers.nextDueMs();
     if (due === undefined || due > endMs) return false;

@@ -4,7 +4,8 @@
  *     write ──► out ──window──► kernel ──next turn, cut into pieces──► lane ──► the peer's inbox ──► data
  *                                                                       ◄── credit when the peer has taken it
  *
- * `out` is what `bufferedBytes` counts. A peer that pauses gives no credit, the window closes and `out` grows.
+ * `bufferedBytes` counts `out`. A peer that pauses gives no credit, the window closes and `out`
+ * grows.
  */
 import { assert } from "../src/base/assert.ts";
 import type { Clock } from "../src/base/clock.ts";
@@ -23,7 +24,7 @@ export interface ConnectionOptions {
   readonly ownerClock: Clock & { readonly lagMs?: number };
   readonly random: Random;
   readonly remote: Address;
-  /** What goes to the peer. */
+  /** The direction towards the peer. */
   readonly lane: Lane;
   readonly windowBytes: number;
   readonly splitProbability: number;
@@ -135,7 +136,9 @@ export class SimulatedConnection implements Connection {
     this.destroy();
   }
 
-  /** The machine lost its power: the peer learns nothing, until it sends and the machine is back. */
+  /**
+   * The machine lost its power: the peer learns nothing, until it sends and the machine is back.
+   */
   vanish(): void {
     this.#closedTold = true;
     if (this.#state === "open") this.#close("vanished");
@@ -146,7 +149,7 @@ export class SimulatedConnection implements Connection {
     if (this.#state === "vanished") this.#state = "closed";
   }
 
-  /** The connection breaks: both ends are told, what is under way is lost. */
+  /** The connection breaks: both ends are told, and data in flight is lost. */
   cut(): void {
     this.#peer?.receiveReset();
     this.receiveReset();
@@ -177,12 +180,14 @@ export class SimulatedConnection implements Connection {
     if (this.#state === "open") this.#fillKernel();
   }
 
-  /** A method, since the compiler takes a field for unchanged by the calls between two looks at it. */
+  /**
+   * A method, since the compiler takes a field for unchanged by the calls between two looks at it.
+   */
   #isOpen(): boolean {
     return this.#state === "open";
   }
 
-  /** Moves what the window lets through from the process to the kernel. */
+  /** Moves bytes from the process to the kernel, as far as the window allows. */
   #fillKernel(): void {
     if (this.#corked > 0) return;
     while (this.#windowBytes > 0) {
@@ -219,7 +224,7 @@ export class SimulatedConnection implements Connection {
     else kernelClock.soon(flush);
   }
 
-  /** Sends what the kernel holds, in pieces that have nothing to do with how it was written. */
+  /** Sends the kernel's bytes, in pieces unrelated to the writes. */
   #sendKernel(): void {
     const { random, lane, splitProbability, cutProbability } = this.#options;
     if (this.#kernel.length === 0) return;
@@ -271,7 +276,10 @@ export class SimulatedConnection implements Connection {
     this.#closeWhenBothEnded();
   }
 
-  /** In large steps: a credit for each piece would cut the next ones into ever smaller pieces (RFC 9293, 3.8.6.2.2). */
+  /**
+   * In large steps: a credit for each piece would cut the next ones into ever smaller pieces (RFC
+   * 9293, 3.8.6.2.2).
+   */
   #giveCredit(takenBytes: number): void {
     const { lane, windowBytes } = this.#options;
     this.#takenBytes += takenBytes;

@@ -1,4 +1,7 @@
-/** An open file of the simulated disk. It also watches that its owner keeps the contract of `FileHandle`. */
+/**
+ * An open file of the simulated disk. It also watches that its owner keeps the contract of
+ * `FileHandle`.
+ */
 import { assert } from "../src/base/assert.ts";
 import { isOutOfSpace } from "../src/base/errors.ts";
 import type { FileHandle } from "../src/base/file-system.ts";
@@ -6,7 +9,7 @@ import { DiskError } from "./disk-error.ts";
 import type { DiskFile } from "./disk-file.ts";
 import type { Operation } from "./disk-faults.ts";
 
-/** What a handle asks of the disk that opened it. */
+/** The disk, as its handles need it. */
 export interface DiskAccess {
   /** Throws when the process that opened the handle is dead. */
   mustBeAlive(): void;
@@ -14,7 +17,9 @@ export interface DiskAccess {
   run<T>(operation: Operation, effect: () => T): T;
   /** Lets the time of an operation pass at once. */
   elapse(operation: Operation): void;
-  /** Runs `finish` when the time of an operation has passed; rejects if the process died meanwhile. */
+  /**
+   * Runs `finish` when the time of an operation has passed; rejects if the process died meanwhile.
+   */
   later<T>(operation: Operation, finish: () => T): Promise<T>;
   write(file: DiskFile, bytes: Uint8Array, position: number): void;
   /** The sequence of the last write to the disk. */
@@ -70,7 +75,10 @@ export class SimulatedFileHandle implements FileHandle {
     this.#write(operation, bytes, position);
   }
 
-  /** A planted ENOSPC strikes in the middle, as it does where a disk fills up: the first half of the bytes has arrived. */
+  /**
+   * A planted ENOSPC strikes in the middle, as it does where a disk fills up: the first half of the
+   * bytes has arrived.
+   */
   #write(operation: Operation, bytes: Uint8Array, position: number): void {
     let begun = false;
     try {
@@ -85,7 +93,7 @@ export class SimulatedFileHandle implements FileHandle {
     }
   }
 
-  /** What is written is seen, and may be torn by a power loss, from the call on. */
+  /** From the call on, the bytes are visible, and a power loss may tear them. */
   async write(bytes: Uint8Array, position: number): Promise<void> {
     this.#mustBeFree("change");
     const operation = this.#operation("write", bytes.length, position);
@@ -115,7 +123,7 @@ export class SimulatedFileHandle implements FileHandle {
     await this.#change(operation, () => this.#sync(operation, sequence));
   }
 
-  /** Also of a dead process, so that what cleans up after it need not care. */
+  /** Works for a dead process too, so cleanup code need not check. */
   closeSync(): void {
     if (!this.#open) return;
     assert(

@@ -1,15 +1,15 @@
 /**
- * A disk in memory, as seen by one process, that keeps apart what was written from what was synced and loses, tears and damages it as
- * disks do. It is the file system of the process and the remote control of the test:
+ * A disk in memory, as seen by one process. It tells written from synced data, and loses, tears and
+ * damages it as disks do. It is the file system of the process and the remote control of the test:
  *
  *     failAfter / onOperation      let the power go at a chosen write, sync or change of names
  *     crash / kill, then restart   end the process with or without power loss, start the next one
  *     clone                        the disk as it is now, to crash it in many ways
  *     fail, capacityBytes          errors of the operating system
- *     flipBit, overwrite, truncateFile, loseFile        damage to what is at rest
+ *     flipBit, overwrite, truncateFile, loseFile        damage to data at rest
  *
- * After a death the old process's calls fail until `restart`. What of it still runs afterwards would write to the disk of the
- * next one: let it end first, or go on with a clone.
+ * After a death the old process's calls fail until `restart`. After that they would write to its
+ * successor's disk: let the old process end first, or go on with a clone.
  */
 import { posix } from "node:path";
 import { assert } from "../src/base/assert.ts";
@@ -37,13 +37,13 @@ export interface SimulatedFileSystemOptions<Time extends DiskClock = SimulatedCl
   readonly clock: Time;
   /** Size of the disk. The sum of the sizes of its files counts, holes included. Default 2^40. */
   readonly capacityBytes?: number;
-  /** How long an operation takes, in milliseconds. A synchronous one moves the clock by it. Default 0. */
+  /** An operation's duration in ms, default 0. A synchronous one moves the clock by it. */
   readonly latencyMs?: (operation: Operation) => number;
   /** Directories that are there, durably, from the start. */
   readonly directories?: readonly string[];
 }
 
-/** What changes the disk or its durability; `failAfter` counts these. */
+/** Operations that change the disk or its durability; `failAfter` counts these. */
 const counted: ReadonlySet<OperationKind> = new Set<OperationKind>([
   "create",
   "makeDirectory",
@@ -58,8 +58,8 @@ export class SimulatedFileSystem implements FileSystem {
   /** May be changed at any time, to fill the disk or to make room. */
   capacityBytes: number;
   /**
-   * Called before each operation that changes the disk. A `PowerLossError` that it throws ends the process there, without the
-   * operation; any other error is the outcome of the call.
+   * Called before each operation that changes the disk. A `PowerLossError` that it throws ends the
+   * process there, without the operation; any other error is the outcome of the call.
    */
   onOperation: ((operation: Operation) => void) | undefined;
   readonly #options: SimulatedFileSystemOptions<DiskClock>;
@@ -69,7 +69,7 @@ export class SimulatedFileSystem implements FileSystem {
   readonly #locks = new Map<string, symbol>();
   #tree: NameTree;
   #sequence: number;
-  /** `powerless`: the power went at an operation, and neither `crash` nor `kill` has said what that means. */
+  /** `powerless`: the power went during an operation; `crash` or `kill` has yet to follow. */
   #state: "alive" | "powerless" | "ended" = "alive";
   /** Rises with each death, so that calls under way know that they are over. */
   #life = 0;
@@ -188,27 +188,27 @@ export class SimulatedFileSystem implements FileSystem {
     return this.#operations;
   }
 
-  /** Whether the process on this disk lives; not after `failAfter` fired, `crash` or `kill`, until `restart`. */
+  /** False from `crash`, `kill` or a fired `failAfter` until `restart`. */
   get alive(): boolean {
     return this.#state === "alive";
   }
 
   /**
-   * The next `operations` operations succeed; during the one after the power goes. If that is a write or a change of names, it is done and
-   * not synced, for `crash` to decide upon; if it is a sync, it makes nothing durable. Its call and every later one throws
-   * `PowerLossError`.
+   * The next `operations` operations succeed; during the one after the power goes. If that is a
+   * write or a change of names, it is done and not synced, for `crash` to decide upon; if it is a
+   * sync, it makes nothing durable. Its call and every later one throws `PowerLossError`.
    */
   failAfter(operations: number): void {
     this.#allowed = operations;
   }
 
-  /** Power loss: of what was not synced only what the chooser keeps is left, open files and locks are gone. */
+  /** Power loss: only the chosen unsynced writes survive. Open files and locks are gone. */
   crash(choose: Random | CrashChooser): void {
     this.#die();
     losePower(this.#tree, choose);
   }
 
-  /** The process ends, the machine goes on: all that was written is there, and still not durable. */
+  /** Ends only the process: unsynced writes stay visible, and still are not durable. */
   kill(): void {
     this.#die();
   }
@@ -221,8 +221,8 @@ export class SimulatedFileSystem implements FileSystem {
   }
 
   /**
-   * This disk as it is, unsynced writes included, before a living process without open files, locks, faults and hooks. Cheap:
-   * the contents are shared until one side writes.
+   * This disk as it is, unsynced writes included, before a living process without open files,
+   * locks, faults and hooks. Cheap: the contents are shared until one side writes.
    */
   clone(): SimulatedFileSystem {
     const disk = { tree: this.#tree.clone(), sequence: this.#sequence };
@@ -230,14 +230,14 @@ export class SimulatedFileSystem implements FileSystem {
     return new SimulatedFileSystem(options, disk);
   }
 
-  /** The sectors that a power loss would choose among now, in the order in which a chooser is asked. */
+  /** The sectors that a power loss would offer its chooser now, in order. */
   unsyncedSectors(): SectorWrite[] {
     const sectors: SectorWrite[] = [];
     visitSectors(this.#tree.files(), (_file, _write, sector) => sectors.push(sector));
     return sectors;
   }
 
-  /** The changes of names that a power loss would choose among now, in the order in which a chooser is asked. */
+  /** The changes of names that a power loss would offer its chooser now, in order. */
   unsyncedNames(): { readonly kind: string; readonly path: string }[] {
     return this.#tree.changes.map(({ kind, path }) => ({ kind, path }));
   }
@@ -343,7 +343,7 @@ export class SimulatedFileSystem implements FileSystem {
     }
   }
 
-  /** Writes what fits on the disk, then throws ENOSPC if that was not all. */
+  /** Writes as much as fits on the disk, then throws ENOSPC if that was not all. */
   #write(file: DiskFile, bytes: Uint8Array, position: number): void {
     const end = position + bytes.length;
     const room = end <= file.size ? Infinity : this.#room();

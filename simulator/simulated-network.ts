@@ -1,8 +1,10 @@
 /**
- * A network in memory between named hosts: TCP that delays, splits and merges what is sent, with partitions, cuts and refusals.
- * Each host is a `Network` for the one process that runs there; the network itself is the host `localhost`.
+ * A network in memory between named hosts: TCP that delays, splits and merges data, with
+ * partitions, cuts and refusals. Each host is a `Network` for the one process that runs there; the
+ * network itself is the host `localhost`.
  *
- * A host reaches itself as `127.0.0.1`, `localhost` and `::1`, and others by name. What addresses a listener names is not looked at.
+ * A host reaches itself as `127.0.0.1`, `localhost` and `::1`, and others by name. A listener's
+ * host address is ignored.
  */
 import { assert } from "../src/base/assert.ts";
 import type { Clock } from "../src/base/clock.ts";
@@ -17,7 +19,10 @@ export interface SimulatedNetworkOptions {
   readonly random: Random;
   /** One way. Default 0.1 to 1. */
   readonly latencyMs?: { readonly min: number; readonly max: number };
-  /** How often bytes that were sent together arrive apart, and what waits at a receiver is not merged: 0 to below 1, default 0.25. */
+  /**
+   * How often bytes that were sent together arrive apart, and bytes waiting at a receiver are not
+   * merged: 0 to below 1, default 0.25.
+   */
   readonly splitProbability?: number;
   /** How often a connection breaks while it sends, per turn in which it sends. Default 0. */
   readonly cutProbability?: number;
@@ -74,8 +79,8 @@ export class SimulatedNetwork implements Network, LaneWorld {
   }
 
   /**
-   * The process on a host: the one that runs there, or a new one after its death. Its events are told through `clock`, which so can pause
-   * and end them; default is the network's.
+   * A host's running process, or a new one after its death. Its events are told through `clock`,
+   * which so can pause and end them; default is the network's.
    */
   host(name: string, clock?: Clock): SimulatedHost {
     const known = this.#hosts.get(name);
@@ -100,7 +105,7 @@ export class SimulatedNetwork implements Network, LaneWorld {
     this.#blocked.add(wayName(from, to));
   }
 
-  /** Ends the partition between two hosts, in both directions. What waited arrives. */
+  /** Ends the partition between two hosts, in both directions. Waiting data arrives. */
   heal(a: string, b: string): void {
     this.#blocked.delete(wayName(a, b));
     this.#blocked.delete(wayName(b, a));
@@ -155,7 +160,7 @@ export class SimulatedNetwork implements Network, LaneWorld {
   }
 }
 
-/** What one process on a host sees of the network. */
+/** The network, as one process on a host sees it. */
 export class SimulatedHost implements Network {
   readonly name: string;
   readonly clock: Clock;
@@ -207,7 +212,7 @@ export class SimulatedHost implements Network {
         fail("ETIMEDOUT");
       });
       out.send(() => {
-        // Who answers is decided on arrival: the process may be another by now.
+        // The listener is found on arrival: the process may be another by now.
         const accepted = network.resolve(address.host, this)?.accept(address.port, this.name, back);
         if (accepted === "silent") return;
         if (accepted instanceof SimulatedConnection) SimulatedConnection.join(end, accepted);
@@ -221,7 +226,10 @@ export class SimulatedHost implements Network {
     });
   }
 
-  /** A connect arrives: the new connection's end here, a refusal, or no answer from a machine without power. */
+  /**
+   * A connect arrives: the new connection's end here, a refusal, or no answer from a machine
+   * without power.
+   */
   accept(port: number, from: string, lane: Lane): SimulatedConnection | "refused" | "silent" {
     if (this.#state === "powerless") return "silent";
     const accept = this.#accepts.get(port);
@@ -235,14 +243,19 @@ export class SimulatedHost implements Network {
     return [...this.#connections].filter(([, to]) => to === name).map(([end]) => end);
   }
 
-  /** The process dies and the machine lives: its kernel ends the connections, the process is told nothing more. */
+  /**
+   * The process dies and the machine lives: its kernel ends the connections, the process is told
+   * nothing more.
+   */
   kill(): void {
     if (this.#state === "alive") this.#state = "killed";
     for (const end of this.#connections.keys()) end.abandon();
     this.#accepts.clear();
   }
 
-  /** The machine loses its power: peers learn nothing until a next process runs here and they send. */
+  /**
+   * The machine loses its power: peers learn nothing until a next process runs here and they send.
+   */
   powerOff(): void {
     this.#state = "powerless";
     for (const end of this.#connections.keys()) {

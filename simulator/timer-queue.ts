@@ -1,6 +1,6 @@
 /**
- * Timers by (due, creation): a binary heap. A cancelled one stays until its time comes, or until half of the heap is cancelled:
- * heartbeats cancel far more timers than run.
+ * Timers by (due, creation): a binary heap. A cancelled one stays until its time comes, or until
+ * half of the heap is cancelled: heartbeats cancel far more timers than run.
  */
 import { must } from "../src/base/assert.ts";
 import type { Timer } from "../src/base/clock.ts";
@@ -45,7 +45,7 @@ export class TimerQueue {
   noteCancelled(): void {
     this.#cancelled++;
     if (this.#cancelled < 64 || this.#cancelled * 2 < this.#heap.length) return;
-    // What is sorted is also a heap.
+    // A sorted array is also a heap.
     this.#heap = this.#heap.filter((timer) => timer.task !== undefined).sort(compare);
     this.#cancelled = 0;
   }

@@ -1,14 +1,19 @@
 /**
- * The node's page: asks `/v1/status` every two seconds while it is looked at, and shows the answer. Plain JavaScript, checked by the compiler (web/tsconfig.json), so that it is
- * served as it stands. Everything is shown as text: what the node answers never becomes markup.
+ * The node's page: asks `/v1/status` every two seconds while it is looked at, and shows the answer.
+ * Plain JavaScript, checked by the compiler (web/tsconfig.json), so that it is served as it stands.
+ * Everything is shown as text: the node's answers never become markup.
  */
 import { bytesText } from "./documents/words.js";
 
 /**
- * @typedef {{ partition: number, role: string, term: number, position: number, committed: number, rows: number, bytes: number, checkpoint: number }} Partition
- * @typedef {{ queue: string, implementation: string, order: string, paused: boolean, waiting: number, delayed: number, leased: number, dead: number, payloadBytes: number, nextPushedAtMs: number }} Queue
+ * @typedef {{ partition: number, role: string, term: number, position: number, committed: number,
+ *   rows: number, bytes: number, checkpoint: number }} Partition
+ * @typedef {{ queue: string, implementation: string, order: string, paused: boolean,
+ *   waiting: number, delayed: number, leased: number, dead: number, payloadBytes: number,
+ *   nextPushedAtMs: number }} Queue
  * @typedef {{ kind: string, closed: boolean, active: number, stored: number, dead: number }} Kind
- * @typedef {{ name: string, address: string, http?: string, role: string, self: boolean, up: boolean, votes: boolean, term: number, lag: number }} Member
+ * @typedef {{ name: string, address: string, http?: string, role: string, self: boolean,
+ *   up: boolean, votes: boolean, term: number, lag: number }} Member
  * @typedef {object} Status
  * @property {string} cluster
  * @property {string} node
@@ -40,7 +45,7 @@ const tokenKey = "truba-token";
 /** @type {ReturnType<typeof setTimeout> | undefined} */
 let timer;
 /**
- * What the commands were made of.
+ * The inputs from which the commands were made.
  * @type {string | undefined}
  */
 let commandsFor = "";
@@ -189,7 +194,8 @@ function commandItem(name, command) {
 }
 
 /**
- * Copies the text; where the browser does not let a page do that, marks it so that the keyboard can.
+ * Copies the text; where the browser does not let a page do that, marks it so that the keyboard
+ * can.
  * @param {HTMLElement} code
  * @param {HTMLButtonElement} button
  */

@@ -1,4 +1,7 @@
-/** beanstalkd: its protocol over one pipelined connection, as no client for Node is kept up. A queue is a tube. */
+/**
+ * beanstalkd: its protocol over one pipelined connection, as no client for Node is kept up. A queue
+ * is a tube.
+ */
 
 import { connect, type Socket } from "node:net";
 
@@ -12,7 +15,9 @@ import {
   payloadText,
 } from "./broker.ts";
 
-/** A line of reply, split at its blanks, and the bytes that follow it where the protocol says so. */
+/**
+ * A line of reply, split at its blanks, and the bytes that follow it where the protocol says so.
+ */
 export interface BeanstalkdReply {
   readonly words: readonly string[];
   readonly body: Buffer | undefined;
@@ -25,7 +30,7 @@ const BODY_LENGTH: Readonly<Record<string, number>> = { RESERVED: 2, FOUND: 2, O
 export class BeanstalkdDecoder {
   #rest: Buffer = Buffer.alloc(0);
 
-  /** The replies that are complete. Throws on what is not the protocol. */
+  /** The complete replies. Throws on a protocol error. */
   push(chunk: Buffer): BeanstalkdReply[] {
     const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
     const replies: BeanstalkdReply[] = [];
@@ -85,7 +90,9 @@ class Connection {
     });
   }
 
-  /** Rejects unless the reply begins with `expected`. All commands of one turn leave in one write. */
+  /**
+   * Rejects unless the reply begins with `expected`. All commands of one turn leave in one write.
+   */
   ask(command: string, expected: string): Promise<BeanstalkdReply> {
     if (this.#out === "") setImmediate(() => this.#send());
     this.#out += command;

@@ -1,6 +1,6 @@
 /**
- * A broker of tasks as the benchmark uses it, through the client that its users would take, in a process of its own. The same shape of load for all: what is in
- * flight, how much is sent at once and how much is fetched ahead stands here.
+ * A task broker, used through its usual client in a separate process. All brokers get the same
+ * load, defined here: requests in flight, batch size and prefetch.
  */
 
 /** Pushes without an answer, one connection. */
@@ -22,7 +22,10 @@ export interface Tasks {
   readonly seed?: number;
 }
 
-/** All but `make`, `close` and `popOne` resolve to the milliseconds that the load took, connections and preparations not counted. */
+/**
+ * All but `make`, `close` and `popOne` resolve to the milliseconds that the load took, connections
+ * and preparations not counted.
+ */
 export interface Broker {
   /** Makes a queue; with priorities, any of 32 bits. */
   make(queue: string, priorities: boolean): Promise<void>;
@@ -30,7 +33,7 @@ export interface Broker {
   push(tasks: Tasks): Promise<number>;
   /** Pushes tasks {@link BULK} by {@link BULK}, {@link BULKS_IN_FLIGHT} bulks at a time. */
   pushBulk(tasks: Tasks): Promise<number>;
-  /** Takes and acknowledges `count` tasks that wait, {@link PREFETCH} in hand; what it resolves behind is durable. */
+  /** Takes and durably acknowledges `count` waiting tasks, {@link PREFETCH} at a time. */
   consume(queue: string, count: number): Promise<number>;
   /** The same by the client's worker, with {@link HANDLERS} handlers that do nothing. */
   work?(queue: string, count: number): Promise<number>;
@@ -41,7 +44,10 @@ export interface Broker {
   close(): Promise<void>;
 }
 
-/** Does `count` things, at most `width` at a time, and resolves to the milliseconds until all are done. */
+/**
+ * Does `count` things, at most `width` at a time, and resolves to the milliseconds until all are
+ * done.
+ */
 export async function inFlight(
   count: number,
   width: number,

@@ -1,4 +1,7 @@
-/** BullMQ on a Redis that syncs its file before it answers, by the driver that BullMQ's users take. Done jobs are removed, as everywhere else here. */
+/**
+ * BullMQ on a Redis that syncs its file before it answers, by the driver that BullMQ's users take.
+ * Done jobs are removed, as everywhere else here.
+ */
 
 import { Queue, Worker } from "bullmq";
 import { Redis } from "ioredis6";

@@ -1,6 +1,6 @@
 /**
- * The process in which one client runs, so that no client shares a heap, a compiler or an event loop with another; and the other end of it. One job at a time goes
- * in, its milliseconds come out.
+ * The process in which one client runs, so that no client shares a heap, a compiler or an event
+ * loop with another; and the other end of it. One job at a time goes in, its milliseconds come out.
  */
 
 import { type ChildProcess, fork } from "node:child_process";
@@ -11,7 +11,7 @@ import { unreachable } from "../../src/base/assert.ts";
 import type { BrokerName, RunningServer } from "../servers.ts";
 import type { Broker, Tasks } from "./broker.ts";
 
-/** What a client is asked to do, as {@link Broker} describes. */
+/** A client's job, as {@link Broker} describes. */
 export type Job =
   | { readonly kind: "connect"; readonly server: RunningServer }
   | { readonly kind: "make"; readonly queue: string; readonly priorities: boolean }
@@ -33,7 +33,10 @@ export class BrokerProcess {
     this.pid = pid;
   }
 
-  /** Resolves when the process takes jobs; its first must be `connect`. `nodeOptions` come before the program, for profiles. */
+  /**
+   * Resolves when the process takes jobs; its first must be `connect`. `nodeOptions` come before
+   * the program, for profiles.
+   */
   static async start(
     name: BrokerName,
     nodeOptions: readonly string[] = [],
@@ -50,7 +53,7 @@ export class BrokerProcess {
     return new BrokerProcess(child, pid);
   }
 
-  /** Does one job and resolves to its milliseconds. Rejects with what it failed of. */
+  /** Does one job and resolves to its milliseconds. Rejects with the job's error. */
   async ask(job: Job): Promise<number> {
     const answered = new Promise<Answer>((resolve, reject) => {
       const ended = (): void => reject(new Error("the client's process ended"));
@@ -163,7 +166,7 @@ function serveJobs(name: BrokerName): void {
           }),
       )
       .finally(() => {
-        // Whatever a client leaves open must not keep it.
+        // A client's open handles must not keep the process alive.
         if (job.kind === "close") setImmediate(() => process.exit());
       });
   });

@@ -1,4 +1,7 @@
-/** RabbitMQ by amqplib: a durable quorum queue of one replica, persistent messages, publisher confirms. */
+/**
+ * RabbitMQ by amqplib: a durable quorum queue of one replica, persistent messages, publisher
+ * confirms.
+ */
 
 import { type ChannelModel, type ConfirmChannel, connect } from "amqplib";
 
@@ -61,7 +64,7 @@ export class RabbitMqBroker implements Broker {
       });
       consuming.catch(reject);
     });
-    // An acknowledgement is not answered: what comes behind it on the channel is.
+    // An acknowledgement gets no answer, but the channel's next request does.
     await channel.checkQueue(queue);
     const ms = performance.now() - start;
     await channel.close();

@@ -1,4 +1,7 @@
-/** Truba by its own client, over one connection. As the server, the client is measured as it ships: compiled, not translated while it is loaded. */
+/**
+ * Truba by its own client, over one connection. As the server, the client is measured as it ships:
+ * compiled, not translated while it is loaded.
+ */
 
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";

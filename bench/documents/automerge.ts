@@ -1,6 +1,8 @@
 /**
- * automerge, in its own terms: one change per edit, sent as the change itself (`getLastLocalChange`; `saveIncremental` took three times as long). Strings are
- * `ImmutableString`s, for a plain one is a text that several edit at once, which the others are not asked for.
+ * automerge, in its own terms: one change per edit, sent as the change itself
+ * (`getLastLocalChange`; `saveIncremental` took three times as long). Strings are
+ * `ImmutableString`s, for a plain one is a text that several edit at once, which the others are not
+ * asked for.
  */
 import * as automerge from "@automerge/automerge";
 import type { Json } from "../../src/base/json.ts";

@@ -1,6 +1,7 @@
 /**
- * What is measured, for every library alike. B1 and B3 are the definitions of github.com/dmonad/crdt-benchmarks (js-lib/b1.js, b3.js) with N = 6000; the healed
- * partition is ours. Each checks that what comes out is right: a library that is wrong is not fast.
+ * The cells, alike for every library. B1 and B3 are the definitions of
+ * github.com/dmonad/crdt-benchmarks (js-lib/b1.js, b3.js) with N = 6000; the healed partition is
+ * ours. Each checks its result: a library that is wrong is not fast.
  */
 import { isDeepStrictEqual } from "node:util";
 import { deflateRawSync } from "node:zlib";
@@ -21,13 +22,19 @@ export const patienceMs = 1_000;
 const records = 480;
 const fields = ["name", "price", "count", "note"];
 
-/** Milliseconds and bytes; those that a cell does not have are absent. */
+/** Milliseconds and bytes, as far as the cell has them. */
 export interface Measurement {
-  /** What is compared: B1, all edits and their way to the other client; B3, one client takes the updates of all at once; heal, the other side's edits in one batch. */
+  /**
+   * The compared time. B1: all edits and their transfer to the other client. B3: one client takes
+   * all updates at once. Heal: the other side's edits in one batch.
+   */
   readonly timeMs: number;
   /** B1: of it the edits, which are all that the definition times. */
   readonly editMs?: number;
-  /** B3: one client takes them one by one, in the order in which they were made, and the other way round; Infinity: given up after {@link patienceMs}. */
+  /**
+   * B3: one client takes them one by one, in the order in which they were made, and the other way
+   * round; Infinity: given up after {@link patienceMs}.
+   */
   readonly singleMs?: number;
   readonly reverseMs?: number;
   readonly encodeMs: number;
@@ -193,7 +200,7 @@ function stored(library: Library, client: Client, look: (client: Client) => Json
   return { encodeMs, parseMs, memoryBytes, documentBytes: bytesOf(state), deflatedBytes };
 }
 
-/** What JavaScript holds and what stands outside its heap, the memory of WebAssembly among it. */
+/** The JavaScript heap plus external memory, including WebAssembly's. */
 function heldBytes(): number {
   globalThis.gc?.();
   const { heapUsed, external } = process.memoryUsage();

@@ -1,4 +1,4 @@
-/** What the document benchmarks ask of a library: a map and a list that several clients change at once, and what they send each other. */
+/** A library as the benchmarks use it: a shared map, a shared list, and updates. */
 import type { Json } from "../../src/base/json.ts";
 
 /** As it goes over the wire. */
@@ -15,7 +15,7 @@ export interface Client {
   receive(update: Update): void;
   /** All that a client needs to go on, history included. */
   encode(): Update;
-  /** What the other has and this one has not, as the library makes it best: for {@link receiveAll}. */
+  /** The updates that this client lacks, in the library's best form, for {@link receiveAll}. */
   missing(other: Client): readonly Update[];
   members(): Json;
   items(): Json;
@@ -24,7 +24,7 @@ export interface Client {
 
 export interface Library {
   readonly name: LibraryName;
-  /** Edits per side of the healed partition: fewer for one that would take a minute. */
+  /** Edits per side of the healed partition: fewer for a library that would take a minute. */
   readonly healEdits: number;
   create(listener?: (update: Update) => void): Client;
   load(state: Update): Client;

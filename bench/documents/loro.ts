@@ -1,4 +1,4 @@
-/** loro, in its own terms: one container of each kind; an update is what was added since the last export. */
+/** loro: one container of each kind. An update has the changes since the last export. */
 import { LoroDoc, LoroMap, type Value, type VersionVector } from "loro-crdt";
 import type { Json } from "../../src/base/json.ts";
 import { type Client, type Library, type Update, binary } from "./library.ts";

@@ -1,4 +1,4 @@
-/** What only Truba is asked: how fast it takes what comes in order, also into a large document, and how many bytes a catch-up costs. */
+/** Truba alone: the rate of in-order arrivals, also into a large document; catch-up bytes. */
 import { deflateRawSync } from "node:zlib";
 import { must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/clock.ts";
@@ -61,9 +61,9 @@ export function rates(): Rates {
   };
 }
 
-/** A document and what was done to it. */
+/** A document and its transactions. */
 interface Story {
-  /** What made the document, of no more than a patch may have each. */
+  /** The transactions that built the document, each within the limit of a patch. */
   readonly first: readonly StoredTransaction[];
   readonly made: readonly StoredTransaction[];
   readonly perSecond: number;

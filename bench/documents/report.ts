@@ -8,7 +8,7 @@ import type { LibraryName } from "./library.ts";
 import type { Rates } from "./rates.ts";
 
 export interface Run extends Measurement {
-  /** What others used of the processors, in percent of one core. */
+  /** Other programs' processor use, in percent of one core. */
   readonly otherPercent: number;
   /** Preparation and checks included. */
   readonly wholeMs: number;

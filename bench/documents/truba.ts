@@ -1,6 +1,7 @@
 /**
- * Truba's replica: one transaction per edit, sent as the text that goes over a link. Disk and network are left out, as for the others. The document begins with a
- * first transaction that all have, as automerge's does with a first change.
+ * Truba's replica: one transaction per edit, sent as the text that goes over a link. Disk and
+ * network are left out, as for the others. The document begins with a first transaction that all
+ * have, as automerge's does with a first change.
  */
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";

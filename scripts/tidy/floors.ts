@@ -1,4 +1,7 @@
-/** The floors: which folder may import which. A file imports its own folder and lower floors; nothing imports in a circle. */
+/**
+ * The floors: which folder may import which. A file imports its own folder and lower floors;
+ * nothing imports in a circle.
+ */
 import type { Finding, ImportOf, Source } from "./source.ts";
 
 /** The floor of each folder of src/. Folders on one floor do not import each other. */
@@ -29,10 +32,16 @@ const narrow: Readonly<Record<string, readonly string[]>> = {
   client: ["base", "protocol", "placement", "patch"],
 };
 
-/** Folders that load another one when it is asked for, by `import()`, and never before: the door of the library is one file, without the servers. */
+/**
+ * Folders that load another one when it is asked for, by `import()`, and never before: the door of
+ * the library is one file, without the servers.
+ */
 const onDemand: Readonly<Record<string, string>> = { embedded: "server" };
 
-/** src/index.ts and src/browser.ts, the users' doors, and simulator/ stand on the node; a door opens to the database in the process, too. */
+/**
+ * src/index.ts and src/browser.ts, the users' doors, and simulator/ stand on the node; a door opens
+ * to the database in the process, too.
+ */
 const nodeFloor = 6;
 const doors = ["src/index.ts", "src/browser.ts"];
 const behindDoors = "embedded";

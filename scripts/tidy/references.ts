@@ -1,6 +1,7 @@
 /**
- * References to the project's pages: every page, heading, promise (`P1` to `P10`) and numbered statement that code, tests and pages name is there.
- * In code a heading is written as `docs/inside/raft.md#invariants`, a promise or statement by its number alone.
+ * References to the project's pages: every page, heading, promise (`P1` to `P10`) and numbered
+ * statement that code, tests and pages name is there. In code a heading is written as
+ * `docs/inside/raft.md#invariants`, a promise or statement by its number alone.
  */
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join, posix } from "node:path";
@@ -118,7 +119,7 @@ class Pages {
   }
 }
 
-/** Titles of the tests of a file as its source has them; what is put into one is an ellipsis. */
+/** The test titles in a file's source, with an ellipsis for each interpolation. */
 export function titlesOf(source: string): readonly string[] {
   return [...source.matchAll(/\btest\(\s*(["`])(.*?)\1\s*,/gs)].map(([, , title = ""]) =>
     title.replaceAll(/\$\{[^}]*\}/g, "…"),

@@ -1,6 +1,7 @@
 /**
- * What reaches the world: time, timers, randomness, files, the network, the process. Only the seams in src/base and the
- * surfaces on the upper floors may, so that the simulator can run everything else.
+ * Access to the world: time, timers, randomness, files, the network, the process. Only the seams in
+ * src/base and the surfaces on the upper floors have it, so that the simulator can run everything
+ * else.
  */
 import { Visitor } from "oxc-parser";
 import type { Finding, Source } from "./source.ts";
@@ -17,7 +18,7 @@ const all: readonly Reach[] = [
   "console",
 ];
 
-/** Who may reach what: the longest matching path decides. Anything else below src/ reaches nothing. */
+/** Access by path; the longest match decides. Other files below src/ have none. */
 const allowed: Readonly<Record<string, readonly Reach[]>> = {
   "src/base/system-clock.ts": ["time", "timers"],
   "src/base/system-random.ts": ["random"],
@@ -37,7 +38,7 @@ const allowed: Readonly<Record<string, readonly Reach[]>> = {
   "src/server/": ["time", "timers", "random", "files", "network"],
   "src/server/process-facts.ts": ["process"],
   "src/cli/": all,
-  // The simulator drives real event loop turns and may read files; what it decides must come from its seed.
+  // The simulator drives the real event loop and may read files, but decides only by its seed.
   "simulator/": ["timers", "files", "process", "console"],
 };
 

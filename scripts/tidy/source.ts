@@ -1,4 +1,7 @@
-/** One source file as the style checks see it: its syntax tree, its imports, its comments, and where lines begin. */
+/**
+ * One source file as the style checks see it: its syntax tree, its imports, its comments, and where
+ * lines begin.
+ */
 import { posix } from "node:path";
 import { parseSync, Visitor } from "oxc-parser";
 import type { Comment, Program } from "oxc-parser";
@@ -9,7 +12,7 @@ export interface Finding {
   /** From 1. */
   readonly line: number;
   readonly rule: string;
-  /** What is wrong and what to do. */
+  /** The fault and its remedy. */
   readonly text: string;
 }
 
@@ -72,7 +75,7 @@ export class Source {
     return { path: this.path, line: this.lineOf(at), rule, text };
   }
 
-  /** Static and dynamic imports, re-exports and `import("…")` types: whatever ties this file to another. */
+  /** All dependencies: static and dynamic imports, re-exports and `import("…")` types. */
   #collectImports(): ImportOf[] {
     const found: ImportOf[] = [];
     const add = (at: At, source: unknown, names: readonly string[], onDemand = false): void => {

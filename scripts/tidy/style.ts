@@ -66,7 +66,7 @@ function checkImports(source: Source): Finding[] {
 }
 
 function checkHeader(source: Source): Finding[] {
-  // A test's titles say what it is.
+  // A test's titles serve as its header.
   if (source.path.startsWith("test/")) return [];
   const first = source.program.body.find((node) => node.type !== "ImportDeclaration");
   const end = first?.start ?? source.text.length;

@@ -1,4 +1,7 @@
-/** The style of the repository as checks over its sources. `test/tidy.test.ts` runs them on every file. */
+/**
+ * The style of the repository as checks over its sources. `test/tidy.test.ts` runs them on every
+ * file.
+ */
 import { readdirSync, readFileSync } from "node:fs";
 import { join, sep } from "node:path";
 import { checkCycles, checkFloors } from "./floors.ts";
@@ -18,7 +21,7 @@ export function checkAll(sources: readonly Source[]): Finding[] {
   return findings.sort((a, b) => (a.path < b.path ? -1 : a.path > b.path ? 1 : a.line - b.line));
 }
 
-/** `src/wal/segment.ts:12: rule: what to do` */
+/** `src/wal/segment.ts:12: rule: remedy` */
 export function findingText(finding: Finding): string {
   return `${finding.path}:${finding.line}: ${finding.rule}: ${finding.text}`;
 }

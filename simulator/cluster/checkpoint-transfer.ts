@@ -1,6 +1,7 @@
 /**
- * How a checkpoint goes from one host to another over the lossy network: the receiver asks for the list of files and then for one piece after the other, again
- * and again until it comes; the sender keeps the files for it and gives up after a while. Both ends belong to one life of a process.
+ * Carries a checkpoint over the lossy network. The receiver requests the list of files and then
+ * each piece, with retries. The sender keeps the files for a limited time. Both ends belong to one
+ * life of a process.
  */
 import type { Clock, Timer } from "../../src/base/clock.ts";
 import type {
@@ -22,7 +23,7 @@ export type TransferRequest =
     }
   | { readonly kind: "close"; readonly call: number; readonly session: number };
 
-/** `undefined` as content: what was asked for is not there. */
+/** `undefined` as content: the requested data is missing. */
 export interface TransferReply {
   readonly call: number;
   readonly content: OpenedTransfer | Buffer | "closed" | undefined;
@@ -61,7 +62,7 @@ export class TransferServer {
     this.#open = open;
   }
 
-  /** Answers; whatever goes wrong is "not there". */
+  /** Answers; any failure is "not there". */
   async serve(request: TransferRequest): Promise<TransferReply> {
     const { call } = request;
     try {
@@ -128,7 +129,9 @@ export class TransferClient {
     waiting?.(content);
   }
 
-  /** Fetches all files. Throws TransferError when the other end does not answer or has not got them. */
+  /**
+   * Fetches all files. Throws TransferError when the other end does not answer or has not got them.
+   */
   async fetch(partition: number, receiver: CheckpointReceiver): Promise<ReceivedCheckpoint> {
     const opened = await this.#call((call) => ({ kind: "open", call, partition }));
     if (!isOpened(opened)) throw new TransferError("there is no checkpoint to fetch");

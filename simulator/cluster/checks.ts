@@ -1,6 +1,7 @@
 /**
- * What must be so after every event: the invariants of Raft over all replicas of a partition, equal state at equal positions (P5), and the order of what is
- * trimmed, checkpointed and applied. Only what the event may have changed is looked at: the replicas on one host.
+ * The checks after every event: Raft's invariants over a partition's replicas, equal state at equal
+ * positions (P5), and the order of trimmed, checkpointed and applied positions. Only the event's
+ * host is examined.
  */
 import { must } from "../../src/base/assert.ts";
 import type { RaftGroup } from "../../src/log/raft-group.ts";
@@ -91,7 +92,7 @@ export class Checks {
     }
   }
 
-  /** The process on a host has ended; `node` is what it was. */
+  /** The process on a host has ended; `node` is its last state. */
   ended(host: Host, node: Node): void {
     this.look(host, node);
     for (const [partition, invariants] of this.#invariants.entries()) {
@@ -181,7 +182,7 @@ function isOnDisk(node: Node, partition: number, index: number, term: number | u
   return lastIndex >= index && (terms.base > index || terms.termAt(index) === term);
 }
 
-/** What a replica takes for durable is what its log has on disk (thesis 3.8). */
+/** A replica's durable index must match its log on disk (thesis 3.8). */
 function compareDisk(node: Node, partition: number, raft: RaftGroup["raft"]): void {
   if (raft.role === roles.leader) checkLeader(node, partition, raft);
   const { durable, baseIndex } = raft;
@@ -194,7 +195,10 @@ function compareDisk(node: Node, partition: number, raft: RaftGroup["raft"]): vo
   );
 }
 
-/** Who leads has its term and its own vote on disk: else it could win that term again after a crash, and put other entries into it. */
+/**
+ * A leader has its term and its own vote on disk: else it could win that term again after a crash,
+ * and put other entries into it.
+ */
 function checkLeader(node: Node, partition: number, { id, term }: RaftGroup["raft"]): void {
   const onDisk = node.wal.group(partition).hardState;
   if (

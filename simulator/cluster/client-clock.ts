@@ -1,4 +1,7 @@
-/** The clock of the clients of a run: its wall time is log time, as clients learn it from their node, for request ids are judged by that. */
+/**
+ * The clock of the clients of a run: its wall time is log time, as clients learn it from their
+ * node, for request ids are judged by that.
+ */
 import type { Clock, Timer } from "../../src/base/clock.ts";
 import type { Host } from "./host.ts";
 

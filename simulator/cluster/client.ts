@@ -1,6 +1,7 @@
 /**
- * One request of one client on its way through a cluster: sent to a host, and to another one when that refuses or says nothing, until it is answered or the
- * client gives up. What must not be done twice is sent again only when it was surely not done, or under its request id.
+ * One client's request on its way through a cluster. After a refusal or silence it goes to another
+ * host, until it is answered or given up. A write is resent only if it was surely not done, or has
+ * a request id.
  */
 import { must, unreachable } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/clock.ts";
@@ -44,7 +45,7 @@ export interface ClientShape {
   readonly repeats: number;
 }
 
-/** What all clients of a run share. */
+/** Shared by all clients of a run. */
 export interface Surroundings {
   readonly clock: Clock;
   readonly cluster: ClusterPort;
@@ -68,7 +69,7 @@ interface Attempt {
 export class Client {
   readonly #surroundings: Surroundings;
   readonly #random: Random;
-  /** By partition: who answered last. */
+  /** By partition: the host that answered last. */
   readonly #favourites = new Map<number, number>();
   /** By host: the connection to one life of it. */
   readonly #connections = new Map<number, Connection>();
@@ -114,7 +115,9 @@ export class Client {
     this.#connections.clear();
   }
 
-  /** When its connections ended for the first time at a moment or later; Infinity if they have not. */
+  /**
+   * When its connections ended for the first time at a moment or later; Infinity if they have not.
+   */
   leftAfter(moment: number): number {
     return this.#leftAt.find((at) => at >= moment) ?? Infinity;
   }
@@ -263,7 +266,7 @@ class Exchange {
     );
   }
 
-  /** What a host says goes to the client, unless the host is dead or the network loses it. */
+  /** A host's answer goes to the client, unless the host is dead or the network loses it. */
   #respond(attempt: Attempt, outcome: Outcome): void {
     const { clock, lives } = this.#parts.surroundings;
     this.#parts.open.delete(attempt);

@@ -1,4 +1,4 @@
-/** What the clients of a simulated cluster see of it: its nodes, and when one of them is gone. */
+/** A simulated cluster as its clients see it: the nodes, and their deaths. */
 import type { SimulationError } from "../node-state.ts";
 import type { LogTimes } from "./log-times.ts";
 import type { Node } from "../../src/node/node.ts";
@@ -6,28 +6,35 @@ import type { Node } from "../../src/node/node.ts";
 export interface ClusterPort {
   /** How many partitions there are; the same on every host. */
   readonly partitions: number;
-  /** The numbers of all hosts, those that are down too. */
+  /** The numbers of all hosts, up or down. */
   readonly hosts: readonly number[];
   /** The node that runs on a host; `undefined` while the host is down or its node opens. */
   nodeOn(host: number): Node | undefined;
   /**
-   * Something comes to a host from outside: `task` is run by the process there once that runs, as what waits in a socket's buffer, and is lost with it. Where
-   * no process is, it is run at once.
+   * Delivers input to a host. Like bytes in a socket's buffer, `task` waits until the process runs,
+   * and is lost with it. Without a process it runs at once.
    */
   arrive(host: number, task: () => void): void;
   /**
-   * The process on a host has died: killed, out of power, or stopped by its own fatal error. Nothing that was asked of its node will be
-   * answered any more. `nodeOn` gives `undefined` already.
+   * The process on a host has died: killed, out of power, or stopped by its own fatal error.
+   * Nothing that was asked of its node will be answered any more. `nodeOn` gives `undefined`
+   * already.
    */
   onHostDown(listener: (host: number) => void): void;
-  /** The process on a host may be taken for dead although it lives: its clients may lose their leases. */
+  /**
+   * The process on a host may be taken for dead although it lives: its clients may lose their
+   * leases.
+   */
   onHostSuspected?(listener: (host: number) => void): void;
-  /** What only the simulator can know; absent where nobody does. */
+  /** Facts that only the simulator knows, where available. */
   readonly oracle?: Oracle;
 }
 
 export interface Oracle {
-  /** Up to here entries of a partition are known to be committed, by any of its replicas: a read that is asked for now must see them. */
+  /**
+   * Up to here entries of a partition are known to be committed, by any of its replicas: a read
+   * that is asked for now must see them.
+   */
   committed(partition: number): number;
   /** Log time by the numbers of operations. */
   readonly times: LogTimes;

@@ -1,6 +1,6 @@
 /**
- * A simulated cluster: its hosts on one time line, the network between them, the operator, the faults, and what is checked after every event. It runs as its
- * owner lets time pass.
+ * A simulated cluster: its hosts on one time line, the network between them, the operator, the
+ * faults, and the checks after every event. It runs as its owner lets time pass.
  */
 import { must } from "../../src/base/assert.ts";
 import type { Random } from "../../src/base/random.ts";
@@ -80,7 +80,7 @@ export class Cluster implements ClusterPort, HostWorld {
       weather: swarm.weather,
       trace,
       deliver: (to, from, packet) => {
-        // What it says may follow from what became durable between two tasks.
+        // The message may rest on writes that became durable between two tasks.
         this.ranTask(must(this.machines[from]));
         must(this.machines[to]).deliver(from, packet);
       },
@@ -149,7 +149,7 @@ export class Cluster implements ClusterPort, HostWorld {
     for (const listener of this.#suspicionListeners) listener(host);
   }
 
-  /** Lets time pass. Throws what is violated meanwhile. */
+  /** Lets time pass. Throws any violation found meanwhile. */
   async pass(ms: number): Promise<void> {
     const end = this.time.monotonicMs() + ms;
     while (this.time.monotonicMs() < end) {
@@ -180,7 +180,7 @@ export class Cluster implements ClusterPort, HostWorld {
     };
   }
 
-  // What the hosts tell.
+  // Reports from the hosts.
 
   ranTask(host: Host): void {
     const { node } = host;
@@ -252,12 +252,12 @@ export class Cluster implements ClusterPort, HostWorld {
     this.checkpointsInstalled++;
   }
 
-  /** Remembers the first; thrown by {@link pass}, for here somebody else's code runs. */
+  /** Keeps the first violation for {@link pass} to throw, since foreign code is running here. */
   violate(error: SimulationError): void {
     this.#violation ??= error;
   }
 
-  /** Where what is thrown would reach somebody else. */
+  /** For places where an exception would reach foreign code. */
   #guard(look: () => void): void {
     try {
       look();

@@ -1,6 +1,6 @@
 /**
- * Which replica of which partition is on which host: what in a real cluster stands in its metadata. The operator (membership.ts) writes it, the transport and
- * the hosts read it. Ids of replicas are given out once, whatever becomes of the replica.
+ * Which replica of which partition is on which host, like a real cluster's roster. The operator
+ * (membership.ts) writes it, the transport and the hosts read it. Replica ids are never reused.
  */
 import { assert, must } from "../../src/base/assert.ts";
 import { randomBelow } from "../../src/base/random.ts";
@@ -15,8 +15,8 @@ export interface PlacedReplica {
   /** 0 = campaigns first. */
   readonly priority: number;
   /**
-   * `lost`: its disk is gone or damaged, so it answers nobody any more and is to be replaced. `removed`: it was a member and is none any more: what is
-   * left of it is to be deleted.
+   * `lost`: its disk is gone or damaged, so it must be replaced. `removed`: it is no longer a
+   * member, and its remains must be deleted.
    */
   state: "alive" | "lost" | "removed";
   /** The newest index of a configuration in which it was seen as a member. */
@@ -91,7 +91,7 @@ export class Directory {
   }
 }
 
-/** All who take part, in whichever way. */
+/** All members, in any role. */
 export function membersOf(configuration: Configuration): Set<ReplicaId> {
   const { voters, outgoing, learners, learnersNext } = configuration;
   return new Set([...voters, ...outgoing, ...learners, ...learnersNext]);

@@ -1,6 +1,6 @@
 /**
- * What must be so of documents when all is over: all nodes have one history and one document; it is what the history gives when it is done anew from the beginning; every write that was
- * acknowledged is in it, once, as it was told, and nothing that nobody wrote.
+ * The final checks of documents. All nodes have one history and one document, equal to a fresh fold
+ * of that history. It has each acknowledged write once and unchanged, and no phantom write.
  */
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
@@ -22,11 +22,11 @@ export interface DocumentStory {
   readonly writes: readonly DocumentWrite[];
   /** Patches of the plain peer, by Id from 1. */
   readonly plain: readonly string[];
-  /** Names that were evicted while their nodes lived: what those had above the cut is there again under another name. */
+  /** Names of live nodes that were evicted. Their writes above the cut return under new names. */
   readonly evicted: ReadonlySet<string>;
-  /** Nobody came who was unknown when something was told to be final. */
+  /** No unknown member appeared after a verdict was reported final. */
   readonly finalsHold: boolean;
-  /** Whether what was only on that disk of the host is gone. */
+  /** Whether the data on that disk of the host is gone. */
   readonly isLost: (host: number, disk: string) => boolean;
 }
 
@@ -88,7 +88,7 @@ function isBefore(a: PlacedTransaction, b: PlacedTransaction): boolean {
   return by < 0;
 }
 
-/** The document is what its history gives, without undoing anything. */
+/** The document equals a fold of its history, without any undo. */
 function checkFold(
   name: string,
   history: readonly PlacedTransaction[],
@@ -144,7 +144,7 @@ function checkWrites(story: DocumentStory, history: readonly PlacedTransaction[]
   }
 }
 
-/** P1: what was acknowledged is there as it was told. */
+/** P1: each acknowledged write is there, as it was reported. */
 function checkAcknowledged(
   { evicted, finalsHold, isLost, name }: DocumentStory,
   write: DocumentWrite,

@@ -1,5 +1,6 @@
 /**
- * When all is healed: the documents of all nodes become equal and all of them final, within bounded time. Members whose disks are gone are evicted, as an operator would.
+ * When all is healed: the documents of all nodes become equal and all of them final, within bounded
+ * time. Members whose disks are gone are evicted, as an operator would.
  */
 import type { Clock } from "../../src/base/clock.ts";
 import { must } from "../../src/base/assert.ts";
@@ -22,7 +23,10 @@ export interface DocumentAtEnd {
   readonly history: readonly PlacedTransaction[];
 }
 
-/** A link that hears nothing is given up after 10 s and dialed again within 30 s; then a member that was evicted comes back, and all that twice. */
+/**
+ * A link that hears nothing is given up after 10 s and dialed again within 30 s; then a member that
+ * was evicted comes back, and all that twice.
+ */
 const convergeMaxMs = 120_000;
 const lookEveryMs = 250;
 const askAgainMs = 5_000;
@@ -33,7 +37,7 @@ export class DocumentEnd {
   readonly #nodes: DocumentNodes;
   readonly #names: readonly string[];
   readonly #pass: (ms: number) => Promise<void>;
-  /** What the operator has asked for, and when he will ask again. */
+  /** The operator's requests, and the time to repeat each. */
   readonly #asked = new Map<string, number>();
   #failed: SimulationError | undefined;
   /** Why a document could not be read. */
@@ -53,7 +57,10 @@ export class DocumentEnd {
     this.#pass = parts.pass;
   }
 
-  /** `plainWrote`: how many transactions the plain peer has written, all of which must arrive. Throws SimulationError. */
+  /**
+   * `plainWrote`: how many transactions the plain peer has written, all of which must arrive.
+   * Throws SimulationError.
+   */
   async require(plainWrote: number): Promise<ReadonlyMap<string, readonly DocumentAtEnd[]>> {
     const startedMs = this.#clock.monotonicMs();
     const found = new Map<string, readonly DocumentAtEnd[]>();
@@ -81,7 +88,10 @@ export class DocumentEnd {
     return found;
   }
 
-  /** A document on all nodes, without its history; none: nobody has it; `undefined`: one of them does not answer. */
+  /**
+   * A document on all nodes, without its history; none: nobody has it; `undefined`: one of them
+   * does not answer.
+   */
   async #look(name: string): Promise<DocumentAtEnd[] | undefined> {
     const ends: DocumentAtEnd[] = [];
     let absent = 0;
@@ -120,7 +130,10 @@ export class DocumentEnd {
     return whole;
   }
 
-  /** Members that no node is any more are evicted by one that is not about to be evicted itself; again after a while, for who had to answer may be gone as well. */
+  /**
+   * Evicts members that no node represents any more, through a node that will stay. Retries after a
+   * while, since a member that had to answer may be gone too.
+   */
   #evictLost(name: string, ends: readonly DocumentAtEnd[]): void {
     const alive = new Set(ends.map(({ status }) => status.source));
     const members = ends.flatMap(({ status }) => status.members);
@@ -134,7 +147,7 @@ export class DocumentEnd {
     );
     const able = ends.filter(({ status }) => !leaving.has(status.source));
     for (const source of lost) {
-      // Not all know all of them: a node that has taken a new name is known by whom it has met under it.
+      // A node's new name is known only to the nodes that have met it since.
       const end = able.find(({ status }) => status.members.some((one) => one.source === source));
       if (end !== undefined) this.#evict(name, source, end.host);
     }

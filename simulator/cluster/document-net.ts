@@ -1,4 +1,7 @@
-/** The links of all nodes of a simulated cluster: the shipped `Links` on each, over the network of the run, plain peers among them, and what happens to connections. */
+/**
+ * The links of all nodes of a simulated cluster: the shipped `Links` on each, over the network of
+ * the run, plain peers among them, and the faults of connections.
+ */
 import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import type { Random } from "../../src/base/random.ts";
@@ -113,7 +116,7 @@ export class DocumentNet {
   }
 }
 
-/** What a server does with an upgrade. */
+/** Handles an upgrade as a server does. */
 function accept(
   links: Links,
   link: MessageLink,

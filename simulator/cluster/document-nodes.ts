@@ -1,4 +1,4 @@
-/** The documents on the hosts of a run, and which disks they were on: what only a disk that is gone has known is gone with it. */
+/** The documents on a run's hosts, and their disks. Data on only one disk is lost with it. */
 import type { DocumentExchange } from "../../src/documents/exchange.ts";
 import type { DocumentService } from "../../src/documents/vocabulary.ts";
 import { must } from "../../src/base/assert.ts";
@@ -15,7 +15,10 @@ export class DocumentNodes {
     return must(this.hosts[host]).node?.documents;
   }
 
-  /** Asks the documents on a host that is up, once its process runs; nobody answers if that ends before. */
+  /**
+   * Asks the documents on a host that is up, once its process runs; nobody answers if that ends
+   * before.
+   */
   ask<T>(
     host: number,
     question: (documents: DocumentService & DocumentExchange) => Promise<T>,
@@ -30,8 +33,9 @@ export class DocumentNodes {
   }
 
   /**
-   * What was written to a disk may be gone if the host shows another number later: the disk was replaced, or a start has found it damaged. What is behind damage in the journal
-   * is gone with it, also when it was written after the damage was done.
+   * Identifies the host's disk. Another value later means that writes may be lost: the disk was
+   * replaced, or a start found damage. Journal entries after a damaged place are lost too, even if
+   * written later.
    */
   disk(host: number): string {
     const { disks, rotsAtStart } = must(this.hosts[host]);

@@ -1,4 +1,4 @@
-/** The documents of a run: links, writers, the watch, and what is checked at the end. */
+/** The documents of a run: links, writers, the watch, and the final checks. */
 import type { Clock } from "../../src/base/clock.ts";
 import type { Random } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
@@ -15,13 +15,13 @@ import type { SimulationError } from "../node-state.ts";
 import type { Trace } from "./trace.ts";
 import type { Packet } from "./transport.ts";
 
-/** What a seed has made of the documents, and what the rest is drawn from. */
+/** The drawn shape of the documents, and the source of further draws. */
 export interface DocumentDraw {
   readonly shape: DocumentShape;
   readonly random: Random;
 }
 
-/** What it needs of the cluster. */
+/** The needed parts of the cluster. */
 export interface DocumentWorld {
   readonly time: Clock;
   readonly trace: Trace;
@@ -104,7 +104,7 @@ export class DocumentRun {
   /** After the cluster has healed. Throws SimulationError. */
   async require(): Promise<void> {
     const { time, trace } = this.#cluster;
-    // What one that only dials has written nobody has heard: nothing that it says is believed.
+    // A plain peer that only dials is never read, so none of its writes arrives.
     const plain = this.#shape.plain?.listens === true ? (this.net.plain?.written ?? []) : [];
     const end = new DocumentEnd({
       clock: time,
@@ -130,7 +130,7 @@ export class DocumentRun {
     }
   }
 
-  /** What was final long ago is so now, from the beginning. */
+  /** Checks from the beginning that old final transactions are unchanged. */
   async #look(host: number, name: string): Promise<void> {
     this.watch.hostDown(host);
     const state = { over: false };

@@ -1,4 +1,4 @@
-/** What a seed makes of the documents of a run: which there are, who is linked to whom, what clients write, and what is done to the links. */
+/** The drawn shape of a run's documents: names, links, writes, and faults of the links. */
 import { chance, randomBelow } from "../../src/base/random.ts";
 import type { Random } from "../../src/base/random.ts";
 import { pick } from "./swarm.ts";
@@ -9,16 +9,19 @@ export interface DocumentShape {
   readonly writers: number;
   /** Between an answer and the next write, at most. */
   readonly thinkMaxMs: number;
-  /** After so many writes the writers rest: what checkers read grows with them. */
+  /** Writers stop after so many writes, which bounds the checkers' work. */
   readonly writesMaxCount: number;
-  /** Who dials whom: everybody all others, those before them, or the next one. */
+  /** Each node dials all others, the nodes before it, or the next node. */
   readonly topology: "both ways" | "one way" | "ring";
   readonly plain: PlainShape | undefined;
   /** Mean time between two cuts of a connection, ms; 0 = none. */
   readonly cutEveryMs: number;
-  /** Mean time between two evictions of a node that may well live, ms; 0 = none. Then only what can never fail is written. */
+  /**
+   * Mean time between two evictions of a node that may well live, ms; 0 = none. Then only
+   * infallible patches are written.
+   */
   readonly evictEveryMs: number;
-  /** Writers that wait until what they wrote is final, part of their writes. */
+  /** The share of writes that wait for their final verdict. */
   readonly finalShare: number;
   /** Between two looks of the watch. */
   readonly watchEveryMs: number;
@@ -34,7 +37,10 @@ export interface PlainShape {
   readonly everyMs: number;
 }
 
-/** `undefined`: a run without documents, unless they are `wanted`. Draws from a generator of its own, so that what else a seed makes is as it was. */
+/**
+ * `undefined`: a run without documents, unless they are `wanted`. Draws from a generator of its
+ * own, so that the seed's other draws stay the same.
+ */
 export function drawDocuments(
   random: Random,
   hosts: number,

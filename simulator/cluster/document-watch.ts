@@ -1,9 +1,11 @@
 /**
- * Looks at the documents of all nodes while a run lasts. Two that hold the same transactions must hold the same document (P6); what is final, place and verdict, stays so on every node and after
- * every restart (I6).
+ * Looks at the documents of all nodes while a run lasts. Two nodes that hold the same transactions
+ * must hold the same document (P6). A final place and verdict stay, on every node and after every
+ * restart (I6).
  *
- * Who was never heard of can write what comes before everything (docs/documents.md): so what is final counts only as a node tells it that knows all others, and not any more when a new author
- * comes to be: a node with a new disk, or one that was evicted and has taken a new name.
+ * An unknown author can write before everything (docs/documents.md). So finality counts only from a
+ * node that knows all others. It stops counting when a new author appears: a node with a new disk,
+ * or with a new name after its eviction.
  */
 import type { Clock } from "../../src/base/clock.ts";
 import { TrubaError } from "../../src/base/errors.ts";
@@ -21,7 +23,7 @@ export class DocumentWatch {
   readonly #names: readonly string[];
   readonly #everyMs: number;
   readonly #violate: (error: SimulationError) => void;
-  /** Document and vector clock → what was seen there first. */
+  /** Document and vector clock → the first state seen there. */
   readonly #states = new Map<string, { readonly text: string; readonly host: number }>();
   /** By document and place. */
   readonly #finals = new Map<
@@ -30,7 +32,10 @@ export class DocumentWatch {
   >();
   /** By host and document: the next place to be looked at. */
   readonly #next = new Map<string, number>();
-  /** By host and document: under which name the node writes; absent: it is not known, for its disk is new. */
+  /**
+   * By host and document: under which name the node writes; absent: it is not known, for its disk
+   * is new.
+   */
   readonly #authors = new Map<string, string>();
   /** By host and document: it knew all others when it was last looked at. */
   readonly #knowing = new Set<string>();
@@ -81,12 +86,12 @@ export class DocumentWatch {
     }
   }
 
-  /** A node that lives is about to be evicted: what it holds above its cut is refused everywhere, also by itself. */
+  /** A live node will be evicted: all nodes, itself too, refuse its writes above the cut. */
   evicting(name: string): void {
     this.#newAuthor(name);
   }
 
-  /** Whether what the node now says is final stays so, if nobody new comes. */
+  /** Whether the node's final verdicts will hold, barring new members. */
   knowsAll(host: number, name: string): boolean {
     return this.#knowing.has(`${host} ${name}`);
   }
@@ -124,7 +129,10 @@ export class DocumentWatch {
     }
   }
 
-  /** The least clock that a node has heard of all authors there are; `undefined`: of some it has heard none. */
+  /**
+   * The least clock that a node has heard of all authors there are; `undefined`: of some it has
+   * heard none.
+   */
   #clockOfAll(name: string, members: readonly MemberStatus[]): Stamp | undefined {
     let least: Stamp | undefined;
     for (const { number } of this.#nodes.hosts) {

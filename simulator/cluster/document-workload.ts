@@ -1,4 +1,7 @@
-/** Writers of documents: each writes a patch at some node, waits for the answer, thinks, and writes again. Nodes that live are evicted now and then, if the run has it so. */
+/**
+ * Writers of documents: each writes a patch at some node, waits for the answer, thinks, and writes
+ * again. Nodes that live are evicted now and then, if the run has it so.
+ */
 import { must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/clock.ts";
 import { TrubaError } from "../../src/base/errors.ts";
@@ -20,7 +23,7 @@ export interface DocumentWorkloadParts {
   readonly shape: DocumentShape;
   /** A node is about to be evicted under this name. */
   readonly evicting: (document: string) => void;
-  /** What the node says is final stays so, if nobody new comes. */
+  /** Whether the node's final verdicts will hold, barring new members. */
   readonly knowsAll: (host: number, document: string) => boolean;
 }
 
@@ -49,7 +52,7 @@ export class DocumentWorkload {
     if (shape.evictEveryMs > 0) this.#planEviction();
   }
 
-  /** No more writes. What has no answer by now is not known. */
+  /** No more writes. Unanswered writes count as unknown. */
   stop(): void {
     this.#stopped = true;
   }
@@ -134,9 +137,9 @@ export class DocumentWorkload {
     const document = pick(random, shape.names);
     const source = must(nodes.on(victim)).sourceOf(document);
     if (must(nodes.on(host)).head(document)?.vclock[source] === undefined) return;
-    // Two that evict each other at once wait for each other for ever: an operator waits for the one before he asks for the next.
+    // Two nodes that evict each other wait for ever, so the operator evicts one at a time.
     if (this.#evicting.has(document)) return;
-    // Nor does he ask a node that he has evicted and that does not know it yet.
+    // Nor does it ask a node that has not yet heard of its own eviction.
     const asked = must(nodes.on(host)).sourceOf(document);
     if (this.evicted.some((one) => one.document === document && one.source === asked)) return;
     this.#evicting.add(document);

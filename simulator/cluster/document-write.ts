@@ -1,4 +1,4 @@
-/** What writers of documents write, each with a word of its own in it, and what became of it. */
+/** Writes to documents, each marked by a unique word, and their fates. */
 import { must } from "../../src/base/assert.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import type { Random } from "../../src/base/random.ts";
@@ -14,17 +14,20 @@ export interface DocumentWrite {
   readonly disk: string;
   /** `put`: the operations are made by the node. */
   readonly operations: readonly JsonObject[] | "put";
-  /** `unknown`: it may have been done or not. `failed`: an operation could not be done, so there is no transaction. */
+  /**
+   * `unknown`: it may have been done or not. `failed`: an operation could not be done, so there is
+   * no transaction.
+   */
   fate: "open" | "acknowledged" | "failed" | "unknown";
   /** Why it is unknown. */
   trouble?: string;
   source?: string;
   id?: number;
-  /** Of one that waited for it. */
+  /** Set if the writer waited for it. */
   finalVerdict?: Verdict;
 }
 
-/** `safe`: only what can never fail, wherever it comes to stand. */
+/** `safe`: only operations that succeed at any place in the order. */
 export function drawOperations(random: Random, word: string, safe: boolean): JsonObject[] {
   const key = `/k${randomBelow(random, 6)}`;
   const set = { op: "add", path: key, value: word };

@@ -1,9 +1,10 @@
 /**
- * What is known of each write of a history, from all that anybody was told: whether it took effect, at the latest when, and its version. A write of which
- * its own client knows nothing may have been read by another one; and with one write of a group all others of it are known, for they have versions in a row.
+ * Infers from all answers whether each write took effect, by when, and with which version. Another
+ * client may have read an unanswered write. One known write of a group reveals the others, since
+ * their versions are consecutive.
  *
- * Gathering this finds what contradicts itself: values that nobody wrote or that were refused, one write with two versions, two writes with one, groups of
- * which the parts do not belong together. Promises P1, P2 and P3 are named in the errors.
+ * This also finds contradictions: phantom or refused values, one write with two versions, two
+ * writes with one version, and mismatched groups. The errors name P1, P2 or P3.
  */
 import { must } from "../../src/base/assert.ts";
 import { SimulationError } from "../node-state.ts";
@@ -23,19 +24,19 @@ export interface Write {
 export interface Effect {
   /** The version of an action is this plus its place in the call. */
   readonly base: number;
-  /** It had happened by then: somebody knew. */
+  /** By this moment a client had seen the effect. */
   readonly by: number;
 }
 
 export class Effects {
   readonly #writes = new Map<number, Write>();
-  /** Those that their own answer says were not done. */
+  /** Calls whose own answer says that they were not done. */
   readonly #undone = new Set<number>();
   readonly #effects = new Map<RecordCall, Effect>();
   /** By partition and version: the stamp of the write. */
   readonly #versions = new Map<string, number>();
 
-  /** Throws SimulationError on what cannot be. */
+  /** Throws SimulationError on an impossible history. */
   constructor(calls: readonly RecordCall[]) {
     for (const call of calls) this.#register(call);
     for (const call of calls) this.#learnAnswers(call);
@@ -48,7 +49,10 @@ export class Effects {
     return this.#effects.get(call);
   }
 
-  /** All writes that are known to have taken effect, with their versions, in the order of the versions of each partition. */
+  /**
+   * All writes that are known to have taken effect, with their versions, in the order of the
+   * versions of each partition.
+   */
   inOrder(partition: number): { readonly write: Write; readonly version: number }[] {
     return [...this.#writes.values()]
       .filter(({ call }) => call.partition === partition)

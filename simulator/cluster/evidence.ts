@@ -1,6 +1,6 @@
 /**
- * Whether each call took effect, from its own answer and from all that others were told. What contradicts itself is a broken promise: an effect of what was refused, an
- * acknowledged effect that is not there, half an atomic group.
+ * Whether each call took effect, judged from all answers. A contradiction is a broken promise: a
+ * refused call with an effect, an acknowledged call without one, or half an atomic group.
  */
 import { SimulationError } from "../node-state.ts";
 import { textOfCall, told } from "./state-call.ts";
@@ -31,12 +31,15 @@ export class Evidence {
     return this.#verdicts.get(call)?.done;
   }
 
-  /** Somebody saw the effect. `promise`: what is broken if it had none; `why`: what was seen, as a text. Throws SimulationError. */
+  /**
+   * A client saw the effect. On a contradiction, throws SimulationError with the broken `promise`
+   * and the sighting, `why`.
+   */
   happened(call: StateCall, promise: string, why: () => string): void {
     this.#claim(call, true, promise, why);
   }
 
-  /** Somebody saw that the effect is not there. */
+  /** A client saw that the effect is not there. */
   didNot(call: StateCall, promise: string, why: () => string): void {
     this.#claim(call, false, promise, why);
   }

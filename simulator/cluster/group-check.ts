@@ -1,6 +1,7 @@
 /**
- * What a partition promises across its keys, by its versions: they are numbers of its operations, so they tell one order of all its writes. Writes stand in
- * the order in which they were asked for and answered; what one group saw was so at one moment; and a replica that is read locally does not go back.
+ * A partition's promises across keys. Versions are operation numbers, so they order all its writes.
+ * That order respects real time, a group reads one moment's state, and local reads of a replica
+ * never go back.
  */
 import { must } from "../../src/base/assert.ts";
 import { SimulationError } from "../node-state.ts";
@@ -58,7 +59,10 @@ function checkOrder(
   }
 }
 
-/** What one group saw of several keys was so at one moment: between the latest of the writes that it saw and the first that replaced one of them. */
+/**
+ * A group's reads show one moment: after the latest write that it saw, and before the first write
+ * that replaced any of them.
+ */
 function checkMoments(
   calls: readonly RecordCall[],
   effects: Effects,

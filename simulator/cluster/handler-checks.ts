@@ -1,4 +1,6 @@
-/** The promises of docs/handlers.md about sessions, checked against the requests that nodes post. */
+/**
+ * The promises of docs/handlers.md about sessions, checked against the requests that nodes post.
+ */
 import { must } from "../../src/base/assert.ts";
 import { sessionSlot } from "../../src/machines/sessions/session-id.ts";
 import type { Node } from "../../src/node/node.ts";

@@ -1,6 +1,7 @@
 /**
  * The load of a run with `--handlers`. Every node runs the shipped delivery, and jobs enter at any
- * node as sessions or tasks. After the faults each acknowledged job must be finished by the handler.
+ * node as sessions or tasks. After the faults each acknowledged job must be finished by the
+ * handler.
  */
 import { must } from "../../src/base/assert.ts";
 import { delay } from "../../src/base/clock.ts";

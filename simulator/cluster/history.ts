@@ -1,6 +1,7 @@
 /**
- * What clients asked of records and what they were told, as plain data for the checkers. Moments are counts of a run's events: what happened before
- * something else, anywhere, has the lower one. Values are known by their stamps (stamped-value.ts), so a history stays small.
+ * Requests for records and their answers, as plain data for the checkers. Moments count a run's
+ * events, so they order events across all hosts. Values are known by their stamps
+ * (stamped-value.ts), so a history stays small.
  */
 import { unreachable } from "../../src/base/assert.ts";
 import type { ErrorCode } from "../../src/base/errors.ts";
@@ -46,7 +47,10 @@ export interface ValueAnswer {
 
 export type ActionAnswer = StatusAnswer | ValueAnswer;
 
-/** `done`: one answer for each action. `aborted`: nothing of the group was done, because of the action at `index`. */
+/**
+ * `done`: one answer for each action. `aborted`: nothing of the group was done, because of the
+ * action at `index`.
+ */
 export type CallAnswer =
   | { readonly kind: "done"; readonly answers: readonly ActionAnswer[] }
   | { readonly kind: "aborted"; readonly index: number; readonly code: ErrorCode };
@@ -55,12 +59,16 @@ export interface TimedAnswer {
   readonly answer: CallAnswer;
   /** When the client had it; of a local read: when it was made. */
   readonly moment: number;
-  /** One replica in one life of its host: {@link RecordCall.way} `local` answers of one place never go back. */
+  /**
+   * One replica in one life of its host: {@link RecordCall.way} `local` answers of one place never
+   * go back.
+   */
   readonly place: string;
 }
 
 /**
- * `refused`: surely not done. `unknown`: nobody can say. `open`: nobody has said yet, which is the same for a checker.
+ * `refused`: surely not done. `unknown`: nobody can say. `open`: nobody has said yet, which is the
+ * same for a checker.
  */
 export type Fate = "open" | "answered" | "refused" | "unknown";
 
@@ -68,7 +76,10 @@ export type Fate = "open" | "answered" | "refused" | "unknown";
 export interface RecordCall {
   readonly client: number;
   readonly partition: number;
-  /** `log`: an operation in the log; `barrier`: a read of a state that holds all that was acknowledged; `local`: a read of whatever a replica holds. */
+  /**
+   * `log`: an operation in the log; `barrier`: a read of a state that holds all that was
+   * acknowledged; `local`: a read of a replica's present state.
+   */
   readonly way: "log" | "barrier" | "local";
   readonly requestId: string | undefined;
   /** In their order; more than one only in a group. */
@@ -78,7 +89,7 @@ export interface RecordCall {
   readonly fate: Fate;
   /** How often it was sent before the first answer. */
   readonly attempts: number;
-  /** The first is what the client went on with; others came from later or slower attempts. */
+  /** The client used the first; others came from later or slower attempts. */
   readonly answers: readonly TimedAnswer[];
 }
 

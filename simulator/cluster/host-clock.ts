@@ -1,6 +1,7 @@
 /**
- * The clock of the process on one host of a cluster. Beyond {@link ProcessClock}: a call that blocks, as a synchronous fdatasync does, takes the time
- * of this process alone. What the rest of its task does happens after the call, so all that it plans and sends is late by what is left of the call.
+ * The clock of the process on one host of a cluster. Beyond {@link ProcessClock}: a call that
+ * blocks, as a synchronous fdatasync does, takes the time of this process alone. The task's later
+ * timers and messages are delayed by the call's remaining time.
  */
 import type { Clock, Timer } from "../../src/base/clock.ts";
 import { ProcessClock } from "../process-clock.ts";
@@ -9,7 +10,7 @@ export class HostClock implements Clock {
   readonly #time: Clock;
   readonly #process: ProcessClock;
   readonly #onTask: () => void;
-  /** What passes before a task that is to run soon, as if others ran before it. */
+  /** The delay before a task that is to run soon, as if others ran before it. */
   readonly #turnMs: number;
   /** Until then a call of this process blocks. */
   #busyUntilMs = 0;
@@ -33,7 +34,7 @@ export class HostClock implements Clock {
     return wallMs;
   }
 
-  /** The latest wall time that the process was shown, and what has passed since: log time is there at most. */
+  /** An upper bound of log time: the latest wall time shown, plus the time elapsed since. */
   get latestMs(): number {
     return this.#shownMs + this.monotonicMs() - this.#shownAtMs;
   }
@@ -42,7 +43,9 @@ export class HostClock implements Clock {
     return this.#time.monotonicMs() + this.lagMs;
   }
 
-  /** How far the process is ahead of the time of the world: it will go on when that much has passed. */
+  /**
+   * How far the process is ahead of the time of the world: it will go on when that much has passed.
+   */
   get lagMs(): number {
     return Math.max(0, this.#busyUntilMs - this.#time.monotonicMs());
   }
@@ -113,7 +116,7 @@ export class HostClock implements Clock {
         this.#process.after(lagMs, () => this.#runWaiting());
         return;
       }
-      // Stays in line while it runs, so that nothing overtakes what waits behind it.
+      // Stays in line while it runs, so that nothing overtakes the tasks behind it.
       const task = this.#waiting[0];
       if (task === undefined) return;
       task();

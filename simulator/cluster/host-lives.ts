@@ -1,4 +1,4 @@
-/** The lives of hosts: each process that runs on one is another, and what a dead one says does not count. */
+/** The lives of hosts: each process is a new life, and a dead life's answers do not count. */
 import { must } from "../../src/base/assert.ts";
 import type { ClusterPort } from "./cluster-port.ts";
 

@@ -1,6 +1,6 @@
 /**
- * One machine of a simulated cluster: a disk that lasts, and the process on it, which opens the shipped node, dies and is started again. Whatever ends the
- * process is told to the cluster, which decides when the next one begins.
+ * One machine of a simulated cluster: a lasting disk, and a process that runs the shipped node.
+ * Each death is reported to the cluster, which decides when the next process begins.
  */
 import { AssertionError, assert } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/clock.ts";
@@ -30,10 +30,10 @@ import type { Packet } from "./transport.ts";
 export const dataDirectory = "/srv/data";
 export const diskBytes = 2 ** 40;
 
-/** How a process ends: the machine goes on, or loses its power and with it what was not synced. */
+/** How a process ends: the machine goes on, or loses its power and with it the unsynced writes. */
 export type Death = "kill" | "power loss";
 
-/** What a host asks of the cluster that it belongs to. */
+/** The cluster, as a host needs it. */
 export interface HostWorld {
   readonly time: Clock & { elapse(ms: number): void };
   readonly random: Random;
@@ -45,11 +45,9 @@ export interface HostWorld {
   readonly streams: StreamNetwork | undefined;
   /** A task of the process has run. */
   ranTask(host: Host): void;
-  /** The node has opened. */
   opened(host: Host): void;
-  /** The process ends now; what it was can be seen for the last time. */
+  /** The process ends now; its state can be seen for the last time. */
   dies(host: Host, how: Death): void;
-  /** The process has ended. */
   died(host: Host): void;
   /** It has an empty disk now. */
   diskReplaced(host: Host): void;
@@ -69,9 +67,9 @@ export class Host {
   slowness = 1;
   /** Times that something on its disk was damaged. */
   rots = 0;
-  /** Those among them that the process has found, if there is anything to find: all from before its start. */
+  /** How many of them preceded the process's start, and so were found if they matter. */
   rotsAtStart = 0;
-  /** Something on its disk was damaged since its node opened: replicas may be retired, also those that came meanwhile. */
+  /** Its disk was damaged since the node opened: any replica may be retired, even a newer one. */
   doubtful = false;
   /** The disk of this process was made to fail: it may stop for that. */
   troubled = false;
@@ -115,7 +113,7 @@ export class Host {
     return group?.started === true ? group : undefined;
   }
 
-  /** The wall clock of the machine goes forward or back, and stays so when its process is started again. */
+  /** Moves the machine's wall clock forward or back; the change survives restarts. */
   setClock(ms: number): void {
     this.#setMs += ms;
     this.#clock?.jumpWall(ms);
@@ -161,7 +159,7 @@ export class Host {
       partitions: swarm.partitions,
       name: `h${this.number}.${this.disks}`,
       walSegmentBytes: swarm.segmentBytes,
-      // More than the nemesis leaves of a full disk: some of the time only what makes room is done.
+      // More than the nemesis leaves free, so at times only operations that make room are served.
       diskReserveBytes: 2 ** 25,
       kinds: swarm.kinds,
       ...this.#amongOthers(this.#transport),
@@ -171,7 +169,7 @@ export class Host {
     );
   }
 
-  /** The process ends without warning. Where there is none, a power loss still takes what the last one has left unsynced. */
+  /** Ends the process without warning. Even without one, a power loss takes unsynced writes. */
   die(how: Death): void {
     const { random, trace } = this.#world;
     if (this.#state === "down") {
@@ -211,7 +209,7 @@ export class Host {
     this.#world.diskReplaced(this);
   }
 
-  /** Has the node that runs add or remove its replica of a partition, if the directory says so; the next node would find it so from the start. */
+  /** Makes the running node add or remove its replica by the directory, as a restart would. */
   followDirectory(partition: number): void {
     const { node } = this;
     if (node === undefined || this.#following.has(partition)) return;

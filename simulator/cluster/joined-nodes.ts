@@ -1,6 +1,6 @@
 /**
  * The seeds in which the shipped cluster runs itself: nodes join at random moments, and the keeper
- * decides who votes. The simulator only mirrors the roster into its directory, checks it, breaks
+ * chooses the voters. The simulator only mirrors the roster into its directory, checks it, breaks
  * connections, and changes the replication factor for no reason.
  */
 import { must } from "../../src/base/assert.ts";

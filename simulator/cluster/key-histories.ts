@@ -1,4 +1,7 @@
-/** A partition's history as one history for each key, for the linearizability checker: what a call did to a key is one step of that key. */
+/**
+ * Splits a partition's history by key, for the linearizability checker. A call is one step for each
+ * of its keys.
+ */
 import type { ErrorCode } from "../../src/base/errors.ts";
 import { must } from "../../src/base/assert.ts";
 import type { Effect, Effects } from "./effects.ts";
@@ -41,7 +44,8 @@ function operationsOf(call: RecordCall, key: string, effect: Effect | undefined)
   for (const [index, action] of call.actions.entries())
     if (action.key === key) steps.push({ action, answer: must(answer.answers[index]) });
   if (call.attempts === 1) return [known(call, { steps }, returned)];
-  // A repeat has read again, so what a group read was not always so when it wrote. Behind its own writes it may have read what nobody else could see.
+  // A repeat reads again, so a group's reads may be later than its writes. After its own writes it
+  // may also read values that no other client could see.
   const rest = steps.filter(({ action }) => action.kind !== "get");
   const own = steps.findIndex(({ action }) => action.kind !== "get");
   const reads = own < 0 ? steps : steps.slice(0, own);
@@ -50,7 +54,7 @@ function operationsOf(call: RecordCall, key: string, effect: Effect | undefined)
   return operations;
 }
 
-/** Nobody told the client. If somebody saw what it wrote, it is known to have happened; else it may still happen, or never. */
+/** An unanswered call has happened if a client saw its write; else it may yet, or never. */
 function withoutAnswer(call: RecordCall, key: string, effect: Effect | undefined): KeyOperation[] {
   const steps: RecordStep[] = [];
   for (const [index, action] of call.actions.entries()) {
@@ -95,7 +99,7 @@ function isLook(answer: ActionAnswer | TookEffect): boolean {
   return status !== "created" && status !== "updated" && status !== "deleted";
 }
 
-/** The order that versions tell: a write before those that saw it, those before the next write. */
+/** The order of versions: a write, then its readers, then the next write. */
 function rankOf(steps: readonly RecordStep[]): number | undefined {
   let rank: number | undefined;
   for (const { action, answer } of steps) {

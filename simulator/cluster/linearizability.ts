@@ -1,18 +1,22 @@
 /**
- * Whether a history is linearizable (Herlihy, Wing 1990): whether its operations can be put into one order, each at a moment between its call and its answer,
- * in which every answer is what a sequential model says. The search is that of Wing and Gong (1993) with the memory of Lowe (2017): depth first, and no
- * set of done operations with one state is looked at twice. Three things keep it near linear on histories that are right:
+ * Whether a history is linearizable (Herlihy, Wing 1990). Each operation must fit between its call
+ * and its answer, in an order where a sequential model gives the same answers. The search is that
+ * of Wing and Gong (1993) with the memory of Lowe (2017). It goes depth first, and visits each pair
+ * of done operations and state once. Three things keep it near linear on histories that are right:
  *
- *     an operation that only looks is done as soon as it is possible: later it could only be in the way
+ *     a read is done as soon as it is possible: later it could only be in the way
  *     ranks: where answers tell the order of some operations, only the lowest is tried
- *     operations of which nobody knows whether they were done are tried last, and alike ones count as one: which of them it was cannot matter
+ *     operations of unknown outcome are tried last, and interchangeable ones count as one
  */
 import { must } from "../../src/base/assert.ts";
 
-/** What one object does when it is used by one client at a time. */
+/** An object's behaviour with one client at a time. */
 export interface SequentialModel<State, Action> {
   readonly initial: State;
-  /** The states in which the action may leave the object; none: it cannot happen in this state with the answer that it got. */
+  /**
+   * The states in which the action may leave the object; none: it cannot happen in this state with
+   * the answer that it got.
+   */
   step(state: State, action: Action): readonly State[];
   /** Equal for equal states. */
   textOf(state: State): string;
@@ -24,17 +28,25 @@ export interface TimedAction<Action> {
   readonly invoked: number;
   /** Infinity: its outcome is unknown; it takes effect some time after `invoked`, or never. */
   readonly returned: number;
-  /** With the answer that it got it changes nothing in any state; a step may only leave fewer states possible. */
+  /**
+   * With the answer that it got it changes nothing in any state; a step may only leave fewer states
+   * possible.
+   */
   readonly looks?: boolean;
-  /** Those that have one happened in rising order, as their answers say. */
+  /** Ranked operations happened in rising order, as their answers say. */
   readonly rank?: number;
-  /** For those without outcome: equal for actions that do the same in every state, now and later. */
+  /**
+   * For those without outcome: equal for actions that do the same in every state, now and later.
+   */
   readonly kind?: string;
 }
 
 export type Verdict =
   | { readonly kind: "linearizable" }
-  /** As far as it went: how many could be done, the state then, and those of which one had to be the next. */
+  /**
+   * As far as it went: how many could be done, the state then, and those of which one had to be the
+   * next.
+   */
   | {
       readonly kind: "violated";
       readonly done: number;
@@ -77,7 +89,7 @@ interface Choice<State> {
 interface Frame<State> {
   readonly choices: readonly Choice<State>[];
   at: number;
-  /** What led here. */
+  /** The operation that led here. */
   readonly by: number;
 }
 
@@ -96,7 +108,7 @@ class Search<State, Action> {
   /** All known ones before it are done. */
   #low = 0;
   #rankedLow = 0;
-  /** What was done, and the state → the fewest optional ones that led there. */
+  /** Done operations and state → the fewest optional operations that led there. */
   readonly #visited = new Map<string, number[][]>();
   #furthest = -1;
   #furthestState = "";
@@ -161,7 +173,10 @@ class Search<State, Action> {
     return { choices: this.#choices(state, text, candidates, before), at: 0, by };
   }
 
-  /** Fills in the known ones that may be next by their times; returns the moment before which the next one must be called. */
+  /**
+   * Fills in the known ones that may be next by their times; returns the moment before which the
+   * next one must be called.
+   */
   #candidates(candidates: number[]): number {
     let before = Infinity;
     for (let index = this.#low; index < this.#known.length; index++) {
@@ -234,7 +249,10 @@ class Search<State, Action> {
     return index !== undefined && this.#done[index] === 1;
   }
 
-  /** Remembers where the search is; says whether it has not been there, or only with more of the optional ones used up. */
+  /**
+   * Remembers where the search is; says whether it has not been there, or only with more of the
+   * optional ones used up.
+   */
   #isNew(text: string): boolean {
     let key = `${this.#low}`;
     let seen = this.#low;

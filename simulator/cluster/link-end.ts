@@ -1,22 +1,25 @@
-/** One side of a connection of the simulated {@link LinkNetwork}. What its process is told, it is told as a task of that process. */
+/**
+ * One side of a connection of the simulated {@link LinkNetwork}. Its events run as tasks of its
+ * process.
+ */
 import { assert } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/clock.ts";
 import type { MessageLink, MessageLinkEvents } from "../../src/documents/links/message-link.ts";
 import type { Trace } from "./trace.ts";
 
-/** What the kernels of both sides hold for one direction. */
+/** Both kernels' buffers for one direction. */
 const windowBytes = 65_536;
 /** A side that is asked to close and does not answer is given so long. */
 const closeMs = 2_000;
 
-/** What carries it. */
+/** The network beneath it. */
 export interface LinkCarrier {
   readonly clock: Clock;
   readonly trace: Trace;
   isBlocked(from: number, to: number): boolean;
   /** When something that is sent `lagMs` from now arrives, if nothing blocks the way. */
   arrivalMs(lagMs: number): number;
-  /** Runs `arrive` when what is sent now from one host to another arrives, however long the path is blocked. */
+  /** Runs `arrive` when data sent now reaches the other host, however long the path is blocked. */
   carry(from: number, to: number, arrive: () => void): void;
   /** Whether the machine would say that it knows nothing of a connection. */
   answers(host: number): boolean;
@@ -53,7 +56,7 @@ export class LinkEnd implements MessageLink {
   #paused = false;
   /** Arrived, and not yet told. */
   #arrived: Text[] = [];
-  /** What came before the owner listened. */
+  /** An end that came before the owner listened. */
   #endedBy: string | undefined;
 
   constructor(parts: {
@@ -113,7 +116,7 @@ export class LinkEnd implements MessageLink {
     this.#state = "deaf";
     const { other } = this;
     const end = `closed with ${code} ${reason}`;
-    // Behind what was sent.
+    // After the data already sent.
     this.#carry(() => {
       other?.told(end);
       this.#network.carry(this.peer, this.host, () => this.told(end));

@@ -1,7 +1,8 @@
 /**
- * The links between the documents of simulated nodes: connections on which whole texts arrive in order, or the connection ends, over the same paths as everything
- * else. What is sent while a path is blocked waits, as TCP would send it again. A connection may be cut, for both sides or for one: the other goes on, hears nothing, and is
- * told when it sends or when TCP has asked in vain.
+ * The links between the documents of simulated nodes, over the cluster's paths. Whole texts arrive
+ * in order, or the connection ends. A blocked path holds data, as TCP does. A connection may be
+ * cut, for both sides or for one. The other side then goes on, hears nothing, and is told when it
+ * sends or when TCP has asked in vain.
  */
 import { must } from "../../src/base/assert.ts";
 import type { Random } from "../../src/base/random.ts";
@@ -16,14 +17,17 @@ import { LinkEnd, retryMs } from "./link-end.ts";
 import type { LinkCarrier } from "./link-end.ts";
 import type { Trace } from "./trace.ts";
 
-/** Who can be dialed: a node, or a plain peer. */
+/** A target of dialing: a node, or a plain peer. */
 export interface LinkHost {
   readonly clock: Clock;
-  /** A connection has come. Answers the version of the protocol of Truba nodes, `null` for a plain peer, `undefined`: refused. */
+  /**
+   * A connection has come. Answers the version of the protocol of Truba nodes, `null` for a plain
+   * peer, `undefined`: refused.
+   */
   accept(link: MessageLink, query: ReadonlyMap<string, string>): number | null | undefined;
 }
 
-/** What the network takes from the cluster. */
+/** The cluster's paths, as this network needs them. */
 export interface LinkPaths {
   isBlocked(from: number, to: number): boolean;
   /** One way, drawn anew each time, ms. */
@@ -33,7 +37,10 @@ export interface LinkPaths {
 /** Without an answer for so long a dial fails. */
 const dialTimeoutMs = 5_000;
 
-/** TCP asks a silent side after 15 s whether it is there, as `server/websocket/web-socket-link.ts` has it do, and gives it 10 s. */
+/**
+ * TCP asks a silent side after 15 s whether it is there, as `server/websocket/web-socket-link.ts`
+ * has it do, and gives it 10 s.
+ */
 const keepAliveMs = 25_000;
 
 export class LinkNetwork implements LinkCarrier {
@@ -45,7 +52,7 @@ export class LinkNetwork implements LinkCarrier {
   /** Machines without power: they do not even refuse. */
   readonly #silent = new Set<number>();
   readonly #ends = new Set<LinkEnd>();
-  /** Connections that were made, and those that were cut. */
+  /** Counts of connections made and cut. */
   made = 0;
   cuts = 0;
 
@@ -62,7 +69,10 @@ export class LinkNetwork implements LinkCarrier {
     this.#silent.delete(host);
   }
 
-  /** The process has ended. With its machine alive, the other sides of its connections are told; else they find out. */
+  /**
+   * The process has ended. With its machine alive, the other sides of its connections are told;
+   * else they find out.
+   */
   gone(host: number, powerLoss: boolean): void {
     this.#hosts.delete(host);
     if (powerLoss) this.#silent.add(host);
@@ -73,7 +83,7 @@ export class LinkNetwork implements LinkCarrier {
     }
   }
 
-  /** What the process on a host dials with. `addressOf` finds who is meant. */
+  /** The dialer of a host's process. `addressOf` finds the target. */
   dialer(host: number, clock: Clock): LinkDialer {
     return {
       dial: (peer, query, signal) => this.#dial(host, clock, peer, query, signal),

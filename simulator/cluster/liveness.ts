@@ -1,6 +1,7 @@
 /**
- * The second phase of a run: when everything is healed the cluster must serve again within a bounded time, whatever was done to it before. One leader per
- * partition, every pending operation answered, new writes taken, all replicas equal.
+ * The second phase of a run: when everything is healed the cluster must serve again within a
+ * bounded time, after any faults. One leader per partition, every pending operation answered, new
+ * writes taken, all replicas equal.
  */
 import { must } from "../../src/base/assert.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
@@ -28,7 +29,10 @@ export class Liveness {
     this.#cluster = cluster;
   }
 
-  /** Throws Violation when the cluster does not come back. `stopWorkload` resolves when every operation of the clients has ended. */
+  /**
+   * Throws Violation when the cluster does not come back. `stopWorkload` resolves when every
+   * operation of the clients has ended.
+   */
   async require(stopWorkload: () => Promise<void>): Promise<void> {
     const cluster = this.#cluster;
     cluster.heal();

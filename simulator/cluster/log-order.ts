@@ -1,6 +1,6 @@
 /**
- * Between which numbers an operation has its own, of which clients were not told: operations are numbered in the order of the log, and what was answered before
- * something else was asked for stands before it (P2).
+ * Bounds the number of an operation whose answer does not show it. Numbers follow the log, and an
+ * operation answered before another was requested precedes it (P2).
  */
 import { must } from "../../src/base/assert.ts";
 import type { Outcome, RecordStatus, SessionStatus } from "../../src/machines/outcome.ts";
@@ -9,7 +9,7 @@ import { firstAtLeast } from "./log-times.ts";
 import { textOfCall, told } from "./state-call.ts";
 import type { StateCall } from "./state-call.ts";
 
-/** A number that somebody was told. */
+/** A number in an answer. */
 export interface Sighting {
   readonly number: number;
   readonly call: StateCall;
@@ -54,12 +54,12 @@ export class LogOrder {
     }
   }
 
-  /** What was asked for at this moment or later has a number above this one. */
+  /** An operation requested at this moment or later has a number above this one. */
   above(moment: number): number {
     return this.#highest[firstAtLeast(this.#known, moment) - 1] ?? 0;
   }
 
-  /** What was done by this moment has a number below this one. */
+  /** An operation done by this moment has a number below this one. */
   below(moment: number): number {
     const at = firstAtLeast(this.#asked, moment);
     // The same moment belongs to one event.
@@ -92,7 +92,10 @@ export class LogOrders {
     for (const [partition, seen] of sightings) this.#orders.set(partition, new LogOrder(seen));
   }
 
-  /** The numbers of the operation, or of the operations of the group, are above the first and below the second. */
+  /**
+   * The numbers of the operation, or of the operations of the group, are above the first and below
+   * the second.
+   */
   numbers(call: StateCall, partition = call.partition): Between {
     const own = this.#own.get(call);
     if (own?.partition === partition) return { above: own.lowest - 1, below: own.highest + 1 };
@@ -115,7 +118,10 @@ export class LogOrders {
   }
 }
 
-/** Numbers of operations that an outcome tells, each of this very operation, with the session that says on which partition. */
+/**
+ * Numbers of operations that an outcome tells, each of this very operation, with the session that
+ * says on which partition.
+ */
 function numbersIn(outcome: Outcome): readonly (readonly [number, string | undefined])[] {
   if (outcome.kind === "pushed") return outcome.duplicate ? [] : [[outcome.task, undefined]];
   if (outcome.kind === "tasks")

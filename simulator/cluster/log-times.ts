@@ -1,6 +1,6 @@
 /**
- * Log time by the number of an operation, as far as it is known: from what the simulator sees of the partitions after each event, and from answers that tell
- * both. Log time never goes back, so between two known points it is between theirs.
+ * Log time by operation number, as seen in the partitions after each event and in answers. It never
+ * goes back, so two known points bound the time between them.
  */
 import { must } from "../../src/base/assert.ts";
 
@@ -13,7 +13,10 @@ interface Points {
 export class LogTimes {
   readonly #partitions: Points[] = [];
 
-  /** The operation of this number was applied at this log time. Numbers that are not above those noted before are known already and ignored. */
+  /**
+   * The operation of this number was applied at this log time. Numbers that are not above those
+   * noted before are known already and ignored.
+   */
   note(partition: number, number: number, timestamp: number): void {
     const { numbers, times } = this.#of(partition);
     if (numbers.length > 0 && number <= must(numbers.at(-1))) return;

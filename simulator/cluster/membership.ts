@@ -1,6 +1,7 @@
 /**
- * The operator of a simulated cluster: replaces what is lost, and changes the members for no reason. Each round looks at what the leader's configuration says
- * and does the next thing, so it does not matter which of its proposals got lost:
+ * The operator of a simulated cluster: replaces lost replicas, and changes the members for no
+ * reason. Each round looks at the leader's configuration and does the next thing, so it does not
+ * matter which of its proposals got lost:
  *
  *     lost learner           remove it
  *     lost or unwanted voter a replica elsewhere joins as learner → catches up → takes the voter's place by one joint change
@@ -24,7 +25,7 @@ import { drawInterval, pick } from "./swarm.ts";
 import type { Trace } from "./trace.ts";
 
 const roundEveryMs = 150;
-/** Of an operator in a hurry, who does not wait for what he asked for before. */
+/** For a hasty operator, which does not await its earlier changes. */
 const hastyRoundEveryMs = 15;
 /** A proposal of which nothing was heard for so long is forgotten. */
 const proposalMaxMs = 3_000;
@@ -35,7 +36,7 @@ const catchUpEntries = 16;
 const membersMaxCount = 6;
 const touchEveryMs = 1_500;
 
-/** What is under way for one partition. */
+/** The pending change of one partition. */
 interface Plan {
   proposedMs: number;
   /** A voter that is to be replaced although nothing is wrong with it. */
@@ -97,7 +98,7 @@ export class Membership {
     });
   }
 
-  /** From now on only what must be done. */
+  /** From now on, only necessary changes. */
   calm(): void {
     this.#whimEveryMs = 0;
     this.#hasty = false;
@@ -105,8 +106,8 @@ export class Membership {
   }
 
   /**
-   * Whether the disk of a host may go without breaking a promise that Raft gives: of each partition's voters all others are whole, and two at least remain; and
-   * no change of the members is under way.
+   * Whether a host may lose its disk within Raft's promises. Each partition must keep at least two
+   * other voters, all whole, and have no pending change of members.
    */
   mayLose(host: Host): boolean {
     for (const [partition, plan] of this.#plans.entries()) {
@@ -122,7 +123,10 @@ export class Membership {
     return true;
   }
 
-  /** The configuration, if nothing can come between: no change of it is in the leader's log, which has an entry of its own term, and nobody knows of a later term. */
+  /**
+   * The configuration, if it is stable. The leader's log has no pending change and an entry of its
+   * own term, and no replica knows a later term.
+   */
   #settledConfiguration(partition: number, plan: Plan): Configuration | undefined {
     if (this.#time.monotonicMs() < plan.proposedMs + proposalMaxMs) return undefined;
     const raft = this.copies.leader(partition)?.raft;
@@ -134,7 +138,7 @@ export class Membership {
       if ((host.group(partition)?.raft.term ?? 0) > raft.term) return undefined;
     }
     const { configuration, configurationIndex } = raft;
-    // Who has forgotten it by a restart goes by the one before, and may need those who were in that.
+    // A replica that forgets it in a restart uses the previous one, and may need its members.
     if (!this.copies.isKnownToMajority(partition, configuration, configurationIndex))
       return undefined;
     return configuration.outgoing.length > 0 ? undefined : configuration;
@@ -165,8 +169,8 @@ export class Membership {
   }
 
   /**
-   * Who was a member and is none in a later configuration is so for good. What is left of it is deleted when a majority of those who remain know that even
-   * after a power loss: before, they may need its vote. Returns whether nothing waits for that.
+   * A removed member stays removed. Its data is deleted once a majority of the rest durably know
+   * that; until then they may need its vote. Returns whether no deletion is pending.
    */
   #noteMembers(partition: number, configuration: Configuration, index: number): boolean {
     let allKnown = true;
@@ -237,7 +241,7 @@ export class Membership {
     this.#change(partition, plan, group, [added]);
   }
 
-  /** A replica that is no member yet: one that was placed before, or a new one on a host that runs. */
+  /** A replica that is no member yet: placed earlier, or a new one on a host that runs. */
   #spare(partition: number): PlacedReplica | undefined {
     const waiting = this.#directory
       .copies(partition)
@@ -254,12 +258,18 @@ export class Membership {
     return copy;
   }
 
-  /** What the directory says of a host has changed: its node follows soon, or the process ends and the next one reads it. */
+  /**
+   * A host's entry in the directory has changed: its node follows soon, or the process ends and the
+   * next one reads it.
+   */
   #maybeRestart(host: Host): void {
     if (chance(this.#random, 0.2)) host.die("kill");
   }
 
-  /** A replica whose disk has just been damaged must not become a voter: that it is lost is known soon. */
+  /**
+   * A replica whose disk has just been damaged must not become a voter: that it is lost is known
+   * soon.
+   */
   #hasCaughtUp(partition: number, group: RaftGroup, replica: number): boolean {
     const copy = this.#directory.copy(partition, replica);
     if (copy?.state !== "alive" || copy.doubtful) return false;
@@ -310,8 +320,9 @@ export class Membership {
   }
 
   /**
-   * A leader that is removed steps down when it applies that, perhaps before the others know: with too few others nobody could be elected. So it hands over
-   * first, if there is somebody; what is left of the change may be made at once.
+   * A leader that is removed steps down when it applies that, perhaps before the others know: with
+   * too few others nobody could be elected. So it hands over first, if it can; the rest of the
+   * change may be made at once.
    */
   #withoutLeader(
     partition: number,

@@ -1,6 +1,7 @@
 /**
- * The network between the hosts of a simulated cluster, as datagrams: each may be lost, doubled, late, or overtaken by later ones. A clogged path holds
- * what is sent on it until it is free; a blocked one loses it.
+ * The network between the hosts of a simulated cluster, as datagrams: each may be lost, doubled,
+ * late, or overtaken by later ones. A clogged path holds its messages until it is free; a blocked
+ * path loses them.
  */
 import { must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/clock.ts";
@@ -16,7 +17,7 @@ export interface Weather {
   /** 0 to below 1. */
   readonly loss: number;
   readonly duplication: number;
-  /** What is sent later may arrive earlier. */
+  /** Messages may overtake each other. */
   readonly reorders: boolean;
 }
 
@@ -85,7 +86,7 @@ export class MessageNetwork<Packet> {
     }
   }
 
-  /** Whether what is sent from one host to the other is lost. */
+  /** Whether messages from one host to the other are lost. */
   isBlocked(from: number, to: number): boolean {
     return this.#path(from, to).blocked;
   }
@@ -100,7 +101,7 @@ export class MessageNetwork<Packet> {
     this.#path(from, to).blocked = true;
   }
 
-  /** What is sent on the path arrives when `ms` have passed, or later. */
+  /** Holds the path's messages for at least `ms`. */
   clog(from: number, to: number, ms: number): void {
     this.#path(from, to).clogEndMs = this.#clock.monotonicMs() + ms;
   }
@@ -110,12 +111,12 @@ export class MessageNetwork<Packet> {
     for (const path of this.#paths) path.blocked = false;
   }
 
-  /** Ends every blockade and every clog. What is under way arrives when it was going to. */
+  /** Ends every blockade and every clog. Messages in flight keep their arrival times. */
   heal(): void {
     this.unblockAll();
     for (const path of this.#paths) {
       path.clogEndMs = 0;
-      // Nobody waits behind what a clog holds still.
+      // New messages do not wait for the clogged ones.
       path.lastArrivalMs = 0;
     }
     this.weather = fairWeather;

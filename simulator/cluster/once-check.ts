@@ -1,6 +1,6 @@
 /**
- * Exactly once (P3) and nothing lost (P1), from what clients were told: all answers to one request id are one answer, and what was acknowledged last is
- * there at the end.
+ * Exactly once (P3) and nothing lost (P1). All answers to one request id are equal, and the last
+ * acknowledged write is there at the end.
  */
 import { must } from "../../src/base/assert.ts";
 import { SimulationError } from "../node-state.ts";
@@ -16,7 +16,10 @@ interface Known {
   readonly by: number;
 }
 
-/** Throws SimulationError when a request id got two answers. What a group read is not remembered, and may differ. */
+/**
+ * Throws SimulationError when a request id got two answers. A group's reads are not remembered, and
+ * may differ.
+ */
 export function checkAnswers(calls: readonly RecordCall[]): void {
   for (const call of calls) {
     const [first, ...others] = call.answers;
@@ -31,8 +34,8 @@ export function checkAnswers(calls: readonly RecordCall[]): void {
 }
 
 /**
- * Throws SimulationError unless the final reads, one for each key, show the last write of each key that was known before they were asked, or what came behind it. (An
- * answer that was given up may still come while they are under way.)
+ * Throws SimulationError unless each key's final read shows the last write known before it, or a
+ * later write. An abandoned request may still be answered during these reads.
  */
 export function checkFinal(
   calls: readonly RecordCall[],
@@ -56,7 +59,7 @@ export function checkFinal(
     const last = known.get(key)?.findLast(({ by }) => by < call.invoked);
     if (answer?.kind !== "done" || last === undefined) continue;
     const found = must(answer.answers[0]).version;
-    // What came behind it may have been known only later.
+    // A later write may have become known only afterwards.
     const mayExpire = known.get(key)?.some((one) => one.version >= last.version && one.expires);
     if (found === 0 ? mayExpire === true || removable.has(key) : found >= last.version) continue;
     throw new SimulationError(
@@ -65,7 +68,10 @@ export function checkFinal(
   }
 }
 
-/** Keys of which the record may have been removed behind all writes that are known: by a delete, or because an unknown write let it expire. */
+/**
+ * Keys of which the record may have been removed behind all writes that are known: by a delete, or
+ * because an unknown write let it expire.
+ */
 function removableKeys(calls: readonly RecordCall[], effects: Effects): Set<string> {
   const keys = new Set<string>();
   for (const call of calls) {

@@ -1,6 +1,7 @@
 /**
- * A plain peer: a program that knows the three fields and nothing else. It keeps every transaction that it was sent, in that order, brings whoever connects its whole log and
- * then what comes, and believes an Id only once. It says nothing of order, answers nothing, and does not even look at what a patch does.
+ * A plain peer: a program that knows the three fields and nothing else. It keeps transactions in
+ * arrival order, and takes each Id once. A new connection gets its whole log, then the new
+ * transactions. It says nothing of order, answers nothing, and never reads a patch.
  */
 import { must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/clock.ts";
@@ -35,7 +36,7 @@ export class PlainPeer implements LinkHost {
   readonly name = "plain";
   readonly host: number;
   readonly clock: Clock;
-  /** What it wrote, as text, by Id from 1. */
+  /** Its writes, as text, by Id from 1. */
   readonly written: string[] = [];
   readonly #parts: PlainPeerParts;
   readonly #log: Entry[] = [];
@@ -56,7 +57,7 @@ export class PlainPeer implements LinkHost {
     this.#planWrite();
   }
 
-  /** Writes no more; what it has it still gives. */
+  /** Stops writing, but still serves its log. */
   stop(): void {
     this.#stopped = true;
   }

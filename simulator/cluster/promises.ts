@@ -1,7 +1,8 @@
 /**
- * What a replica says to others must be on its disk (thesis 3.8): a vote, or it could forget it and vote twice in a term; the entries that it acknowledges. Looked at as the message
- * leaves. And a replica grants its vote to one in a term, however often it restarts: its disk cannot show that, for the second vote is written over the first. (A candidate that
- * restarts before its own vote is on disk may vote for another: it has not counted its own.)
+ * A replica's votes and acknowledged entries must be on its disk as the message leaves (thesis
+ * 3.8). It must also vote only once in a term, across restarts. The disk cannot show that, since a
+ * second vote overwrites the first. A candidate that restarts before its own vote is durable may
+ * vote for another: it has not counted its own.
  */
 import type { Node } from "../../src/node/node.ts";
 import { messageTypes } from "../../src/raft/vocabulary.ts";

@@ -1,6 +1,6 @@
 /**
- * What becomes of tasks: no acknowledged push without an end (P4), nothing dead before its last delivery, no queue above its greatest size, dedup ids that count,
- * groups whole.
+ * The fates of tasks. No acknowledged push without an end (P4), nothing dead before its last
+ * delivery, no queue above its greatest size, dedup ids that count, groups whole.
  */
 import { must } from "../../src/base/assert.ts";
 import { SimulationError } from "../node-state.ts";
@@ -27,7 +27,10 @@ export function checkEnds(facts: QueueFacts, endMs: readonly number[]): void {
   checkDedup(facts);
 }
 
-/** Acknowledged, still there, dead, among the dead letters, or expired as asked. Of a group that nobody was told of, the push may have been a duplicate. */
+/**
+ * Acknowledged, still there, dead, among the dead letters, or expired as asked. Of a group that
+ * nobody was told of, the push may have been a duplicate.
+ */
 function checkNoOrphan(
   facts: QueueFacts,
   push: Push,
@@ -52,7 +55,7 @@ function checkNoOrphan(
   );
 }
 
-/** What is there at the end. */
+/** Checks a task's final state. */
 function checkFinal(facts: QueueFacts, task: Task): void {
   const { final, queue, settlings, deliveries } = task;
   const acknowledged = settlings.filter(({ verb }) => verb === "queue.ack");
@@ -186,7 +189,7 @@ function checkRefusedAsFull(
   );
 }
 
-/** Queues are not deleted: one that was made is there. */
+/** Queues are never deleted, so each created queue must be there. */
 function checkQueuesStay(facts: QueueFacts): void {
   const madeBy = new Map<string, number>();
   for (const { call, step } of stepsOf(facts.calls)) {

@@ -1,6 +1,7 @@
 /**
- * What is known of the tasks of a history: who pushed each, when and to whom it was handed out, what became of every lease. A task is known by the stamp of its
- * payload, in its own queue and then perhaps among the dead letters. Gathering this finds what contradicts itself; promises P1 and P3 are named in the errors.
+ * The facts about a history's tasks: their pushes, their deliveries, and the end of every lease. A
+ * task is known by the stamp of its payload, in its own queue and then perhaps among the dead
+ * letters. Gathering this finds contradictions; promises P1 and P3 are named in the errors.
  */
 import { must } from "../../src/base/assert.ts";
 import type { DeliveredTask, RequestOf, TaskState } from "../../src/protocol/requests.ts";
@@ -64,13 +65,13 @@ export interface Task {
   final: FinalTask | undefined;
 }
 
-/** What the workload knows beside the calls. */
+/** The workload's knowledge besides the calls. */
 export interface QueueWorld {
   readonly queues: ReadonlyMap<string, QueuePlan>;
   readonly times: LogTimes;
   readonly orders: LogOrders;
   readonly evidence: Evidence;
-  /** When the connection that a call was made on has ended, whatever the cause; Infinity = it has not. */
+  /** When the call's connection ended, for any cause; Infinity = it has not. */
   ownerEnded(call: StateCall): number;
 }
 
@@ -88,7 +89,7 @@ export class QueueFacts {
   readonly revived = new Set<string>();
   readonly #ghosts = new Map<string, readonly StateCall[]>();
 
-  /** Throws SimulationError on what cannot be. */
+  /** Throws SimulationError on an impossible history. */
   constructor(calls: readonly StateCall[], final: readonly FinalTask[], world: QueueWorld) {
     this.calls = calls;
     this.world = world;
@@ -122,7 +123,7 @@ export class QueueFacts {
     return this.#tasks.values();
   }
 
-  /** Of those that anybody was told of. */
+  /** Among the tasks that any answer named. */
   task(queue: string, number: number): Task | undefined {
     return this.#tasks.get(`${queue} ${number}`);
   }
@@ -137,7 +138,7 @@ export class QueueFacts {
     return this.world.orders.numbers(call);
   }
 
-  /** Pops of a queue of which nobody knows what they took, asked for before a moment; in the order of asking. */
+  /** A queue's pops with unknown results, requested before a moment, in request order. */
   ghosts(queue: string, before: number): readonly StateCall[] {
     let known = this.#ghosts.get(queue);
     if (known === undefined) {
@@ -296,7 +297,7 @@ export class QueueFacts {
   }
 }
 
-/** What a task is does not change from one delivery to the next. */
+/** A task's contents are the same in every delivery. */
 function checkUnchanged(task: Task, delivered: DeliveredTask): void {
   const { push, queue, pushedAtMs } = task;
   const wanted = BigInt(push.request.priority ?? 0);

@@ -1,7 +1,7 @@
 /**
- * One holder per lease, and what follows from it: between two deliveries of a task the first lease is over, given back, or its owner gone; no task comes back
- * before its delay; deliveries are counted; a lease that holds is not refused. Only what is certain is reported: where an outcome is unknown, everything that
- * it may have been is allowed.
+ * One holder per lease. Between two deliveries, the first lease is over or given back, or its owner
+ * is gone. No task returns before its delay, deliveries are counted, and a valid lease is not
+ * refused. Only certain violations are reported: an unknown outcome may have been anything.
  */
 import { must } from "../../src/base/assert.ts";
 import { SimulationError } from "../node-state.ts";
@@ -33,7 +33,7 @@ function checkDelay(facts: QueueFacts, task: Task, { atMs, pushedAtMs, call }: D
     throw new SimulationError(
       `P4: early: ${nameOf(task)} was pushed at ${pushedAtMs} with a delay of ${delayMs} ms and handed out at ${atMs}: ${textOfCall(call)}`,
     );
-  // What was dead does not expire any more.
+  // A task that was dead no longer expires.
   if (facts.revived.has(task.queue.name)) return;
   if (expiryMs === undefined || atMs < pushedAtMs + expiryMs) return;
   throw new SimulationError(
@@ -55,7 +55,7 @@ function checkCount(
     );
   const counted = before === undefined || !given(before.lease) ? 1 : 0;
   const ghosts = facts.ghosts(task.queue.name, delivery.by).length;
-  // Who is revived has been handed out to nobody.
+  // A revived task counts as never delivered.
   const revived = facts.revived.has(task.queue.name);
   const least = revived ? 1 : (before?.deliveries ?? 0) + counted;
   const most = (before?.deliveries ?? 0) + 1 + ghosts;
@@ -71,7 +71,7 @@ function checkCount(
   );
 }
 
-/** What ended a lease, and what was refused though it held. */
+/** Checks the calls that ended a lease, and refusals of a valid lease. */
 function checkSettled(facts: QueueFacts, task: Task, delivery: Delivery): void {
   const { lease, call } = delivery;
   const own = task.settlings.filter((one) => one.lease === lease);
@@ -114,7 +114,7 @@ function mayEndOtherwise(
   );
 }
 
-/** The lease cannot be over before that time, as far as time ends it; `by`: what was asked for later counts for nothing. */
+/** The earliest time at which the lease can run out. Calls made after `by` are ignored. */
 function earliestEnd(
   delivery: Delivery,
   own: readonly Settling[],
@@ -134,7 +134,7 @@ function earliestEnd(
         : Math.max(delivery.atMs, earliest(facts, one)) + one.leaseMs,
   }));
   ends.push({ from: -1, to: delivery.by, endsAtMs: delivery.leaseEndsAtMs });
-  // The last one counts; those that are certainly not the last do not.
+  // Only the last counts, so skip any that was certainly replaced.
   const replaced = (one: { to: number }): boolean =>
     ends.some((other) => other !== one && other.from > one.to && other.to < by);
   return Math.min(...ends.filter((one) => !replaced(one)).map(({ endsAtMs }) => endsAtMs));

@@ -1,7 +1,7 @@
 /**
- * Strict FIFO in a priority: no task is handed out before one that stands before it and was there to be handed out, and a pop that finds less than it
- * asked for leaves nothing behind. A task was certainly there from its push, or from when it was given back, until it is handed out, unless it has a delay or
- * somebody may have had it in between.
+ * Strict FIFO within a priority: no task overtakes an available task, and a short pop leaves none
+ * behind. A task is certainly available from its push or return until its next delivery. The
+ * exceptions are a delay, and a possible unseen holder in between.
  */
 import { must } from "../../src/base/assert.ts";
 import type { RequestOf } from "../../src/protocol/requests.ts";
@@ -39,7 +39,7 @@ export function checkOrder(facts: QueueFacts): void {
 function windowsOf(facts: QueueFacts, task: Task): Window[] {
   const { number, push, deliveries, final, queue, settlings } = task;
   const windows: Window[] = [];
-  // A pop that waits and is given up gives back what it took, and nobody hears of it; and what is revived is counted anew.
+  // An aborted waiting pop returns its tasks unseen, and a revived task is counted anew.
   const haunted = (by: number): boolean =>
     facts.ghosts(queue.name, by).some(({ steps }) => {
       const [step] = steps;
@@ -100,7 +100,7 @@ function checkPop(
   }
 }
 
-/** Whether the pop must have taken all that was there. What waits has no certain moment. */
+/** Whether the pop must have emptied the queue. A waiting pop has no certain moment. */
 function isEverything(
   request: RequestOf<"queue.pop">,
   tasks: readonly unknown[],

@@ -1,4 +1,4 @@
-/** The shape of a run's load on queues: which queues there are, with what policies, and what is done with them how often. */
+/** The shape of a run's load on queues: the queues, their policies, and the rates of actions. */
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
@@ -29,14 +29,14 @@ export interface QueueShape {
   readonly queuesPerPartition: number;
   /** 1: all queues alike; the higher, the more often the first ones. */
   readonly skew: number;
-  /** Of what clients do, when they hold nothing: pushes; the rest are pops. */
+  /** The share of pushes among the actions of an idle client; the rest are pops. */
   readonly pushes: number;
   readonly pushMaxAtOnce: number;
   readonly popMaxCount: number;
-  /** Of the pops: those that wait, and how long. */
+  /** The share of pops that wait, and how long. */
   readonly waits: number;
   readonly waitMaxMs: number;
-  /** What becomes of a task in hand, each time its client acts. */
+  /** The chances for a held task, each time its client acts. */
   readonly acks: number;
   readonly nacks: number;
   readonly extends: number;
@@ -52,10 +52,10 @@ export interface QueueShape {
   readonly ids: number;
   /** Of the pops: those whose tasks belong to nobody's connection. */
   readonly detached: number;
-  /** Of what clients do: their connections end. */
+  /** The share of actions that end the client's connections. */
   readonly leaves: number;
   readonly pauses: number;
-  /** Of what clients do: a queue is purged, or its dead revived. */
+  /** The share of actions that purge a queue or revive its dead. */
   readonly sweeps: number;
 }
 

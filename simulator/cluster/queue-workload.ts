@@ -1,6 +1,7 @@
 /**
- * What clients do with queues in a run: they push, pop, work for a while and acknowledge, give back, extend or forget; in time, late or never; alone or as one
- * group with a push, a record and a session. Their tasks in hand stay with them from one request to the next.
+ * The load on queues. Clients push, pop and work; then they acknowledge, give back, extend or
+ * forget, in time or late. Some settle in one group with a push, a record and a session. A client
+ * keeps its tasks between requests.
  */
 import { must } from "../../src/base/assert.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
@@ -28,7 +29,7 @@ export interface QueueWorkloadParts {
   readonly book: StateBook;
   /** A session of a partition that a client may write to, for its groups. */
   readonly sessionOf: (client: number, partition: number) => SessionHandle | undefined;
-  /** Overrides what is drawn. */
+  /** Overrides the drawn values. */
   readonly shape?: Partial<QueueShape> | undefined;
 }
 
@@ -68,7 +69,7 @@ export class QueueWorkload {
     );
   }
 
-  /** Its connections have ended. Some go on all the same, with what they believe to have. */
+  /** Its connections have ended. Some clients go on with the tasks that they believe they hold. */
   left(client: number, random: Random): void {
     if (chance(random, 0.6)) this.#hands.delete(client);
   }
@@ -118,7 +119,7 @@ export class QueueWorkload {
       { verb: "queue.purge", request: { queue: name } },
       { verb: "queue.purge", request: { queue: name, state: "dead" } },
     ];
-    // Without an id: a repeat would sweep what came since.
+    // Without an id: a repeat would sweep newer tasks.
     return this.#parts.book.request({ client, partition, steps: [pick(random, steps)] });
   }
 
@@ -141,7 +142,7 @@ export class QueueWorkload {
   #pop(client: number, plan: QueuePlan, random: Random): StateRequest {
     const { popMaxCount, waits, waitMaxMs, detached } = this.shape;
     const count = 1 + randomBelow(random, popMaxCount);
-    // What a dead letter has made has the lease of no plan.
+    // A queue created by a dead letter has no planned lease.
     const ownLease = plan.priorities.length === 0 || chance(random, 0.5);
     const step: AnyRequest = {
       verb: "queue.pop",
@@ -165,7 +166,7 @@ export class QueueWorkload {
     );
   }
 
-  /** Does something with what it has in hand. */
+  /** Acts on the client's held tasks. */
   #settle(client: number, random: Random, hands: Hand[]): StateRequest {
     const hand = must(hands.splice(randomBelow(random, hands.length), 1)[0]);
     const { acks, nacks, extends: extensions, forgets, groups } = this.shape;
@@ -195,7 +196,10 @@ export class QueueWorkload {
     return { verb: "queue.nack", request: { ...leasesOf(hands), ...delay, ...uncounted } };
   }
 
-  /** A step of the work and its outcome as one: the task is done, another is pushed, a record says so, and a session too. */
+  /**
+   * A step of the work and its outcome as one: the task is done, another is pushed, a record says
+   * so, and a session too.
+   */
   #group(client: number, hand: Hand, random: Random): StateRequest {
     const { book, sessionOf } = this.#parts;
     const { partition } = hand.queue;
@@ -210,7 +214,7 @@ export class QueueWorkload {
     if (session !== undefined) steps.push(sessionStep(session, data, random));
     const key = must(this.markers[partition]);
     steps.push({ verb: "record.set", request: { key, value: book.stamped(random, 20) } });
-    // What stands first is undone when what stands last is refused.
+    // A refusal of the last step must undo the first.
     if (chance(random, 0.5)) steps.reverse();
     const requestId = chance(random, this.shape.ids) ? book.requestId(random) : undefined;
     return book.request({ client, partition, requestId, steps, group: true });

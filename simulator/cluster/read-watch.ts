@@ -1,5 +1,6 @@
 /**
- * Asks every replica, every now and then, for a linearizable read, and checks that it sees all that was committed before (P2): also those that lead no more and do not know it.
+ * Asks every replica, every now and then, for a linearizable read, and checks that it sees all that
+ * was committed before (P2). That includes deposed leaders that do not know it yet.
  */
 import type { Clock } from "../../src/base/clock.ts";
 import { TrubaError } from "../../src/base/errors.ts";
@@ -58,7 +59,7 @@ export class ReadWatch {
   }
 }
 
-/** A read that was let through on a host must see what was committed before it was asked for. */
+/** An admitted read must see all entries committed before its request. */
 export function requireAll(
   oracle: Oracle,
   host: number,

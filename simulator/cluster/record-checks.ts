@@ -21,7 +21,10 @@ export class RecordChecks {
   #histories = 0;
   #undecided = 0;
 
-  /** `calls`: all of them, in any order; `final`: those among them that read each key after everything else. */
+  /**
+   * `calls`: all of them, in any order; `final`: those among them that read each key after
+   * everything else.
+   */
   constructor(
     calls: readonly RecordCall[],
     final: readonly RecordCall[],

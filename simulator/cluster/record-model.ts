@@ -1,6 +1,7 @@
 /**
- * One record as the linearizability checker sees it: there with a version, or not. A record that expires may be gone at any moment, for its time is the
- * log's; but once somebody has not found it, it stays gone. Versions rise for ever, also over deletes.
+ * One record as the linearizability checker sees it: there with a version, or not. A record that
+ * expires may be gone at any moment, for its time is the log's; but once a read has not found it,
+ * it stays gone. Versions rise for ever, also over deletes.
  */
 import { unreachable } from "../../src/base/assert.ts";
 import type { ErrorCode } from "../../src/base/errors.ts";
@@ -17,7 +18,9 @@ export interface RecordState {
   readonly floor: number;
 }
 
-/** The answer is not known, but it was not refused and took effect. `version` 0 = not known either. */
+/**
+ * The answer is not known, but it was not refused and took effect. `version` 0 = not known either.
+ */
 export interface TookEffect {
   readonly kind: "effect";
   readonly version: number;
@@ -28,7 +31,10 @@ export interface RecordStep {
   readonly answer: ActionAnswer | TookEffect;
 }
 
-/** What one call did to one key, in one moment. With `abortedBy` nothing at all: the last step failed with that code. */
+/**
+ * One call's effect on one key, in one moment. With `abortedBy` nothing at all: the last step
+ * failed with that code.
+ */
 export interface RecordSteps {
   readonly steps: readonly RecordStep[];
   readonly abortedBy?: ErrorCode;
@@ -48,14 +54,14 @@ export const recordModel: SequentialModel<RecordState, RecordSteps> = {
     if (last === undefined) return states;
     const failed = states.flatMap((before) => failOnce(before, last.action, abortedBy));
     if (failed.length === 0) return [];
-    // What came before in the group was undone.
+    // The group's earlier steps were undone.
     return count === 0 ? failed : [state];
   },
 
   textOf: ({ stamp, version, mayExpire, floor }) => `${stamp} ${version} ${mayExpire} ${floor}`,
 };
 
-/** The record that is found, or that none is: both are possible for one that may have expired. */
+/** The states that a read may see: an expiring record may be present or gone. */
 function views(state: RecordState): readonly RecordState[] {
   const { stamp, mayExpire } = state;
   return stamp !== 0 && mayExpire ? [state, gone(state)] : [state];

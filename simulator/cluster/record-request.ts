@@ -1,4 +1,4 @@
-/** One request for records: what is sent, and the history of it as the checkers read it. */
+/** One request for records, and its history for the checkers. */
 import { unreachable } from "../../src/base/assert.ts";
 import type { OperationWriter } from "../../src/machines/operation.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
@@ -19,7 +19,7 @@ import type {
 } from "./history.ts";
 import { stampOf, stampedValue } from "./stamped-value.ts";
 
-/** A SET with what the checkers need not know. */
+/** A SET, with details that the checkers do not need. */
 export interface PlannedSet extends SetAction {
   readonly valueBytes: number;
   readonly expiryMs: number;
@@ -36,7 +36,7 @@ export interface RecordPlan {
   readonly group: boolean;
 }
 
-/** Told what a request has come to; once more when a late answer changes that. */
+/** Gets a request's fate, and again when a late answer changes it. */
 export type RequestListener = (request: RecordRequest) => void;
 
 export class RecordRequest implements PartitionRequest, RecordCall {

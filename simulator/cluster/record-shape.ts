@@ -1,4 +1,7 @@
-/** The shape of a run's load on records. Runs differ in what they do at all, so that what one kind of operation hides another run shows. */
+/**
+ * The shape of a run's load on records. Runs differ in their kinds of operations, since one kind
+ * may hide another's bugs.
+ */
 import { must } from "../../src/base/assert.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
 import type { Random } from "../../src/base/random.ts";
@@ -24,7 +27,7 @@ export interface RecordShape {
   readonly expiries: number;
   readonly expiryMaxMs: number;
   readonly valueMaxBytes: number;
-  /** Of operations that go through the log: those with a request id; and of these, those with one that is no UUID of version 7. */
+  /** The share of logged operations with a request id; then the share of non-UUIDv7 ids. */
   readonly ids: number;
   readonly otherIds: number;
   /** How often a client sends several requests at once. */

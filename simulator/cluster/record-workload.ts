@@ -1,6 +1,6 @@
 /**
- * What clients do with records in a run, and whether what they were told can be so. The shape of it is drawn anew for each run: which operations there are
- * and how often, on how many keys, how evenly, with what ids.
+ * The load on records, and the checks of its answers. Each run draws its operations and their
+ * rates, the number and skew of keys, and the kinds of ids.
  */
 import { must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/clock.ts";
@@ -26,7 +26,7 @@ export interface RecordWorkloadParts {
   readonly clock: Clock;
   readonly partitions: number;
   readonly listener: RequestListener;
-  /** Overrides what is drawn. */
+  /** Overrides the drawn values. */
   readonly shape?: Partial<RecordShape> | undefined;
 }
 
@@ -145,7 +145,7 @@ export class RecordWorkload implements MachineWorkload {
     };
   }
 
-  /** Keys are not hashed to partitions here: whoever asks says which one. Some have a tag behind the UUID. */
+  /** Keys are not hashed here: the caller names the partition. Some have a tag after the UUID. */
   #key(partition: number, random: Random): string {
     const { keys, skew } = this.shape;
     const number = Math.floor(keys * (random.u32() / 0x1_0000_0000) ** skew);

@@ -1,6 +1,7 @@
 /**
- * How fast log time goes on a host that leads: it jumps to a wall clock that is ahead, and else never goes faster than real time (src/partition/log-clock.ts). That it does not stand
- * still is looked at when all is healed (liveness.ts).
+ * How fast log time goes on a host that leads: it jumps to a wall clock that is ahead, and else
+ * never goes faster than real time (src/partition/log-clock.ts). That it does not stand still is
+ * looked at when all is healed (liveness.ts).
  */
 import type { Node } from "../../src/node/node.ts";
 import type { Partition } from "../../src/partition/partition.ts";
@@ -8,13 +9,13 @@ import type { Host } from "./host.ts";
 import type { HostClock } from "./host-clock.ts";
 import { Violation } from "./violation.ts";
 
-/** Rounding, and what passes within a task. */
+/** Rounding, and the time that passes within a task. */
 const slackMs = 1_000;
 
 /** All partitions that a host leads share its log time. */
 class Line {
   readonly clock: HostClock;
-  /** What log time may be at most. */
+  /** The upper bound of log time. */
   mostMs: number;
   #seenMs: number;
   /** Terms in which it leads, by partition. */
@@ -32,7 +33,10 @@ class Line {
     this.#seenMs = nowMs;
   }
 
-  /** Whether the replica leads in a term in which it was not seen yet. Then log time goes on from what others have stamped. */
+  /**
+   * Whether the replica leads in a term in which it was not seen yet. Then log time goes on from
+   * earlier leaders' stamps.
+   */
   begins(partition: number, replica: Partition): boolean {
     const term = termOf(replica);
     const known = this.#terms.get(partition);
@@ -44,7 +48,7 @@ class Line {
   }
 }
 
-/** The term in which a replica leads; 0 = it does not, or has not applied yet what earlier leaders have stamped. */
+/** The term in which a replica leads; 0 if it does not, or has yet to apply earlier terms. */
 function termOf({ log, ledTerm }: Partition): number {
   return log.leadingTerm === ledTerm ? ledTerm : 0;
 }

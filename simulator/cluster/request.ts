@@ -1,4 +1,7 @@
-/** What simulated clients ask for: a look at a replica, an operation of the log, or a request to a node; and what its outcomes mean to them. */
+/**
+ * Simulated clients' requests, and the meaning of their outcomes. A request reads a replica, is an
+ * operation of the log, or goes to a node.
+ */
 import type { ErrorCode } from "../../src/base/errors.ts";
 import type { OperationWriter } from "../../src/machines/operation.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
@@ -9,16 +12,22 @@ import type { Partition } from "../../src/partition/partition.ts";
 import { SimulationError } from "../node-state.ts";
 import type { Fate } from "./history.ts";
 
-/** What a client wants, and who keeps the record of it. */
+/** A client's request, which records its own history. */
 interface RequestBase {
   /** -1: of several; then it is submitted. */
   readonly partition: number;
   /** May be sent again although nobody knows whether it was done. */
   readonly repeatable: boolean;
   sent(moment: number): void;
-  /** An outcome that is no refusal, for the first time or again. `place`: which life of which host gave it, and which replica. */
+  /**
+   * An outcome that is no refusal, for the first time or again. `place`: which life of which host
+   * gave it, and which replica.
+   */
   answered(outcome: Outcome, moment: number, place: string): void;
-  /** What is known now; told once the client has stopped waiting, and again if an answer comes late and changes it. */
+  /**
+   * The fate as known now; reported once the client has stopped waiting, and again if an answer
+   * comes late and changes it.
+   */
   ended(fate: Fate): void;
 }
 
@@ -41,10 +50,13 @@ export interface Connection {
   readonly owner: Owner;
 }
 
-/** What a node does in the name of a connection. */
+/** A request that a node runs for a connection. */
 export interface NodeRequest extends RequestBase {
   readonly way: "submit";
-  /** Hands it to the node; returns how to give up waiting. Throws TrubaError when it is refused at once. */
+  /**
+   * Hands it to the node; returns how to give up waiting. Throws TrubaError when it is refused at
+   * once.
+   */
   submit(node: Node, connection: Connection, sink: OutcomeSink): (() => void) | undefined;
   /** Whether an error of this code is an answer of the state. */
   isAnswer(code: ErrorCode): boolean;
@@ -72,7 +84,10 @@ const refusedForGood: ReadonlySet<ErrorCode> = new Set([
 
 export type AttemptResult = "answered" | "refused" | "refused for good" | "unknown";
 
-/** What an outcome is to the client: an answer of the state, or something about the way to it. Throws SimulationError on an error that is neither. */
+/**
+ * Classifies an outcome: an answer of the state, or a failure on the way to it. Throws
+ * SimulationError on an error that is neither.
+ */
 export function resultOf(outcome: Outcome, request: Request): AttemptResult {
   if (outcome.kind !== "error" || (request.way === "submit" && request.isAnswer(outcome.code)))
     return "answered";

@@ -18,7 +18,7 @@ import { Trace } from "./trace.ts";
 import type { TraceLine } from "./trace.ts";
 import { Workload } from "./workload.ts";
 
-/** What happened in a run. */
+/** The report of a run. */
 export interface SeedReport {
   readonly seed: number;
   readonly swarm: Swarm;
@@ -38,27 +38,27 @@ export interface SeedReport {
   /** Keys whose history was too long to decide whether it is linearizable. */
   readonly undecided: number;
   readonly faults: ReadonlyMap<FaultName, number>;
-  /** What was found to be wrong, and of which partition (-1: of none). */
+  /** The violation, and its partition (-1: none). */
   readonly violation: { readonly text: string; readonly partition: number } | undefined;
 }
 
 export interface RunOptions {
   /** Is given the text of everything that happens. */
   readonly onLine?: ((line: TraceLine) => void) | undefined;
-  /** Changes what the seed has drawn. */
+  /** Changes the seed's draw. */
   readonly adjust?: ((swarm: Swarm) => Swarm) | undefined;
   /** The nodes deliver to a handler, in the place of all other load. */
   readonly handlers?: boolean | undefined;
   /** In the place of the network that the seed draws. */
   readonly network?: Swarm["network"] | undefined;
-  /** The run has documents, whatever the seed says. */
+  /** Forces documents into the run. */
   readonly documents?: boolean | undefined;
   readonly adjustDocuments?:
     | ((shape: DocumentShape | undefined, swarm: Swarm) => DocumentShape | undefined)
     | undefined;
 }
 
-/** Plays a seed. What it finds stands in the report; it throws only when the simulator itself fails. */
+/** Plays a seed and reports any violation. Throws only if the simulator itself fails. */
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<SeedReport> {
   const random = new SeededRandom(seed);
   const drawn = drawSwarm(random, new SeededRandom(seed ^ 0x51ce), options.network);
@@ -146,7 +146,7 @@ async function play(cluster: Cluster, workload: Workload): Promise<number> {
   return undecided;
 }
 
-/** An assertion of the shipped code that fails is as much of a violation as what a check finds. */
+/** A failed assertion of the shipped code is a violation too. */
 export function describe(error: unknown): { readonly text: string; readonly partition: number } {
   if (error instanceof Violation) return { text: error.message, partition: error.partition };
   if (!(error instanceof Error)) return { text: String(error), partition: -1 };

@@ -1,4 +1,4 @@
-/** The replicas of a simulated cluster as they are now: who leads, which of them runs, and what they would know after a power loss. */
+/** A simulated cluster's replicas now: the leaders, the running ones, and their durable state. */
 import { must } from "../../src/base/assert.ts";
 import type { RaftGroup } from "../../src/log/raft-group.ts";
 import { roles } from "../../src/raft/vocabulary.ts";
@@ -36,7 +36,10 @@ export class RunningReplicas {
     return group?.replica === replica ? group : undefined;
   }
 
-  /** Whether a majority of the voters have on disk that entry `index` is committed: in the log, or in a checkpoint. */
+  /**
+   * Whether a majority of the voters have on disk that entry `index` is committed: in the log, or
+   * in a checkpoint.
+   */
   isKnownToMajority(partition: number, { voters }: Configuration, index: number): boolean {
     const knowing = voters.filter((id) => {
       const copy = must(this.#directory.copy(partition, id));

@@ -116,7 +116,8 @@ function nextRequest(plan: Plan, random: Random): AnyRequest {
       verb: chance(random, 0.2) ? "schedule.pause" : "schedule.resume",
       request: { schedule, queue },
     };
-  // Runs begin at midnight. With one minute of each day, a jump of the clock leaves a short backlog.
+  // Runs begin at midnight. With one minute of each day, a jump of the clock leaves a short
+  // backlog.
   const cron = `*/${plan.everySeconds} 0 0 * * *`;
   const stamped = { payload: Buffer.from("DUE"), placeholder: "DUE" };
   return { verb: "schedule.create", request: { schedule, queue, cron, catchUp, ...stamped } };

@@ -1,6 +1,7 @@
 /**
- * Owners of sessions: none writes after another has come (fenced epochs), none gets a session early or while somebody else has it, repeats are counted, and what
- * puts a session off says truly until when. Only what is certain is reported.
+ * Checks the owners of sessions. An old epoch never writes, and no session is handed out early or
+ * while it has an owner. Repeats are counted, and a store reports the true due time. Only certain
+ * violations are reported.
  */
 import { must } from "../../src/base/assert.ts";
 import { SimulationError } from "../node-state.ts";
@@ -44,7 +45,7 @@ function checkFenced(facts: SessionFacts, session: Session, write: Write): void 
   }
 }
 
-/** With one epoch a session is put off or deleted once; what was deleted does not come back. */
+/** One epoch stores or deletes a session once, and a deleted session never returns. */
 function checkEnded(session: Session, { epoch }: Holding): void {
   const ends = session.writes.filter(
     (one) =>
@@ -58,7 +59,7 @@ function checkEnded(session: Session, { epoch }: Holding): void {
     );
 }
 
-/** A write was refused because its epoch is not the session's: so there is somebody or something that has changed it. */
+/** A fenced write needs an event that changed the session's epoch. */
 function checkRefused(facts: SessionFacts, session: Session, write: Write): void {
   const holding = session.holdings.find(({ epoch }) => epoch === write.epoch);
   const by = knownBy(write);
@@ -94,7 +95,7 @@ function mayHaveEnded(
   );
 }
 
-/** Log time before which the session surely did not count as hung, by what its owner has done until then. */
+/** The earliest log time at which the session can count as hung, given its owner's writes. */
 function silentAt(facts: SessionFacts, session: Session, holding: Holding, until?: Write): number {
   let at = facts.world.times.earliest(session.partition, holding.epoch) + session.kind.silenceMs;
   for (const { epoch, outcome, verb, call } of session.writes) {
@@ -192,7 +193,7 @@ function checkStored(
   );
 }
 
-/** Dead is only what was put off after its last repeat. */
+/** A session dies only when it is stored after its last repeat. */
 function checkDead({ id, kind }: Session, { call }: Write): void {
   if (kind.maxRepeats > 0) return;
   throw new SimulationError(

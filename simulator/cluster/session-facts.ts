@@ -1,6 +1,6 @@
 /**
- * What is known of the sessions of a history: who opened each, to whom it was given with which epoch, and every write with what came of it. Gathering this
- * finds what contradicts itself; promises P1 and P3 are named in the errors.
+ * The facts about a history's sessions: their openings, owners and epochs, and every write with its
+ * result. Gathering them finds contradictions; the errors name P1 or P3.
  */
 import { must } from "../../src/base/assert.ts";
 import type { ErrorCode } from "../../src/base/errors.ts";
@@ -16,7 +16,7 @@ import { stampOf } from "./stamped-value.ts";
 import { outcomeOf, stepsOf, textOfCall, told } from "./state-call.ts";
 import type { StateCall } from "./state-call.ts";
 
-/** Given to somebody, with an epoch of its own: opened or taken. */
+/** One ownership, with its own epoch: opened or taken. */
 export interface Holding {
   readonly epoch: number;
   /** Takes so far; 0 when it was opened. */
@@ -63,7 +63,7 @@ export interface Session {
   readonly partition: number;
   readonly number: number;
   readonly kind: KindSettings;
-  /** Its opening; `undefined` while nobody has seen by whom. */
+  /** Its opening call; `undefined` while unknown. */
   opened: StateCall | undefined;
   /** By epoch. */
   readonly holdings: Holding[];
@@ -73,7 +73,7 @@ export interface Session {
   final: FinalSession | undefined;
 }
 
-/** What the workload knows beside the calls. */
+/** The workload's knowledge besides the calls. */
 export interface SessionWorld {
   readonly kinds: ReadonlyMap<string, KindSettings>;
   readonly times: LogTimes;
@@ -94,7 +94,7 @@ export class SessionFacts {
   /** By kind: when takes of which nobody knows were asked for, rising. */
   readonly #ghosts = new Map<string, readonly number[]>();
 
-  /** Throws SimulationError on what cannot be. */
+  /** Throws SimulationError on an impossible history. */
   constructor(calls: readonly StateCall[], final: readonly FinalSession[], world: SessionWorld) {
     this.calls = calls;
     this.world = world;
@@ -121,7 +121,10 @@ export class SessionFacts {
     return this.world.orders.numbers(call, partition);
   }
 
-  /** Takes that may have taken sessions of a kind of which nobody was told, asked for before a moment. */
+  /**
+   * Takes that may have taken sessions of a kind of which nobody was told, asked for before a
+   * moment.
+   */
   ghosts(kind: string, before: number): number {
     let known = this.#ghosts.get(kind);
     if (known === undefined) {
@@ -254,7 +257,7 @@ export class SessionFacts {
     return session;
   }
 
-  /** The stamps of records; whoever wrote them has done so. */
+  /** The stamps of records. Seeing a record proves that its write happened. */
   #recordsOf(session: Session, records: readonly Uint8Array[], seen: () => string): number[] {
     return records.map((record, place) => {
       const stamp = stampOf(Buffer.from(record)) ?? 0;

@@ -1,6 +1,6 @@
 /**
- * Sessions of a partition are given out in the order in which they are due, and those due in the same moment in the order in which they were put off. And their
- * ends: an acknowledged session ends only in a delete, or among the dead (P4).
+ * A partition hands out sessions by due time, then in the order of their stores. An acknowledged
+ * session ends only in a delete, or among the dead (P4).
  */
 import { must } from "../../src/base/assert.ts";
 import { SimulationError } from "../node-state.ts";
@@ -8,7 +8,9 @@ import type { Session, SessionFacts } from "./session-facts.ts";
 import { outcomeOf, textOfCall } from "./state-call.ts";
 import type { StateCall } from "./state-call.ts";
 
-/** A session that was surely stored for all operations with a number above `from` and below `to`. */
+/**
+ * A session that was surely stored for all operations with a number above `from` and below `to`.
+ */
 interface Stored {
   readonly session: Session;
   readonly dueAtMs: number;
@@ -40,7 +42,8 @@ export function checkStartOrder(facts: SessionFacts): void {
 }
 
 /**
- * From a store that was acknowledged to the take that came next: the count of repeats says that it is the next, unless somebody has had the session of whom nobody knows.
+ * From an acknowledged store to the next take. The count of repeats identifies that take, unless
+ * the session had an unseen owner.
  */
 function storedTimes(facts: SessionFacts, session: Session): Stored[] {
   const found: Stored[] = [];

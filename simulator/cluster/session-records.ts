@@ -1,6 +1,7 @@
 /**
- * The records of a session are what was acknowledged, in order, and nothing else. Between two owners only the first of them can have written; of a write with an
- * unknown outcome both is allowed, once, and for all who come later alike.
+ * A session's records are exactly the acknowledged ones, in order. Between two takes only the first
+ * owner can write. A write with an unknown outcome appears once or never, alike for all later
+ * owners.
  */
 import { SimulationError } from "../node-state.ts";
 import type { Evidence } from "./evidence.ts";

@@ -1,4 +1,4 @@
-/** The shape of a run's load on sessions: the kinds that the nodes are configured with, and what clients do how often. */
+/** The shape of a run's load on sessions: the configured kinds, and the rates of actions. */
 import { chance, randomBelow } from "../../src/base/random.ts";
 import type { Random } from "../../src/base/random.ts";
 import type { KindSettings } from "../../src/machines/sessions/kinds.ts";
@@ -6,26 +6,26 @@ import { pick, share } from "./queue-shape.ts";
 
 /** Shares are from 0 to 1. */
 export interface SessionShape {
-  /** Of what clients do when they have no session in hand: they open one; else they take what is due. */
+  /** The chance that an idle client opens a session; otherwise it takes due sessions. */
   readonly opens: number;
   readonly takeMaxCount: number;
   readonly waits: number;
   readonly waitMaxMs: number;
-  /** What an owner does with a session, each time it acts. */
+  /** The chances for a held session, each time its owner acts. */
   readonly appends: number;
   readonly replaces: number;
   readonly touches: number;
   readonly stores: number;
   readonly deletes: number;
   readonly hangs: number;
-  /** Of the stores: those that say when, and the latest. */
+  /** The share of stores that name a time, and the longest such time. */
   readonly ownTimes: number;
   readonly afterMaxMs: number;
   readonly recordMaxBytes: number;
   readonly ids: number;
   readonly detached: number;
   readonly leaves: number;
-  /** Of what clients do when they know of a dead session: they revive it. */
+  /** The chance that a client revives a dead session that it knows of. */
   readonly revives: number;
 }
 

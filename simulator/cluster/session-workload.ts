@@ -1,6 +1,6 @@
 /**
- * What clients do with sessions in a run: they open some, take those that are due as their handlers, write to those in hand, put them off, delete them, fall silent or
- * lose their connections; and some do not understand that a session is theirs no more.
+ * The load on sessions. Clients open, take, write, store and delete them, fall silent or lose their
+ * connections. Some keep writing to sessions that they have lost.
  */
 import { must } from "../../src/base/assert.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
@@ -17,7 +17,7 @@ export interface SessionWorkloadParts {
   readonly random: Random;
   readonly book: StateBook;
   readonly kinds: readonly KindSettings[];
-  /** Overrides what is drawn. */
+  /** Overrides the drawn values. */
   readonly shape?: Partial<SessionShape> | undefined;
 }
 
@@ -26,7 +26,7 @@ export class SessionWorkload {
   readonly kinds: ReadonlyMap<string, KindSettings>;
   readonly #parts: SessionWorkloadParts;
   readonly #hands = new Map<number, SessionHandle[]>();
-  /** Sessions of which somebody was told that they are dead. */
+  /** Sessions that an answer reported dead. */
   readonly #dead: string[] = [];
 
   constructor(parts: SessionWorkloadParts) {
@@ -56,7 +56,7 @@ export class SessionWorkload {
     );
   }
 
-  /** Takes whatever is due, of all kinds. */
+  /** Takes the due sessions of all kinds. */
   takeAll(
     client: number,
     count: number,
@@ -138,7 +138,7 @@ export class SessionWorkload {
     let dice = (random.u32() / 0x1_0000_0000) * shares.reduce((sum, [, share]) => sum + share, 0);
     const [chosen] = shares.find(([, share]) => (dice -= share) < 0) ?? shares[0];
     const ends = chosen === "session.store" || chosen === "session.delete" || chosen === "hang";
-    // Now and then a client goes on with what it has given up.
+    // Now and then a client goes on with a session that it has given up.
     if (ends && !chance(random, 0.1)) hands.splice(at, 1);
     if (chosen === "hang") return this.#take(client, random);
     const step = this.#step(chosen, handle, random);

@@ -1,6 +1,7 @@
 /**
- * The handler of a simulated cluster. It keeps no state: a session's records say which step is next.
- * Until it is healed it is also down at times, hangs, fails, breaks connections and talks nonsense.
+ * The handler of a simulated cluster. It keeps no state: a session's records say which step is
+ * next. Until it is healed it is also down at times, hangs, fails, breaks connections and talks
+ * nonsense.
  */
 import type { Clock } from "../../src/base/clock.ts";
 import { type Random, chance, randomBelow } from "../../src/base/random.ts";

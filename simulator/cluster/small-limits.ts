@@ -1,6 +1,7 @@
 /**
- * Limits so small that runs come to them: windows fill, outcomes are forgotten, entries leave memory, runs are merged, work is done in slices. In some runs, some of them; each
- * with a value at which a cluster can still do all that its clients want.
+ * Limits so small that runs come to them: windows fill, outcomes are forgotten, entries leave
+ * memory, runs are merged, work is done in slices. In some runs, some of them; each with a value at
+ * which a cluster can still do all that its clients want.
  */
 import { chance } from "../../src/base/random.ts";
 import type { Random } from "../../src/base/random.ts";
@@ -11,7 +12,7 @@ export type DrawnLimits = Readonly<Partial<Limits>>;
 
 const small = {
   digestEveryOperations: 64,
-  // Above what a client waits for an answer, and asks again.
+  // Longer than a client keeps waiting and retrying.
   onceWindowMs: 25_000,
   requestAheadMaxMs: 5_000,
   raftMessageMaxBytes: 4_000,
@@ -36,7 +37,7 @@ export function drawLimits(random: Random): DrawnLimits {
   return drawn;
 }
 
-/** Runs with these limits in the place of those that are shipped. One run at a time. */
+/** Runs with these limits instead of the shipped ones. One run at a time. */
 export async function withLimits<T>(drawn: DrawnLimits, run: () => Promise<T>): Promise<T> {
   const current: Limits = limits;
   const shipped = { ...current };

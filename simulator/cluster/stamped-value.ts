@@ -1,11 +1,15 @@
 /**
- * Values that tell who wrote them: a stamp, given out once in a run, and bytes that follow from it and from the length, so that one wrong bit shows.
+ * Values that identify their write. Each has a unique stamp, then bytes derived from stamp and
+ * length, so that one wrong bit shows.
  */
 
 /** Bytes of the stamp: the shortest value. */
 export const stampBytes = 6;
 
-/** A value of `bytes` bytes, {@link stampBytes} at least. `stamp` is a whole number from 1 to 2^48 - 1. */
+/**
+ * A value of `bytes` bytes, {@link stampBytes} at least. `stamp` is a whole number from 1 to 2^48 -
+ * 1.
+ */
 export function stampedValue(stamp: number, bytes: number): Buffer {
   const value = Buffer.allocUnsafe(Math.max(bytes, stampBytes));
   value.writeUIntLE(stamp, 0, stampBytes);

@@ -1,4 +1,4 @@
-/** What the workloads of queues and sessions share: the record of all calls, stamps, request ids, and on which partition each name is. */
+/** Shared by the queue and session workloads: all calls, stamps, request ids and partition tags. */
 import { must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/clock.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
@@ -11,13 +11,13 @@ import type { StateListener, StatePlan } from "./state-request.ts";
 
 export class StateBook {
   readonly calls: StateRequest[] = [];
-  /** One for each partition: what has it in its name is there. */
+  /** A tag for each partition, which places a name there. */
   readonly tags: readonly string[];
   readonly #clock: Clock;
   readonly #listener: StateListener;
   #nextStamp = 1;
 
-  /** `listener` is told what becomes of each request. */
+  /** `listener` gets each request's fate. */
   constructor(clock: Clock, partitions: number, listener: StateListener) {
     this.#clock = clock;
     this.#listener = listener;

@@ -1,6 +1,7 @@
 /**
- * What clients asked of queues and sessions and what they were told, as plain data for the checkers. A call is one request or an atomic group of them; it is
- * sent once or, under its request id, several times. Moments are counts of a run's events, as in history.ts.
+ * Requests for queues and sessions and their answers, as plain data for the checkers. A call is one
+ * request or an atomic group of them; it is sent once or, under its request id, several times.
+ * Moments are counts of a run's events, as in history.ts.
  */
 import { must } from "../../src/base/assert.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
@@ -21,19 +22,23 @@ export interface StateCall {
   readonly requestId: string | undefined;
   readonly steps: readonly AnyRequest[];
   readonly group: boolean;
-  /** What it takes belongs to nobody's connection. */
+  /** Its tasks and sessions belong to no connection. */
   readonly detached: boolean;
   readonly invoked: number;
-  /** The lives of the hosts that got it; it may have been done in the name of the connection to any of them. */
+  /**
+   * The lives of the hosts that got it; it may have been done in the name of the connection to any
+   * of them.
+   */
   readonly lives: readonly number[];
   readonly fate: Fate;
-  /** The first is what the client went on with. */
+  /** The client used the first. */
   readonly answers: readonly StateAnswer[];
 }
 
 /**
- * `nothing`: it was surely not done, as a whole. `done`: an outcome for each step, and the moment by which that was known. A single step that was refused
- * by the state (LEASELOST, QUEUEFULL, …) is done, with that error as its outcome.
+ * `nothing`: it was surely not done, as a whole. `done`: an outcome for each step, and the moment
+ * by which that was known. A single step that was refused by the state (LEASELOST, QUEUEFULL, …) is
+ * done, with that error as its outcome.
  */
 export type Told =
   | { readonly kind: "unknown" }
@@ -88,7 +93,7 @@ export function textOfOutcome(outcome: Outcome): string {
   if (outcome.kind === "group") return `{${outcome.outcomes.map(textOfOutcome).join("; ")}}`;
   if (outcome.kind === "aborted") return `aborted at ${outcome.index} ${outcome.code}`;
   if (outcome.kind === "error") return outcome.code;
-  // One that was remembered may have its fields in another order.
+  // A remembered outcome may have its fields in another order.
   const fields = Object.entries(outcome).filter(([name]) => name !== "kind");
   const words = fields.map(([name, value]) => `${name} ${textOfValue(value)}`).sort();
   return [outcome.kind, ...words].join(" ");

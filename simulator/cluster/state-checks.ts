@@ -1,4 +1,4 @@
-/** All checks of a history of queues and sessions, those that give the clearest words first. */
+/** All checks of a history of queues and sessions, the clearest messages first. */
 import { SimulationError } from "../node-state.ts";
 import { Evidence } from "./evidence.ts";
 import { LogOrders } from "./log-order.ts";
@@ -19,7 +19,7 @@ import { stampOf } from "./stamped-value.ts";
 import { outcomeOf, stepsOf, textOfCall, textOfOutcome } from "./state-call.ts";
 import type { StateCall } from "./state-call.ts";
 
-/** What is there when everything is over. */
+/** The state at the end of a run. */
 export interface FinalState {
   readonly tasks: readonly FinalTask[];
   readonly sessions: readonly FinalSession[];
@@ -63,7 +63,7 @@ export function checkStates(history: StateHistory): void {
   checkRecords(sessions);
   checkOrder(queues);
   checkStartOrder(sessions);
-  // What is not there shows which groups were not done, so these come last, and the orphans behind them.
+  // Missing data shows which groups were not done, so these come last, before the orphans.
   checkSessionEnds(sessions);
   checkEnds(queues, final.endMs);
 }
@@ -80,7 +80,7 @@ function checkAnswers(call: StateCall): void {
   }
 }
 
-/** Records that groups write: what stands at the end shows that its group was done, and none that was acknowledged is behind it. */
+/** A final marker record proves its group, and no acknowledged group may come after it. */
 function checkMarkers(
   calls: readonly StateCall[],
   { markers }: FinalState,

@@ -1,6 +1,7 @@
 /**
- * The end of a run for queues and sessions: when the clients have gone and all is healed, everything that is left must still come to somebody. One patient client pops and
- * acknowledges, takes and deletes, until nothing but the dead is left, or for too long.
+ * The end of a run for queues and sessions: when the clients have gone and all is healed,
+ * everything that is left must still be delivered. One patient client pops and acknowledges, takes
+ * and deletes, until nothing but the dead is left, or for too long.
  */
 import type { Clock } from "../../src/base/clock.ts";
 import type { Partition } from "../../src/partition/partition.ts";
@@ -52,7 +53,7 @@ export class Drain {
     }
   }
 
-  /** What comes from one queue to another is found by the next round. */
+  /** The next round finds tasks that move between queues. */
   #round(): void {
     const { queues } = this.#parts;
     this.#found = false;
@@ -149,7 +150,7 @@ export class Drain {
     });
   }
 
-  /** Goes on after a while, or ends if it has been too long: the checks find what is left. */
+  /** Goes on after a while, or ends if it has been too long: the checks find any leftovers. */
   #later(goOn: () => void): void {
     const { clock } = this.#parts;
     this.#found = true;

@@ -1,4 +1,7 @@
-/** A linearizable look at a partition that counts something; that it sees all that was committed before, the client checks of every look (client.ts). */
+/**
+ * A linearizable look at a partition that counts something; that it sees all that was committed
+ * before, the client checks of every look (client.ts).
+ */
 import type { Outcome } from "../../src/machines/outcome.ts";
 import type { Partition } from "../../src/partition/partition.ts";
 import type { LookRequest } from "./request.ts";
@@ -7,7 +10,7 @@ export class StateLook implements LookRequest {
   readonly way = "barrier";
   readonly repeatable = true;
   readonly partition: number;
-  /** What it has found; -1: nothing was answered. */
+  /** The count found; -1: no answer. */
   found = -1;
   readonly #count: (partition: Partition) => number;
 

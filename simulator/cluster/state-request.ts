@@ -1,4 +1,4 @@
-/** One request for queues or sessions, or a group: what is handed to a node, and the history of it as the checkers read it. */
+/** One request or group for queues or sessions, and its history for the checkers. */
 import { must } from "../../src/base/assert.ts";
 import type { ErrorCode } from "../../src/base/errors.ts";
 import { detached } from "../../src/machines/owner.ts";
@@ -19,14 +19,14 @@ export interface StatePlan {
   readonly requestId?: string | undefined;
   readonly steps: readonly AnyRequest[];
   readonly group?: boolean;
-  /** What it takes or opens belongs to nobody's connection. */
+  /** Its tasks and sessions belong to no connection. */
   readonly detached?: boolean;
 }
 
-/** Told what a request has come to; once more when a late answer changes that. */
+/** Gets a request's fate, and again when a late answer changes it. */
 export type StateListener = (request: StateRequest) => void;
 
-/** What the state may answer, beside doing it. */
+/** The refusals that the state may answer. */
 const answerCodes: ReadonlySet<ErrorCode> = new Set([
   "NOQUEUE",
   "QUEUEFULL",
@@ -94,7 +94,8 @@ export class StateRequest implements NodeRequest, StateCall {
       throw new SimulationError(
         `${this.steps.length} steps were answered by ${textOfOutcome(outcome)}`,
       );
-    // Ids of others may be sent again when there is room, so an attempt that is still under way may do it.
+    // Ids of others may be sent again when there is room, so an attempt that is still under way may
+    // do it.
     if (!isLibraryId(this.requestId) && isQueueFull(outcome)) return;
     this.answers.push({ outcome, moment });
   }

@@ -1,4 +1,7 @@
-/** The load on queues and sessions of a run, as one: their groups reach over both. What is left at the end is drained, and read from every replica. */
+/**
+ * The load on queues and sessions of a run, as one: their groups reach over both. The leftovers are
+ * drained, and read from every replica.
+ */
 import { must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/clock.ts";
 import { limits } from "../../src/base/limits.ts";
@@ -32,7 +35,7 @@ export interface StateWorkloadParts {
   /** Of all nodes. */
   readonly kinds: readonly KindSettings[];
   readonly listener: StateListener;
-  /** Override what is drawn. */
+  /** Override the drawn values. */
   readonly queues?: Partial<QueueShape> | undefined;
   readonly sessions?: Partial<SessionShape> | undefined;
   /** Part of the requests that are for sessions. */
@@ -202,7 +205,9 @@ function sessionsOf({ stack }: Partition): FinalSession[] {
   });
 }
 
-/** The record of a group's key, `{tag}` and a UUID: the bytes of the UUID, then those of the tag. */
+/**
+ * The record of a group's key, `{tag}` and a UUID: the bytes of the UUID, then those of the tag.
+ */
 function markerOf(
   { stack }: Partition,
   key: string,

@@ -1,6 +1,7 @@
 /**
- * The third phase of a run, when all is healed and equal: a follower that was cut off must not depose a leader when it comes back (PreVote, thesis 9.6), and a leader
- * that is cut off must find out by itself (CheckQuorum, thesis 6.2) while the others go on without it.
+ * The third phase of a run, when all is healed and equal. A follower that was cut off must not
+ * depose a leader when it comes back (PreVote, thesis 9.6). A leader that is cut off must find out
+ * by itself (CheckQuorum, thesis 6.2) while the others go on without it.
  */
 import { must } from "../../src/base/assert.ts";
 import { roles } from "../../src/raft/vocabulary.ts";

@@ -1,6 +1,6 @@
 /**
- * What a seed makes of a run: the shape of the cluster, and which faults there are and how often. Each run has some faults only, so that those which hide
- * others do not hide them always (Groce et al., Swarm Testing, 2012).
+ * A seed's draw: the shape of the cluster, and which faults there are and how often. Each run has
+ * some faults only, since one fault may hide another (Groce et al., Swarm Testing, 2012).
  */
 import { must } from "../../src/base/assert.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
@@ -34,8 +34,8 @@ export type FaultName = (typeof faultNames)[number];
 
 export interface Swarm {
   /**
-   * `datagrams`: messages are lost, doubled and reordered, and the simulator's operator moves replicas.
-   * `streams`: the shipped transport and roster, over TCP.
+   * `datagrams`: messages are lost, doubled and reordered, and the simulator's operator moves
+   * replicas. `streams`: the shipped transport and roster, over TCP.
    */
   readonly network: "datagrams" | "streams";
   /** Of `streams`. */
@@ -44,31 +44,34 @@ export interface Swarm {
   readonly partitions: number;
   /** Voters of each partition at the start. */
   readonly replicationFactor: number;
-  /** Small ones are soon full, and bound what clients may send at once: see {@link recordLimits}. */
+  /** Small segments fill soon, and bound the clients' requests: see {@link recordLimits}. */
   readonly segmentBytes: number;
   readonly weather: Weather;
-  /** What passes before whatever a process does soon: so that other work comes in between; 0 = nothing. */
+  /** The delay of a process's `soon` tasks, so that other work interleaves; 0 = none. */
   readonly turnMs: number;
-  /** In the place of those that are shipped. */
+  /** They replace the shipped limits. */
   readonly limits: DrawnLimits;
-  /** What a synchronous disk call takes on average; 0 = nothing takes time. */
+  /** Mean time of a synchronous disk call; 0 = nothing takes time. */
   readonly diskMs: number;
-  /** Mean time between two faults of a kind, anywhere in the cluster. Those that are not here do not happen. */
+  /** Mean time between two faults of a kind in the cluster. Absent kinds never happen. */
   readonly faultEveryMs: Readonly<Partial<Record<FaultName, number>>>;
-  /** Mean time between two rounds of the operator that changes the members for no reason; 0 = it only replaces what is lost. */
+  /** Mean time between needless changes of members; 0 = only lost replicas are replaced. */
   readonly changeEveryMs: number;
-  /** The operator does not wait for what he asked for before. */
+  /** The operator does not await its earlier changes. */
   readonly hasty: boolean;
   /** Mean time of a process that is down. */
   readonly downMs: number;
   readonly wallOffsetMaxMs: number;
   /** How long faults happen. */
   readonly safetyMs: number;
-  /** Of sessions; what all nodes are configured with. */
+  /** The kinds of sessions, alike on all nodes. */
   readonly kinds: readonly KindSettings[];
 }
 
-/** How often a run has the fault at all, and between two of them: milliseconds, drawn evenly on a logarithmic scale. */
+/**
+ * How often a run has the fault at all, and between two of them: milliseconds, drawn evenly on a
+ * logarithmic scale.
+ */
 const ranges: Readonly<
   Record<FaultName, { readonly share: number; readonly every: readonly [number, number] }>
 > = {
@@ -91,7 +94,7 @@ const ranges: Readonly<
   setClock: { share: 0.25, every: [2_000, 20_000] },
 };
 
-/** `sizes` draws what was added later, so that the same seed goes on to draw the same faults. */
+/** `sizes` is a second generator, so that its draws do not change a seed's faults. */
 export function drawSwarm(random: Random, sizes: Random, network?: Swarm["network"]): Swarm {
   const hosts = pick(random, [1, 2, 3, 3, 3, 4, 4, 5, 5, 6, 7]);
   const replicationFactor = Math.min(hosts, pick(random, [1, 2, 2, 3, 3, 3, 4, 5]));
@@ -137,7 +140,7 @@ function drawFaults(
   names: readonly FaultName[] = faultNames.filter((name) => name !== "setClock"),
 ): Partial<Record<FaultName, number>> {
   const every: Partial<Record<FaultName, number>> = {};
-  // Now and then nothing happens but what the network does.
+  // Some runs have only network faults.
   const calm = chance(random, 0.08);
   for (const name of names) {
     const { share, every: range } = ranges[name];
@@ -149,7 +152,10 @@ function drawFaults(
   return every;
 }
 
-/** So that the batch which gathers while the disk is slow fits half a segment, however many clients there are. */
+/**
+ * So that the batch which gathers while the disk is slow fits half a segment, however many clients
+ * there are.
+ */
 export function recordLimits(segmentBytes: number): Partial<RecordShape> {
   if (segmentBytes > 1_048_576) return {};
   return segmentBytes > 65_536

@@ -1,6 +1,7 @@
 /**
- * What has happened in a run, in order: a hash of all of it, always; and its text, for who asks. The hash of two runs of one seed is the same, and so is
- * the text, byte for byte. The frequent events are mixed into the hash as numbers, so that a run without text costs little.
+ * A run's events in order: always as a hash, and as text on request. The hash of two runs of one
+ * seed is the same, and so is the text, byte for byte. The frequent events are mixed into the hash
+ * as numbers, so that a run without text costs little.
  */
 import { SimulationError } from "../node-state.ts";
 
@@ -22,7 +23,7 @@ const secondPrime = 0x85ebca6b;
 const eventsPerSecondMaxCount = 300_000;
 
 export class Trace {
-  /** Whether text is wanted: who would have to make it looks first. */
+  /** Whether text is wanted; callers check before they build it. */
   readonly verbose: boolean;
   readonly #nowMs: () => number;
   readonly #sink: ((line: TraceLine) => void) | undefined;
@@ -52,7 +53,10 @@ export class Trace {
     return hexOf(this.#first) + hexOf(this.#second);
   }
 
-  /** Throws SimulationError, once, when there are more than anybody needs: something asks itself again and again, and the run would never end. */
+  /**
+   * Throws SimulationError, once, when there are more than anybody needs: something asks itself
+   * again and again, and the run would never end.
+   */
   #count(): void {
     this.#events++;
     const second = Math.floor(this.#nowMs() / 1_000);

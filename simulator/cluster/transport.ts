@@ -1,6 +1,7 @@
 /**
- * The way of Raft's messages between the hosts of a simulated cluster: the port `PeerSender`, over datagrams. A message goes as bytes, so that two nodes share
- * nothing. One that announces a checkpoint makes the receiver fetch it. A transport belongs to one life of a process.
+ * The way of Raft's messages between the hosts of a simulated cluster: the port `PeerSender`, over
+ * datagrams. A message goes as bytes, so that two nodes share nothing. A message that announces a
+ * checkpoint makes the receiver fetch it. A transport belongs to one life of a process.
  */
 import { errorText } from "../../src/base/errors.ts";
 import type { RaftGroup } from "../../src/log/raft-group.ts";
@@ -24,7 +25,7 @@ export type Packet =
   | { readonly kind: "raft"; readonly partition: number; readonly bytes: Buffer }
   | { readonly kind: "request"; readonly request: TransferRequest }
   | { readonly kind: "reply"; readonly reply: TransferReply }
-  /** To who has announced a checkpoint: what became of it. */
+  /** The result of a transfer, for the checkpoint's sender. */
   | {
       readonly kind: "outcome";
       readonly partition: number;
@@ -32,7 +33,7 @@ export type Packet =
       readonly ok: boolean;
     };
 
-/** What the transport asks of the node that it serves; `undefined` until the node has opened. */
+/** The node, as its transport needs it; `undefined` until the node has opened. */
 export interface TransportNode {
   group(partition: number): RaftGroup | undefined;
   exportCheckpoint(partition: number): Promise<ExportedCheckpoint>;
@@ -200,7 +201,10 @@ export class Transport implements PeerSender {
     return installed;
   }
 
-  /** The group is told that the checkpoint is lost unless its receiver has been heard of; what has arrived meanwhile it knows by itself. */
+  /**
+   * Reports the checkpoint as lost unless its receiver was heard of. The group knows by itself if
+   * it has arrived meanwhile.
+   */
   #watch(partition: number, replica: ReplicaId): void {
     const key = `${partition}/${replica}`;
     if (this.#announced.has(key)) return;

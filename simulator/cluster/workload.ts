@@ -1,6 +1,7 @@
 /**
- * The load of a simulated cluster: clients that ask for what the workloads of the machines think of, think or rest, and ask again. Draws its shape and
- * everything else from one seed. For another machine, add its workload to the list.
+ * The load of a simulated cluster: clients that send the requests of the machines' workloads, with
+ * pauses. Draws its shape and everything else from one seed. For another machine, add its workload
+ * to the list.
  */
 import { must } from "../../src/base/assert.ts";
 import { type Clock, delay } from "../../src/base/clock.ts";
@@ -35,7 +36,7 @@ export interface WorkloadShape extends ClientShape {
   /** All clients are busy for so long, then all rest for so long; 0 = nobody rests. */
   readonly busyMs: number;
   readonly restMs: number;
-  /** Part of what clients do that is for queues and sessions; the rest is for records. */
+  /** The share of actions for queues and sessions; the rest is for records. */
   readonly states: number;
   /** Between two looks of the {@link ReadWatch}; 0 = it does not look. */
   readonly watchEveryMs: number;
@@ -45,14 +46,14 @@ export interface WorkloadOptions {
   readonly random: Random;
   readonly clock: Clock;
   readonly cluster: ClusterPort;
-  /** Is told what becomes of each request. */
+  /** Gets each request's fate. */
   readonly trace: (line: string, partition?: number) => void;
-  /** Overrides what is drawn. */
+  /** Overrides the drawn values. */
   readonly shape?: Partial<WorkloadShape>;
   readonly records?: Partial<RecordShape>;
   readonly queues?: Partial<QueueShape>;
   readonly sessions?: Partial<SessionShape>;
-  /** Part of what is for queues and sessions that is for sessions. */
+  /** The sessions' share of the actions for queues and sessions. */
   readonly sessionShare?: number;
   /** Of sessions, as the nodes are configured. */
   readonly kinds?: readonly KindSettings[];
@@ -88,7 +89,7 @@ export class Workload {
   #moment = 0;
   #requests = 0;
   #running = 0;
-  /** Reads what is there at the end, whichever host it takes. */
+  /** Reads the final state, through any host. */
   readonly #reader: Client;
   #stopped: (() => void) | undefined;
   readonly #watch: ReadWatch | undefined;
@@ -174,7 +175,7 @@ export class Workload {
     }
   }
 
-  /** What clients have given up may still be on its way, and must come to its end; what was answered may come once more. */
+  /** Waits for abandoned requests and doubled answers that are still on their way. */
   async #nothingInHand(): Promise<void> {
     const { clock, cluster } = this.#options;
     await delay(clock, repeatMaxMs + lookAgainMs);
@@ -183,7 +184,7 @@ export class Workload {
     while (!cluster.hosts.every(isIdle)) await delay(clock, lookAgainMs);
   }
 
-  /** After `stop`. Throws SimulationError when what the clients were told cannot be. */
+  /** After `stop`. Throws SimulationError on an impossible history. */
   check(): CheckReport {
     const end = this.#end();
     const reports = this.#machines.map((machine) => machine.check(end));

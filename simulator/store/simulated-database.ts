@@ -1,4 +1,7 @@
-/** The tables of src/postgres/schema.ts in memory, with a standby that may lag. Every call is atomic. */
+/**
+ * The tables of src/postgres/schema.ts in memory, with a standby that may lag. Every call is
+ * atomic.
+ */
 import { must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/clock.ts";
 import type {

@@ -1,4 +1,7 @@
-/** One process's connection to a {@link SimulatedDatabase}, with every anomaly that `LogStore` allows. */
+/**
+ * One process's connection to a {@link SimulatedDatabase}, with every anomaly that `LogStore`
+ * allows.
+ */
 import { type Clock, delay } from "../../src/base/clock.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import { type Random, chance, randomBelow } from "../../src/base/random.ts";

@@ -31,7 +31,9 @@ export class StoreCluster implements ClusterPort, StoreWorld {
   readonly hosts: readonly number[];
   readonly machines: readonly StoreHost[];
   readonly oracle: Oracle;
-  /** `snapshots`: states that were replaced while their node ran. `losses`: reports of lost writes. */
+  /**
+   * `snapshots`: states that were replaced while their node ran. `losses`: reports of lost writes.
+   */
   readonly counts = { deaths: 0, snapshots: 0, losses: 0 };
   /** Digests by partition, position and mark. */
   readonly #digests = new Map<string, number>();

@@ -14,7 +14,7 @@ const tokenKey = "truba-token";
  * @property {import("../../src/base/json.ts").Json} [actual]
  */
 
-/** What the node refused, as it said it. */
+/** A refusal, in the node's words. */
 export class Refused extends Error {
   /**
    * @param {number} status
@@ -57,7 +57,8 @@ export function keepToken(value) {
  */
 
 /**
- * Asks, and throws {@link Refused} unless the answer is a success. Throws what `fetch` throws when the node is not reached.
+ * Asks, and throws {@link Refused} unless the answer is a success. Throws the error of `fetch` when
+ * the node is not reached.
  * @param {string} address
  * @param {Question} [question]
  */
@@ -111,7 +112,7 @@ async function problemOf(answer) {
 }
 
 /**
- * Whether it is only that somebody no longer wants the answer.
+ * Whether the caller merely aborted the request.
  * @param {unknown} error
  */
 export function isAbort(error) {
@@ -129,7 +130,7 @@ export function errorText(error) {
 }
 
 /**
- * The address of a document, and of what belongs to it.
+ * The address of a document, or of a resource below it.
  * @param {string} name
  * @param {string} [rest]
  */

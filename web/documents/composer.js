@@ -1,4 +1,7 @@
-/** The patch composer: checked while it is written, tried out by the node (dry run) before it is done, and errors said by operation. */
+/**
+ * The patch composer: checked while it is written, tried out by the node (dry run) before it is
+ * done, and errors said by operation.
+ */
 import { addressOf, askJson, errorText, Refused } from "./asking.js";
 import { differenceOf } from "./difference.js";
 import { button, element, elementOf, make, say } from "./elements.js";
@@ -13,7 +16,8 @@ import { briefJson, countText, counted, shortHash, transactionName } from "./wor
  * @typedef {import("../../src/documents/vocabulary.ts").Accepted} Accepted
  * @typedef {import("./patching.js").Operation} Operation
  * @typedef {import("./patch-check.js").Checked} Checked
- * @typedef {{ name: string, value: Json, hash: string | undefined }} Present the document as it is now, and its hash if it is known
+ * @typedef {{ name: string, value: Json, hash: string | undefined }} Present the document as it is
+ *   now, and its hash if it is known
  */
 
 const previewMaxCount = 40;
@@ -49,7 +53,7 @@ export class Composer {
     this.#edited();
   }
 
-  /** Another document: what was said of the one before is not true of it. */
+  /** Clears the messages about the previous document. */
   begin() {
     element("outcome").replaceChildren();
   }
@@ -134,7 +138,7 @@ export class Composer {
     if (this.#busy || this.#checked.mistakes.length > 0 || this.#checked.operations.length === 0)
       return;
     const { name, value, hash } = this.present();
-    // What it is compared with: the document changes in place while the node answers.
+    // A copy for comparison: the document changes in place while the node answers.
     const before = isDry ? copyOf(value) : null;
     this.#busy = true;
     this.#allow();
@@ -206,7 +210,7 @@ export class Composer {
     return parts;
   }
 
-  /** Puts a `test` of what stands there before each operation that overwrites or removes it. */
+  /** Puts a `test` of the present value before each operation that overwrites or removes it. */
   #guard() {
     const { operations } = this.#checked;
     const guarded = guardedBy(operations, copyOf(this.present().value));
@@ -258,7 +262,7 @@ function guardedBy(operations, value) {
     try {
       present = applied(present, [operation]);
     } catch {
-      // It would fail: what comes behind it is not reached.
+      // It would fail, so the later operations are not reached.
       return [...guarded, ...operations.slice(operations.indexOf(operation) + 1)];
     }
   }

@@ -1,4 +1,4 @@
-/** Conflicts: what authors who did not know of each other overwrote or shifted, with winner and loser; what was lost can be applied again. */
+/** Conflicts between concurrent authors, with winner and loser. A lost change can be reapplied. */
 import { addressOf, askJson, errorText, isAbort } from "./asking.js";
 import { button, element, make, say } from "./elements.js";
 import { briefJson, countText, transactionName } from "./words.js";
@@ -108,7 +108,7 @@ export class Conflicts {
           "dd",
           {},
           make("b", {}, name),
-          // Of what failed it is known what it looked for.
+          // A rejected operation has an expected value.
           kind === "rejected" && lost !== undefined ? "wanted" : "",
           lost === undefined ? "" : make("code", {}, briefJson(lost, 160)),
         ),

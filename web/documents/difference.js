@@ -1,4 +1,7 @@
-/** What leads from one value to another, as a JSON Patch: right, and small where members changed; lists are compared from both ends. */
+/**
+ * The difference of two values as a JSON Patch. It is small where members changed; lists are
+ * compared from both ends.
+ */
 import { escapeToken, isContainer } from "./patching.js";
 
 /**

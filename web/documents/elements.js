@@ -1,4 +1,4 @@
-/** Making and finding elements. Whatever comes from nodes goes in as text, never as markup. */
+/** Making and finding elements. Data from nodes goes in as text, never as markup. */
 
 /**
  * The element of the page with this id. Throws when there is none.
@@ -24,7 +24,8 @@ export function elementOf(id, kind) {
 }
 
 /**
- * A new element. Attributes that are `undefined` or false are left out; children that are strings become text.
+ * A new element. Attributes that are `undefined` or false are left out; children that are strings
+ * become text.
  * @template {keyof HTMLElementTagNameMap} Tag
  * @param {Tag} tag
  * @param {Readonly<Record<string, string | boolean | undefined>>} [attributes]

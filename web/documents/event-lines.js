@@ -1,4 +1,7 @@
-/** Server-sent events out of text that comes in any pieces (HTML standard §9.2.6). Large ones come in many: each piece is looked at once. */
+/**
+ * Server-sent events out of text that comes in any pieces (HTML standard §9.2.6). Large ones come
+ * in many: each piece is looked at once.
+ */
 
 /** Takes pieces of text, and tells each event when its end has come. */
 export class EventLines {

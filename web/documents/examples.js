@@ -1,4 +1,7 @@
-/** Patches to begin with. The first three are the course exercise's: together they make {"0":["Hello","World"]}. */
+/**
+ * Patches to begin with. The first three are the course exercise's: together they make
+ * {"0":["Hello","World"]}.
+ */
 
 /** @typedef {{ readonly name: string, readonly text: string }} Example */
 

@@ -5,13 +5,14 @@ import { escapeToken } from "./patching.js";
 
 /**
  * @typedef {object} Found
- * @property {string | undefined} pointer of the match behind `after`, or of the first one if there is none behind it
+ * @property {string | undefined} pointer of the match behind `after`, or of the first one if there
+ *   is none behind it
  * @property {number} count of all matches
  * @property {number} place of the match among them, from 1
  */
 
 /**
- * Names and scalar values that have `text` in them, whatever the case.
+ * Names and scalar values that have `text` in them, ignoring case.
  * @param {Json} value
  * @param {string} text
  * @param {string} after

@@ -1,4 +1,7 @@
-/** Asking for transactions: backwards from a place, through filters, and by name. The node answers forwards and in pages that end early where patches are large. */
+/**
+ * Asking for transactions: backwards from a place, through filters, and by name. The node answers
+ * forwards and in pages that end early where patches are large.
+ */
 import { addressOf, askJson } from "./asking.js";
 import { pointerOf, tokensOf, valueAt } from "./patching.js";
 
@@ -7,15 +10,20 @@ import { pointerOf, tokensOf, valueAt } from "./patching.js";
  * @typedef {import("../../src/documents/vocabulary.ts").PlacedTransaction} PlacedTransaction
  * @typedef {import("../../src/documents/vocabulary.ts").HistoryPage} HistoryPage
  * @typedef {{ readonly source: string, readonly verdict: string }} Filter empty: all
- * @typedef {{ transactions: PlacedTransaction[], from: number, total: number, final: number }} Stretch newest first; from: the first place that was looked at
+ * @typedef {{ transactions: PlacedTransaction[], from: number, total: number, final: number }}
+ *   Stretch newest first; from: the first place that was looked at
  */
 
-/** Of a filtered history so many places are looked at in one request, and so many requests made for one page. */
+/**
+ * Of a filtered history so many places are looked at in one request, and so many requests made for
+ * one page.
+ */
 const stretchMaxCount = 1_000;
 const requestsMaxCount = 10;
 
 /**
- * At most `count` transactions at or before the place `end`, newest first. With a filter it looks back over some thousand places and no further.
+ * At most `count` transactions at or before the place `end`, newest first. With a filter it looks
+ * back over some thousand places and no further.
  * @param {string} name
  * @param {{ end: number, count: number, filter: Filter, signal?: AbortSignal }} wanted
  * @returns {Promise<Stretch>}
@@ -70,8 +78,9 @@ export async function findTransaction(name, { source, id }, total) {
 }
 
 /**
- * Who wrote what stands at the pointer, by the paths of the operations: the last transaction that wrote there, above it or below it. Elements that were appended to a list are counted from
- * its end; what else was put in or taken out of a list before the pointer is not followed.
+ * Finds the last transaction that wrote at, above or below the pointer, by its operations' paths.
+ * Appended elements are counted from the list's end. Other insertions and removals before the
+ * pointer are not followed.
  * @param {string} name
  * @param {string} pointer
  * @param {{ value: Json, transactions: number }} present

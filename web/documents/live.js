@@ -1,6 +1,6 @@
 /**
- * A document as it changes: server-sent events, read through `fetch` because `EventSource` cannot send a token. When the connection is lost it is made again, and what comes first is
- * a snapshot, so nothing is missed.
+ * A document as it changes: server-sent events, read through `fetch` because `EventSource` cannot
+ * send a token. Each reconnect begins with a snapshot, so nothing is missed.
  */
 import { addressOf, ask, errorText, isAbort, Refused } from "./asking.js";
 import { EventLines } from "./event-lines.js";
@@ -10,12 +10,13 @@ import { EventLines } from "./event-lines.js";
  * @typedef {object} Listener
  * @property {(event: DocumentEvent) => void} event
  * @property {(state: LiveState) => void} state
- * @typedef {{ kind: "live" } | { kind: "connecting" } | { kind: "lost", text: string, retryAtMs: number } | { kind: "locked", error: Refused }} LiveState
+ * @typedef {{ kind: "live" } | { kind: "connecting" } | { kind: "lost", text: string,
+ *   retryAtMs: number } | { kind: "locked", error: Refused }} LiveState
  */
 
 const retryMinMs = 500;
 const retryMaxMs = 15_000;
-/** The node sends something each 15 s or so; after this long without a byte the connection is dead whatever it says. */
+/** The node sends about every 15 s, so a connection that is silent this long is dead. */
 const silenceMaxMs = 60_000;
 
 export class Live {
@@ -53,7 +54,7 @@ export class Live {
   async #run() {
     const connection = new AbortController();
     this.#connection = connection;
-    // While it fails, that is what is said.
+    // During retries, keep showing the failure.
     if (this.#failures === 0) this.listener.state({ kind: "connecting" });
     try {
       const answer = await ask(addressOf(this.name, "/events"), {

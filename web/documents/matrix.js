@@ -1,4 +1,7 @@
-/** The vector clocks as a table: who holds how many transactions of whom. Lag is said in words, and shown by shade beside. */
+/**
+ * The vector clocks as a table: each member's count of each source. Lag is said in words, and shown
+ * by shade beside.
+ */
 import { element, make } from "./elements.js";
 import { countText, held, shortHash } from "./words.js";
 
@@ -96,7 +99,7 @@ function cell(count, most) {
 }
 
 /**
- * What all hold: what is lost with any one of them.
+ * The transactions that every member holds.
  * @param {readonly (import("./words.js").VectorClock | null)[]} clocks
  * @param {readonly string[]} shown
  * @param {ReadonlyMap<string, number>} most

@@ -1,11 +1,15 @@
-/** The map: this node in the middle, others around it, a line for each link. The tables below say the same in words. */
+/**
+ * The map: this node in the middle, others around it, a line for each link. The tables below say
+ * the same in words.
+ */
 import { draw, element } from "./elements.js";
 import { countText, durationText } from "./words.js";
 
 /**
  * @typedef {import("../../src/documents/vocabulary.ts").DocumentStatus} DocumentStatus
  * @typedef {import("../../src/documents/vocabulary.ts").LinkStatus} LinkStatus
- * @typedef {{ name: string, link: LinkStatus | undefined, kind: string }} Place a node around this one
+ * @typedef {{ name: string, link: LinkStatus | undefined, kind: string }} Place a node around this
+ *   one
  */
 
 const width = 420;

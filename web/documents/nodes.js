@@ -1,4 +1,4 @@
-/** Nodes and links: the map, the table of connections, and the members of the document with what can be done about a dead one. */
+/** Nodes and links: the map, the connections, and the members, with eviction of a dead one. */
 import { button, element, make } from "./elements.js";
 import { kindText } from "./matrix.js";
 import { showMap } from "./node-map.js";
@@ -10,7 +10,10 @@ import { agoText, bytesText, countText, durationText } from "./words.js";
  * @typedef {import("../../src/documents/vocabulary.ts").LinkStatus} LinkStatus
  */
 
-/** Clocks that differ by more than this are pointed out: order is still the same everywhere, but "when" is not. */
+/**
+ * Clocks that differ by more than this are pointed out: order is still the same everywhere, but
+ * "when" is not.
+ */
 const skewToldMs = 1_000;
 
 /**

@@ -1,4 +1,7 @@
-/** The page of the documents: follows one document live, and asks each two seconds how its members and links stand. Everything else is in the files beside this one. */
+/**
+ * The page of the documents: follows one document live, and asks each two seconds how its members
+ * and links stand. Everything else is in the files beside this one.
+ */
 import { addressOf, askJson, errorText, keepToken, Refused } from "./asking.js";
 import { Composer } from "./composer.js";
 import { Conflicts } from "./conflicts.js";
@@ -30,10 +33,16 @@ import { countText, counted, durationText, transactionName } from "./words.js";
  */
 
 const statusEveryMs = 2_000;
-/** After a change the rest is asked for once it has been quiet for so long, and at the latest after this often. */
+/**
+ * After a change the rest is asked for once it has been quiet for so long, and at the latest after
+ * this often.
+ */
 const settleMs = 150;
 
-/** A page that nobody looks at gives its connection back after so long: browsers have six for all pages of a node. */
+/**
+ * A page that nobody looks at gives its connection back after so long: browsers have six for all
+ * pages of a node.
+ */
 const hiddenMaxMs = 60_000;
 
 /** The document as it is now. */
@@ -292,7 +301,7 @@ async function applyAgain({ kind, loser, path, lost }) {
       composer.offer([], `${name} is too far back to be found from here.`);
       return;
     }
-    // Its tests spoke of what its author saw, and it was they that failed.
+    // Its tests described the author's old view, and caused the failure.
     const rest = found.operations.filter((each) => !isTest(each));
     const isBare = rest.length > 0 && rest.length < found.operations.length;
     composer.offer(

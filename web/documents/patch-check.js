@@ -1,8 +1,12 @@
-/** What is wrong with a JSON Patch that somebody is writing, before the node is asked: by place in the text and by operation (RFC 6902 §3, §4). */
+/**
+ * Checks a JSON Patch as it is typed. Faults are named by place in the text and by operation (RFC
+ * 6902 §3, §4).
+ */
 
 /**
  * @typedef {import("./patching.js").Operation} Operation
- * @typedef {{ text: string, operation?: number, from: number, to: number }} Mistake `from` and `to`: where in the text
+ * @typedef {{ text: string, operation?: number, from: number, to: number }} Mistake `from` and
+ *   `to`: where in the text
  * @typedef {{ operations: Operation[], ranges: Range[], mistakes: readonly Mistake[] }} Checked
  * @typedef {{ from: number, to: number }} Range
  */

@@ -1,6 +1,7 @@
 /**
- * JSON Pointers (RFC 6901), and patches applied in place as the node tells them: these never fail at the node, so one that fails here means that this page missed something.
- * `__proto__` is a name like any other: members are looked up as own ones, and made by definition.
+ * JSON Pointers (RFC 6901), and patches applied in place as the node sends them. They succeeded at
+ * the node, so a failure here means that this page missed something. `__proto__` is a name like any
+ * other: members are looked up as own ones, and made by definition.
  */
 
 /**
@@ -37,7 +38,7 @@ export function isContainer(value) {
 }
 
 /**
- * What stands there, or `undefined`.
+ * The value there, or `undefined`.
  * @param {Json | undefined} root
  * @param {readonly string[]} tokens
  * @returns {Json | undefined}
@@ -85,8 +86,9 @@ function define(members, name, value) {
 }
 
 /**
- * Applies the operations one after the other and returns the value; containers change in place. `touched` is told every container whose members came or went. Throws if an operation cannot
- * be done; then the value is of no use any more.
+ * Applies the operations one after the other and returns the value; containers change in place.
+ * `touched` is told every container whose members came or went. Throws if an operation cannot be
+ * done; then the value is of no use any more.
  * @param {Json} root
  * @param {readonly Operation[]} operations
  * @param {(container: object) => void} [touched]

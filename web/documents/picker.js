@@ -1,4 +1,4 @@
-/** Which document is looked at: chosen from those that there are, or named anew. It stands in the address as `?name=`. */
+/** Picks an existing or new document. Its name is in the address as `?name=`. */
 import { askJson, errorText } from "./asking.js";
 import { element, elementOf, make, say } from "./elements.js";
 

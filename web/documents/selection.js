@@ -1,4 +1,4 @@
-/** What is chosen in the state tree: its pointer and value, to be copied; who wrote it last; and a patch that would change it. */
+/** The selection in the state tree: pointer, value, last writer, and a patch to change it. */
 import { errorText, isAbort } from "./asking.js";
 import { copy, element, elementOf, say } from "./elements.js";
 import { lastWriter } from "./history.js";
@@ -21,7 +21,10 @@ export class Selection {
   /** @type {AbortController | undefined} */
   #asking;
 
-  /** @param {{ present: () => { value: Json, transactions: number }, change: (pointer: string, value: Json) => void }} parts */
+  /**
+   * @param {{ present: () => { value: Json, transactions: number }, change: (pointer: string,
+   *   value: Json) => void }} parts
+   */
   constructor({ present, change }) {
     const copies = elementOf("copy-pointer", HTMLButtonElement);
     copies.addEventListener("click", () => void copy(this.#pointer, copies));

@@ -1,6 +1,7 @@
 /**
- * The test page of the course exercise: it needs nothing but its four addresses, /replace, /get, /vclock and /ws, and finds them beside itself, so that /d/NAME/test speaks of that document.
- * Beyond the exercise's own page it says what /replace answered, and connects again.
+ * The test page of the course exercise. It needs nothing but its four addresses, /replace, /get,
+ * /vclock and /ws, and finds them beside itself, so that /d/NAME/test speaks of that document.
+ * Beyond the exercise's own page it shows the answer of /replace, and reconnects.
  */
 
 import { keepToken, token } from "./asking.js";
@@ -20,7 +21,8 @@ const fetching = { get: false, vclock: false };
 const wanted = { get: false, vclock: false };
 
 /**
- * What an address says now. However many messages come at once, one request is under way and one is to follow.
+ * Shows an address's present answer. However many messages come at once, one request is under way
+ * and one is to follow.
  * @param {"get" | "vclock"} name
  */
 async function show(name) {
@@ -45,7 +47,10 @@ function askForToken() {
   element("access").hidden = false;
 }
 
-/** A browser cannot send a header with a WebSocket, so the token goes as a subprotocol; without one none is offered, as the exercise has it. */
+/**
+ * A browser cannot send a header with a WebSocket, so the token goes as a subprotocol; without one
+ * none is offered, as the exercise has it.
+ */
 function protocols() {
   const secret = token();
   if (secret === null) return [];
@@ -101,7 +106,7 @@ function showAnswer(text, kind) {
 }
 
 /**
- * Truba says which transaction it became; others say what they like, mostly nothing.
+ * Truba names the new transaction; other nodes mostly answer nothing.
  * @param {string} said
  */
 function doneText(said) {

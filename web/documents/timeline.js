@@ -1,4 +1,7 @@
-/** The history: what was done, by whom, when, and what became of it; newest first, tentative ones apart from final ones. It follows the document while its newest page is shown. */
+/**
+ * The history: each transaction with author, time and verdict; newest first, tentative ones apart
+ * from final ones. It follows the document while its newest page is shown.
+ */
 import { errorText, isAbort } from "./asking.js";
 import { button, copy, element, elementOf, make, say } from "./elements.js";
 import { stretchBefore } from "./history.js";
@@ -153,7 +156,7 @@ export class Timeline {
   }
 
   /**
-   * Items stay the same elements while nothing in them changes: what is open, focused or just being clicked stays so.
+   * Unchanged items keep their elements, and so stay open, focused or clickable.
    * @param {string} id
    * @param {readonly PlacedTransaction[]} transactions
    */

@@ -1,4 +1,7 @@
-/** A JSON value as rows of a tree: which containers are open, and the rows that this makes, in order. No elements here: of a large document only the rows in sight become elements. */
+/**
+ * A JSON value as rows of a tree: which containers are open, and the rows that this makes, in
+ * order. No elements here: of a large document only the rows in sight become elements.
+ */
 import { escapeToken, valueAt } from "./patching.js";
 
 /**
@@ -10,7 +13,8 @@ import { escapeToken, valueAt } from "./patching.js";
  * @property {number} depth from 0
  * @property {number} position among its siblings, from 1
  * @property {number} siblings
- * @property {"open" | "closed" | "leaf" | "more"} kind `more`: stands for children that are not shown yet
+ * @property {"open" | "closed" | "leaf" | "more"} kind `more`: stands for children that are not
+ *   shown yet
  */
 
 /** Children of one container that become rows at first, and each time that more are asked for. */
@@ -25,11 +29,14 @@ export class TreeRows {
   #open = new Set([""]);
   /** @type {Map<string, number>} */
   #shown = new Map();
-  /** Names in order; sorting 23,000 of them for each change of one would be felt. @type {WeakMap<object, string[]>} */
+  /**
+   * Names in order; sorting 23,000 of them for each change of one would be felt.
+   * @type {WeakMap<object, string[]>}
+   */
   #names = new WeakMap();
 
   /**
-   * Forgets what is open, and opens a small document by itself.
+   * Closes all rows, and opens a small document by itself.
    * @param {Json} value
    */
   begin(value) {
@@ -68,7 +75,7 @@ export class TreeRows {
   }
 
   /**
-   * Opens what leads to the pointer, and shows so many children that it is among them.
+   * Opens the path to the pointer, and shows so many children that it is among them.
    * @param {readonly string[]} tokens
    * @param {Json} value
    */
@@ -94,7 +101,8 @@ export class TreeRows {
   }
 
   /**
-   * Opens everything, from the top, as far as this makes no more rows than can be looked at; says whether that was all.
+   * Opens everything, from the top, as far as this makes no more rows than can be looked at; says
+   * whether that was all.
    * @param {Json} value
    */
   openAll(value) {

@@ -1,6 +1,7 @@
 /**
- * The state tree (ARIA tree pattern): arrow keys move, open and close; only the rows in sight are elements, so that a document of 5 MB scrolls as one of ten lines. Rows all have one height,
- * that of `.tree-row` in documents.css.
+ * The state tree (ARIA tree pattern): arrow keys move, open and close. Only the rows in sight are
+ * elements, so that a document of 5 MB scrolls as one of ten lines. Rows all have one height, that
+ * of `.tree-row` in documents.css.
  */
 import { make } from "./elements.js";
 import { tokensOf } from "./patching.js";
@@ -35,7 +36,7 @@ export class Tree {
 
   /**
    * @param {HTMLElement} box
-   * @param {(row: Row) => void} selected told the row that was chosen, and again when what stands in it changed
+   * @param {(row: Row) => void} selected gets the chosen row, and again when its value changes
    */
   constructor(box, selected) {
     this.box = box;
@@ -53,12 +54,12 @@ export class Tree {
     return this.#selectedAt;
   }
 
-  /** What is shown. */
+  /** The shown value. */
   get value() {
     return this.#value;
   }
 
-  /** Another document: what was open there is forgotten. */
+  /** Forgets the previous document's open rows. */
   forget() {
     this.#begun = false;
     this.#selected = 0;
@@ -98,7 +99,7 @@ export class Tree {
   }
 
   /**
-   * Opens what leads there, and selects it.
+   * Opens the path to the pointer, and selects its row.
    * @param {string} pointer
    */
   reveal(pointer) {

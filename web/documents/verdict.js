@@ -1,4 +1,7 @@
-/** The one verdict over a document, in a word, a sign and a sentence that names who differs or lags; and the numbers beside it. */
+/**
+ * The one verdict over a document, in a word, a sign and a sentence that names differing or lagging
+ * members; and the numbers beside it.
+ */
 import { element, make, say } from "./elements.js";
 import { bytesText, countText, counted, durationText, held, shortHash } from "./words.js";
 
@@ -31,7 +34,8 @@ export function showVerdict(status, links) {
 }
 
 /**
- * Who is away now may write meanwhile. Of members without a link of their own that is known only if there is no link at all.
+ * An absent member may write meanwhile. Of members without a link of their own that is known only
+ * if there is no link at all.
  * @param {DocumentStatus} status
  * @param {readonly LinkStatus[]} links
  */
@@ -66,7 +70,7 @@ function waitText({ members }) {
   return `; no word of ${names.join(", ")}${more}`;
 }
 
-/** The node is not reached: what it said last may be wrong by now. */
+/** The node is not reached: its last verdict may be wrong by now. */
 export function showOldVerdict() {
   const badge = element("agreement");
   if (badge.classList.contains("old")) return;
