@@ -148,7 +148,7 @@ export class NodeSimulation {
     );
   }
 
-  /** Starts the node and checks its state. Returns whether it came up; throws if it had to. */
+  /** Starts and checks the node. Returns whether it came up; throws on a failure without cause. */
   async open(): Promise<boolean> {
     const process = new ProcessClock(this.clock);
     this.#process = process;

@@ -322,7 +322,7 @@ export const errorKinds = {
   BADCONTENTTYPE: {
     status: 415,
     retryable: false,
-    meaning: "The content type of the body is not one that this address takes.",
+    meaning: "This address does not take the body's content type.",
   },
   NOROUTE: { status: 404, retryable: false, meaning: "There is nothing at this address." },
   BADMETHOD: { status: 405, retryable: false, meaning: "The address does not take this method." },

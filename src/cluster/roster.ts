@@ -1,5 +1,6 @@
 /**
- * A cluster's members, and the ids of their replicas. Every member has a replica of every partition.
+ * A cluster's members, and the ids of their replicas. Every member has a replica of every
+ * partition.
  *
  * A roster is committed in the first partition before any node acts on it. So of two rosters the
  * one with the higher version holds, whether it came by the log, from a peer or from `node.json`.
@@ -67,7 +68,7 @@ export function votersWanted(roster: Roster): number {
   return factorOf(roster) | 1;
 }
 
-/** The next roster: with new nodes, new addresses and new ids for lost replicas, if there are any. */
+/** The next roster: with new nodes, new addresses and new ids for lost replicas, if any. */
 export function nextRoster(roster: Roster, claims: readonly Claim[]): Roster | undefined {
   const members = [...roster.members];
   let { nextReplica } = roster;

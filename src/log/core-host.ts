@@ -98,7 +98,7 @@ export class CoreHost {
   /** The flush that carries the newest staged record. */
   #flush = 0;
 
-  /** Stages the records needed before the replica's first message. A sole voter campaigns at once. */
+  /** Stages the records needed before the first message. A sole voter campaigns at once. */
   constructor(parts: CoreHostParts, recovered: RecoveredReplica) {
     const { wal, group } = parts;
     const { replica, points } = recovered;

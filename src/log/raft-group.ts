@@ -1,6 +1,6 @@
 /**
- * The membership interface of a replica (docs/inside/raft.md), for `cluster/` and the simulator only. Data
- * goes through `SharedLog`.
+ * The membership interface of a replica (docs/inside/raft.md), for `cluster/` and the simulator
+ * only. Data goes through `SharedLog`.
  */
 import type { RaftStatus } from "../raft/options.ts";
 import type { ConfigurationChange } from "../raft/membership-change.ts";
@@ -27,9 +27,9 @@ export interface RaftGroup {
   /** The core, for inspection only: invariants in tests and in the simulator. */
   readonly raft: Raft;
   /**
-   * Handles another replica's message; answers leave in the node's next turn. A `snapshot` goes to the
-   * listener of `RaftLog.onSnapshot`, which fetches the checkpoint. Messages before the start or
-   * after the end are lost.
+   * Handles another replica's message; answers leave in the node's next turn. A `snapshot` goes to
+   * the listener of `RaftLog.onSnapshot`, which fetches the checkpoint. Messages before the start
+   * or after the end are lost.
    */
   step(message: Message): void;
   /**

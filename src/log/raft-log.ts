@@ -86,7 +86,7 @@ export class RaftLog implements SharedLog, GroupReplica {
   #told: Leadership = { role: roles.follower, leader: nobody, term: 0 };
   #token: { term: Term; configurationIndex: Position; bytes: Buffer } | undefined;
 
-  /** Throws TrubaError BADCONFIG for another replica's log; DATADAMAGED or DATAVERSION if unclear. */
+  /** Throws BADCONFIG for another replica's log; DATADAMAGED or DATAVERSION if unclear. */
   constructor(parts: RaftLogParts) {
     this.#parts = parts;
     this.#reads = new PendingReads(parts.random);

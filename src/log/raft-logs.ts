@@ -55,8 +55,8 @@ export class RaftLogs {
   }
 
   /**
-   * Opens a group's log for reading. `bootstrap` is the replica's identity until its log records one;
-   * the default is replica 1, sole voter. Throws TrubaError BADCONFIG for another replica's log, and
+   * Opens a group's log for reading. `bootstrap` is the replica's identity until its log records
+   * one; the default is replica 1, sole voter. Throws BADCONFIG for another replica's log, and
    * DATADAMAGED or DATAVERSION if its identity is unreadable.
    */
   open(group: number, bootstrap?: ReplicaIdentity): RaftLog {
@@ -94,7 +94,7 @@ export class RaftLogs {
     }
   }
 
-  /** Stops the replica; the next flush records its removal. The group may reopen as another replica. */
+  /** Stops the replica; the next flush records its removal. The group may reopen with a new id. */
   remove(group: number): void {
     const log = must(this.#logs.get(group), "a log is removed that is not open");
     const { term = 0, vote = 0 } = log.core ?? {};

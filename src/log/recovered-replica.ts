@@ -59,7 +59,7 @@ export class RecoveredReplica {
   #checkpoint: Position = 0;
   #read: Position = 0;
 
-  /** Throws TrubaError BADCONFIG for another replica's log; DATADAMAGED or DATAVERSION if unclear. */
+  /** Throws BADCONFIG for another replica's log; DATADAMAGED or DATAVERSION if unclear. */
   constructor(wal: Wal, group: number, bootstrap: ReplicaIdentity | undefined) {
     this.#wal = wal;
     this.#group = wal.group(group);

@@ -2,8 +2,8 @@
  * An ordered, durable log of opaque batches: the interface between state machines and replication.
  * Positions are contiguous from 1; an engine's own entries read as empty batches.
  *
- * Every replica accepts batches and gives out the batches of all replicas. State machines, exactly-once
- * and checkpoints sit above this interface and are the same on every engine.
+ * Every replica accepts batches and gives out the batches of all replicas. State machines,
+ * exactly-once and checkpoints sit above this interface and are the same on every engine.
  */
 import type { TrubaError } from "../base/errors.ts";
 
@@ -40,10 +40,10 @@ export interface LogStatus {
 
 export interface SharedLog {
   /**
-   * Submits a non-empty batch to the replica that orders the log. The log owns the batch from now on,
-   * and returns it by {@link committed}. Batches may be lost or reordered on the way: the writer
-   * must notice gaps and resend. Returns an error if the batch was surely not taken: TrubaError
-   * NOTLEADER, OVERLOADED, TOOLARGE or STOPPED.
+   * Submits a non-empty batch to the replica that orders the log. The log owns the batch from now
+   * on, and returns it by {@link committed}. Batches may be lost or reordered on the way: the
+   * writer must notice gaps and resend. Returns an error if the batch was surely not taken:
+   * TrubaError NOTLEADER, OVERLOADED, TOOLARGE or STOPPED.
    */
   append(batch: Buffer): TrubaError | undefined;
   /**
@@ -72,8 +72,8 @@ export interface SharedLog {
   barrier(): Promise<Position>;
   /**
    * Releases the entries up to `upTo`: all were read, and a checkpoint of exactly these is durable.
-   * They may reappear after a crash, and an engine may keep them for other replicas. Does nothing if
-   * the log has stopped.
+   * They may reappear after a crash, and an engine may keep them for other replicas. Does nothing
+   * if the log has stopped.
    */
   trim(upTo: Position): void;
   /**

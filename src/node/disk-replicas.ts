@@ -1,6 +1,6 @@
 /**
- * Reconciles the replicas on disk with the wanted ones, before anything is loaded. A replica is either
- * in both the log and the checkpoints, or in neither.
+ * Reconciles the replicas on disk with the wanted ones, before anything is loaded. A replica is
+ * either in both the log and the checkpoints, or in neither.
  *
  *     on disk              wanted          action
  *     nothing              a replica          it begins
@@ -9,8 +9,8 @@
  *     a retired replica       the same        stays retired: it has forgotten its promises (P7)
  *     a retired replica       another, none   the other begins
  *
- * A replica is removed from the log first, which keeps its last term and vote for ever, followed by a
- * mark with its id. Then its checkpoints go.
+ * A replica is removed from the log first, which keeps its last term and vote for ever, followed by
+ * a mark with its id. Then its checkpoints go.
  */
 import { assert, must } from "../base/assert.ts";
 import type { Environment } from "../base/environment.ts";
@@ -32,8 +32,8 @@ const noMembers: Configuration = {
 };
 
 /**
- * A placeholder id for an unwanted replica whose damaged log does not name it. Any replica wanted later
- * is a different one, since ids are never reused.
+ * A placeholder id for an unwanted replica whose damaged log does not name it. Any replica wanted
+ * later is a different one, since ids are never reused.
  */
 const noneWanted: ReplicaId = Number.MAX_SAFE_INTEGER;
 
@@ -74,8 +74,9 @@ export class DiskReplicas {
   }
 
   /**
-   * Carries out the table above, and returns the plans of the replicas that may be opened. `damage`:
-   * reasons by partition, for replicas known to be damaged. `flush` syncs the log's staged records.
+   * Carries out the table above, and returns the plans of the replicas that may be opened.
+   * `damage`: reasons by partition, for replicas known to be damaged. `flush` syncs the log's
+   * staged records.
    */
   async settle(parts: {
     wal: Wal;
@@ -93,8 +94,8 @@ export class DiskReplicas {
       const found = foundIn(group, lost !== undefined);
       const damage = parts.damage.get(partition) ?? lost ?? this.#damage.get(partition);
       if (found === undefined && damage === undefined) continue;
-      // A damaged log may name an earlier replica, if its successor's record is the damaged one. Then
-      // the wanted replica may have been here.
+      // A damaged log may name an earlier replica, if its successor's record is the damaged one.
+      // Then the wanted replica may have been here.
       const isNamed = lost === undefined && found !== undefined && found.replica !== nobody;
       const known = isNamed ? found.replica : undefined;
       const replica = known ?? plan?.bootstrap.replica ?? noneWanted;

@@ -209,8 +209,8 @@ export class Node {
   }
 
   /**
-   * By partition number; without a local replica the object is empty and does not lead. Do not keep an
-   * object: it is replaced together with its state.
+   * By partition number; without a local replica the object is empty and does not lead. Do not keep
+   * an object: it is replaced together with its state.
    */
   get partitions(): readonly Partition[] {
     return this.#replicas.partitions;
@@ -340,9 +340,9 @@ export class Node {
   }
 
   /**
-   * Adds a replica to the running node, as a learner with a fresh id; its leader's `RaftGroup.propose`
-   * makes it a member. It starts from a peer's `checkpoint`, or gets everything from its leader.
-   * Throws TrubaError BADCHANGE if the partition has a replica here.
+   * Adds a replica to the running node, as a learner with a fresh id; its leader's
+   * `RaftGroup.propose` makes it a member. It starts from a peer's `checkpoint`, or gets everything
+   * from its leader. Throws TrubaError BADCHANGE if the partition has a replica here.
    */
   addReplica(partition: number, plan: ReplicaPlan, checkpoint?: ReceivedCheckpoint): Promise<void> {
     return this.#changed(this.#replicas.add(partition, plan, checkpoint));

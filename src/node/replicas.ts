@@ -1,8 +1,9 @@
 /**
- * A running node's replicas. `partitions` has an object for every partition, so loops need no special
- * case; without a local replica it is empty and takes nothing.
+ * A running node's replicas. `partitions` has an object for every partition, so loops need no
+ * special case; without a local replica it is empty and takes nothing.
  *
- * Installing a peer's checkpoint replaces a replica's whole state, and its {@link Partition} object.
+ * Installing a peer's checkpoint replaces a replica's whole state, and its {@link Partition}
+ * object.
  */
 import { must } from "../base/assert.ts";
 import { delay } from "../base/clock.ts";
@@ -108,8 +109,8 @@ export class Replicas {
   }
 
   /**
-   * Replaces this replica's state with a peer's. Resolves with `false`, changing nothing, for a stale
-   * message. A crash leaves the old state or the new one. A rejection is fatal for the node.
+   * Replaces this replica's state with a peer's. Resolves with `false`, changing nothing, for a
+   * stale message. A crash leaves the old state or the new one. A rejection is fatal for the node.
    */
   async install(id: number, received: ReceivedCheckpoint, message: Message): Promise<boolean> {
     if (this.#changing.has(id) || this.#logs[id] === undefined) return false;

@@ -1,6 +1,6 @@
 /**
- * How many replicas the cluster keeps of each partition. Unless a number was named, it grows with the
- * nodes that join, up to three. So a lone node does not count as under-replicated.
+ * How many replicas the cluster keeps of each partition. Unless a number was named, it grows with
+ * the nodes that join, up to three. So a lone node does not count as under-replicated.
  */
 import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";

@@ -4,8 +4,8 @@
  * operation, f64 digest.
  *
  * When two replicas differ, either may be wrong, so each reports its digest by an operation of the
- * same form. A replica gives up when a majority of all replicas, at least two, agree on another digest.
- * One against one, both go on.
+ * same form. A replica gives up when a majority of all replicas, at least two, agree on another
+ * digest. One against one, both go on.
  */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
@@ -52,7 +52,7 @@ export class DigestCheck {
     writer.end();
   }
 
-  /** Applies a `digest` operation. Throws TrubaError DATADAMAGED if this replica's state is wrong. */
+  /** Applies a `digest` operation. Throws TrubaError DATADAMAGED if this replica is wrong. */
   apply(reader: OperationReader, from: { node: number; replicas: number }, at: NotedDigest): void {
     const number = reader.f64();
     if (number === this.noted.number)

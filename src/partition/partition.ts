@@ -1,7 +1,7 @@
 /**
- * One replica of a partition: an operation's path from gather to answer, over a log and a state. The
- * stages are in gather.ts, outbox.ts, apply.ts and answer.ts. This file orders them, and refuses
- * operations before the log.
+ * One replica of a partition: an operation's path from gather to answer, over a log and a state.
+ * The stages are in gather.ts, outbox.ts, apply.ts and answer.ts. This file orders them, and
+ * refuses operations before the log.
  *
  *     loads     applies the log, until this run of the node has begun to write (writers.ts)
  *     serves    takes operations; without a known leader they gather, for a while

@@ -20,8 +20,8 @@ export class ConfigurationHistory {
   }
 
   /**
-   * Records a replica's configuration. Unless `complete`, configurations since the last one may have
-   * been missed. Throws the error made by the constructor's `violated`.
+   * Records a replica's configuration. Unless `complete`, configurations since the last one may
+   * have been missed. Throws the error made by the constructor's `violated`.
    */
   note(
     replica: {

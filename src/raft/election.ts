@@ -89,10 +89,10 @@ function knownCommitted({ log, options }: RaftReplica): {
 /**
  * Vote requests and refusals carry the sender's commit index. The receiver may have missed or
  * forgotten it, and with it the current configuration. Two elections would stall otherwise:
- * - Of two replicas, the one with the longer log does not know that it became a voter, and the other
- *   cannot win without it.
- * - A replica does not know that it became the only voter, and asks in vain for the vote of a learner
- *   with a longer log.
+ * - Of two replicas, the one with the longer log does not know that it became a voter, and the
+ *   other cannot win without it.
+ * - A replica does not know that it became the only voter, and asks in vain for the vote of a
+ *   learner with a longer log.
  */
 export function learnCommitted(replica: RaftReplica, { commit, commitTerm }: Message): void {
   // A leader finds out by counting.

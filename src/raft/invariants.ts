@@ -1,7 +1,7 @@
 /**
- * The invariants of one group's replicas: thesis figure 3.2, and its consequences for configurations,
- * durability and order. The checker observes replicas from outside and remembers their history. It
- * runs after every event of a test or simulation, so it checks only changes.
+ * The invariants of one group's replicas: thesis figure 3.2, and its consequences for
+ * configurations, durability and order. The checker observes replicas from outside and remembers
+ * their history. It runs after every event of a test or simulation, so it checks only changes.
  *
  * By Log Matching, a term's entries are contiguous and begin at the same index in every log that
  * holds their beginning. So two logs agree when the beginnings of their terms do.
@@ -27,8 +27,8 @@ interface TermStart {
 /** Facts that the replicas' views do not show. */
 export interface Witnessed {
   /**
-   * Whether an entry is on a replica's disk although the replica does not count it as durable yet. A core
-   * ignores disk acknowledgements of earlier terms, but their responses are still sent.
+   * Whether an entry is on a replica's disk although the replica does not count it as durable yet.
+   * A core ignores disk acknowledgements of earlier terms, but their responses are still sent.
    */
   readonly onDisk?: (id: ReplicaId, index: Index, term: Term | undefined) => boolean;
   /** Every vote is seen: replicas are looked at after each of their steps. */
@@ -57,9 +57,9 @@ export class RaftInvariants {
   }
 
   /**
-   * Compares the replicas with each other and with their history. A replica that is down is left out and
-   * keeps its last observed state, so observe once more after its last step. Throws InvariantError,
-   * whose text names the invariant.
+   * Compares the replicas with each other and with their history. A replica that is down is left
+   * out and keeps its last observed state, so observe once more after its last step. Throws
+   * InvariantError, whose text names the invariant.
    */
   observe(replicas: readonly ReplicaView[]): void {
     for (const view of replicas) {
@@ -218,8 +218,8 @@ export class RaftInvariants {
   }
 
   /**
-   * A leader has a majority of votes, in both halves of a joint configuration (thesis 4.3). A replica
-   * that is in a later term by now may have voted for it.
+   * A leader has a majority of votes, in both halves of a joint configuration (thesis 4.3). A
+   * replica that is in a later term by now may have voted for it.
    */
   #checkElected(view: ReplicaView, before: Seen): void {
     const { id, term } = view;

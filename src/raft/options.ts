@@ -21,15 +21,15 @@ export interface RaftStart {
 export interface RaftOptions {
   readonly id: ReplicaId;
   readonly random: Random;
-  /** A leaderless replica campaigns after one to two times this many ticks, at random (thesis 3.4). */
+  /** A leaderless replica campaigns after 1 to 2 times this many ticks, at random (thesis 3.4). */
   readonly electionTicks: number;
   /** Ticks between two heartbeats; below `electionTicks`. */
   readonly heartbeatTicks: number;
   /** Ask whether an election could be won before raising the term (thesis 9.6). */
   readonly preVote: boolean;
   /**
-   * A leader that hears from no majority within an election timeout steps down. A replica that hears
-   * from a leader grants no vote (thesis 6.2, 4.2.3).
+   * A leader that hears from no majority within an election timeout steps down. A replica that
+   * hears from a leader grants no vote (thesis 6.2, 4.2.3).
    */
   readonly checkQuorum: boolean;
   /** Entries in one append; a larger one goes alone. */

@@ -64,8 +64,8 @@ export class Raft {
   }
 
   /**
-   * Handles a message from another replica, or from `afterAppend`. Throws TrubaError DATADAMAGED if it
-   * shows that this replica has lost acknowledged entries.
+   * Handles a message from another replica, or from `afterAppend`. Throws TrubaError DATADAMAGED if
+   * it shows that this replica has lost acknowledged entries.
    */
   step(message: Message): void {
     if (message.to === this.#replica.id) step(this.#replica, message);

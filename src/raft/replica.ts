@@ -252,8 +252,8 @@ function reset(replica: RaftReplica, term: Term): void {
 }
 
 /**
- * Picks between one and two election timeouts at random, to avoid split votes (thesis 3.4). A replica
- * earlier in the group's order waits less, unless an election has just failed.
+ * Picks between one and two election timeouts at random, to avoid split votes (thesis 3.4). A
+ * replica earlier in the group's order waits less, unless an election has just failed.
  */
 function chooseElectionTimeout(replica: RaftReplica): void {
   const { electionTicks, random, priority } = replica.options;

@@ -76,7 +76,8 @@ function isFromLeader(type: MessageType): boolean {
 function stepLater(replica: RaftReplica, message: Message): boolean {
   const { type } = message;
   if (isVote(type)) {
-    // A replica with a live leader does not help to depose it (thesis 4.2.3), unless the leader asks.
+    // A replica with a live leader does not help to depose it (thesis 4.2.3), unless the leader
+    // asks.
     const heard =
       replica.options.checkQuorum &&
       replica.leader !== nobody &&

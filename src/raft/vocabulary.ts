@@ -7,7 +7,7 @@
 /** Position in the log of a group, from 1. */
 export type Index = number;
 export type Term = number;
-/** One replica of one group. Never reused: a replica that lost its disk comes back as another one. */
+/** One replica of one group. Never reused: a replica that lost its disk gets a new id. */
 export type ReplicaId = number;
 
 export const nobody: ReplicaId = 0;

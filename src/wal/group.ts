@@ -46,7 +46,7 @@ export interface WalGroup {
   readonly trimmedTo: LogPosition;
   /** The last reset, if there was one since the group came to this node. */
   readonly reset: ResetPoint | undefined;
-  /** The last hard state of a replica that left this node. Stays when a new replica comes, by a reset. */
+  /** The last hard state of a replica that left this node. It survives a new replica's reset. */
   readonly removed: { readonly term: number; readonly votedFor: number } | undefined;
 }
 

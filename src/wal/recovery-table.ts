@@ -1,6 +1,6 @@
 /**
- * Recovery's decision table, word for word as in `docs/inside/wal-format.md`. Each row has a test that
- * names it, and another test compares the table with that page.
+ * Recovery's decision table, word for word as in `docs/inside/wal-format.md`. Each row has a test
+ * that names it, and another test compares the table with that page.
  */
 import { must } from "../base/assert.ts";
 

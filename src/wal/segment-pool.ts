@@ -43,7 +43,7 @@ const sparesMax = 2;
 const sparesMaxWhenFull = 1;
 /** The share of a segment reserved for staged records when there can be no next segment. */
 const lastRoomShare = 1 / 8;
-/** Linux caches a file in pieces as large as its writes, and each later sync walks a whole piece. */
+/** Linux caches a file in pieces as large as its writes; each later sync walks a whole piece. */
 const zeroBytes = 262_144;
 
 export class SegmentPool {

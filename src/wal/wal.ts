@@ -163,7 +163,7 @@ export class Wal {
     owner.stagedTrim = index;
   }
 
-  /** Removes the replica. Its last hard state is kept for ever; a new replica begins with a reset. */
+  /** Removes the replica. Its last hard state stays for ever; a new replica begins with a reset. */
   stageRemoved(group: number, term: number, votedFor: number): void {
     const owner = this.#group(group);
     owner.stagedDamage = undefined;

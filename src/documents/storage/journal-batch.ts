@@ -1,6 +1,7 @@
 /**
  * One batch of the documents' journal: the body of an entry in the write-ahead log, which supplies
- * checksum and length. Numbers are little-endian. docs/inside/documents-format.md explains the records.
+ * checksum and length. Numbers are little-endian. docs/inside/documents-format.md explains the
+ * records.
  *
  *     offset  bytes
  *     0       1      version, 2; 1 has no records of the kinds 6 and 7

@@ -15,7 +15,7 @@ interface Page {
   count: number;
 }
 
-/** Numbers of history records by the Ids of one source; the higher the Id, the higher the number. */
+/** Numbers of history records by the Ids of one source; both rise together. */
 class NumbersById {
   readonly #pages = new Map<number, Page>();
 
