@@ -1,3 +1,4 @@
+/** Request ids (P3): a repeat gets the first answer and changes nothing. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -40,32 +41,16 @@ function write(i: number): Request {
   return withId(libraryId(i, 1), set("a", `${i}`));
 }
 
-/** Another one with the same rows. */
-function restarted(replica: Replica): Replica {
-  const next = new Replica({ indexSeed: 4, slab: new Slab() });
-  Object.assign(next.moment, replica.moment);
-  for (let id = 1; id <= 255; id++) {
-    const table = replica.state.table(id);
-    table?.each((address) => {
-      const [key, body] = [table.keyStart(address), table.bodyStart(address)];
-      const bytes = table.bodyEnd(address) - body;
-      const source = table.slab.buffer(address);
-      next.state.table(id)?.load(source, key, table.keyBytes(address), body, bytes, false);
-    });
-  }
-  next.stack.loaded();
-  return next;
-}
-
 suite("request ids (P3)", () => {
-  for (const [whose, id] of [
+  for (const [whose, id, releasedMaxBytes] of [
     ["others", "order-17"],
     ["Truba's library", libraryId(1, 1)],
+    ["version 0.3.0", "order-17", 1_048_576],
   ] as const) {
     const title = `an id of ${whose}`;
 
     test(`P3: ${title}: a repeat is answered as the first time, applies nothing and has a number of its own`, () => {
-      const replica = new Replica({ indexSeed: 3 });
+      const replica = new Replica({ indexSeed: 3, releasedMaxBytes });
       const request = withId(id, set("a", "one"));
       const first = replica.one(start, request);
       replica.one(start, set("a", "two"));
@@ -79,7 +64,7 @@ suite("request ids (P3)", () => {
     });
 
     test(`${title}: what a condition refused stays refused, though it would now succeed`, () => {
-      const replica = new Replica({ indexSeed: 3 });
+      const replica = new Replica({ indexSeed: 3, releasedMaxBytes });
       for (const request of [
         withId(id, set("a", "x", { condition: "xx" })),
         withId(
@@ -96,7 +81,7 @@ suite("request ids (P3)", () => {
     });
 
     test(`${title}: with another operation it is REQUESTREUSED, which is not done and does not take the place of the first`, () => {
-      const replica = new Replica({ indexSeed: 3 });
+      const replica = new Replica({ indexSeed: 3, releasedMaxBytes });
       const original = withId(id, set("a", "one"));
       const first = replica.one(start, original);
       for (const other of [set("a", "two"), set("b", "one"), remove("a"), group(set("a", "one"))]) {
@@ -106,6 +91,41 @@ suite("request ids (P3)", () => {
       }
       assert.deepEqual(replica.one(start, original), first);
       assert.equal(replica.stack.records.count, 1);
+    });
+
+    test(`${title}: a group with reads answers its writes as before and reads again, at the places of the reads`, () => {
+      const replica = new Replica({ indexSeed: 3, releasedMaxBytes });
+      replica.one(start, set("a", "one"));
+      const request = withId(id, group(set("b", "x"), get("a"), remove("c"), get("b"), get("c")));
+      const first = replica.one(start, request);
+      replica.one(start, set("a", "two"));
+      replica.one(start, set("b", "y"));
+      const again = replica.one(start, request);
+      assert.ok(first.kind === "group");
+      assert.ok(again.kind === "group");
+      for (const at of [0, 2]) assert.deepEqual(again.outcomes[at], first.outcomes[at]);
+      const values = [1, 3, 4].map((at) => {
+        const outcome = must(again.outcomes[at]);
+        return outcome.kind === "value" ? outcome.value?.toString() : outcome.kind;
+      });
+      assert.deepEqual(values, ["two", "y", undefined]);
+      assert.equal(replica.read("b")?.value, "y");
+    });
+
+    test(`${title}: get and delete of the same key are told apart, though their bodies are the same bytes`, () => {
+      const replica = new Replica({ indexSeed: 3, releasedMaxBytes });
+      replica.one(start, set("a", "one"));
+      replica.one(start, withId(id, get("a")));
+      assert.equal(codeOf(replica.one(start, withId(id, remove("a")))), "REQUESTREUSED");
+      assert.equal(replica.read("a")?.value, "one");
+    });
+
+    test(`${title}: a repeat in the same batch is one too`, () => {
+      const replica = new Replica({ indexSeed: 3, releasedMaxBytes });
+      const request = withId(id, set("a", "x", { condition: "nx" }));
+      const outcomes = replica.apply({ timestamp: start, requests: [request, request] });
+      assert.deepEqual(outcomes[1], outcomes[0]);
+      assert.deepEqual(outcomes[0], { kind: "record", status: "created", version: 1 });
     });
   }
 });
@@ -277,7 +297,10 @@ suite("request ids of Truba's library (P3)", () => {
     const count = limits.dueMaxRows + 10;
     for (let i = 1; i <= count; i++) replica.one(start, write(i));
     replica.one(start, forget(count));
-    for (const each of [replica, restarted(replica)]) {
+    for (const each of [
+      replica,
+      new Replica({ indexSeed: 4, slab: new Slab() }).restore(replica),
+    ]) {
       assert.equal(codeOf(each.one(start, write(1))), "REQUESTTOOOLD");
       assert.equal(codeOf(each.one(start, write(limits.dueMaxRows))), "REQUESTTOOOLD");
       assert.deepEqual(each.one(start, write(count)), {

@@ -45,55 +45,6 @@ function owner(node: number, run: number, connection: number): Owner {
 }
 
 suite("Holdings: what each owner holds", () => {
-  test("of an owner: its numbers, rising, at most so many, and not those of any other", () => {
-    const holdings = new Holdings();
-    for (const number of [9, 3, 7]) holdings.add(owner(1, 1, 1), number);
-    holdings.add(owner(1, 1, 2), 4);
-    holdings.add(owner(1, 2, 1), 5);
-    holdings.add(owner(2, 1, 1), 6);
-    assert.deepEqual(holdings.of(owner(1, 1, 1), 10), [3, 7, 9]);
-    assert.deepEqual(holdings.of(owner(1, 1, 1), 2), [3, 7]);
-    assert.deepEqual(holdings.of(owner(1, 1, 1), 0), []);
-    assert.deepEqual(holdings.of(owner(3, 1, 1), 10), []);
-    assert.deepEqual(holdings.of(owner(1, 3, 1), 10), []);
-    assert.deepEqual(holdings.of(owner(1, 1, 3), 10), []);
-  });
-
-  test("numbers rise as numbers, not as texts", () => {
-    const holdings = new Holdings();
-    for (const number of [100, 20, 3]) holdings.add(owner(1, 1, 1), number);
-    assert.deepEqual(holdings.of(owner(1, 1, 1), 2), [3, 20]);
-    assert.deepEqual(holdings.ofEarlier(1, 2, 2), [3, 20]);
-  });
-
-  test("of earlier runs: those of all connections of the node but of this run", () => {
-    const holdings = new Holdings();
-    holdings.add(owner(1, 1, 1), 5);
-    holdings.add(owner(1, 1, 2), 2);
-    holdings.add(owner(1, 2, 1), 4);
-    holdings.add(owner(1, 3, 1), 1);
-    holdings.add(owner(2, 1, 1), 3);
-    assert.deepEqual(holdings.ofEarlier(1, 3, 10), [2, 4, 5]);
-    assert.deepEqual(holdings.ofEarlier(1, 3, 2), [2, 4]);
-    assert.deepEqual(holdings.ofEarlier(1, 9, 10), [1, 2, 4, 5]);
-    assert.deepEqual(holdings.ofEarlier(3, 1, 10), []);
-  });
-
-  test("what was removed is held no more; of an owner who holds nothing, nothing is removed", () => {
-    const holdings = new Holdings();
-    holdings.add(owner(1, 1, 1), 5);
-    holdings.add(owner(1, 1, 1), 6);
-    holdings.remove(owner(1, 1, 1), 5);
-    holdings.remove(owner(1, 1, 2), 6);
-    holdings.remove(owner(2, 1, 1), 6);
-    assert.deepEqual(holdings.of(owner(1, 1, 1), 10), [6]);
-    holdings.remove(owner(1, 1, 1), 6);
-    assert.deepEqual(holdings.of(owner(1, 1, 1), 10), []);
-    assert.deepEqual(holdings.ofEarlier(1, 2, 10), []);
-    holdings.add(owner(1, 1, 1), 7);
-    assert.deepEqual(holdings.ofEarlier(1, 2, 10), [7]);
-  });
-
   test("whatever comes and goes, in whatever order, it holds what a plain list holds", () => {
     forSeeds(1, 30, (draws) => {
       const holdings = new Holdings();
@@ -107,6 +58,9 @@ suite("Holdings: what each owner holds", () => {
         } else {
           const number = draws.below(1_000) * 1_000 + i;
           holdings.add(by, number);
+          // Owners that hold nothing remove nothing.
+          holdings.remove(owner(9, by.run, by.connection), number);
+          holdings.remove(owner(by.node, by.run, 9), number);
           held.push({ owner: by, number });
         }
         const count = draws.below(10);

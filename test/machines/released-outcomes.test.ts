@@ -1,8 +1,8 @@
+/** How version 0.3.0 forgets request ids. Rules common to all ids are in once.test.ts. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
-import { Replica, codeOf, due, get, group, remove, set, versionSeven, withId } from "./replica.ts";
+import { Replica, codeOf, due, group, remove, set, versionSeven, withId } from "./replica.ts";
 
 const start = 1_700_000_000_000;
 const windowMs = limits.onceWindowMs;
@@ -12,60 +12,6 @@ function newReplica(releasedMaxBytes = 1_048_576): Replica {
 }
 
 suite("request ids of batches of format 1, as version 0.3.0 has written them", () => {
-  test("P3: a repeat is answered as the first time, applies nothing and has a number of its own", () => {
-    const replica = newReplica();
-    const first = replica.one(start, withId("id", set("a", "one")));
-    replica.one(start, set("a", "two"));
-    const { digest } = replica.state;
-    for (let i = 0; i < 3; i++) {
-      assert.deepEqual(replica.one(start + i, withId("id", set("a", "one"))), first);
-      assert.equal(replica.moment.number, 3 + i);
-    }
-    assert.equal(replica.read("a")?.value, "two");
-    assert.equal(replica.state.digest, digest);
-    assert.equal(replica.stack.releasedOnce.count, 1);
-  });
-
-  test("P3: a repeat in the same batch is one too", () => {
-    const replica = newReplica();
-    const request = withId("id", set("a", "x", { condition: "nx" }));
-    const outcomes = replica.apply({ timestamp: start, requests: [request, request] });
-    assert.deepEqual(outcomes[1], outcomes[0]);
-    assert.deepEqual(outcomes[0], { kind: "record", status: "created", version: 1 });
-  });
-
-  test("an outcome that a condition refused is remembered, though it would now succeed", () => {
-    const replica = newReplica();
-    const request = withId("id", set("a", "x", { condition: "xx" }));
-    const refused = replica.one(start, request);
-    replica.one(start, set("a", "y"));
-    assert.deepEqual(replica.one(start, request), refused);
-    assert.equal(replica.read("a")?.value, "y");
-  });
-
-  test("the same id with another operation is REQUESTREUSED, and neither is done nor takes the place of the first", () => {
-    const replica = newReplica();
-    const original = withId("id", set("a", "one"));
-    const first = replica.one(start, original);
-    const others = [set("a", "two"), set("b", "one"), remove("a"), group(set("a", "one"))];
-    for (const other of others) {
-      const outcome = replica.one(start, withId("id", other));
-      assert.equal(codeOf(outcome), "REQUESTREUSED");
-      assert.match(outcome.kind === "error" ? outcome.text : "", /\bid\b/);
-    }
-    assert.deepEqual(replica.one(start, original), first);
-    assert.equal(replica.read("a")?.value, "one");
-    assert.equal(replica.stack.records.count, 1);
-  });
-
-  test("get and delete of the same key are told apart, though their bodies are the same bytes", () => {
-    const replica = newReplica();
-    replica.one(start, set("a", "one"));
-    replica.one(start, withId("id", get("a")));
-    assert.equal(codeOf(replica.one(start, withId("id", remove("a")))), "REQUESTREUSED");
-    assert.equal(replica.read("a")?.value, "one");
-  });
-
   test("an id of version 7 may be 60,000 ms ahead of log time; one ms more is REQUESTAHEAD and is not remembered", () => {
     const replica = newReplica();
     const far = versionSeven(start + limits.requestAheadMaxMs + 1, 1);
@@ -222,39 +168,5 @@ suite("request ids of batches of format 1, as version 0.3.0 has written them", (
     assert.equal(rows(), 2_000 - limits.dueMaxRows);
     replica.one(start + windowMs + 60_000, due);
     assert.equal(rows(), 0);
-  });
-
-  test("P3: a group that was aborted stays so, with the same index and reason", () => {
-    const replica = newReplica();
-    const request = withId("id", group(set("a", "x"), set("b", "x", { condition: "xx" })));
-    const first = replica.one(start, request);
-    assert.deepEqual(first, {
-      kind: "aborted",
-      index: 1,
-      code: "NOTFOUND",
-      text: "the record does not exist",
-    });
-    replica.one(start, set("b", "now"));
-    assert.deepEqual(replica.one(start, request), first);
-    assert.equal(replica.read("a"), undefined);
-  });
-
-  test("P3: a group with reads answers its writes as before and reads again, at the places of the reads", () => {
-    const replica = newReplica();
-    replica.one(start, set("a", "one"));
-    const request = withId("id", group(set("b", "x"), get("a"), remove("c"), get("b"), get("c")));
-    const first = replica.one(start, request);
-    replica.one(start, set("a", "two"));
-    replica.one(start, set("b", "y"));
-    const again = replica.one(start, request);
-    assert.ok(first.kind === "group");
-    assert.ok(again.kind === "group");
-    for (const at of [0, 2]) assert.deepEqual(again.outcomes[at], first.outcomes[at]);
-    const values = [1, 3, 4].map((at) => {
-      const outcome = must(again.outcomes[at]);
-      return outcome.kind === "value" ? outcome.value?.toString() : outcome.kind;
-    });
-    assert.deepEqual(values, ["two", "y", undefined]);
-    assert.equal(replica.read("b")?.value, "y");
   });
 });

@@ -1,7 +1,6 @@
-/** The machines of one partition as a replica runs them: batches in, outcomes out; and requests as data, to be written and compared. */
+/** The record machine, with requests as data that the model can apply too. */
 import { must } from "../../src/base/assert.ts";
-import type { Moment } from "../../src/machines/machine.ts";
-import { OperationReader, OperationWriter, operationCodes } from "../../src/machines/operation.ts";
+import { type OperationWriter, operationCodes } from "../../src/machines/operation.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
 import {
   encodeRecordDelete,
@@ -10,10 +9,8 @@ import {
   plainSet,
 } from "../../src/machines/records/record-encoding.ts";
 import type { SetOptions } from "../../src/machines/records/record-encoding.ts";
-import { MachineStack } from "../../src/machines/stack.ts";
 import type { Slab } from "../../src/state/slab.ts";
-import { State } from "../../src/state/state.ts";
-import { CheckedSlab } from "../state/checked-slab.ts";
+import { BaseReplica } from "./base-replica.ts";
 
 export interface SetRequest {
   readonly kind: "set";
@@ -137,37 +134,17 @@ export function writeRequest(writer: OperationWriter, request: Request): void {
   } else writeSimple(writer, request, id);
 }
 
-export class Replica {
-  readonly moment: Moment = { timestamp: 0, position: 0, number: 0, seed: 0 };
-  readonly state: State;
-  readonly stack: MachineStack;
-  readonly #writer = new OperationWriter();
-  readonly #reader = new OperationReader();
-
-  /** Whether the next batches are of format 1. */
-  isReleased: boolean;
-
-  /** `releasedMaxBytes`: it applies batches of format 1, and remembers so much of them. `slab`: a plain one is much faster for many rows. */
-  constructor(options: { indexSeed: number; releasedMaxBytes?: number; slab?: Slab }) {
-    this.state = new State(options.indexSeed, options.slab ?? new CheckedSlab());
-    const { releasedMaxBytes = 1_048_576 } = options;
+export class Replica extends BaseReplica {
+  /** With `releasedMaxBytes` it applies batches of format 1, and has this room for their ids. */
+  constructor(options: { indexSeed: number; releasedMaxBytes?: number | undefined; slab?: Slab }) {
+    super(options.indexSeed, options.slab, options.releasedMaxBytes);
     this.isReleased = options.releasedMaxBytes !== undefined;
-    this.stack = new MachineStack(this.state, this.moment, { releasedMaxBytes });
   }
 
   apply({ timestamp, requests }: Batch): Outcome[] {
-    for (const request of requests) writeRequest(this.#writer, request);
-    const bytes = this.#writer.take();
-    const outcomes: Outcome[] = [];
-    this.moment.position++;
-    this.moment.timestamp = Math.max(this.moment.timestamp, timestamp);
+    for (const request of requests) writeRequest(this.writer, request);
     this.moment.seed = timestamp % 1_000_003;
-    let at = 0;
-    while (at < bytes.length) {
-      at = this.#reader.open(bytes, at);
-      outcomes.push(this.stack.apply(this.#reader, this.moment, this.isReleased));
-    }
-    return outcomes;
+    return this.commit(timestamp);
   }
 
   /** One request in a batch of its own. */

@@ -6,10 +6,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
-import type { CheckpointStore } from "../../src/state/checkpoint-store.ts";
 import { type Draws, forSeedsAsync } from "../state/draws.ts";
-import { RestlessClock } from "../state/restless-clock.ts";
-import { type World, newWorld, openStore } from "../state/run-rows.ts";
 import { Model } from "./model.ts";
 import {
   type Batch,
@@ -25,6 +22,7 @@ import {
   set,
   versionSeven,
 } from "./replica.ts";
+import { DiskReplica } from "./disk-replica.ts";
 
 const start = 1_700_000_000_000;
 
@@ -48,7 +46,9 @@ class Clients {
       // Mostly a repeat of what was sent lately.
       const from = draws.oneIn(3) ? 0 : Math.max(0, this.#sent.length - 20);
       const sent = must(this.#sent[from + draws.below(this.#sent.length - from)]);
-      if (sent.id?.startsWith("~") === true && !this.#open.has(sent.id)) return this.#body(number);
+      // The library repeats no request that is settled or older than nine minutes.
+      const ageMs = timestamp - (this.#open.get(sent.id ?? "")?.ms ?? 0);
+      if (sent.id?.startsWith("~") === true && ageMs > 540_000) return this.#body(number);
       return draws.oneIn(10) ? { ...this.#body(number), id: must(sent.id) } : sent;
     }
     const body = this.#body(number);
@@ -98,7 +98,10 @@ class Clients {
   }
 }
 
-/** Outcomes but for the texts of refused request ids, and how many rows of ids were forgotten, which the model does not know. */
+/**
+ * Outcomes but for the texts of refused request ids, and how many rows of ids were forgotten, which
+ * the model does not know.
+ */
 function asModelled(outcomes: readonly Outcome[]): string {
   return outcomesText(
     outcomes.map((one) => {
@@ -108,88 +111,11 @@ function asModelled(outcomes: readonly Outcome[]): string {
   );
 }
 
-/** A replica with a disk; it restarts from its last durable checkpoint and applies the log again from there. */
-class Restarting {
-  replica: Replica;
-  readonly #draws: Draws;
-  readonly #maxBytes: number | undefined;
-  readonly #world: World = newWorld();
-  #store: CheckpointStore | undefined;
-  #restarts = 0;
-
-  constructor(draws: Draws, maxBytes: number | undefined) {
-    this.#draws = draws;
-    this.#maxBytes = maxBytes;
-    this.replica = this.#newReplica();
-  }
-
-  /** Writes a checkpoint of now, while `meanwhile` goes on; it may fail. */
-  async checkpoint(meanwhile: () => void): Promise<void> {
-    const { state, stack, moment } = this.replica;
-    this.#store ??= (await openStore(this.#world)).store;
-    const { position, number, timestamp } = moment;
-    const manifest = {
-      position,
-      number,
-      timestamp,
-      horizon: stack.releasedOnce.horizon,
-      digest: state.digest,
-    };
-    const clock = new RestlessClock(1);
-    clock.onTurn = meanwhile;
-    const frozen = state.freeze();
-    meanwhile();
-    await frozen.sort(clock);
-    meanwhile();
-    const durable = !this.#draws.oneIn(4);
-    if (durable) await this.#world.clock.drive(this.#store.addDelta(frozen, manifest));
-    meanwhile();
-    await state.thaw(frozen, durable, clock);
-    if (durable) await this.#world.clock.drive(this.#store.maybeMerge(state.liveBytes));
-  }
-
-  /** Starts anew; `log` holds all batches from position 1 on and what they led to. */
-  async restart(log: readonly { batch: Batch; text: string }[]): Promise<void> {
-    await this.#store?.close();
-    const { store } = await openStore(this.#world);
-    this.#store = store;
-    this.replica = this.#newReplica();
-    const { state, stack, moment } = this.replica;
-    const manifest = store.state;
-    if (manifest !== undefined) {
-      await this.#world.clock.drive(store.load(state.load));
-      moment.position = Number(manifest["position"]);
-      moment.number = Number(manifest["number"]);
-      moment.timestamp = Number(manifest["timestamp"]);
-      stack.releasedOnce.restoreHorizon(Number(manifest["horizon"]));
-      assert.equal(state.digest, manifest["digest"], "digest after loading");
-      stack.loaded();
-    }
-    for (const { batch, text } of log.slice(moment.position))
-      assert.equal(outcomesText(this.replica.apply(batch)), text, "outcomes applied again");
-  }
-
-  async close(): Promise<void> {
-    await this.#store?.close();
-  }
-
-  #newReplica(): Replica {
-    const indexSeed = this.#draws.seed + 1_000 * ++this.#restarts;
-    return newReplica(indexSeed, this.#maxBytes);
-  }
-}
-
-function newReplica(indexSeed: number, releasedMaxBytes: number | undefined): Replica {
-  return new Replica({
-    indexSeed,
-    ...(releasedMaxBytes === undefined ? {} : { releasedMaxBytes }),
-  });
-}
-
 async function life(draws: Draws, isReleased: boolean): Promise<void> {
   const maxBytes = isReleased ? draws.pick([300, 2_000, 20_000, 1_000_000]) : undefined;
-  const steady = newReplica(draws.seed, maxBytes);
-  const restarting = new Restarting(draws, maxBytes);
+  const make = (indexSeed: number) => new Replica({ indexSeed, releasedMaxBytes: maxBytes });
+  const steady = make(draws.seed);
+  const restarting = new DiskReplica(draws, make);
   const model = new Model(maxBytes);
   const clients = new Clients(draws, isReleased);
   const log: { batch: Batch; text: string }[] = [];
@@ -216,6 +142,11 @@ async function life(draws: Draws, isReleased: boolean): Promise<void> {
     compare();
   };
 
+  const restart = (): Promise<void> =>
+    restarting.restart((replica, position) => {
+      for (const { batch, text } of log.slice(position))
+        assert.equal(outcomesText(replica.apply(batch)), text, "outcomes applied again");
+    });
   const compare = (): void => {
     const { replica } = restarting;
     assert.equal(replica.state.digest, steady.state.digest, "digest");
@@ -235,10 +166,10 @@ async function life(draws: Draws, isReleased: boolean): Promise<void> {
       await restarting.checkpoint(() => {
         if (draws.oneIn(2)) step();
       });
-    } else if (draws.oneIn(15)) await restarting.restart(log);
+    } else if (draws.oneIn(15)) await restart();
     else step();
   }
-  await restarting.restart(log);
+  await restart();
   compare();
   for (const key of model.records.keys()) {
     const expected = model.read(key);

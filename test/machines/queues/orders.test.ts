@@ -1,4 +1,7 @@
-/** The lists under a queue: what they hold is compared with sorted arrays, whatever comes, goes and comes back. */
+/**
+ * The lists under a queue: what they hold is compared with sorted arrays, whatever comes, goes and
+ * comes back.
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
@@ -21,6 +24,7 @@ import { SingleOrder } from "../../../src/machines/queues/single-order.ts";
 import { OperationReader, OperationWriter } from "../../../src/machines/operation.ts";
 import type { Int64, QueueOrder } from "../../../src/protocol/requests.ts";
 import { type Draws, forSeeds } from "../../state/draws.ts";
+import { edges } from "./queue-world.ts";
 
 /** In the order in which they go. */
 function sorted(standing: ReadonlyMap<number, Int64>, order: QueueOrder): number[] {
@@ -147,32 +151,11 @@ suite("a tree of bits", () => {
 });
 
 suite("numbers of 64 bits", () => {
-  const values: readonly Int64[] = [
-    int64Min,
-    int64Min + 1n,
-    -(2n ** 53n) - 1n,
-    -(2n ** 53n),
-    Number.MIN_SAFE_INTEGER,
-    -(2 ** 32) - 1,
-    -(2 ** 32),
-    -1,
-    0,
-    1,
-    2 ** 31,
-    2 ** 32 - 1,
-    2 ** 32,
-    Number.MAX_SAFE_INTEGER,
-    2n ** 53n,
-    2n ** 53n + 1n,
-    int64Max - 1n,
-    int64Max,
-  ];
-
   test("each value survives operations and rows, in its one form", () => {
     const buffer = Buffer.alloc(8);
     const writer = new OperationWriter();
     const reader = new OperationReader();
-    for (const value of values) {
+    for (const value of edges) {
       setInt64At(buffer, 0, value);
       assert.equal(buffer.readBigInt64LE(), BigInt(value));
       assert.equal(int64At(buffer, 0), value);
@@ -187,7 +170,7 @@ suite("numbers of 64 bits", () => {
   });
 
   test("each value is made of its two words", () => {
-    for (const value of values) assert.equal(int64Of(highWordOf(value), lowWordOf(value)), value);
+    for (const value of edges) assert.equal(int64Of(highWordOf(value), lowWordOf(value)), value);
   });
 
   test("differences are exact where a range can be", () => {

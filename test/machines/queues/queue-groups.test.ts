@@ -4,7 +4,14 @@ import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { type Draws, forSeeds } from "../../state/draws.ts";
-import { type AnyQueueRequest, QueueWorld, codeOf, pictureOf, textOf } from "./queue-world.ts";
+import {
+  type AnyQueueRequest,
+  QueueWorld,
+  codeOf,
+  newWorld,
+  pictureOf,
+  textOf,
+} from "./queue-world.ts";
 
 const empty = Buffer.alloc(0);
 /** Aborts whatever group it ends. */
@@ -27,8 +34,7 @@ function withTasks(): QueueWorld {
 
 suite("atomic groups", () => {
   test("what a group did is seen inside it, and afterwards", () => {
-    const world = new QueueWorld();
-    world.create({ queue: "jobs" });
+    const world = newWorld();
     world.create({ queue: "next" });
     world.push({ queue: "jobs", payload: "step 1" });
     const task = world.popOne("jobs");
@@ -46,23 +52,16 @@ suite("atomic groups", () => {
   });
 
   test("a lease that does not hold aborts it, one of several too; the index and LEASELOST say so", () => {
-    const world = new QueueWorld();
-    world.create({ queue: "jobs" });
+    const world = newWorld();
     world.push({ queue: "jobs" });
     const task = world.popOne("jobs");
     const before = textOf(pictureOf(world.replica));
     const leases = [task, { task: task.task, lease: task.lease + 1 }];
     const push = { verb: "queue.push", request: { queue: "jobs", payload: empty } } as const;
-    for (const verb of ["queue.check", "queue.ack", "queue.nack", "queue.extend"] as const)
-      assert.equal(
-        codeOf(
-          world.step({
-            verb: "group",
-            requests: [push, { verb, request: { queue: "jobs", leases } }],
-          }),
-        ),
-        "aborted 1 LEASELOST",
-      );
+    for (const verb of ["queue.check", "queue.ack", "queue.nack", "queue.extend"] as const) {
+      const requests = [push, { verb, request: { queue: "jobs", leases } }];
+      assert.equal(codeOf(world.step({ verb: "group", requests })), "aborted 1 LEASELOST");
+    }
     assert.equal(textOf(pictureOf(world.replica)), before);
   });
 

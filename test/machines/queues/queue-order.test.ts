@@ -1,9 +1,12 @@
-/** In which order tasks are handed out: by priority, and in a priority strictly as they were pushed, whatever happened to them meanwhile. */
+/**
+ * In which order tasks are handed out: by priority, and in a priority strictly as they were pushed,
+ * whatever happened to them meanwhile.
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
-import type { Int64, QueueSettings } from "../../../src/protocol/requests.ts";
-import { QueueWorld } from "./queue-world.ts";
+import type { QueueSettings } from "../../../src/protocol/requests.ts";
+import { QueueWorld, edges } from "./queue-world.ts";
 
 const kinds: readonly (QueueSettings & { readonly implementation: string })[] = [
   { implementation: "fifo" },
@@ -78,26 +81,6 @@ suite("strict FIFO inside one priority", () => {
 });
 
 suite("priorities", () => {
-  const edges: readonly Int64[] = [
-    -(2n ** 63n),
-    -(2n ** 63n) + 1n,
-    -(2n ** 53n) - 1n,
-    -(2n ** 53n),
-    -Number.MAX_SAFE_INTEGER,
-    -(2 ** 32) - 1,
-    -(2 ** 32),
-    -1,
-    0,
-    1,
-    2 ** 31,
-    2 ** 32 - 1,
-    2 ** 32,
-    Number.MAX_SAFE_INTEGER,
-    2n ** 53n,
-    2n ** 53n + 1n,
-    2n ** 63n - 2n,
-    2n ** 63n - 1n,
-  ];
   /** In no order. */
   const shuffled = edges.map((_, i) => must(edges[(i * 7) % edges.length]));
 

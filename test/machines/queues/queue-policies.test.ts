@@ -1,4 +1,4 @@
-/** Everything that is refused, each with its code and a text that names the thing, the value and the limit; and that nothing changes by it. */
+/** The refusals of queues. Each names the field, its value and the limit, and changes nothing. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { ErrorCode } from "../../../src/base/errors.ts";
@@ -6,22 +6,11 @@ import { limits } from "../../../src/base/limits.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import { detached } from "../../../src/machines/owner.ts";
 import { type QueueVerb, queueOperation } from "../../../src/machines/queues/queue-operation.ts";
-import { slotOf } from "../../../src/placement/slots.ts";
 import { Slab } from "../../../src/state/slab.ts";
-import type { RequestOf } from "../../../src/protocol/requests.ts";
-import { QueueWorld, codeOf } from "./queue-world.ts";
+import type { Int64, RequestOf } from "../../../src/protocol/requests.ts";
+import { QueueWorld, changed, codeOf } from "./queue-world.ts";
 
 const payload = Buffer.from("payload");
-
-/** The request is refused before it becomes an operation. */
-function refused<V extends QueueVerb>(
-  verb: V,
-  request: RequestOf<V>,
-  code: ErrorCode,
-  text: RegExp,
-): void {
-  assert.throws(() => queueOperation(verb, request, detached), { code, message: text });
-}
 
 /** The operation is refused where it is applied, and leaves the state as it was. */
 function refusedBy<V extends QueueVerb>(
@@ -39,182 +28,118 @@ function refusedBy<V extends QueueVerb>(
   assert.equal(world.replica.state.digest, digest, "the state");
 }
 
-/** A value that no caller with types could give. */
-function untyped(value: unknown): never {
-  return value as never;
-}
+/** Fields that spoil a valid request, the message, and the code unless it is BADVALUE. */
+type Refusal = readonly [fields: object, message: RegExp, code?: ErrorCode];
 
-/** A creation with these settings is refused. */
-function create(settings: object, code: ErrorCode, text: RegExp): void {
-  refused("queue.create", { queue: "q", ...settings }, code, text);
-}
+const lease = { task: 1, lease: 1 };
+const range = (priorityMin?: Int64, priorityMax?: Int64, implementation = "priority") => ({
+  implementation,
+  priorityMin,
+  priorityMax,
+});
+const policies: readonly Refusal[] = [
+  [{ maxSize: -1 }, /maxSize is -1; .*0 to 2147483647/, "BADMAXSIZE"],
+  [{ maxSize: 2 ** 31 }, /maxSize is 2147483648/, "BADMAXSIZE"],
+  [{ maxPayloadBytes: 1.5 }, /maxPayloadBytes is 1.5/, "BADMAXPAYLOAD"],
+  [{ maxPayloadBytes: limits.valueMaxBytes + 1 }, /0 to 1048576/, "BADMAXPAYLOAD"],
+  [{ leaseMs: 99 }, /leaseMs is 99; .*100 to 43200000/],
+  [{ leaseMs: limits.leaseMaxMs + 1 }, /leaseMs/],
+  [{ maxDeliveries: -1 }, /maxDeliveries/],
+  [{ maxDeliveries: limits.deliveriesMaxCount + 1 }, /maxDeliveries .* 0 to 1000000$/],
+  [{ dedupMs: limits.dedupMaxMs + 1 }, /dedupMs/],
+  [{ concurrency: 0 }, /concurrency is 0/],
+  [{ rate: 0 }, /rate is 0; .* 1 to 1000000$/],
+  [{ keepMs: 90 * 86_400_000 }, /keepMs is 7776000000; .* 1s to 30d, not 90d/],
+  [{ deadLetter: "a b" }, /deadLetter/, "BADQUEUENAME"],
+  [{ deadLetter: "default" }, /the queue "default" itself/],
+  // A dead-letter queue must share the slot. The message proposes a name if one fits.
+  [{ queue: "jobs", deadLetter: "graveyard" }, /\{jobs\}\.dead would be/],
+  [{ queue: "{a}jobs", deadLetter: "graveyard" }, /\{a\}jobs\.dead would be/],
+  [{ queue: "}", deadLetter: "x" }, /^(?!.*would be)/],
+];
+const malformed: Partial<Record<QueueVerb, readonly Refusal[]>> = {
+  "queue.create": [
+    ...policies,
+    [{ implementation: "heap" }, /"heap"; .* one of fifo, priority, range/, "BADIMPLEMENTATION"],
+    [{ order: "random" }, /order is "random"/],
+    [{ implementation: "range" }, /needs its lowest and highest/, "NOPRIORITYRANGE"],
+    [range(1, undefined, "range"), /highest priority is missing/, "BADPRIORITYRANGE"],
+    [range(undefined, 1), /lowest priority is missing/, "BADPRIORITYRANGE"],
+    [range(2, 1n), /2, is above the highest, 1/, "BADPRIORITYRANGE"],
+    [range(0, 0, "fifo"), /fifo takes no/, "BADPRIORITYRANGE"],
+    [range(0, 65_536, "range"), /65537 priorities.*65536 at most/, "BADPRIORITYRANGE"],
+    [range(0.5, 1), /priorityMin is 0.5/],
+    [range(0, 2n ** 63n), /priorityMax is 9223372036854775808/],
+  ],
+  "queue.alter": policies,
+  "queue.delete": [[{ queue: 7 }, /queue is 7;/, "BADQUEUENAME"]],
+  "queue.push": [
+    ...["", "a b", "ж", "\x7f", "a\n", "x".repeat(256)].map(
+      (queue) => [{ queue }, /1 to 255 printable ASCII/, "BADQUEUENAME"] as const,
+    ),
+    [{ payload: Buffer.alloc(1_048_577) }, /1048577 bytes; queue .*1048576/, "PAYLOADTOOLARGE"],
+    [{ payload: "text" }, /payload is no bytes/],
+    [{ priority: 2 ** 53 }, /priority is 9007199254740992/],
+    [{ priority: -(2n ** 63n) - 1n }, /priority is -9223372036854775809/],
+    [{ priority: NaN }, /priority is NaN/],
+    [{ delayMs: -1 }, /delayMs is -1/],
+    [{ delayMs: limits.delayMaxMs + 1 }, /delayMs .* 0 to 315576000000:/],
+    [{ expiryMs: 0 }, /expiryMs is 0/],
+    [{ dedup: "" }, /dedup is 0 bytes; it must be 1 to 128/],
+    [{ dedup: "é".repeat(65) }, /dedup is 130 bytes/],
+  ],
+  "queue.pop": [
+    [{ count: 0 }, /count is 0; .*1 to 1024/],
+    [{ count: 1_025 }, /count is 1025/],
+    [{ leaseMs: 1 }, /leaseMs/],
+    [{ waitMs: 60_001 }, /waitMs is 60001; .*0 to 60000/],
+  ],
+  "queue.ack": [
+    [{ leases: [] }, /leases are 0; there must be 1 to 1024/],
+    [{ leases: [{ task: 0, lease: 1 }] }, /task is 0/],
+    [{ leases: [{ task: 1, lease: 0.5 }] }, /lease is 0.5/],
+    [{ leases: [lease, lease], result: payload }, /leases are 2; a result belongs to one task/],
+  ],
+  "queue.nack": [
+    [{ leases: Array(1_025).fill(lease) }, /leases are 1025/],
+    [{ delayMs: NaN }, /delayMs/],
+  ],
+  "queue.extend": [[{ leaseMs: 5 }, /leaseMs/]],
+  "queue.purge": [[{ state: "leased" }, /state is leased/]],
+  "queue.revive": [[{ task: 0 }, /task is 0/]],
+  "queue.count": [[{}, /queue\.count/, "NOTSUPPORTED"]],
+};
 
-function bound(queue: string, deadLetter: string): RequestOf<"queue.create"> {
-  return { queue, deadLetter };
-}
+suite("malformed requests are refused before the log", () => {
+  for (const [verb, refusals] of Object.entries(malformed))
+    test(verb, () => {
+      for (const [fields, message, code = "BADVALUE"] of refusals) {
+        const request = { queue: "default", payload, leases: [lease], ...fields };
+        assert.throws(() => queueOperation(verb as QueueVerb, request, detached), {
+          code,
+          message,
+        });
+      }
+    });
 
-suite("requests that are not right", () => {
-  test("a queue's name is printable ASCII of 1 to 255 bytes (BADQUEUENAME)", () => {
-    for (const queue of ["", "a b", "ж", "\x7f", "a\n", "x".repeat(256)])
-      refused("queue.push", { queue, payload }, "BADQUEUENAME", /1 to 255 printable ASCII/);
-    refused("queue.delete", { queue: untyped(7) }, "BADQUEUENAME", /queue is 7;/);
-    for (const queue of ["!", "~", "x".repeat(255), "{tag}q"])
-      queueOperation("queue.push", { queue, payload }, detached);
-  });
-
-  test("types, orders and ranges (BADIMPLEMENTATION, NOPRIORITYRANGE, BADPRIORITYRANGE, BADVALUE)", () => {
-    create(
-      { implementation: "heap" },
-      "BADIMPLEMENTATION",
-      /is "heap"; it must be one of fifo, priority, range/,
-    );
-    create({ order: "random" }, "BADVALUE", /order is "random"/);
-    create({ implementation: "range" }, "NOPRIORITYRANGE", /needs its lowest and highest/);
-    create(
-      { implementation: "range", priorityMin: 1 },
-      "BADPRIORITYRANGE",
-      /highest priority is missing/,
-    );
-    create(
-      { implementation: "priority", priorityMax: 1 },
-      "BADPRIORITYRANGE",
-      /lowest priority is missing/,
-    );
-    create(
-      { implementation: "priority", priorityMin: 2, priorityMax: 1n },
-      "BADPRIORITYRANGE",
-      /2, is above the highest, 1/,
-    );
-    create(
-      { implementation: "fifo", priorityMin: 0, priorityMax: 0 },
-      "BADPRIORITYRANGE",
-      /fifo takes no/,
-    );
-    create(
-      { implementation: "priority", priorityMin: 0.5, priorityMax: 1 },
-      "BADVALUE",
-      /priorityMin is 0.5/,
-    );
-    create(
-      { implementation: "priority", priorityMin: 0, priorityMax: 2n ** 63n },
-      "BADVALUE",
-      /priorityMax is 9223372036854775808/,
-    );
-    create(
-      { implementation: "range", priorityMin: 0, priorityMax: 65_536 },
-      "BADPRIORITYRANGE",
-      /65537 priorities.*65536 at most/,
-    );
-  });
-
-  test("sizes, leases and other policies, made or altered (BADMAXSIZE, BADMAXPAYLOAD, BADVALUE)", () => {
-    for (const verb of ["queue.create", "queue.alter"] as const) {
-      const policy = (policies: object, code: ErrorCode, text: RegExp): void =>
-        refused(verb, { queue: "q", ...policies }, code, text);
-      policy({ maxSize: -1 }, "BADMAXSIZE", /maxSize is -1; .*0 to 2147483647/);
-      policy({ maxSize: 2 ** 31 }, "BADMAXSIZE", /maxSize is 2147483648/);
-      policy({ maxPayloadBytes: 1.5 }, "BADMAXPAYLOAD", /maxPayloadBytes is 1.5/);
-      policy({ maxPayloadBytes: limits.valueMaxBytes + 1 }, "BADMAXPAYLOAD", /0 to 1048576/);
-      policy({ leaseMs: 99 }, "BADVALUE", /leaseMs is 99; .*100 to 43200000/);
-      policy({ leaseMs: limits.leaseMaxMs + 1 }, "BADVALUE", /leaseMs/);
-      policy({ maxDeliveries: -1 }, "BADVALUE", /maxDeliveries/);
-      policy({ maxDeliveries: limits.deliveriesMaxCount + 1 }, "BADVALUE", /maxDeliveries/);
-      policy({ dedupMs: limits.dedupMaxMs + 1 }, "BADVALUE", /dedupMs/);
-      policy({ deadLetter: "a b" }, "BADQUEUENAME", /deadLetter/);
-    }
-  });
-
-  test("a dead-letter queue is bound to the same partition and is not the queue itself (BADVALUE, with a name that would do)", () => {
-    refused("queue.create", bound("jobs", "jobs"), "BADVALUE", /the queue "jobs" itself/);
-    refused("queue.create", bound("jobs", "graveyard"), "BADVALUE", /\{jobs\}\.dead would be/);
-    refused("queue.alter", bound("{a}jobs", "graveyard"), "BADVALUE", /\{a\}jobs\.dead would be/);
-    assert.equal(slotOf(Buffer.from("{jobs}.dead")), slotOf(Buffer.from("jobs")));
-    queueOperation("queue.create", bound("jobs", "{jobs}.dead"), detached);
-    queueOperation("queue.create", bound("{a}jobs", "{a}jobs.dead"), detached);
-    // No name at hand would do; then none is proposed.
-    assert.throws(
-      () => queueOperation("queue.create", bound("}", "x"), detached),
-      (error: Error) =>
-        !/would be/.test(error.message) ||
-        slotOf(Buffer.from("{}}.dead")) === slotOf(Buffer.from("}")),
-    );
-  });
-
-  test("what a push, pop or settlement says (PAYLOADTOOLARGE, BADVALUE)", () => {
-    const push = (options: object, code: ErrorCode, text: RegExp): void =>
-      refused("queue.push", { queue: "q", payload, ...options }, code, text);
-    push(
-      { payload: Buffer.alloc(limits.valueMaxBytes + 1) },
-      "PAYLOADTOOLARGE",
-      /1048577 bytes; queue "q".*1048576/,
-    );
-    push({ payload: "text" }, "BADVALUE", /payload is no bytes/);
-    push({ priority: 2 ** 53 }, "BADVALUE", /priority is 9007199254740992/);
-    push({ priority: -(2n ** 63n) - 1n }, "BADVALUE", /priority is -9223372036854775809/);
-    push({ priority: NaN }, "BADVALUE", /priority is NaN/);
-    push({ delayMs: -1 }, "BADVALUE", /delayMs is -1/);
-    push({ delayMs: limits.delayMaxMs + 1 }, "BADVALUE", /delayMs/);
-    push({ expiryMs: 0 }, "BADVALUE", /expiryMs is 0/);
-    push({ dedup: "" }, "BADVALUE", /dedup is 0 bytes; it must be 1 to 128/);
-    push({ dedup: "é".repeat(65) }, "BADVALUE", /dedup is 130 bytes/);
-    refused("queue.pop", { queue: "q", count: 0 }, "BADVALUE", /count is 0; .*1 to 1024/);
-    refused("queue.pop", { queue: "q", count: 1_025 }, "BADVALUE", /count is 1025/);
-    refused("queue.pop", { queue: "q", leaseMs: 1 }, "BADVALUE", /leaseMs/);
-    refused(
-      "queue.pop",
-      { queue: "q", waitMs: 60_001 },
-      "BADVALUE",
-      /waitMs is 60001; .*0 to 60000/,
-    );
-    refused(
-      "queue.ack",
-      { queue: "q", leases: [] },
-      "BADVALUE",
-      /leases are 0; there must be 1 to 1024/,
-    );
-    const many = Array.from({ length: 1_025 }, () => ({ task: 1, lease: 1 }));
-    refused("queue.nack", { queue: "q", leases: many }, "BADVALUE", /leases are 1025/);
-    refused("queue.ack", { queue: "q", leases: [{ task: 0, lease: 1 }] }, "BADVALUE", /task is 0/);
-    refused(
-      "queue.ack",
-      { queue: "q", leases: [{ task: 1, lease: 0.5 }] },
-      "BADVALUE",
-      /lease is 0.5/,
-    );
-    refused(
-      "queue.nack",
-      { queue: "q", leases: [{ task: 1, lease: 1 }], delayMs: NaN },
-      "BADVALUE",
-      /delayMs/,
-    );
-    refused(
-      "queue.extend",
-      { queue: "q", leases: [{ task: 1, lease: 1 }], leaseMs: 5 },
-      "BADVALUE",
-      /leaseMs/,
-    );
-    refused("queue.purge", { queue: "q", state: untyped("leased") }, "BADVALUE", /state is leased/);
-    refused("queue.revive", { queue: "q", task: 0 }, "BADVALUE", /task is 0/);
+  test("names at the limits and a proposed dead-letter queue are accepted", () => {
+    for (const queue of ["!", "~", "x".repeat(255)]) new QueueWorld().create({ queue });
+    new QueueWorld().create({ queue: "{a}jobs", deadLetter: "{a}jobs.dead" });
   });
 
   test("reads are checked as well", () => {
     const { queues } = new QueueWorld();
-    assert.throws(() => queues.read("queue.count", { queue: "none" }), {
-      code: "NOQUEUE",
-      message: /"none"/,
-    });
-    assert.throws(() => queues.read("queue.count", { queue: "a b" }), { code: "BADQUEUENAME" });
-    assert.throws(() => queues.read("queue.peek", { queue: "default", count: 1_001 }), {
-      code: "BADVALUE",
-    });
-    assert.throws(() => queues.read("queue.peek", { queue: "default", state: untyped("gone") }), {
-      code: "BADVALUE",
-      message: /waiting, delayed, leased, dead/,
-    });
-    assert.throws(() => queues.read("queue.peek", { queue: "default", after: -1 }), {
-      code: "BADVALUE",
-    });
-    assert.throws(() => queues.read("queue.list", { count: 0 }), { code: "BADVALUE" });
+    for (const [verb, fields, message, code = "BADVALUE"] of [
+      ["queue.count", { queue: "none" }, /"none"/, "NOQUEUE"],
+      ["queue.count", { queue: "a b" }, /"a b"/, "BADQUEUENAME"],
+      ["queue.peek", { count: 1_001 }, /count is 1001; .* 1 to 1000$/],
+      ["queue.peek", { state: "gone" }, /waiting, delayed, leased, dead/],
+      ["queue.peek", { after: -1 }, /after is -1/],
+      ["queue.list", { count: 0 }, /count is 0/],
+    ] as const) {
+      const request = { queue: "default", ...(fields as object) };
+      assert.throws(() => queues.read(verb, request), { code, message });
+    }
   });
 });
 
@@ -235,7 +160,7 @@ suite("what a queue refuses", () => {
     refusedBy(world, "queue.resume", { queue }, "NOQUEUE", none);
     refusedBy(world, "queue.purge", { queue }, "NOQUEUE", none);
     refusedBy(world, "queue.revive", { queue }, "NOQUEUE", none);
-    assert.deepEqual(world.do("queue.delete", { queue }), { kind: "queue", changed: false });
+    assert.deepEqual(world.do("queue.delete", { queue }), changed(false));
   });
 
   test("a queue that is there already is QUEUEEXISTS; with ifAbsent only if it is of another type, order or range", () => {
@@ -254,10 +179,10 @@ suite("what a queue refuses", () => {
       priorityMax: 9,
     } as const;
     refusedBy(world, "queue.create", same, "QUEUEEXISTS", /there is a queue "q" already/);
-    assert.deepEqual(world.do("queue.create", { ...same, ifAbsent: true, maxSize: 7 }), {
-      kind: "queue",
-      changed: false,
-    });
+    assert.deepEqual(
+      world.do("queue.create", { ...same, ifAbsent: true, maxSize: 7 }),
+      changed(false),
+    );
     assert.equal(world.queues.read("queue.stats", { queue: "q" }).maxSize, 3, "it stays as it is");
     const other = /another type, order or priority range already: priority, lowest first, 0 to 9/;
     const ifAbsent = true;

@@ -1,51 +1,15 @@
-/** What is read of queues, the queue that makes itself, and responses. */
+/**
+ * Reads of queues, and the queue `default`. queues-random.test.ts compares every field of peek and
+ * the totals with the model.
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { detached } from "../../../src/machines/owner.ts";
-import { queueOperation } from "../../../src/machines/queues/queue-operation.ts";
 import { queueResponse } from "../../../src/machines/queues/queue-response.ts";
-import { QueueWorld, codeOf, start } from "./queue-world.ts";
-
-function newWorld(queue = "jobs", settings = {}): QueueWorld {
-  const world = new QueueWorld();
-  world.create({ queue, ...settings });
-  return world;
-}
+import { QueueWorld, changed, codeOf, counted, newWorld, start } from "./queue-world.ts";
 
 suite("what is read", () => {
-  test("peek shows what waits in the order of delivery and takes nothing", () => {
-    const world = newWorld("jobs", { implementation: "priority" });
-    const late = world.push({ queue: "jobs", priority: 9, payload: "late", expiryMs: 50 });
-    const soon = world.push({ queue: "jobs", priority: 1, payload: "soon" });
-    const { tasks } = world.queues.read("queue.peek", { queue: "jobs" });
-    assert.deepEqual(tasks, [
-      {
-        task: soon,
-        state: "waiting",
-        priority: 1,
-        deliveries: 0,
-        pushedAtMs: start,
-        dueAtMs: 0,
-        expiresAtMs: 0,
-        payload: Buffer.from("soon"),
-      },
-      {
-        task: late,
-        state: "waiting",
-        priority: 9,
-        deliveries: 0,
-        pushedAtMs: start,
-        dueAtMs: 0,
-        expiresAtMs: start + 50,
-        payload: Buffer.from("late"),
-      },
-    ]);
-    assert.deepEqual(world.counts("jobs"), [2, 0, 0, 0]);
-    assert.equal(world.queues.read("queue.peek", { queue: "jobs", count: 1 }).tasks.length, 1);
-  });
-
   test("peek shows the other states by task, from a task on", () => {
-    const world = newWorld("jobs", { maxDeliveries: 1 });
+    const world = newWorld({ maxDeliveries: 1 });
     const numbers = Array.from({ length: 3 }, () => world.push({ queue: "jobs", delayMs: 10 }));
     const peek = (state: "delayed" | "leased" | "dead", after = 0): number[] =>
       world.queues
@@ -62,16 +26,19 @@ suite("what is read", () => {
     assert.deepEqual(peek("dead"), numbers);
     assert.deepEqual(peek("dead", numbers[2]), []);
     assert.deepEqual(peek("leased"), []);
+    const request = { queue: "jobs", state: "dead", count: 1 } as const;
+    assert.equal(world.queues.read("queue.peek", request).tasks.length, 1);
   });
 
   test("a peek answers 4 MiB at most, but one task whatever its size (P8)", () => {
     const world = newWorld();
     for (let i = 0; i < 6; i++) world.push({ queue: "jobs", payload: "x".repeat(1_048_576) });
     assert.equal(world.queues.read("queue.peek", { queue: "jobs" }).tasks.length, 4);
+    assert.equal(world.queues.read("queue.peek", { queue: "jobs", count: 1 }).tasks.length, 1);
   });
 
   test("stats tell settings, counts, bytes, and how old the next task is", () => {
-    const world = newWorld("jobs", {
+    const world = newWorld({
       implementation: "range",
       order: "highest",
       priorityMin: -5,
@@ -124,32 +91,6 @@ suite("what is read", () => {
     world.do("queue.delete", { queue: "a" });
     assert.deepEqual(list(undefined, 9), ["B", "b", "c"]);
   });
-
-  test("totals are those of all queues", () => {
-    const world = newWorld();
-    world.create({ queue: "mail", maxDeliveries: 1 });
-    world.push({ queue: "jobs" });
-    world.push({ queue: "jobs", delayMs: 5 });
-    world.push({ queue: "mail" });
-    world.nack("mail", world.popOne("mail"));
-    world.push({ queue: "mail" });
-    world.popOne("mail");
-    assert.deepEqual(world.queues.totals, {
-      waiting: 1,
-      delayed: 1,
-      leased: 1,
-      dead: 1,
-      queues: 2,
-    });
-    world.do("queue.delete", { queue: "mail" });
-    assert.deepEqual(world.queues.totals, {
-      waiting: 1,
-      delayed: 1,
-      leased: 0,
-      dead: 0,
-      queues: 1,
-    });
-  });
 });
 
 suite("the queue `default`", () => {
@@ -169,62 +110,23 @@ suite("the queue `default`", () => {
     const world = new QueueWorld();
     const lease = { task: 1, lease: 1 };
     assert.equal(codeOf(world.do("queue.ack", { queue: "default", leases: [lease] })), "LEASELOST");
-    assert.deepEqual(world.do("queue.purge", { queue: "default" }), { kind: "count", count: 0 });
-    assert.deepEqual(world.do("queue.revive", { queue: "default" }), { kind: "count", count: 0 });
-    assert.deepEqual(world.do("queue.resume", { queue: "default" }), {
-      kind: "queue",
-      changed: false,
-    });
-    assert.deepEqual(world.do("queue.delete", { queue: "default" }), {
-      kind: "queue",
-      changed: false,
-    });
+    assert.deepEqual(world.do("queue.purge", { queue: "default" }), counted(0));
+    assert.deepEqual(world.do("queue.revive", { queue: "default" }), counted(0));
+    assert.deepEqual(world.do("queue.resume", { queue: "default" }), changed(false));
+    assert.deepEqual(world.do("queue.delete", { queue: "default" }), changed(false));
     assert.equal(world.queues.totals.queues, 0);
-    assert.deepEqual(world.do("queue.pause", { queue: "default" }), {
-      kind: "queue",
-      changed: true,
-    });
+    assert.deepEqual(world.do("queue.pause", { queue: "default" }), changed(true));
     assert.equal(world.queues.totals.queues, 1);
   });
 
   test("it can be deleted, and comes back when it is used", () => {
     const world = new QueueWorld();
     world.push({ queue: "default" });
-    assert.deepEqual(world.do("queue.delete", { queue: "default" }), {
-      kind: "queue",
-      changed: true,
-    });
+    assert.deepEqual(world.do("queue.delete", { queue: "default" }), changed(true));
     assert.deepEqual(world.pop("default"), []);
   });
 });
 
-suite("responses", () => {
-  test("each outcome becomes the response of its verb", () => {
-    const change = { kind: "queue", changed: true } as const;
-    const settled = { kind: "settled", settled: 1, lost: [2], leaseEndsAtMs: 3 } as const;
-    assert.deepEqual(queueResponse("queue.create", change), { created: true });
-    assert.deepEqual(queueResponse("queue.alter", change), { altered: true });
-    assert.deepEqual(queueResponse("queue.delete", change), { deleted: true });
-    assert.deepEqual(queueResponse("queue.pause", change), { changed: true });
-    assert.deepEqual(queueResponse("queue.resume", change), { changed: true });
-    assert.deepEqual(queueResponse("queue.push", { kind: "pushed", task: 5, duplicate: true }), {
-      task: 5,
-      duplicate: true,
-    });
-    assert.deepEqual(queueResponse("queue.pop", { kind: "tasks", tasks: [] }), { tasks: [] });
-    assert.deepEqual(queueResponse("queue.ack", settled), { settled: 1, lost: [2] });
-    assert.deepEqual(queueResponse("queue.extend", settled), {
-      settled: 1,
-      lost: [2],
-      leaseEndsAtMs: 3,
-    });
-    assert.deepEqual(queueResponse("queue.purge", { kind: "count", count: 4 }), { count: 4 });
-    assert.throws(() => queueResponse("queue.push", { kind: "done" }), /no outcome of kind done/);
-  });
-
-  test("what reads is no operation", () => {
-    assert.throws(() => queueOperation("queue.count", { queue: "a" }, detached), {
-      code: "NOTSUPPORTED",
-    });
-  });
+test("a response to an outcome of another kind is a bug", () => {
+  assert.throws(() => queueResponse("queue.push", { kind: "done" }), /no outcome of kind done/);
 });

@@ -1,12 +1,15 @@
-/** What goes in slices: purges, revivals, the tasks of queues that are gone, and what comes back from whoever held it. */
+/**
+ * What goes in slices: purges, revivals, the tasks of queues that are gone, and what comes back
+ * from whoever held it.
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import type { Owner } from "../../../src/machines/owner.ts";
 import { purgeOperation, reviveOperation } from "../../../src/machines/queues/queue-operation.ts";
-import { OperationReader, OperationWriter } from "../../../src/machines/operation.ts";
-import { type QueueWorld, codeOf, fail, newWorld } from "./queue-world.ts";
+import { type QueueWorld, codeOf, counted, fail, newWorld } from "./queue-world.ts";
+import { write } from "../base-replica.ts";
 
 suite("purge", () => {
   test("what waits and what is delayed goes; what is leased or dead stays", () => {
@@ -17,12 +20,9 @@ suite("purge", () => {
     const held = world.popOne("jobs");
     world.push({ queue: "jobs" });
     world.push({ queue: "jobs", delayMs: 5 });
-    assert.deepEqual(world.do("queue.purge", { queue: "jobs" }), { kind: "count", count: 2 });
+    assert.deepEqual(world.do("queue.purge", { queue: "jobs" }), counted(2));
     assert.deepEqual(world.counts("jobs"), [0, 0, 1, 1]);
-    assert.deepEqual(world.do("queue.purge", { queue: "jobs", state: "dead" }), {
-      kind: "count",
-      count: 1,
-    });
+    assert.deepEqual(world.do("queue.purge", { queue: "jobs", state: "dead" }), counted(1));
     world.ack("jobs", held);
     assert.equal(world.replica.state.table(5)?.count, 0);
   });
@@ -59,13 +59,8 @@ suite("purge", () => {
 
 /** Applies an operation that no request makes. */
 function applyCount(world: QueueWorld, operation: ReturnType<typeof purgeOperation>): number {
-  const writer = new OperationWriter();
-  writer.begin(operation.code, undefined);
-  operation.encode(writer);
-  writer.end();
-  const reader = new OperationReader();
-  reader.open(writer.take(), 0);
-  const outcome = world.replica.stack.apply(reader, world.replica.moment);
+  write(world.replica.writer, operation);
+  const outcome = must(world.replica.commit()[0]);
   assert.ok(outcome.kind === "count", codeOf(outcome));
   return outcome.count;
 }
@@ -132,7 +127,7 @@ suite("deletion", () => {
     world.push({ queue: "jobs" });
     world.popOne("jobs", owner);
     world.do("queue.delete", { queue: "jobs" });
-    assert.deepEqual(world.step({ verb: "disconnected", owner }), { kind: "count", count: 1 });
+    assert.deepEqual(world.step({ verb: "disconnected", owner }), counted(1));
     assert.equal(world.replica.state.table(4)?.count, 0);
     assert.deepEqual(world.queues.read("queue.list", {}).queues, [], "nobody was buried");
     assert.equal(world.replica.stack.nextDue(), Infinity);
@@ -159,22 +154,16 @@ suite("owners (P4)", () => {
   test("what a connection held comes back at once when it ends; what others hold, and what is detached, does not", () => {
     const world = held();
     world.restart();
-    assert.deepEqual(world.step({ verb: "disconnected", owner: a }), { kind: "count", count: 1 });
+    assert.deepEqual(world.step({ verb: "disconnected", owner: a }), counted(1));
     assert.deepEqual(world.drain("jobs"), ["1/5/1"]);
-    assert.deepEqual(world.step({ verb: "disconnected", owner: a }), { kind: "count", count: 0 });
+    assert.deepEqual(world.step({ verb: "disconnected", owner: a }), counted(0));
   });
 
   test("a node that starts again gives back what its earlier runs held", () => {
     const world = held();
-    assert.deepEqual(world.step({ verb: "restarted", node: 1, run: 6 }), {
-      kind: "count",
-      count: 3,
-    });
+    assert.deepEqual(world.step({ verb: "restarted", node: 1, run: 6 }), counted(3));
     assert.deepEqual(world.drain("jobs"), ["1/5/1", "1/5/2", "1/4/1"]);
-    assert.deepEqual(world.step({ verb: "restarted", node: 2, run: 4 }), {
-      kind: "count",
-      count: 0,
-    });
+    assert.deepEqual(world.step({ verb: "restarted", node: 2, run: 4 }), counted(0));
     assert.deepEqual(world.counts("jobs"), [0, 0, 2, 0]);
   });
 
@@ -183,8 +172,8 @@ suite("owners (P4)", () => {
     for (let i = 0; i < limits.sweepMaxRows + 9; i++) world.push({ queue: "jobs" });
     for (let i = 0; i < 2; i++) world.pop("jobs", limits.takeMaxCount, a);
     const release = { verb: "disconnected", owner: a } as const;
-    assert.deepEqual(world.step(release), { kind: "count", count: limits.sweepMaxRows });
-    assert.deepEqual(world.step(release), { kind: "count", count: 9 });
+    assert.deepEqual(world.step(release), counted(limits.sweepMaxRows));
+    assert.deepEqual(world.step(release), counted(9));
     assert.deepEqual(world.counts("jobs"), [limits.sweepMaxRows + 9, 0, 0, 0]);
   });
 });

@@ -1,29 +1,47 @@
-/** The machines of a partition with requests for queues as a client makes them: each an operation of its own or in a group, applied at a chosen log time; and its restarts. */
+/** The queue machine with requests as a client makes them, a clock and restarts. */
 import assert from "node:assert/strict";
 import { must } from "../../../src/base/assert.ts";
-import type { Moment } from "../../../src/machines/machine.ts";
-import {
-  OperationReader,
-  OperationWriter,
-  operationCodes,
-} from "../../../src/machines/operation.ts";
+import { type Operation } from "../../../src/machines/operation.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
-import { type Owner, detached, writeOwner } from "../../../src/machines/owner.ts";
+import { type Owner, detached } from "../../../src/machines/owner.ts";
 import { type QueueVerb, queueOperation } from "../../../src/machines/queues/queue-operation.ts";
-import { MachineStack } from "../../../src/machines/stack.ts";
+import type { MachineStack } from "../../../src/machines/stack.ts";
 import type {
   DeliveredTask,
+  Int64,
   Lease,
   QueueSettings,
   RequestOf,
 } from "../../../src/protocol/requests.ts";
 import type { Slab } from "../../../src/state/slab.ts";
-import { State } from "../../../src/state/state.ts";
 import { CheckedSlab } from "../../state/checked-slab.ts";
 import { RestlessClock } from "../../state/restless-clock.ts";
 import { type RunRow, writeRun } from "../../state/table-world.ts";
+import { BaseReplica, type Group, disconnected, due, restarted, write } from "../base-replica.ts";
 
 export const start = 1_700_000_000_000;
+
+/** Priorities at the boundaries of 32, 53 and 64 bits, in rising order. */
+export const edges: readonly Int64[] = [
+  -(2n ** 63n),
+  -(2n ** 63n) + 1n,
+  -(2n ** 53n) - 1n,
+  -(2n ** 53n),
+  -Number.MAX_SAFE_INTEGER,
+  -(2 ** 32) - 1,
+  -(2 ** 32),
+  -1,
+  0,
+  1,
+  2 ** 31,
+  2 ** 32 - 1,
+  2 ** 32,
+  Number.MAX_SAFE_INTEGER,
+  2n ** 53n,
+  2n ** 53n + 1n,
+  2n ** 63n - 2n,
+  2n ** 63n - 1n,
+];
 
 /** One thing that happens to a partition. */
 export type Step =
@@ -41,36 +59,14 @@ export type AnyQueueRequest = {
   };
 }[QueueVerb];
 
-export class QueueReplica {
-  readonly moment: Moment = { timestamp: 0, position: 0, number: 0, seed: 0 };
-  readonly slab: Slab;
-  readonly state: State;
-  readonly stack: MachineStack;
-  readonly #writer = new OperationWriter();
-  readonly #reader = new OperationReader();
-
-  constructor(indexSeed: number, slab: Slab = new CheckedSlab()) {
-    this.slab = slab;
-    this.state = new State(indexSeed, slab);
-    this.stack = new MachineStack(this.state, this.moment, { releasedMaxBytes: 1_048_576 });
-  }
-
+export class QueueReplica extends BaseReplica {
   get queues(): MachineStack["queues"] {
     return this.stack.queues;
   }
 
   apply(timestamp: number, steps: readonly Step[]): Outcome[] {
-    for (const step of steps) this.#write(step);
-    const bytes = this.#writer.take();
-    const outcomes: Outcome[] = [];
-    this.moment.position++;
-    this.moment.timestamp = Math.max(this.moment.timestamp, timestamp);
-    let at = 0;
-    while (at < bytes.length) {
-      at = this.#reader.open(bytes, at);
-      outcomes.push(this.stack.apply(this.#reader, this.moment));
-    }
-    return outcomes;
+    for (const step of steps) write(this.writer, operationOf(step));
+    return this.commit(timestamp);
   }
 
   /** What a checkpoint of now would write; it counts as durable. */
@@ -100,36 +96,17 @@ export class QueueReplica {
     }
     this.stack.loaded();
   }
+}
 
-  #write(step: Step): void {
-    const writer = this.#writer;
-    if (step.verb === "group") {
-      writer.beginGroup(step.requests.length, undefined);
-      for (const inner of step.requests) this.#writeRequest(inner);
-      writer.endGroup();
-      return;
-    }
-    if (step.verb === "due") writer.begin(operationCodes.due, undefined);
-    else if (step.verb === "disconnected") {
-      writer.begin(operationCodes.disconnected, undefined);
-      writeOwner(writer, step.owner);
-    } else if (step.verb === "restarted") {
-      writer.begin(operationCodes.restarted, undefined);
-      writer.f64(step.node);
-      writer.f64(step.run);
-    } else {
-      this.#writeRequest(step);
-      return;
-    }
-    writer.end();
-  }
+function operationOf(step: Step): Operation | Group {
+  if (step.verb === "due") return due;
+  if (step.verb === "disconnected") return disconnected(step.owner);
+  if (step.verb === "restarted") return restarted(step.node, step.run);
+  return step.verb === "group" ? { group: step.requests.map(encoded) } : encoded(step);
+}
 
-  #writeRequest({ verb, request, owner }: AnyQueueRequest): void {
-    const operation = queueOperation(verb, request, owner ?? detached);
-    this.#writer.begin(operation.code, undefined);
-    operation.encode(this.#writer);
-    this.#writer.end();
-  }
+function encoded({ verb, request, owner = detached }: AnyQueueRequest): Operation {
+  return queueOperation(verb, request, owner);
 }
 
 /** A replica with a clock of its own, for tests that tell a story. */
@@ -175,7 +152,7 @@ export class QueueWorld {
   push(request: Omit<RequestOf<"queue.push">, "payload"> & { readonly payload?: string }): number {
     const payload = Buffer.from(request.payload ?? "");
     const outcome = this.do("queue.push", { ...request, payload });
-    assert.ok(outcome.kind === "pushed", `${textOf(outcome)} to ${request.queue}`);
+    if (outcome.kind !== "pushed") assert.fail(`${textOf(outcome)} to ${request.queue}`);
     return outcome.task;
   }
 
@@ -187,7 +164,7 @@ export class QueueWorld {
   ): readonly DeliveredTask[] {
     const request = leaseMs === undefined ? { queue, count } : { queue, count, leaseMs };
     const outcome = this.do("queue.pop", request, owner);
-    assert.ok(outcome.kind === "tasks", textOf(outcome));
+    if (outcome.kind !== "tasks") assert.fail(textOf(outcome));
     return outcome.tasks;
   }
 
@@ -209,12 +186,7 @@ export class QueueWorld {
 
   ack(queue: string, ...leases: readonly Lease[]): void {
     const outcome = this.do("queue.ack", { queue, leases });
-    assert.deepEqual(outcome, {
-      kind: "settled",
-      settled: leases.length,
-      lost: [],
-      leaseEndsAtMs: 0,
-    });
+    assert.deepEqual(outcome, settled(leases.length));
   }
 
   nack(
@@ -223,7 +195,7 @@ export class QueueWorld {
     options: { readonly delayMs?: number; readonly uncounted?: boolean } = {},
   ): void {
     const outcome = this.do("queue.nack", { queue, leases: [lease], ...options });
-    assert.deepEqual(outcome, { kind: "settled", settled: 1, lost: [], leaseEndsAtMs: 0 });
+    assert.deepEqual(outcome, settled(1));
   }
 
   counts(queue: string): readonly [waiting: number, delayed: number, leased: number, dead: number] {
@@ -233,28 +205,7 @@ export class QueueWorld {
 
   /** The process ends and starts again from a checkpoint. */
   restart(): void {
-    const { moment, state } = this.replica;
-    const { digest } = state;
-    const run: RunRow[] = [];
-    // All rows, whether a checkpoint has them already or not.
-    for (let id = 1; id <= 255; id++) {
-      const table = state.table(id);
-      table?.each((address) => {
-        const buffer = table.slab.buffer(address);
-        const key = table.keyStart(address);
-        const body = table.bodyStart(address);
-        run.push({
-          table: id,
-          key: Buffer.from(buffer.subarray(key, body)),
-          body: Buffer.from(buffer.subarray(body, table.bodyEnd(address))),
-        });
-      });
-    }
-    const replica = new QueueReplica(1_000 + ++this.#restarts);
-    replica.load([run]);
-    Object.assign(replica.moment, moment);
-    assert.equal(replica.state.digest, digest, "digest after a restart");
-    this.replica = replica;
+    this.replica = new QueueReplica(1_000 + ++this.#restarts).restore(this.replica);
   }
 }
 
@@ -263,6 +214,13 @@ export function newWorld(settings: QueueSettings = {}): QueueWorld {
   const world = new QueueWorld();
   world.create({ queue: "jobs", ...settings });
   return world;
+}
+
+export const changed = (yes: boolean): Outcome => ({ kind: "queue", changed: yes });
+export const counted = (count: number): Outcome => ({ kind: "count", count });
+
+export function settled(count: number, lost: readonly number[] = [], leaseEndsAtMs = 0): Outcome {
+  return { kind: "settled", settled: count, lost, leaseEndsAtMs };
 }
 
 /** Hands a task out and lets it fail. */

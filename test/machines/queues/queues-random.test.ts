@@ -235,7 +235,7 @@ function compareReads(replica: QueueReplica, model: QueueModel): void {
     listed.map(({ queue }) => queue),
     model.content.queues.map(({ name }) => name).sort(),
   );
-  let total = 0;
+  const totals = { waiting: 0, delayed: 0, leased: 0, dead: 0, queues: listed.length };
   for (const stats of listed) {
     const { queue } = stats;
     let bytes = 0;
@@ -263,15 +263,13 @@ function compareReads(replica: QueueReplica, model: QueueModel): void {
       );
       assert.equal(stats[state], expected.length, `count of ${state} in ${queue}`);
       bytes += expected.reduce((sum, task) => sum + task.payload.length, 0);
-      total += expected.length;
+      totals[state] += expected.length;
     }
     assert.equal(stats.payloadBytes, bytes, `bytes in ${queue}`);
     assert.equal(stats.nextPushedAtMs, model.tasksOf(queue, "waiting")[0]?.pushedAtMs ?? 0);
     assert.equal(queues.readyCount(queue), stats.paused ? 0 : stats.waiting);
   }
-  const { totals } = queues;
-  assert.equal(totals.waiting + totals.delayed + totals.leased + totals.dead, total, "totals");
-  assert.equal(totals.queues, listed.length);
+  assert.deepEqual(queues.totals, totals);
 }
 
 async function life(draws: Draws): Promise<void> {

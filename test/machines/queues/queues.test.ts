@@ -3,15 +3,9 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
-import { QueueWorld, codeOf, start } from "./queue-world.ts";
+import { changed, codeOf, counted, newWorld, settled, start } from "./queue-world.ts";
 
 const owner = { node: 1, run: 7, connection: 3 };
-
-function newWorld(queue = "jobs", settings = {}): QueueWorld {
-  const world = new QueueWorld();
-  world.create({ queue, ...settings });
-  return world;
-}
 
 suite("push, pop, ack", () => {
   test("a task is handed out with its payload, its place in time and a lease, and is gone once it is acknowledged", () => {
@@ -61,12 +55,6 @@ suite("push, pop, ack", () => {
     assert.equal(Buffer.from(task.payload).toString(), "before");
   });
 
-  test("an empty payload is a payload", () => {
-    const world = newWorld();
-    world.push({ queue: "jobs", payload: "" });
-    assert.equal(world.popOne("jobs").payload.length, 0);
-  });
-
   test("one lease that does not hold is LEASELOST; of several, the others are settled and the lost ones named", () => {
     const world = newWorld();
     for (let i = 0; i < 3; i++) world.push({ queue: "jobs" });
@@ -74,12 +62,10 @@ suite("push, pop, ack", () => {
     const [a, b, c] = [must(tasks[0]), must(tasks[1]), must(tasks[2])];
     const wrong = { task: b.task, lease: b.lease + 1 };
     assert.equal(codeOf(world.do("queue.ack", { queue: "jobs", leases: [wrong] })), "LEASELOST");
-    assert.deepEqual(world.do("queue.ack", { queue: "jobs", leases: [a, wrong, c, c] }), {
-      kind: "settled",
-      settled: 2,
-      lost: [b.task, c.task],
-      leaseEndsAtMs: 0,
-    });
+    assert.deepEqual(
+      world.do("queue.ack", { queue: "jobs", leases: [a, wrong, c, c] }),
+      settled(2, [b.task, c.task], 0),
+    );
     assert.deepEqual(world.counts("jobs"), [0, 0, 1, 0]);
   });
 
@@ -106,6 +92,7 @@ suite("push, pop, ack", () => {
     world.nack("jobs", given);
     assert.equal(lost(given), "LEASELOST");
     const acked = world.popOne("jobs");
+    assert.equal(acked.deliveries, 3, "the ended lease and the nack both counted");
     world.ack("jobs", acked);
     assert.equal(lost(acked), "LEASELOST");
     world.push({ queue: "jobs" });
@@ -119,7 +106,7 @@ suite("push, pop, ack", () => {
 
 suite("leases (P4)", () => {
   test("a task whose lease ends is handed out again, not a millisecond early, and counts the delivery", () => {
-    const world = newWorld("jobs", { leaseMs: 5_000 });
+    const world = newWorld({ leaseMs: 5_000 });
     const number = world.push({ queue: "jobs" });
     const first = world.popOne("jobs");
     world.pass(4_999);
@@ -143,22 +130,17 @@ suite("leases (P4)", () => {
   });
 
   test("extend begins a lease anew, and keeps who holds it", () => {
-    const world = newWorld("jobs", { leaseMs: 1_000 });
+    const world = newWorld({ leaseMs: 1_000 });
     world.push({ queue: "jobs" });
     const task = world.popOne("jobs", owner);
     world.pass(900);
     const extended = world.do("queue.extend", { queue: "jobs", leases: [task] });
-    assert.deepEqual(extended, {
-      kind: "settled",
-      settled: 1,
-      lost: [],
-      leaseEndsAtMs: start + 1_900,
-    });
+    assert.deepEqual(extended, settled(1, [], start + 1_900));
     world.do("queue.extend", { queue: "jobs", leases: [task], leaseMs: 60_000 });
     world.pass(50_000);
     world.due();
     assert.equal(codeOf(world.do("queue.check", { queue: "jobs", leases: [task] })), "settled");
-    assert.deepEqual(world.step({ verb: "disconnected", owner }), { kind: "count", count: 1 });
+    assert.deepEqual(world.step({ verb: "disconnected", owner }), counted(1));
     assert.deepEqual(world.counts("jobs"), [1, 0, 0, 0]);
   });
 
@@ -190,13 +172,6 @@ suite("leases (P4)", () => {
 });
 
 suite("nack", () => {
-  test("a task that is given back can be handed out at once", () => {
-    const world = newWorld();
-    world.push({ queue: "jobs" });
-    world.nack("jobs", world.popOne("jobs"));
-    assert.equal(world.popOne("jobs").deliveries, 2);
-  });
-
   test("with a delay it is handed out when that is over, not before", () => {
     const world = newWorld();
     world.push({ queue: "jobs" });
@@ -211,7 +186,7 @@ suite("nack", () => {
   });
 
   test("uncounted, the delivery does not count, so it kills nobody", () => {
-    const world = newWorld("jobs", { maxDeliveries: 1 });
+    const world = newWorld({ maxDeliveries: 1 });
     world.push({ queue: "jobs" });
     for (let i = 0; i < 3; i++) {
       const task = world.popOne("jobs");
@@ -225,19 +200,19 @@ suite("nack", () => {
 
 suite("pause", () => {
   test("a paused queue hands out nothing and does everything else", () => {
-    const world = newWorld("jobs", { leaseMs: 1_000 });
+    const world = newWorld({ leaseMs: 1_000 });
     world.push({ queue: "jobs", payload: "a" });
     world.push({ queue: "jobs", payload: "b" });
     const task = world.popOne("jobs");
-    assert.deepEqual(world.do("queue.pause", { queue: "jobs" }), { kind: "queue", changed: true });
-    assert.deepEqual(world.do("queue.pause", { queue: "jobs" }), { kind: "queue", changed: false });
+    assert.deepEqual(world.do("queue.pause", { queue: "jobs" }), changed(true));
+    assert.deepEqual(world.do("queue.pause", { queue: "jobs" }), changed(false));
     assert.deepEqual(world.pop("jobs", 5), []);
     assert.equal(world.queues.readyCount("jobs"), 0);
     world.push({ queue: "jobs", payload: "c" });
     world.ack("jobs", task);
     world.restart();
     assert.deepEqual(world.pop("jobs", 5), []);
-    assert.deepEqual(world.do("queue.resume", { queue: "jobs" }), { kind: "queue", changed: true });
+    assert.deepEqual(world.do("queue.resume", { queue: "jobs" }), changed(true));
     assert.equal(world.queues.readyCount("jobs"), 2);
     assert.deepEqual(world.drain("jobs"), ["b", "c"]);
   });
@@ -245,70 +220,36 @@ suite("pause", () => {
 
 suite("onReady", () => {
   test("whoever waits is told of each way in which a task becomes ready", () => {
-    const world = newWorld("jobs", { leaseMs: 1_000, maxDeliveries: 3 });
+    const world = newWorld({ leaseMs: 1_000, maxDeliveries: 3 });
     const told: string[] = [];
     world.queues.onReady = (queue) => told.push(queue);
-    const count = (work: () => void): number => {
-      told.length = 0;
-      work();
-      return told.length;
+    const queue = "jobs";
+    const after = (ms: number): void => {
+      world.pass(ms);
+      world.due();
     };
-    assert.equal(
-      count(() => world.push({ queue: "jobs" })),
-      1,
-      "pushed",
-    );
-    const task = world.popOne("jobs", owner);
-    assert.equal(
-      count(() => world.nack("jobs", task)),
-      1,
-      "given back",
-    );
-    world.popOne("jobs", owner);
-    assert.equal(
-      count(() => world.step({ verb: "disconnected", owner })),
-      1,
-      "owner gone",
-    );
-    assert.equal(
-      count(() => world.push({ queue: "jobs", delayMs: 10 })),
-      0,
-      "delayed",
-    );
-    world.pass(10);
-    assert.equal(
-      count(() => world.due()),
-      1,
-      "delay over",
-    );
-    world.pop("jobs", 2);
-    world.pass(1_000);
-    assert.equal(
-      count(() => world.due()),
-      1,
-      "lease over, of one; the other has died",
-    );
-    assert.equal(
-      count(() => world.do("queue.revive", { queue: "jobs" })),
-      1,
-      "revived",
-    );
-    world.do("queue.pause", { queue: "jobs" });
-    assert.equal(
-      count(() => world.push({ queue: "jobs" })),
-      0,
-      "paused",
-    );
-    assert.equal(
-      count(() => world.do("queue.resume", { queue: "jobs" })),
-      1,
-      "resumed",
-    );
-    assert.deepEqual(new Set(told), new Set(["jobs"]));
+    const steps: readonly (readonly [string, () => unknown, boolean])[] = [
+      ["pushed", () => world.push({ queue }), true],
+      ["given back", () => world.nack(queue, world.popOne(queue)), true],
+      ["handed out", () => world.popOne(queue, owner), false],
+      ["owner gone", () => world.step({ verb: "disconnected", owner }), true],
+      ["delayed", () => world.push({ queue, delayMs: 10 }), false],
+      ["delay over", () => after(10), true],
+      ["both handed out", () => world.pop(queue, 2), false],
+      ["leases over: one task waits, the other is dead", () => after(1_000), true],
+      ["revived", () => world.do("queue.revive", { queue }), true],
+      ["paused", () => world.do("queue.pause", { queue }), false],
+      ["pushed while paused", () => world.push({ queue }), false],
+      ["resumed", () => world.do("queue.resume", { queue }), true],
+    ];
+    for (const [name, step, isTold] of steps) {
+      step();
+      assert.deepEqual(told.splice(0), isTold ? [queue] : [], name);
+    }
   });
 
   test("a task that comes to a dead-letter queue is ready there", () => {
-    const world = newWorld("jobs", { maxDeliveries: 1, deadLetter: "{jobs}.dead" });
+    const world = newWorld({ maxDeliveries: 1, deadLetter: "{jobs}.dead" });
     world.push({ queue: "jobs" });
     const task = world.popOne("jobs");
     const told: string[] = [];

@@ -10,6 +10,8 @@ import {
   type AnyQueueRequest,
   QueueWorld,
   type Step,
+  codeOf,
+  counted,
   newWorld,
   pictureOf,
   textOf,
@@ -103,6 +105,56 @@ suite("limits and events of a queue", () => {
     world.pass(3_600_000);
     world.due();
     assert.throws(() => world.queues.read("queue.task", { queue, task }), { code: "NOTASK" });
+  });
+});
+
+suite("bulk push, move and dead letters", () => {
+  test("a bulk push is all or nothing, and its tasks have numbers of their own", () => {
+    const world = newWorld({ maxSize: 4, maxPayloadBytes: 1 });
+    const push = (...texts: string[]) =>
+      codeOf(
+        world.do("queue.pushmany", { queue, payloads: texts.map((text) => Buffer.from(text)) }),
+      );
+    assert.equal(push("a", "long"), "PAYLOADTOOLARGE");
+    assert.equal(push("a", "b"), "pushed");
+    assert.equal(push("c"), "pushed");
+    assert.equal(push("d", "e"), "QUEUEFULL");
+    assert.deepEqual(world.drain(queue), ["a", "b", "c"]);
+  });
+
+  test("a move changes only the fields it names; another queue applies its own limits", () => {
+    const world = newWorld({ implementation: "priority" });
+    const to = "{jobs}.next";
+    world.create({ queue: to, maxSize: 0 });
+    const task = world.push({ queue });
+    const move = (fields: object) => codeOf(world.do("queue.move", { queue, task, ...fields }));
+    const held = world.popOne(queue);
+    assert.equal(move({ delayMs: 0 }), "TASKLEASED");
+    world.nack(queue, held);
+    move({ atMs: world.now + 500 });
+    move({ priority: 4 });
+    const { priority, dueAtMs, deliveries } = must(tasksOf(world, queue, ["delayed"])[0]);
+    assert.deepEqual([priority, dueAtMs, deliveries], [4, world.now + 500, 1]);
+    assert.equal(move({ to }), "QUEUEFULL");
+    assert.equal(move({ queue: to, delayMs: 0 }), "NOTASK");
+    world.do("queue.alter", { queue: to, maxSize: null });
+    move({ to, delayMs: 0 });
+    assert.equal(world.popOne(to).task, task);
+  });
+
+  test("queues that share a dead-letter queue show and revive only their own tasks", () => {
+    const deadLetter = "{jobs}.dead";
+    const world = newWorld({ deadLetter });
+    world.create({ queue: "{jobs}.other", deadLetter });
+    for (const name of [queue, "{jobs}.other"]) {
+      world.push({ queue: name, payload: name });
+      world.do("queue.nack", { queue: name, leases: [world.popOne(name)], dead: true });
+      assert.equal(tasksOf(world, name, ["dead"]).length, 1);
+      assert.equal(world.queues.read("queue.stats", { queue: name }).deadLetters, 1);
+    }
+    assert.deepEqual(world.do("queue.revive", { queue }), counted(1));
+    assert.equal(world.popOne(queue).deliveries, 1);
+    assert.deepEqual(world.drain(deadLetter), ["{jobs}.other"]);
   });
 });
 

@@ -17,7 +17,9 @@ import {
 const silenceMs = 30_000;
 const delayMs = 5_000;
 
-/** A replica with a session that was taken once, so that an earlier and the present owner are known. */
+/**
+ * A replica with a session that was taken once, so that an earlier and the present owner are known.
+ */
 interface Scene {
   readonly replica: SessionReplica;
   readonly session: string;
@@ -68,7 +70,13 @@ function refusedAll(
   code: "FENCED" | "REPEATLIMIT",
 ): void {
   for (const epoch of epochs)
-    for (const verb of verbs) replica.refused(code, verb, { session, epoch, data: bytes("x") });
+    for (const verb of verbs) {
+      const text = replica.refused(code, verb, { session, epoch, data: bytes("x") });
+      const { state } = replica.get(session);
+      if (state === "dead") assert.equal(text, `session ${session} is dead after 1 repeats`);
+      if (state === "stored")
+        assert.ok(text.includes(`was stored; epoch ${epoch} no longer`), text);
+    }
 }
 
 suite("epochs of sessions", () => {
@@ -123,14 +131,6 @@ suite("epochs of sessions", () => {
       replica.call("session.touch", { session, epoch });
       assert.equal(replica.get(session).epoch, epoch);
     }
-  });
-
-  test("the session of one owner is not moved by what becomes of another's", () => {
-    const { replica, session, epochs } = newScene(0);
-    const { session: other } = replica.call("session.new", { kind: "mail" }, bob);
-    replica.apply(disconnected(bob));
-    assert.equal(replica.get(other).state, "stored");
-    replica.call("session.touch", { session, epoch: must(epochs.at(-1)) });
   });
 
   test("sessions of one take share a number and not their fates", () => {

@@ -1,4 +1,7 @@
-/** Sessions in atomic groups: all or nothing, with records beside them (docs/queues-and-sessions.md#sessions). */
+/**
+ * Sessions in atomic groups: all or nothing, with records beside them
+ * (docs/queues-and-sessions.md#sessions).
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { recordOperation } from "../../../src/machines/records/record-request.ts";
@@ -133,15 +136,9 @@ suite("sessions in atomic groups", () => {
       assert.deepEqual(view(replica), before);
 
       // And what comes after is as if it had never been.
-      assert.deepEqual(
-        replica.take(["bill"], 10, bob).map(({ session }) => session),
-        [scene.stored],
-      );
+      assert.deepEqual(replica.takeIds(["bill"], 10, bob), [scene.stored]);
       assert.deepEqual(replica.apply(disconnected(alice)), { kind: "count", count: 2 });
-      assert.deepEqual(
-        replica.take(["mail", "bill"], 10, bob).map(({ session }) => session),
-        [first.session, second.session],
-      );
+      assert.deepEqual(replica.takeIds(["mail", "bill"], 10, bob), [first.session, second.session]);
     });
   }
 
@@ -155,13 +152,11 @@ suite("sessions in atomic groups", () => {
     replica.call("session.store", { ...second, afterMs: 1_000 });
     replica.apply(store);
     replica.pass(1_000);
-    assert.deepEqual(
-      replica
-        .take(["mail", "bill"])
-        .map(({ session }) => session)
-        .slice(1),
-      [other.session, second.session, first.session],
-    );
+    assert.deepEqual(replica.takeIds(["mail", "bill"]).slice(1), [
+      other.session,
+      second.session,
+      first.session,
+    ]);
   });
 
   test("an owner learns in a group that it was fenced, and nothing of the group is done", () => {

@@ -97,7 +97,9 @@ suite("kinds of sessions in the state", () => {
     const replica = new SessionReplica({ kinds: [mail, bill] });
     assert.deepEqual(replica.call("session.closekind", { kind: "mail" }), { closed: true });
     assert.deepEqual(replica.call("session.closekind", { kind: "mail" }), { closed: false });
-    replica.refused("KINDCLOSED", "session.new", { kind: "mail" });
+    const text = replica.refused("KINDCLOSED", "session.new", { kind: "mail" });
+    assert.equal(text, "kind mail is closed: it has no new sessions");
+    replica.call("session.new", { kind: "bill" });
     replica.refused("NOKIND", "session.closekind", { kind: "none" });
     assert.equal(replica.stack.sessions.kindsDiffer([mail, bill], 1), true);
     replica.apply(kindsOperation([mail, bill], 1));
@@ -155,10 +157,7 @@ suite("kinds of sessions in the state", () => {
     const fourth = replica.stored(1_000);
     assert.deepEqual(replica.list({ kind: "mail" }), [first, third, second, fourth]);
     replica.pass(1_000);
-    assert.deepEqual(
-      replica.take(["mail"]).map(({ session }) => session),
-      [first, second, third, fourth],
-    );
+    assert.deepEqual(replica.takeIds(["mail"]), [first, second, third, fourth]);
   });
 
   test("closed kinds without sessions are forgotten when there are too many, those with sessions never", () => {

@@ -1,123 +1,20 @@
 /**
- * The acceptance checks of mpy6a, from which sessions come, that its state machine can show, and the defects of its code that could be ours as well.
+ * The checks and defects of mpy6a, the source of sessions, that only the machine can show. The
+ * others are in test/acceptance/mpy6a.test.ts.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
-import { type ErrorCode, errorTable } from "../../../src/base/errors.ts";
 import { kindsOperation } from "../../../src/machines/sessions/session-operation.ts";
 import { Draws } from "../../state/draws.ts";
-import { SessionDisk } from "./session-disk.ts";
-import {
-  SessionReplica,
-  alice,
-  bob,
-  bytes,
-  disconnected,
-  due,
-  kind,
-  restarted,
-  start,
-} from "./session-replica.ts";
+import { DiskReplica } from "../disk-replica.ts";
+import { SessionReplica, alice, bytes, disconnected, due, kind, start } from "./session-replica.ts";
 
 function newReplica(settings: Parameters<typeof kind>[1] = {}): SessionReplica {
   return new SessionReplica({ kinds: [kind("theme", settings)] });
 }
 
-function mpy6aCode(code: ErrorCode): number | undefined {
-  const entry = errorTable[code];
-  return entry.mpy6a;
-}
-
 suite("mpy6a: acceptance", () => {
-  test("New → Append → Append → Delete leaves nothing", () => {
-    const replica = newReplica();
-    const { digest, rows, liveBytes } = replica.state;
-    const handle = replica.call("session.new", { kind: "theme" });
-    replica.call("session.append", { ...handle, data: bytes("first") });
-    replica.call("session.append", { ...handle, data: bytes("second") });
-    replica.call("session.delete", handle);
-    assert.deepEqual(
-      [replica.state.digest, replica.state.rows, replica.state.liveBytes],
-      [digest, rows, liveBytes],
-    );
-    assert.deepEqual(replica.list(), []);
-    replica.pass(10_000_000);
-    replica.apply(due);
-    assert.deepEqual(replica.take(["theme"]), []);
-  });
-
-  test("New → Append → Store(2): the handler gets the records in order, not before 2 s", () => {
-    const replica = newReplica();
-    replica.pass(1);
-    const handle = replica.call("session.new", { kind: "theme" });
-    for (const text of ["one", "two", "three"])
-      replica.call("session.append", { ...handle, data: bytes(text) });
-    const stored = replica.moment.timestamp;
-    replica.call("session.store", { ...handle, afterMs: 2_000 });
-    for (; replica.moment.timestamp < stored + 2_000; replica.pass(1))
-      assert.deepEqual(replica.take(["theme"]), []);
-    replica.pass(999);
-    const taken = must(replica.take(["theme"])[0]);
-    assert.deepEqual(
-      taken.records.map((record) => Buffer.from(record).toString()),
-      ["one", "two", "three"],
-    );
-  });
-
-  test("the client is killed: its session is stored and reappears with all it had", () => {
-    const replica = newReplica();
-    const handle = replica.call("session.new", { kind: "theme", data: bytes("a") }, alice);
-    replica.call("session.append", { ...handle, data: bytes("b") });
-    replica.apply(disconnected(alice));
-    assert.equal(replica.get(handle.session).state, "stored");
-    const taken = must(replica.take(["theme"], 1, bob)[0]);
-    assert.deepEqual([taken.session, taken.records], [handle.session, [bytes("a"), bytes("b")]]);
-  });
-
-  test("the node is killed in the middle of a session: it reappears when the node starts again", () => {
-    const replica = newReplica();
-    const handle = replica.call("session.new", { kind: "theme", data: bytes("a") }, alice);
-    replica.apply(restarted(alice.node, alice.run + 1));
-    assert.equal(must(replica.take(["theme"], 1, bob)[0]).session, handle.session);
-  });
-
-  test("two sessions due in the same second come in the order in which they were stored", () => {
-    const replica = newReplica();
-    const first = replica.call("session.new", { kind: "theme" });
-    const second = replica.call("session.new", { kind: "theme" });
-    replica.call("session.store", { ...second, afterMs: 2_000 });
-    replica.pass(300);
-    replica.call("session.store", { ...first, afterMs: 1_700 });
-    replica.pass(1_700);
-    assert.deepEqual(
-      replica.take(["theme"]).map(({ session }) => session),
-      [second.session, first.session],
-    );
-  });
-
-  test("the repeat limit is reached: 2001", () => {
-    const replica = newReplica({ maxRepeats: 1 });
-    const session = replica.dead("theme");
-    replica.refused("REPEATLIMIT", "session.append", { session, epoch: 1, data: bytes("a") });
-    assert.equal(mpy6aCode("REPEATLIMIT"), 2_001);
-  });
-
-  test("a session grows too long: 2000, and the exchange goes on", () => {
-    const replica = newReplica({ maxBytes: 3 });
-    const handle = replica.call("session.new", { kind: "theme", data: bytes("abc") });
-    replica.refused("SESSIONTOOLONG", "session.append", { ...handle, data: bytes("d") });
-    assert.equal(mpy6aCode("SESSIONTOOLONG"), 2_000);
-    assert.deepEqual(replica.call("session.delete", handle), { deleted: true });
-  });
-
-  test("an invalid request: 4000", () => {
-    assert.throws(() => newReplica().call("session.touch", { session: "?", epoch: 1 }), {
-      code: "BADSESSION",
-    });
-    assert.equal(mpy6aCode("BADSESSION"), 4_000);
-  });
-
   test("the log applied on a copy gives the same state to the byte", () => {
     const copies = [newReplica({ spreadMs: 3_000 }), newReplica({ spreadMs: 3_000 })];
     for (const replica of copies) liveALittle(replica);
@@ -185,7 +82,7 @@ suite("mpy6a: defects that are not ours", () => {
   });
 
   test("its snapshot writes sessions in the order of a map, which differs on each node; our digest and orders do not depend on it", async () => {
-    const disk = new SessionDisk(new Draws(1));
+    const disk = new DiskReplica(new Draws(1), (indexSeed) => new SessionReplica({ indexSeed }));
     const steady = new SessionReplica({ indexSeed: 99 });
     for (const replica of [steady, disk.replica]) {
       replica.apply(kindsOperation([kind("theme", { spreadMs: 3_000 })], 1));
@@ -222,7 +119,7 @@ suite("mpy6a: defects that are not ours", () => {
     for (let second = 1; second <= 5; second++) {
       assert.equal(replica.stack.sessions.nextStored(["theme"]), start + second * 1_000);
       replica.pass(1_000);
-      taken.push(...replica.take(["theme"]).map(({ session }) => session));
+      taken.push(...replica.takeIds(["theme"]));
     }
     assert.deepEqual(taken, sessions);
   });
@@ -234,13 +131,5 @@ suite("mpy6a: defects that are not ours", () => {
     replica.apply(due);
     replica.pass(5_000);
     assert.equal(must(replica.take(["theme"])[0]).session, session);
-  });
-
-  test("a retry after a lost answer makes a second session there; with a request id it does not", () => {
-    const replica = newReplica();
-    const open = replica.operation("session.new", { kind: "theme" });
-    const first = replica.apply(open, "request-1");
-    assert.deepEqual(replica.apply(open, "request-1"), first);
-    assert.equal(replica.list().length, 1);
   });
 });

@@ -1,7 +1,11 @@
-/** What becomes of active sessions when the connection or the node of their owner is gone (docs/queues-and-sessions.md#owners; P4). */
+/**
+ * What becomes of active sessions when the connection or the node of their owner is gone
+ * (docs/queues-and-sessions.md#owners; P4).
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../../src/base/limits.ts";
+import type { Outcome } from "../../../src/machines/outcome.ts";
 import type { Owner } from "../../../src/machines/owner.ts";
 import {
   SessionReplica,
@@ -14,6 +18,7 @@ import {
   restarted,
   start,
 } from "./session-replica.ts";
+import { codeOf } from "../replica.ts";
 
 function newReplica(): SessionReplica {
   return new SessionReplica({ kinds: [kind("mail")] });
@@ -30,12 +35,14 @@ suite("owners of sessions", () => {
     replica.call("session.append", { ...handle, data: bytes("b") });
     const taken = replica.stored(0);
     replica.take(["mail"]);
+    const other = open(replica, bob);
     replica.pass(250);
     replica.apply(disconnected(alice));
     for (const session of [handle.session, taken]) {
       const { state, dueAtMs } = replica.get(session);
       assert.deepEqual([state, dueAtMs], ["stored", start + 250], session);
     }
+    assert.equal(replica.get(other).state, "active");
     assert.deepEqual(replica.get(handle.session).texts, ["a", "b"]);
     assert.deepEqual(
       replica.take(["mail"], 10, bob).map(({ session, repeats }) => [session, repeats]),
@@ -103,10 +110,7 @@ suite("owners of sessions", () => {
     const replica = newReplica();
     const sessions = Array.from({ length: 20 }, () => open(replica, alice));
     replica.apply(disconnected(alice));
-    assert.deepEqual(
-      replica.take(["mail"], 20, bob).map(({ session }) => session),
-      sessions,
-    );
+    assert.deepEqual(replica.takeIds(["mail"], 20, bob), sessions);
   });
 
   test("the same connection may hold sessions again", () => {
@@ -122,11 +126,7 @@ suite("owners of sessions", () => {
 suite("request ids of sessions (P3)", () => {
   const requestId = "order-1";
 
-  function openWithId(
-    replica: SessionReplica,
-    owner: Owner,
-    request = {},
-  ): ReturnType<SessionReplica["outcome"]> {
+  function openWithId(replica: SessionReplica, owner: Owner, request = {}): Outcome {
     return replica.apply(
       replica.operation("session.new", { kind: "mail", ...request }, owner),
       requestId,
@@ -166,11 +166,7 @@ suite("request ids of sessions (P3)", () => {
     ];
     for (const other of [...others, { data: bytes("a"), detached: true }]) {
       const outcome = openWithId(replica, alice, other);
-      assert.equal(
-        outcome.kind === "error" ? outcome.code : "",
-        "REQUESTREUSED",
-        JSON.stringify(other),
-      );
+      assert.equal(codeOf(outcome), "REQUESTREUSED", JSON.stringify(other));
     }
     const alike = { group: [replica.operation("session.new", { kind: "mail" }, alice)] };
     const grouped = replica.apply(alike, "group-1");
@@ -179,13 +175,13 @@ suite("request ids of sessions (P3)", () => {
       { group: [replica.operation("session.new", { kind: "bill" }, alice)] },
       "group-1",
     );
-    assert.equal(outcome.kind === "error" ? outcome.code : "", "REQUESTREUSED");
+    assert.equal(codeOf(outcome), "REQUESTREUSED");
   });
 
   test("an append repeated with its id adds one record, also after the session is stored", () => {
     const replica = newReplica();
     const handle = replica.call("session.new", { kind: "mail" });
-    const append = (): ReturnType<SessionReplica["outcome"]> =>
+    const append = (): Outcome =>
       replica.apply(
         replica.operation("session.append", { ...handle, data: bytes("a") }),
         requestId,

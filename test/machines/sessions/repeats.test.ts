@@ -1,4 +1,7 @@
-/** Repeat limits and the dead (docs/queues-and-sessions.md#repeats-and-the-dead; P4: a session ends in `delete`, or among the dead). */
+/**
+ * Repeat limits and the dead (docs/queues-and-sessions.md#repeats-and-the-dead; P4: a session ends
+ * in `delete`, or among the dead).
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
@@ -117,6 +120,18 @@ suite("session.list", () => {
     assert.deepEqual(replica.list({ state: "stored" }), [stored, last]);
     assert.deepEqual(replica.list({ kind: "bill" }), [stored, active]);
     assert.deepEqual(replica.list({ kind: "bill", state: "stored" }), [stored]);
+  });
+
+  test("by tag, failure and age", () => {
+    const replica = newReplica(0);
+    const bad = replica.call("session.new", { kind: "mail", tag: "a" });
+    replica.call("session.store", { ...bad, reason: "failed" });
+    replica.pass(1);
+    const good = replica.call("session.new", { kind: "mail", tag: "b" });
+    assert.deepEqual(replica.list({ tag: "b" }), [good.session]);
+    assert.deepEqual(replica.list({ failed: true }), [bad.session]);
+    assert.deepEqual(replica.list({ tag: "b", failed: true }), []);
+    assert.deepEqual(replica.list({ createdBeforeMs: replica.moment.timestamp }), [bad.session]);
   });
 
   test("a hundred unless more are asked for, pages without a gap while sessions come and go", () => {

@@ -15,6 +15,7 @@ import {
 import { sessionResponse } from "../../../src/machines/sessions/session-response.ts";
 import { slotOf } from "../../../src/placement/slots.ts";
 import { bytes, kind } from "./session-replica.ts";
+import { write } from "../base-replica.ts";
 
 const context = { owner: { node: 1, run: 2, connection: 3 }, tag: "t" };
 const session = "{t}00000000000000ff";
@@ -23,9 +24,7 @@ const session = "{t}00000000000000ff";
 function hexOf(verb: SessionVerb, request: object): string {
   const operation = sessionOperation(verb, request as never, context);
   const writer = new OperationWriter();
-  writer.begin(operation.code, undefined);
-  operation.encode(writer);
-  writer.end();
+  write(writer, operation);
   return writer.take().subarray(6).toString("hex");
 }
 
@@ -70,9 +69,7 @@ suite("session-operation: bytes (they stand in logs for ever)", () => {
     const writer = new OperationWriter();
     const operation = kindsOperation([kind("ab", { number: 7, spreadMs: 1 })], 2);
     assert.deepEqual([operation.code, operation.slot], [operationCodes.sessionNameKinds, 0]);
-    writer.begin(operation.code, undefined);
-    operation.encode(writer);
-    writer.end();
+    write(writer, operation);
     const settings = ["88b340", "f03f", "3440", "3041", "4cdd40"]
       .map((end) => end.padStart(16, "0"))
       .join("");
@@ -203,39 +200,7 @@ suite("session-id", () => {
   });
 });
 
-suite("session-response", () => {
-  const outcome = {
-    kind: "session",
-    session,
-    epoch: 7,
-    dueAtMs: 9,
-    recordsCount: 2,
-    bytes: 3,
-  } as const;
-  test("each verb answers its part of the outcome", () => {
-    const answers = [
-      ["session.new", "created", { session, epoch: 7 }],
-      ["session.append", "appended", { recordsCount: 2, bytes: 3 }],
-      ["session.replace", "replaced", { recordsCount: 2, bytes: 3 }],
-      ["session.touch", "touched", { dueAtMs: 9 }],
-      ["session.delete", "deleted", { deleted: true }],
-      ["session.store", "stored", { status: "stored", dueAtMs: 9 }],
-      ["session.store", "dead", { status: "dead", dueAtMs: 9 }],
-      ["session.revive", "stored", { status: "stored", dueAtMs: 9 }],
-    ] as const;
-    for (const [verb, status, response] of answers)
-      assert.deepEqual(sessionResponse(verb, { ...outcome, status }), response);
-    assert.deepEqual(sessionResponse("session.take", { kind: "sessions", sessions: [] }), {
-      sessions: [],
-    });
-  });
-
-  test("an outcome of something else is a bug of ours", () => {
-    assert.throws(() => sessionResponse("session.touch", { kind: "done" }), {
-      name: "AssertionError",
-    });
-    assert.throws(() => sessionResponse("session.take", { ...outcome, status: "stored" }), {
-      name: "AssertionError",
-    });
-  });
+test("a response to an outcome of another kind is a bug", () => {
+  for (const verb of ["session.touch", "session.take"] as const)
+    assert.throws(() => sessionResponse(verb, { kind: "done" }), { name: "AssertionError" });
 });

@@ -2,15 +2,9 @@
 import assert from "node:assert/strict";
 import { must } from "../../../src/base/assert.ts";
 import type { ErrorCode } from "../../../src/base/errors.ts";
-import type { Moment } from "../../../src/machines/machine.ts";
-import {
-  type Operation,
-  OperationReader,
-  OperationWriter,
-  operationCodes,
-} from "../../../src/machines/operation.ts";
+import { type Operation } from "../../../src/machines/operation.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
-import { type Owner, detached, writeOwner } from "../../../src/machines/owner.ts";
+import { type Owner, detached } from "../../../src/machines/owner.ts";
 import { recordOperation } from "../../../src/machines/records/record-request.ts";
 import { type KindSettings, kindDefaults } from "../../../src/machines/sessions/kinds.ts";
 import {
@@ -19,10 +13,10 @@ import {
   sessionOperation,
 } from "../../../src/machines/sessions/session-operation.ts";
 import { sessionResponse } from "../../../src/machines/sessions/session-response.ts";
-import { MachineStack } from "../../../src/machines/stack.ts";
 import type { RequestOf, ResponseOf, SessionInfo } from "../../../src/protocol/requests.ts";
-import { State } from "../../../src/state/state.ts";
-import { CheckedSlab } from "../../state/checked-slab.ts";
+import { BaseReplica, type Group, write } from "../base-replica.ts";
+
+export { type Group, disconnected, due, restarted } from "../base-replica.ts";
 
 /** Log time at which these tests begin: a whole second. */
 export const start = 1_700_000_000_000;
@@ -36,25 +30,6 @@ export function kind(name: string, settings: Partial<KindSettings> = {}): KindSe
   return { ...kindDefaults, name, number: 1, spreadMs: 0, ...settings };
 }
 
-/** An operation of the node itself. */
-export const due: Operation = { code: operationCodes.due, slot: 0, encode: () => {} };
-
-export function disconnected(owner: Owner): Operation {
-  const encode = (writer: OperationWriter): void => writeOwner(writer, owner);
-  return { code: operationCodes.disconnected, slot: 0, encode };
-}
-
-export function restarted(node: number, run: number): Operation {
-  return {
-    code: operationCodes.restarted,
-    slot: 0,
-    encode(writer) {
-      writer.f64(node);
-      writer.f64(run);
-    },
-  };
-}
-
 export const setRecord = (key: string, value: string): Operation =>
   recordOperation("record.set", { key, value: Buffer.from(value) });
 
@@ -62,18 +37,10 @@ export function bytes(text: string): Buffer {
   return Buffer.from(text, "latin1");
 }
 
-export type Group = { readonly group: readonly Operation[] };
-
-export class SessionReplica {
-  readonly moment: Moment = { timestamp: start, position: 0, number: 0, seed: 0 };
-  readonly state: State;
-  readonly stack: MachineStack;
-  readonly #writer = new OperationWriter();
-  readonly #reader = new OperationReader();
-
+export class SessionReplica extends BaseReplica {
   constructor(options: { indexSeed?: number; kinds?: readonly KindSettings[] } = {}) {
-    this.state = new State(options.indexSeed ?? 7, new CheckedSlab());
-    this.stack = new MachineStack(this.state, this.moment, { releasedMaxBytes: 1_048_576 });
+    super(options.indexSeed ?? 7);
+    this.moment.timestamp = start;
     if (options.kinds !== undefined) this.apply(kindsOperation(options.kinds, 1));
   }
 
@@ -84,23 +51,8 @@ export class SessionReplica {
 
   /** Applies one operation, or a group, as a batch of its own. */
   apply(operation: Operation | Group, requestId?: string): Outcome {
-    const id = requestId === undefined ? undefined : Buffer.from(requestId);
-    const writer = this.#writer;
-    if ("group" in operation) {
-      writer.beginGroup(operation.group.length, id);
-      for (const each of operation.group) this.#write(each, undefined);
-      writer.endGroup();
-    } else this.#write(operation, id);
-    this.moment.position++;
-    const batch = writer.take();
-    this.#reader.open(batch, 0);
-    return this.stack.apply(this.#reader, this.moment);
-  }
-
-  #write(operation: Operation, id: Buffer | undefined): void {
-    this.#writer.begin(operation.code, id);
-    operation.encode(this.#writer);
-    this.#writer.end();
+    write(this.writer, operation, requestId);
+    return must(this.commit()[0]);
   }
 
   operation<V extends SessionVerb>(
@@ -140,6 +92,11 @@ export class SessionReplica {
     owner: Owner = alice,
   ): ResponseOf<"session.take">["sessions"] {
     return this.call("session.take", { kinds, count }, owner).sessions;
+  }
+
+  /** Takes due sessions and returns their ids. */
+  takeIds(...request: Parameters<SessionReplica["take"]>): string[] {
+    return this.take(...request).map(({ session }) => session);
   }
 
   get(session: string): SessionInfo & { readonly texts: readonly string[] } {

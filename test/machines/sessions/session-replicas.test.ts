@@ -13,7 +13,7 @@ import {
 } from "../../../src/machines/sessions/session-operation.ts";
 import { type Draws, forSeedsAsync } from "../../state/draws.ts";
 import { outcomesText } from "../replica.ts";
-import { SessionDisk } from "./session-disk.ts";
+import { DiskReplica } from "../disk-replica.ts";
 import { type Action, type Asked, SessionModel } from "./session-model.ts";
 import {
   type Group,
@@ -250,7 +250,7 @@ function note(outcome: Outcome): void {
 
 async function life(draws: Draws): Promise<void> {
   const steady = new SessionReplica({ indexSeed: draws.seed });
-  const disk = new SessionDisk(draws);
+  const disk = new DiskReplica(draws, (indexSeed) => new SessionReplica({ indexSeed }));
   const model = new SessionModel();
   const clients = new Clients(draws, model);
   const log: { step: Step; text: string }[] = [];

@@ -2,8 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
-import { kindsOperation } from "../../../src/machines/sessions/session-operation.ts";
-import { SessionReplica, alice, bob, bytes, due, kind, start } from "./session-replica.ts";
+import { SessionReplica, bob, bytes, due, kind, start } from "./session-replica.ts";
 
 const silenceMs = 30_000;
 
@@ -92,6 +91,16 @@ suite("sessions: verbs", () => {
     assert.deepEqual(replica.get(handle.session), { ...before, dueAtMs });
   });
 
+  test("a signal to an active session outlives its owner's replace and store", () => {
+    const replica = newReplica({ maxRepeats: 1 });
+    const handle = replica.call("session.new", { kind: "mail", data: bytes("a") });
+    replica.call("session.signal", { session: handle.session, data: bytes("news") });
+    replica.call("session.replace", { ...handle, data: bytes("b") });
+    assert.equal(replica.call("session.store", { ...handle, afterMs: 60_000 }).dueAtMs, start);
+    assert.deepEqual(replica.get(handle.session).texts, ["b", "news"]);
+    replica.refused("REPEATLIMIT", "session.signal", { session: replica.dead() });
+  });
+
   test("delete leaves nothing of the session", () => {
     const replica = newReplica();
     const { digest, rows } = replica.state;
@@ -161,14 +170,8 @@ suite("sessions: verbs", () => {
     const replica = newReplica();
     const mail = replica.stored(0, "mail");
     const bill = replica.stored(0, "bill");
-    assert.deepEqual(
-      replica.take(["bill"]).map(({ session }) => session),
-      [bill],
-    );
-    assert.deepEqual(
-      replica.take(["mail", "bill"]).map(({ session }) => session),
-      [mail],
-    );
+    assert.deepEqual(replica.takeIds(["bill"]), [bill]);
+    assert.deepEqual(replica.takeIds(["mail", "bill"]), [mail]);
     assert.equal(replica.stack.sessions.nextStored(["mail", "bill"]), Infinity);
   });
 
@@ -290,27 +293,6 @@ suite("sessions: what is refused, and changes nothing", () => {
       }
   });
 
-  test("FENCED: a stored session, even with the epoch that it shows", () => {
-    const replica = newReplica();
-    const session = replica.stored(60_000);
-    const { epoch } = replica.get(session);
-    for (const verb of held) {
-      const text = replica.refused("FENCED", verb, { session, epoch, data: bytes("x") });
-      assert.equal(text, `session ${session} was stored; epoch ${epoch} no longer has it`);
-    }
-  });
-
-  test("REPEATLIMIT: a dead session, whatever the epoch", () => {
-    const replica = newReplica({ maxRepeats: 1 });
-    const session = replica.dead();
-    for (const verb of held)
-      for (const epoch of [1, replica.get(session).epoch])
-        assert.equal(
-          replica.refused("REPEATLIMIT", verb, { session, epoch, data: bytes("x") }),
-          `session ${session} is dead after 1 repeats`,
-        );
-  });
-
   test("NOTDEAD: only the dead are revived", () => {
     const replica = newReplica();
     const stored = replica.stored(60_000);
@@ -360,13 +342,5 @@ suite("sessions: what is refused, and changes nothing", () => {
     assert.throws(() => replica.list({ kind: "post" }), { code: "NOKIND" });
     assert.throws(() => replica.stack.sessions.mustHaveKind("post"), { code: "NOKIND" });
     assert.equal(replica.stack.sessions.nextStored(["post"]), Infinity);
-  });
-
-  test("KINDCLOSED: no new sessions of a kind that has left the configuration", () => {
-    const replica = newReplica();
-    replica.apply(kindsOperation([kind("bill", { number: 2 })], 1));
-    const text = replica.refused("KINDCLOSED", "session.new", { kind: "mail" });
-    assert.equal(text, "kind mail is closed: it has no new sessions");
-    replica.call("session.new", { kind: "bill" }, alice);
   });
 });

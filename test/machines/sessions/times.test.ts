@@ -1,4 +1,7 @@
-/** When stored sessions come back: late perhaps, never early (P4), and in the order in which they were stored (docs/queues-and-sessions.md#when-it-comes-back). */
+/**
+ * When stored sessions come back: late perhaps, never early (P4), and in the order in which they
+ * were stored (docs/queues-and-sessions.md#when-it-comes-back).
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
@@ -170,22 +173,6 @@ suite("the order of stored sessions", () => {
     const late = replica.stored(5_000);
     const early = replica.stored(1_000);
     replica.pass(9_000);
-    assert.deepEqual(
-      replica.take(["mail"]).map(({ session }) => session),
-      [early, late],
-    );
-  });
-
-  test("the first due time of several kinds is that of the first of them", () => {
-    const replica = new SessionReplica({ kinds: [kind("mail"), kind("bill", { number: 2 })] });
-    const { sessions } = replica.stack;
-    assert.equal(sessions.nextStored(["mail", "bill"]), Infinity);
-    replica.stored(5_000, "mail");
-    replica.stored(3_000, "bill");
-    assert.equal(sessions.nextStored(["mail", "bill"]), start + 3_000);
-    assert.equal(sessions.nextStored(["mail"]), start + 5_000);
-    replica.pass(3_000);
-    replica.take(["bill"]);
-    assert.equal(sessions.nextStored(["mail", "bill"]), start + 5_000);
+    assert.deepEqual(replica.takeIds(["mail"]), [early, late]);
   });
 });

@@ -1,22 +1,21 @@
-/** A replica of sessions with a disk: it restarts from its last durable checkpoint and applies the log again from there. */
+/** A replica with a disk. It restarts from its last durable checkpoint and replays the log. */
 import assert from "node:assert/strict";
-import type { CheckpointStore } from "../../../src/state/checkpoint-store.ts";
-import type { Draws } from "../../state/draws.ts";
-import { RestlessClock } from "../../state/restless-clock.ts";
-import { type World, newWorld, openStore } from "../../state/run-rows.ts";
-import { SessionReplica } from "./session-replica.ts";
+import type { CheckpointStore } from "../../src/state/checkpoint-store.ts";
+import type { Draws } from "../state/draws.ts";
+import { RestlessClock } from "../state/restless-clock.ts";
+import { type World, newWorld, openStore } from "../state/run-rows.ts";
+import type { BaseReplica } from "./base-replica.ts";
 
-/** What the replica is given again after a restart: the batches from position 1 on. */
-export type Replay = (replica: SessionReplica, position: number) => void;
-
-export class SessionDisk {
-  replica: SessionReplica;
+export class DiskReplica<R extends BaseReplica> {
+  replica: R;
+  readonly #make: (indexSeed: number) => R;
   readonly #draws: Draws;
   readonly #world: World = newWorld();
   #store: CheckpointStore | undefined;
   #restarts = 0;
 
-  constructor(draws: Draws) {
+  constructor(draws: Draws, make: (indexSeed: number) => R) {
+    this.#make = make;
     this.#draws = draws;
     this.replica = this.#newReplica();
   }
@@ -39,7 +38,8 @@ export class SessionDisk {
     if (durable) await this.#world.clock.drive(this.#store.maybeMerge(state.liveBytes));
   }
 
-  async restart(replay: Replay): Promise<void> {
+  /** `replay` applies the batches after the checkpoint's position again. */
+  async restart(replay: (replica: R, position: number) => void): Promise<void> {
     await this.close();
     const { store } = await openStore(this.#world);
     this.#store = store;
@@ -62,7 +62,7 @@ export class SessionDisk {
     this.#store = undefined;
   }
 
-  #newReplica(): SessionReplica {
-    return new SessionReplica({ indexSeed: this.#draws.seed + 1_000 * ++this.#restarts });
+  #newReplica(): R {
+    return this.#make(this.#draws.seed + 1_000 * ++this.#restarts);
   }
 }

@@ -1,0 +1,97 @@
+/** The machines of one partition without a log: batches in, outcomes out. */
+import assert from "node:assert/strict";
+import type { Moment } from "../../src/machines/machine.ts";
+import {
+  type Operation,
+  OperationReader,
+  OperationWriter,
+  operationCodes,
+} from "../../src/machines/operation.ts";
+import type { Outcome } from "../../src/machines/outcome.ts";
+import { type Owner, writeOwner } from "../../src/machines/owner.ts";
+import { MachineStack } from "../../src/machines/stack.ts";
+import type { Slab } from "../../src/state/slab.ts";
+import { State } from "../../src/state/state.ts";
+import { CheckedSlab } from "../state/checked-slab.ts";
+
+export type Group = { readonly group: readonly Operation[] };
+
+export class BaseReplica {
+  readonly moment: Moment = { timestamp: 0, position: 0, number: 0, seed: 0 };
+  readonly slab: Slab;
+  readonly state: State;
+  readonly stack: MachineStack;
+  /** Gathers the next batch. */
+  readonly writer = new OperationWriter();
+  /** Whether the next batches are of format 1. */
+  isReleased = false;
+  readonly #reader = new OperationReader();
+
+  /** A plain `Slab` is much faster than the default for many rows. */
+  constructor(indexSeed: number, slab: Slab = new CheckedSlab(), releasedMaxBytes = 1_048_576) {
+    this.slab = slab;
+    this.state = new State(indexSeed, slab);
+    this.stack = new MachineStack(this.state, this.moment, { releasedMaxBytes });
+  }
+
+  /** Applies the gathered operations as one batch. */
+  commit(timestamp = 0): Outcome[] {
+    const bytes = this.writer.take();
+    const outcomes: Outcome[] = [];
+    this.moment.position++;
+    this.moment.timestamp = Math.max(this.moment.timestamp, timestamp);
+    for (let at = 0; at < bytes.length;) {
+      at = this.#reader.open(bytes, at);
+      outcomes.push(this.stack.apply(this.#reader, this.moment, this.isReleased));
+    }
+    return outcomes;
+  }
+
+  /** Loads all rows of another replica, as a restart from its checkpoint does. */
+  restore({ state, moment }: BaseReplica): this {
+    for (let id = 1; id <= 255; id++) {
+      const table = state.table(id);
+      table?.each((address) => {
+        const [key, body] = [table.keyStart(address), table.bodyStart(address)];
+        const source = table.slab.buffer(address);
+        this.state.load(id, source, key, body - key, body, table.bodyEnd(address) - body, false);
+      });
+    }
+    Object.assign(this.moment, moment);
+    this.stack.loaded();
+    assert.equal(this.state.digest, state.digest, "digest after a restart");
+    return this;
+  }
+}
+
+export function write(writer: OperationWriter, operation: Operation | Group, id?: string): void {
+  const idBytes = id === undefined ? undefined : Buffer.from(id, "latin1");
+  if ("group" in operation) {
+    writer.beginGroup(operation.group.length, idBytes);
+    for (const each of operation.group) write(writer, each);
+    writer.endGroup();
+  } else {
+    writer.begin(operation.code, idBytes);
+    operation.encode(writer);
+    writer.end();
+  }
+}
+
+/** An operation of the node itself. */
+export const due: Operation = { code: operationCodes.due, slot: 0, encode: () => {} };
+
+export function disconnected(owner: Owner): Operation {
+  const encode = (writer: OperationWriter): void => writeOwner(writer, owner);
+  return { code: operationCodes.disconnected, slot: 0, encode };
+}
+
+export function restarted(node: number, run: number): Operation {
+  return {
+    code: operationCodes.restarted,
+    slot: 0,
+    encode(writer) {
+      writer.f64(node);
+      writer.f64(run);
+    },
+  };
+}
