@@ -13,7 +13,6 @@ import type { Node } from "../../src/node/node.ts";
 import { readPostgresAddress } from "../../src/postgres/address.ts";
 import { PostgresStore } from "../../src/postgres/postgres-store.ts";
 import { openNode, stopNode } from "../node-builder.ts";
-import { eventually } from "../processes/fixtures/eventually.ts";
 
 export interface Log {
   readonly url: string;
@@ -25,10 +24,6 @@ export interface Instance extends AsyncDisposable {
   readonly db: Truba;
   /** The lines of its own log. */
   readonly said: readonly string[];
-}
-
-export function until(holds: () => boolean | Promise<boolean>): Promise<void> {
-  return eventually(holds, () => `waited in vain for ${String(holds)}`);
 }
 
 export function freshLog({ url }: { readonly url: string }): Log {

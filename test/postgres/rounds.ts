@@ -100,14 +100,7 @@ export async function playRounds({
   await primary.set("wal_keep_size", "512MB");
   await primary.set("synchronous_standby_names", "*");
   const deadAfter = `${Math.max(1_000, Math.round((stopMs * 2) / 3))}ms`;
-  const flags = [
-    "--log",
-    urlOf([standby.port, primary.port]),
-    "--dead-after",
-    deadAfter,
-    "--wal-segment-bytes",
-    "16MiB",
-  ];
+  const flags = ["--log", urlOf([standby.port, primary.port]), "--dead-after", deadAfter];
   const ports = await Promise.all([freePort(), freePort(), freePort()]);
   const nodes: ServerProcess[] = [];
   const clients: Truba[] = [];

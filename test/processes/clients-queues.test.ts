@@ -1,13 +1,11 @@
 /** Queues, sessions and groups of both through the clients of Redis that people have, and redis-cli (docs/commands.md). */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
-import { notBuilt, ServerProcess, TemporaryDirectory } from "./fixtures/program.ts";
+import { notBuilt, ServerProcess } from "./fixtures/program.ts";
 import { type AnyClient, clients, errors, fieldOf } from "./fixtures/redis-clients.ts";
 
-const configuration = `sessions:
+const settings = `sessions:
   payment:
     number: 1
     delay: 1
@@ -21,32 +19,10 @@ function onlyOf(reply: unknown, name: string): (field: string) => unknown {
   return (field) => fieldOf(items[0], field);
 }
 
-async function rejected(promise: Promise<unknown>): Promise<string> {
-  try {
-    return `resolved: ${String(await promise)}`;
-  } catch (error) {
-    return error instanceof Error ? error.message : String(error);
-  }
-}
-
 suite("queues and sessions for clients of Redis", { skip: notBuilt }, () => {
-  let directory: TemporaryDirectory;
-  let server: ServerProcess;
-
-  before(async () => {
-    directory = new TemporaryDirectory();
-    const file = join(directory.path, "truba.yaml");
-    writeFileSync(file, configuration);
-    server = await ServerProcess.start({
-      data: join(directory.path, "data"),
-      flags: ["--config", file],
-    });
-  });
-
-  after(async () => {
-    await server[Symbol.asyncDispose]();
-    directory[Symbol.dispose]();
-  });
+  const server = new ServerProcess({ settings });
+  before(() => server.start());
+  after(() => server[Symbol.asyncDispose]());
 
   for (const [index, [name, connect]] of Object.entries(clients).entries()) {
     const queue = `{c${index}}jobs`;
@@ -66,8 +42,8 @@ suite("queues and sessions for clients of Redis", { skip: notBuilt }, () => {
       const lease = String(popped("lease"));
       const acked = await send("QUEUE.ACK", queue, String(task), lease);
       assert.equal(Number(fieldOf(acked, "settled")), 1);
-      assert.match(await rejected(send("QUEUE.ACK", queue, String(task), lease)), /LEASELOST/);
-      assert.match(await rejected(send("QUEUE.PUSH", `${queue}-none`, "x")), /NOQUEUE/);
+      await assert.rejects(send("QUEUE.ACK", queue, String(task), lease), /LEASELOST/);
+      await assert.rejects(send("QUEUE.PUSH", `${queue}-none`, "x"), /NOQUEUE/);
       const called = await send("FCALL", "queue.push", "1", queue, "again");
       assert.ok(Number(fieldOf(called, "task")) > task);
       const counted = await send("FCALL_RO", "queue.count", "1", queue);
@@ -92,7 +68,7 @@ suite("queues and sessions for clients of Redis", { skip: notBuilt }, () => {
         ["QUEUE.PUSH", queue, "half"],
         ["SESSION.APPEND", session, "1", "late"],
       ]);
-      assert.match(await rejected(fenced), /EXECABORT FENCED 1 /);
+      await assert.rejects(fenced, /EXECABORT FENCED 1 /);
       const shown = await send("SESSION.GET", session);
       assert.deepEqual(fieldOf(shown, "records"), ["first", "second"]);
       const counted = await send("QUEUE.COUNT", queue);

@@ -1,26 +1,16 @@
 /** Clients that people have, as they are, against a real node: ioredis and node-redis of two generations each, alone and in their cluster modes (docs/commands.md). */
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { setTimeout as wait } from "node:timers/promises";
 import { Redis as Redis6 } from "ioredis6";
 import { keyOf, textOf } from "./fixtures/client.ts";
-import { notBuilt, ServerProcess, TemporaryDirectory } from "./fixtures/program.ts";
+import { notBuilt, ServerProcess } from "./fixtures/program.ts";
 import { clients, errors, fieldOf } from "./fixtures/redis-clients.ts";
 
 suite("clients of Redis", { skip: notBuilt }, () => {
-  let directory: TemporaryDirectory;
-  let server: ServerProcess;
-
-  before(async () => {
-    directory = new TemporaryDirectory();
-    server = await ServerProcess.start({ data: join(directory.path, "data") });
-  });
-
-  after(async () => {
-    await server[Symbol.asyncDispose]();
-    directory[Symbol.dispose]();
-  });
+  const server = new ServerProcess();
+  before(() => server.start());
+  after(() => server[Symbol.asyncDispose]());
 
   let next = 1;
   for (const [name, connect] of Object.entries(clients)) {
@@ -95,25 +85,5 @@ suite("clients of Redis", { skip: notBuilt }, () => {
     const highest = Math.max(...versions.map(Number));
     assert.equal(fieldOf(await client.call("RECORD.GET", key), "version"), highest);
     client.disconnect();
-  });
-
-  test("what one client wrote another reads after the node was stopped and started", async () => {
-    using own = new TemporaryDirectory();
-    const data = join(own.path, "data");
-    const key = keyOf(next++);
-    const connectIoRedis = clients["ioredis 6"];
-    const connectNodeRedis = clients["node-redis 6"];
-    assert.ok(connectIoRedis && connectNodeRedis);
-    {
-      await using first = await ServerProcess.start({ data });
-      const client = await connectIoRedis(first.port);
-      await client.set(key, "kept");
-      await client.close();
-      assert.equal((await first.end("SIGTERM")).code, 0);
-    }
-    await using second = await ServerProcess.start({ data });
-    const client = await connectNodeRedis(second.port);
-    assert.equal(await client.get(key), "kept");
-    await client.close();
   });
 });

@@ -14,17 +14,17 @@ import { closePage, launch, noChromium, openPage, shoot } from "./fixtures/chrom
 import { Client, keyOf, textOf } from "./fixtures/client.ts";
 import { openLines } from "./fixtures/cluster-load.ts";
 import { runClusterRounds, sameDigests } from "./fixtures/cluster-rounds.ts";
-import { type ClusterNode, ProcessCluster } from "./fixtures/cluster.ts";
+import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
-import { notBuilt, run } from "./fixtures/program.ts";
+import { notBuilt, run, missing, runTool, type ServerProcess } from "./fixtures/program.ts";
 import { clients } from "./fixtures/redis-clients.ts";
-import { configure, makeToken, missing, runTool } from "./fixtures/secured-node.ts";
+import { makeToken, tokensYaml } from "./fixtures/tokens.ts";
 
 const key = keyOf(1);
 
 suite("three nodes, asked at a follower", { skip: notBuilt }, () => {
   let cluster: ProcessCluster;
-  let follower: ClusterNode;
+  let follower: ServerProcess;
   before(async () => {
     cluster = await ProcessCluster.start();
     follower = cluster.node(2);
@@ -61,7 +61,7 @@ suite("three nodes, asked at a follower", { skip: notBuilt }, () => {
 
   test("it is ready, and Redis' commands name all nodes", async () => {
     assert.equal((await fetch(`${follower.url}/health/ready`)).status, 200);
-    using client = await follower.process.connect();
+    using client = await follower.connect();
     assert.deepEqual(
       await Promise.all(
         client.pipeline([
@@ -90,23 +90,17 @@ suite("three nodes, asked at a follower", { skip: notBuilt }, () => {
     const repl = async (line: string): Promise<string> =>
       (await run(["repl", "-P", String(follower.port), "-c", line])).stdout.trim();
     for (const ask of [(line: string) => lines.ask(line), repl])
-      await eventually(
-        async () => (await ask(`SET ${key} v`)) === "Updated (3 replicas)",
-        () => "the third copy is never counted",
-      );
-    cluster.node(1).process.signal("SIGSTOP");
+      await eventually(async () => (await ask(`SET ${key} v`)) === "Updated (3 replicas)");
+    cluster.node(1).signal("SIGSTOP");
     const answer = await lines.ask(`SET ${key} v`);
-    cluster.node(1).process.signal("SIGCONT");
+    cluster.node(1).signal("SIGCONT");
     assert.equal(answer, "Updated (2 replicas)");
   });
 
   test("a replication factor that is set here holds everywhere", async () => {
     assert.equal((await run(["set", "replication-factor", "2", "-a", follower.address])).code, 0);
     await using db = await connect(cluster.node(1).address);
-    await eventually(
-      async () => (await db.where(key)).nodes.length === 2,
-      () => "the factor is still 3",
-    );
+    await eventually(async () => (await db.where(key)).nodes.length === 2);
   });
 
   test("ioredis, node-redis and redis-cli see no error while the leader dies", async () => {
@@ -141,7 +135,7 @@ suite("three nodes, asked at a follower", { skip: notBuilt }, () => {
     const metrics = await (await fetch(`${follower.url}/metrics`)).text();
     assert.match(metrics, /^truba_member_up\{member="n1"\} 0\ntruba_member_up\{member="n2"\} 1$/m);
     assert.match(metrics, /^truba_member_lag_entries\{member="n1"\} [1-9]/m);
-    using client = await follower.process.connect();
+    using client = await follower.connect();
     assert.equal(await client.call("WAIT", "2", "0"), 1);
   });
 
@@ -186,17 +180,14 @@ suite("a cluster", { skip: notBuilt }, () => {
       reads: { send: string[][] }[];
     };
     const commands = reads.flatMap(({ send }) => send).filter(([name]) => name !== "SESSION.TAKE");
-    const readAll = async ({ port }: ClusterNode): Promise<string[]> => {
+    const readAll = async ({ port }: ServerProcess): Promise<string[]> => {
       using client = await Client.connect(port);
       const replies = await Promise.all(client.pipeline(commands));
       return replies.map((reply) => textOf(reply).replace(/copies \d/, ""));
     };
     const first = await cluster.add({ data });
     // The sample's leases are long over, which the node finds a moment after its start.
-    await eventually(
-      async () => !(await readAll(first)).join().includes("leased 1"),
-      () => "old leases stay",
-    );
+    await eventually(async () => !(await readAll(first)).join().includes("leased 1"));
     const held = await readAll(first);
     assert.match(held.join(), /status found.*first-jobs/s);
     await Promise.all([cluster.add(), cluster.add()]);
@@ -225,14 +216,16 @@ suite("a cluster", { skip: notBuilt }, () => {
         flags: Object.entries(files).map(([flag, file]) => `--${flag}=${file}`),
       });
       const token = await makeToken("app", "write");
-      configure(cluster.directory, [token]);
       const tls = {
         authorities: authority.certificate,
         certificate: client.certificate,
         key: client.key,
       };
       const enter = async (): Promise<Truba> => {
-        const { address } = await cluster.add({ directory: cluster.directory.path });
+        const { address } = await cluster.add({
+          directory: cluster.directory.path,
+          settings: tokensYaml(token),
+        });
         return connect(address, { token: token.secret, tls });
       };
       await using one = await enter();
@@ -249,8 +242,5 @@ async function documentArrives(db: Truba, text: string): Promise<void> {
       .document("notes")
       .get()
       .then(({ value }) => value, String);
-  await eventually(
-    async () => JSON.stringify(await read()) === text,
-    () => "the document has not come",
-  );
+  await eventually(async () => JSON.stringify(await read()) === text);
 }

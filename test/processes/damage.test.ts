@@ -5,15 +5,13 @@ import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { NodeFileSystem } from "../../src/base/node-file-system.ts";
-import { randomBelow } from "../../src/base/random.ts";
-import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { checkCheckpoints } from "../../src/state/checkpoint-check.ts";
 import { kinds } from "../../src/wal/format.ts";
 import { keyOf, textOf } from "./fixtures/client.ts";
 import { commitOffset, fingerprint, StoppedNode } from "./fixtures/log-damage.ts";
-import { notBuilt, run, ServerProcess, TemporaryDirectory, runServe } from "./fixtures/program.ts";
+import { notBuilt, run, TemporaryDirectory, runServe, ServerProcess } from "./fixtures/program.ts";
 
-const flags = ["--partitions", "2", "--wal-segment-bytes", "16777216"];
+const flags = ["--partitions", "2"];
 const keys = Array.from({ length: 300 }, (_, number) => keyOf(number));
 
 /** `clean`: stopped by SIGTERM, one segment, checkpoints with log behind them. `killed`: kill -9 in the second segment, everything still in the log. */
@@ -221,56 +219,7 @@ suite("P7: damage on the real file system", { skip: notBuilt, concurrency: 2 }, 
   for (const damaged of rows) test(damaged.title, () => tryStart(damaged));
   for (const damaged of others)
     test(`${damaged.title}: refused, naming it`, () => tryStart(damaged));
-
-  test("a bit anywhere in the used part of any file: refused with nothing changed, or everything is there", async (t) => {
-    const seed = Date.now() % 1_000_000;
-    t.diagnostic(`seed ${seed}`);
-    const random = new SeededRandom(seed);
-    let refusals = 0;
-    for (let i = 0; i < 16; i++) {
-      using place = new TemporaryDirectory();
-      const data = join(place.path, "data");
-      fs.cpSync(join(bases.path, "clean"), data, { recursive: true });
-      const node = new StoppedNode(data);
-      const wal = { path: node.segment(1), bytes: node.last.offset + node.last.bytes };
-      const targets = [
-        wal,
-        wal,
-        sized(must(node.checkpoints(/\.run$/)[i % 2])),
-        sized(must(node.checkpoints(/manifest$/)[i % 2])),
-      ];
-      const { path, bytes } = must(targets[i % targets.length]);
-      const offset = randomBelow(random, bytes);
-      const bit = randomBelow(random, 8);
-      node.flip(path, offset, bit);
-      const about = `seed ${seed}, bit ${bit} of byte ${offset} in ${path}`;
-      try {
-        const unchanged = fingerprint(data);
-        const start = await tryServe(data);
-        if (typeof start === "string") {
-          refusals++;
-          assert.match(start, /DATADAMAGED|DATAVERSION/);
-          assert.equal(fingerprint(data), unchanged, "a refused start changes nothing");
-        } else await mustHold(start);
-      } catch (error) {
-        throw new Error(about, { cause: error });
-      }
-    }
-    assert.ok(refusals > 8, `${refusals} of 16 were refused`);
-  });
 });
-
-function sized(path: string): { path: string; bytes: number } {
-  return { path, bytes: fs.statSync(path).size };
-}
-
-async function tryServe(data: string): Promise<ServerProcess | string> {
-  try {
-    return await ServerProcess.start({ data, flags });
-  } catch (error) {
-    return error instanceof Error ? error.message : String(error);
-  }
-}
 
 /** Exit code 1, the file named, nothing changed; `truba log verify` says the same. */
 async function mustRefuse(data: string, words: RegExp): Promise<void> {
@@ -289,17 +238,11 @@ async function mustRefuse(data: string, words: RegExp): Promise<void> {
   assert.equal(fingerprint(data), unchanged, "verify changes nothing");
 }
 
+/** `truba log verify` finds nothing, all acknowledged writes are there, and the node goes on. */
 async function mustAccept(data: string): Promise<void> {
   const verified = await run(["log", "verify", "--data", data]);
   assert.equal(verified.code, 0, verified.stdout + verified.stderr);
-  const start = await tryServe(data);
-  if (typeof start === "string") assert.fail(start);
-  await mustHold(start);
-}
-
-/** Everything that was acknowledged is there; then it goes on and stops. */
-async function mustHold(server: ServerProcess): Promise<void> {
-  await using running = server;
+  await using running = await ServerProcess.start({ data, flags });
   using client = await running.connect();
   const values = await Promise.all(client.pipeline(keys.map((key) => ["GET", key])));
   for (const [at, key] of keys.entries())

@@ -1,54 +1,22 @@
 /** `truba doc …` against real nodes: what it prints, how it ends, and that watching goes on when the node is killed and comes back. */
 import assert from "node:assert/strict";
-import { type ChildProcessByStdio, spawn } from "node:child_process";
-import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Readable, Writable } from "node:stream";
 import { after, before, suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { eventually } from "./fixtures/eventually.ts";
-import { main, notBuilt, run, ServerProcess, TemporaryDirectory } from "./fixtures/program.ts";
+import { notBuilt, run, begin, type RunningProcess, ServerProcess } from "./fixtures/program.ts";
 
-const flags = ["--partitions", "2", "--wal-segment-bytes", "16777216", "--name", "n1"];
+const flags = ["--partitions", "2", "--name", "n1"];
 
-/** A command that reads its standard input, or runs until it is interrupted. */
-class Interactive implements Disposable {
-  readonly child: ChildProcessByStdio<Writable, Readable, Readable>;
-  readonly ended: Promise<number | null>;
-  stdout = "";
-  stderr = "";
-
-  constructor(...args: readonly string[]) {
-    this.child = spawn(process.execPath, [main, ...args], { stdio: ["pipe", "pipe", "pipe"] });
-    this.child.stdout.setEncoding("utf8").on("data", (text: string) => (this.stdout += text));
-    this.child.stderr.setEncoding("utf8").on("data", (text: string) => (this.stderr += text));
-    this.ended = once(this.child, "close").then(() => this.child.exitCode);
-  }
-
-  get lines(): readonly string[] {
-    return this.stdout.split("\n").slice(0, -1);
-  }
-
-  [Symbol.dispose](): void {
-    this.child.kill("SIGKILL");
-  }
-}
+const linesOf = ({ stdout }: RunningProcess): string[] => stdout.split("\n").slice(0, -1);
 
 suite("truba doc", { skip: notBuilt }, () => {
-  const directory = new TemporaryDirectory();
-  const data = join(directory.path, "data");
-  let server: ServerProcess | undefined;
-  before(async () => {
-    server = await ServerProcess.start({ data, flags });
-  });
-  after(async () => {
-    await server?.[Symbol.asyncDispose]();
-    directory[Symbol.dispose]();
-  });
+  const server = new ServerProcess({ flags });
+  before(() => server.start());
+  after(() => server[Symbol.asyncDispose]());
 
-  const doc = (...args: readonly string[]) =>
-    run(["doc", ...args, "--address", must(server).address]);
+  const doc = (...args: readonly string[]) => run(["doc", ...args, "--address", server.address]);
 
   const good = async (...args: readonly string[]): Promise<string> => {
     const { code, stdout, stderr } = await doc(...args);
@@ -59,12 +27,12 @@ suite("truba doc", { skip: notBuilt }, () => {
   test("patch and get: the patch of an argument, a file, or standard input; canonical JSON comes back", async () => {
     const made = await good("patch", "course", '[{"op":"add","path":"/0","value":["Hello"]}]');
     assert.match(made, /^n1:1 is ok, final; hash [0-9a-f]{64}\n$/);
-    const file = join(directory.path, "patch.json");
+    const file = join(server.data, "..", "patch.json");
     writeFileSync(file, '[{"op":"add","path":"/0/-","value":"World"}]');
     await good("patch", "course", "--file", file);
-    using piped = new Interactive("doc", "patch", "course", "--json", "-a", must(server).address);
-    piped.child.stdin.end('[{"op":"add","path":"/a","value":null}]');
-    assert.equal(await piped.ended, 0, piped.stderr);
+    const input = '[{"op":"add","path":"/a","value":null}]';
+    const piped = await run(["doc", "patch", "course", "--json", "-a", server.address], { input });
+    assert.equal(piped.code, 0, piped.stderr);
     assert.equal((JSON.parse(piped.stdout) as { id: number }).id, 3);
     assert.equal(await good("get", "course"), '{"0":["Hello","World"],"a":null}\n');
     assert.equal(await good("get", "course", "--at", "1"), '{"0":["Hello"]}\n');
@@ -86,12 +54,10 @@ suite("truba doc", { skip: notBuilt }, () => {
   });
 
   const putBytes = async (bytes: Uint8Array, way: "file" | "pipe") => {
-    const file = join(directory.path, "given.json");
+    const file = join(server.data, "..", "given.json");
     writeFileSync(file, bytes);
     if (way === "file") return doc("put", "files", "--file", file);
-    using piped = new Interactive("doc", "put", "files", "-a", must(server).address);
-    piped.child.stdin.end(bytes);
-    return { code: await piped.ended, stderr: piped.stderr };
+    return run(["doc", "put", "files", "-a", server.address], { input: bytes });
   };
 
   test("files and standard input are UTF-8, with or without a mark; all else is refused by its cause", async () => {
@@ -164,22 +130,21 @@ suite("truba doc", { skip: notBuilt }, () => {
   });
 
   test("watch prints a line for each change, goes on when the node is killed and is back, and ends well on Ctrl-C", async () => {
-    const { port } = must(server);
-    using watch = new Interactive("doc", "watch", "seen", "--json", "-a", `127.0.0.1:${port}`);
-    using people = new Interactive("doc", "watch", "seen", "-a", `127.0.0.1:${port}`);
+    await using watch = begin(["doc", "watch", "seen", "--json", "-a", server.address]);
+    await using people = begin(["doc", "watch", "seen", "-a", server.address]);
     const told = (): readonly { kind: string; value?: unknown; operations: unknown }[] =>
-      watch.lines.map((line) => JSON.parse(line));
+      linesOf(watch).map((line) => JSON.parse(line));
     const shown = (): string => watch.stdout + watch.stderr;
-    await eventually(() => told().length === 1 && people.lines.length === 1, shown);
+    await eventually(() => told().length === 1 && linesOf(people).length === 1, shown);
     await good("put", "seen", '{"n":1}');
-    await eventually(() => told().length === 2 && people.lines.length === 2, shown);
+    await eventually(() => told().length === 2 && linesOf(people).length === 2, shown);
     assert.deepEqual(
       told().map(({ kind }) => kind),
       ["snapshot", "change"],
     );
-    assert.match(people.lines[1] ?? "", /^change  1 transactions, .* n1:1 ok, .*"add"/);
-    await must(server).end("SIGKILL");
-    server = await ServerProcess.start({ data, flags, listen: `127.0.0.1:${port}` });
+    assert.match(linesOf(people)[1] ?? "", /^change  1 transactions, .* n1:1 ok, .*"add"/);
+    await server.end("SIGKILL");
+    await server.start();
     await good("patch", "seen", '[{"op":"add","path":"/after","value":true}]');
     await eventually(() => {
       const last = told().at(-1);
@@ -188,9 +153,7 @@ suite("truba doc", { skip: notBuilt }, () => {
     }, shown);
     const again = told().slice(2);
     assert.equal(again[0]?.kind, "snapshot", shown());
-    for (const each of [watch, people]) {
-      each.child.kill("SIGINT");
-      assert.equal(await each.ended, 0, each.stderr);
-    }
+    for (const each of [watch, people])
+      assert.equal((await each.end("SIGINT")).code, 0, each.stderr);
   });
 });

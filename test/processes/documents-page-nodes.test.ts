@@ -16,8 +16,8 @@ import {
   wide,
 } from "./fixtures/documents-page.ts";
 import { eventually } from "./fixtures/eventually.ts";
-import { DocumentNodes, patch, textOf } from "./fixtures/exchanging-nodes.ts";
 import { notBuilt } from "./fixtures/program.ts";
+import { documentNode } from "./fixtures/document-node.ts";
 
 suite("the documents' page over several nodes", { skip: notBuilt || noChromium }, () => {
   let browser: Browser;
@@ -27,23 +27,17 @@ suite("the documents' page over several nodes", { skip: notBuilt || noChromium }
   after(() => browser.close());
 
   test("over five nodes: links, clocks, tentative and final, a conflict and what was lost applied again, a member evicted", async () => {
-    await using nodes = new DocumentNodes();
-    const names = ["a", "b", "c", "d", "e"];
-    const addresses = new Map<string, string>();
-    for (const name of names)
-      addresses.set(name, await nodes.start({ name, peers: [...addresses.values()] }));
-    const [a = "", b = ""] = addresses.values();
-    const everywhere = (text: string) =>
-      eventually(
-        async () => {
-          const texts = await Promise.all([...addresses.values()].map((each) => textOf(each)));
-          return texts.every((each) => each === text);
-        },
-        () => `all have ${text}`,
-      );
-    await patch(a, list);
+    await using a = await documentNode("a");
+    await using b = await documentNode("b", { peers: [a.host] });
+    await using c = await documentNode("c", { peers: [a.host, b.host] });
+    await using d = await documentNode("d", { peers: [a.host, b.host, c.host] });
+    await using e = await documentNode("e", { peers: [a.host, b.host, c.host, d.host] });
+    const everywhere = async (text: string): Promise<void> => {
+      for (const node of [a, b, c, d, e]) if (node.isRunning) await node.holds(text);
+    };
+    await a.patch(list);
     await everywhere(`{"0":[]}`);
-    await patch(b, append("Hello"));
+    await b.patch(append("Hello"));
     await everywhere(`{"0":["Hello"]}`);
     const page = await follow(browser, a);
     await page.locator("#agreement", { hasText: "converged" }).waitFor();
@@ -58,33 +52,27 @@ suite("the documents' page over several nodes", { skip: notBuilt || noChromium }
     await shoot(page, "documents-five");
 
     // Without e nothing new becomes final; a and b write the same place without knowing of each other.
-    await nodes.end("e", "SIGKILL");
+    await e.kill();
     await page.locator("#links-count", { hasText: "3 of 3 up" }).waitFor();
-    for (const name of ["b", "c", "d"]) await nodes.end(name);
-    await patch(a, [{ op: "replace", path: "/0/0", value: "of a" }]);
+    for (const node of [b, c, d]) await node.end("SIGTERM");
+    await a.patch([{ op: "replace", path: "/0/0", value: "of a" }]);
     await page.locator("#tentative li", { hasText: "of a" }).waitFor();
     await page.locator("#waits", { hasText: "no word of" }).waitFor();
-    await nodes.end("a");
-    const known = (name: string) =>
-      [...addresses].flatMap(([each, at]) => (each < name ? [at] : []));
-    const again = (name: string) =>
-      nodes.start({ name, http: addresses.get(name) ?? "", peers: known(name) });
-    await again("b");
-    await patch(b, [
+    await a.end("SIGTERM");
+    await b.start();
+    await b.patch([
       { op: "test", path: "/0/0", value: "Hello" },
       { op: "replace", path: "/0/0", value: "of b" },
     ]);
-    for (const name of ["a", "c", "d"]) await again(name);
+    for (const node of [a, c, d]) await node.start();
     await row(page, "of").waitFor();
-    addresses.delete("e");
     await eventually(
-      async () => (await textOf(a)) === (await textOf(b)) && /of/.test(await textOf(a)),
-      () => "a and b are one again",
+      async () => (await a.text()) === (await b.text()) && /of/.test(await a.text()),
     );
     const conflict = page.locator("#conflicts li", { hasText: "/0/0" }).first();
     await conflict.waitFor();
     await shoot(page, "documents-conflict");
-    const kept = await textOf(a);
+    const kept = await a.text();
     const lost = kept.includes("of a") ? "of b" : "of a";
     await conflict.getByRole("button", { name: /Apply .* again/ }).click();
     await outcome(page, "It would be ok here and now");
@@ -117,22 +105,21 @@ suite("the documents' page over several nodes", { skip: notBuilt || noChromium }
   });
 
   test("while the other node is down, and over a restart: what was final, who was not heard, and the past", async () => {
-    await using nodes = new DocumentNodes();
-    const b = await nodes.start({ name: "b" });
-    const a = await nodes.start({ name: "a", peers: [b] });
-    await patch(a, list);
-    await patch(a, append("both"));
+    await using b = await documentNode("b");
+    await using a = await documentNode("a", { peers: [b.host] });
+    await a.patch(list);
+    await a.patch(append("both"));
     const page = await follow(browser, a);
     await page.locator("#agreement", { hasText: "converged" }).waitFor();
     await page.locator("#timeline-count", { hasText: "2, all final" }).waitFor();
-    await nodes.end("b");
+    await b.end("SIGTERM");
     await page.locator("#reason", { hasText: "Not linked now" }).waitFor();
-    await patch(a, append("alone"));
+    await a.patch(append("alone"));
     await page.locator("#reason", { hasText: "b lacks 1 transaction" }).waitFor();
 
-    await nodes.end("a", "SIGKILL");
+    await a.kill();
     await page.locator("#agreement", { hasText: "not known" }).waitFor();
-    await nodes.start({ name: "a", http: a, peers: [b] });
+    await a.start();
     await page.locator("#agreement", { hasText: "not heard" }).waitFor();
     await page.locator("#reason", { hasText: "Not heard since this node started: b." }).waitFor();
     await page.locator("#timeline-count", { hasText: "3, 1 tentative" }).waitFor();
@@ -144,22 +131,18 @@ suite("the documents' page over several nodes", { skip: notBuilt || noChromium }
     await page.locator("#conflicts-none", { hasText: "None" }).waitFor();
     await shoot(page, "documents-not-heard");
 
-    await nodes.start({ name: "b", http: b, peers: [a] });
+    await b.start({ flags: ["--name", "b", "--document-peers", a.host] });
     await page.locator("#agreement", { hasText: "converged" }).waitFor();
     await page.locator("#timeline-count", { hasText: "3, all final" }).waitFor();
     await closePage(page);
   });
 
   test("shows DIVERGED as an alarm with both hashes, and a peer that is down with its trouble", async () => {
-    await using nodes = new DocumentNodes();
-    const a = await nodes.start({ name: "a" });
-    const b = await nodes.start({ name: "b", peers: [a] });
-    await patch(a, list);
-    await eventually(
-      async () => (await textOf(b)) === `{"0":[]}`,
-      () => "b has it",
-    );
-    const page = await openPage(browser, `http://${a}/`, wide);
+    await using a = await documentNode("a");
+    await using b = await documentNode("b", { peers: [a.host] });
+    await a.patch(list);
+    await b.holds(`{"0":[]}`);
+    const page = await openPage(browser, `${a.url}/`, wide);
     // Copies that differ cannot be made: only what the node says of them is.
     await page.route("**/status", async (route) => {
       const answer = await route.fetch();
@@ -175,7 +158,7 @@ suite("the documents' page over several nodes", { skip: notBuilt || noChromium }
         json: { ...status, agreement: "DIVERGED", members },
       });
     });
-    await page.goto(`http://${a}/documents`);
+    await page.goto(`${a.url}/documents`);
     const alarm = page.getByRole("alert").filter({ hasText: "DIVERGED" });
     await alarm.waitFor();
     assert.match(await alarm.innerText(), /b has beefbeef/);
@@ -186,7 +169,7 @@ suite("the documents' page over several nodes", { skip: notBuilt || noChromium }
     await closePage(page);
 
     const other = await follow(browser, b);
-    await nodes.end("a");
+    await a.end("SIGTERM");
     await other.locator("#links .state.waiting").waitFor();
     await other.locator("#links .trouble").waitFor();
     await shoot(other, "documents-peer-down");

@@ -3,13 +3,9 @@
  * looks like is kept in test-artifacts/.
  */
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { closePage, launch, noChromium, openPage, overflowOf, shoot } from "./fixtures/chromium.ts";
-import { DocumentNodes, patch, textOf } from "./fixtures/exchanging-nodes.ts";
 import {
   append,
   apply,
@@ -21,6 +17,8 @@ import {
   row,
 } from "./fixtures/documents-page.ts";
 import { notBuilt } from "./fixtures/program.ts";
+import { documentNode } from "./fixtures/document-node.ts";
+import { tokenOf, tokensYaml } from "./fixtures/tokens.ts";
 
 suite("the documents' page", { skip: notBuilt || noChromium }, () => {
   let browser: Browser;
@@ -30,9 +28,8 @@ suite("the documents' page", { skip: notBuilt || noChromium }, () => {
   after(() => browser.close());
 
   test("over one node: writes, shows, goes back in time and restores, live and without polling the document", async () => {
-    await using nodes = new DocumentNodes();
-    const a = await nodes.start({ name: "a" });
-    const front = await openPage(browser, `http://${a}/`);
+    await using a = await documentNode("a");
+    const front = await openPage(browser, `${a.url}/`);
     await front.getByRole("link", { name: "Documents" }).click();
     await front.getByRole("heading", { name: "State" }).waitFor();
     await closePage(front);
@@ -49,9 +46,9 @@ suite("the documents' page", { skip: notBuilt || noChromium }, () => {
       await apply(page);
     }
     await row(page, "World").waitFor();
-    assert.equal(await textOf(a), `{"0":["Hello","World"]}`);
+    assert.equal(await a.text(), `{"0":["Hello","World"]}`);
     assert.match(await page.locator("#agreement").innerText(), /converged/);
-    await patch(a, append("from elsewhere"));
+    await a.patch(append("from elsewhere"));
     await row(page, "from elsewhere").waitFor();
     await page.locator("#final li", { hasText: "from elsewhere" }).waitFor();
     assert.equal(await page.locator("#final li").count(), 4);
@@ -69,7 +66,7 @@ suite("the documents' page", { skip: notBuilt || noChromium }, () => {
     await row(page, "World").waitFor();
     await apply(page);
     await row(page, "World").waitFor({ state: "detached" });
-    assert.equal(await textOf(a), `{"0":["Hello"]}`);
+    assert.equal(await a.text(), `{"0":["Hello"]}`);
     assert.equal(asked.filter((each) => each.endsWith("/events")).length, 0, "one connection");
     assert.deepEqual(
       asked.filter((each) => /^GET \/(get|v1\/documents\/default)$/.test(each)),
@@ -104,9 +101,8 @@ suite("the documents' page", { skip: notBuilt || noChromium }, () => {
   });
 
   test("the composer says what is wrong, by operation, before and after the node is asked", async () => {
-    await using nodes = new DocumentNodes();
-    const a = await nodes.start({ name: "a" });
-    await patch(a, list);
+    await using a = await documentNode("a");
+    await a.patch(list);
     const page = await follow(browser, a);
     const field = page.getByLabel("JSON Patch");
     await field.fill(`[{"op":"add","path":"x"}, {"op":"remove","path":"/0"}]`);
@@ -130,22 +126,21 @@ suite("the documents' page", { skip: notBuilt || noChromium }, () => {
     await page.keyboard.press("Control+Shift+Enter");
     await outcome(page, "It would be ok here and now");
     await outcome(page, `replace /0 "x" was []`);
-    assert.equal(await textOf(a), `{"0":[]}`, "a dry run changes nothing");
+    assert.equal(await a.text(), `{"0":[]}`, "a dry run changes nothing");
     await page.getByRole("button", { name: "Guard with tests" }).click();
-    await patch(a, append("meanwhile"));
+    await a.patch(append("meanwhile"));
     await page.keyboard.press("Tab");
     await page.getByRole("button", { name: "Apply", exact: true }).click();
     await outcome(page, /Refused.*PATCHFAILED/);
-    assert.equal(await textOf(a), `{"0":["meanwhile"]}`);
+    assert.equal(await a.text(), `{"0":["meanwhile"]}`);
     await closePage(page);
   });
 
   test("names and values that are markup are text everywhere", async () => {
-    await using nodes = new DocumentNodes();
     const evil = `<img src=x onerror="globalThis.ran = true">`;
-    const a = await nodes.start({ name: "a" });
-    await patch(a, [{ op: "add", path: "/__proto__", value: { polluted: true } }]);
-    await patch(a, [
+    await using a = await documentNode("a");
+    await a.patch([{ op: "add", path: "/__proto__", value: { polluted: true } }]);
+    await a.patch([
       { op: "add", path: `/${evil}`, value: { [evil]: [evil, `<script>1</script>`] } },
     ]);
     const page = await follow(browser, a);
@@ -177,14 +172,13 @@ suite("the documents' page", { skip: notBuilt || noChromium }, () => {
   });
 
   test("a document of 5 MB opens, scrolls and changes without stopping the page", async () => {
-    await using nodes = new DocumentNodes();
-    const a = await nodes.start({ name: "a" });
+    await using a = await documentNode("a");
     const value = Object.fromEntries(
       Array.from({ length: 5_000 }, (_, i) => [`user-${10_000 + i}`, { name: "x".repeat(160), i }]),
     );
     // A patch is smaller than the document, so it comes in pieces.
-    for (let i = 0; i < 5; i++) await patch(a, [{ op: "add", path: `/part${i}`, value }], "big");
-    assert.ok((await textOf(a, "/v1/documents/big")).length > 4_500_000);
+    for (let i = 0; i < 5; i++) await a.patch([{ op: "add", path: `/part${i}`, value }], "big");
+    assert.ok((await a.ask("/v1/documents/big")).text.length > 4_500_000);
     const page = await follow(browser, a, undefined, "big");
     await row(page, "part4").waitFor();
     await page.getByLabel("Find a name or a value").fill("user-14998");
@@ -200,7 +194,7 @@ suite("the documents' page", { skip: notBuilt || noChromium }, () => {
       `{ globalThis.longest = 0; new PerformanceObserver((list) => { for (const { duration } of list.getEntries()) globalThis.longest = Math.max(globalThis.longest, duration); }).observe({ entryTypes: ["longtask"] }); }`,
     );
     for (let i = 0; i < 10; i++)
-      await patch(a, [{ op: "replace", path: "/part4/user-14999/i", value: -i }], "big");
+      await a.patch([{ op: "replace", path: "/part4/user-14999/i", value: -i }], "big");
     await page.locator("#final li", { hasText: "-9" }).waitFor();
     const longestMs = Number(await page.evaluate("globalThis.longest"));
     assert.ok(longestMs < 1_000, `the page stood still for ${longestMs} ms`);
@@ -209,10 +203,9 @@ suite("the documents' page", { skip: notBuilt || noChromium }, () => {
   });
 
   test("by the keyboard alone: the tree, a patch, its dry run, the history", async () => {
-    await using nodes = new DocumentNodes();
-    const a = await nodes.start({ name: "a" });
-    await patch(a, list);
-    await patch(a, append("Hello"));
+    await using a = await documentNode("a");
+    await a.patch(list);
+    await a.patch(append("Hello"));
     const page = await follow(browser, a);
     await row(page, "Hello").waitFor();
     await page.locator("#final li").nth(1).waitFor();
@@ -249,17 +242,13 @@ suite("the documents' page", { skip: notBuilt || noChromium }, () => {
     await outcome(page, "It would be ok");
     await page.keyboard.press("Control+Enter");
     await outcome(page, "done and durable");
-    assert.equal(await textOf(a), `{"0":["Hello"],"keys":true}`);
+    assert.equal(await a.text(), `{"0":["Hello"],"keys":true}`);
     await closePage(page);
   });
 
   test("is locked where tokens are wanted; a reader looks, and is told what it may not", async () => {
-    await using nodes = new DocumentNodes();
-    const config = join(nodes.path, "truba.yaml");
-    const sha256 = createHash("sha256").update("a-secret").digest("hex");
-    writeFileSync(config, `tokens:\n  - name: reader\n    role: read\n    sha256: ${sha256}\n`);
-    const a = await nodes.start({ name: "a", flags: ["--config", config] });
-    const page = await openPage(browser, `http://${a}/documents`);
+    await using a = await documentNode("a", { settings: tokensYaml(tokenOf("read", "a-secret")) });
+    const page = await openPage(browser, `${a.url}/documents`);
     await page.getByLabel("Token").waitFor();
     await page.keyboard.type("wrong");
     await page.keyboard.press("Enter");
@@ -274,12 +263,11 @@ suite("the documents' page", { skip: notBuilt || noChromium }, () => {
   });
 
   test("says when it is not connected, and follows again when the node is back", async () => {
-    await using nodes = new DocumentNodes();
-    const a = await nodes.start({ name: "a" });
-    await patch(a, list);
+    await using a = await documentNode("a");
+    await a.patch(list);
     const page = await follow(browser, a, narrow);
     await row(page, "0:").waitFor();
-    await nodes.end("a", "SIGKILL");
+    await a.kill();
     await page.locator("#live", { hasText: "not connected" }).waitFor();
     await page
       .locator("#lost-text", { hasText: "What is shown is what the node said last" })
@@ -290,8 +278,8 @@ suite("the documents' page", { skip: notBuilt || noChromium }, () => {
     await shoot(page, "documents-lost");
     await page.getByRole("button", { name: "Try now" }).click();
     await page.locator("#live", { hasText: "not connected" }).waitFor();
-    await nodes.start({ name: "a", http: a });
-    await patch(a, append("back"));
+    await a.start();
+    await a.patch(append("back"));
     await row(page, "back").waitFor();
     assert.equal(await page.locator("#lost").isVisible(), false);
     await page.locator("#agreement", { hasText: "converged" }).waitFor();

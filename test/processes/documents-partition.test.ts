@@ -2,20 +2,18 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { converged } from "./fixtures/replicating-nodes.ts";
+import { converged, add } from "./fixtures/document-node.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { TwoMachines, noNamespaces } from "./fixtures/namespaces.ts";
-import { TemporaryDirectory, notBuilt } from "./fixtures/program.ts";
+import { notBuilt } from "./fixtures/program.ts";
 
-const add = (path: string, value: unknown) => ({ op: "add", path, value });
 const isUp = ({ state }: { state: string }): boolean => state === "up";
 
 suite("a partition by network namespaces (P6)", { skip: notBuilt || noNamespaces }, () => {
   test("writes on both sides while the cable is out: found out by both, healed, equal hash, equal verdicts", async () => {
-    using directory = new TemporaryDirectory();
     using machines = new TwoMachines();
-    await using a = await machines.node(0, directory.path);
-    await using b = await machines.node(1, directory.path);
+    await using a = await machines.node(0);
+    await using b = await machines.node(1);
     await a.replace(add("/list", []), add("/owner", "nobody"));
     await converged([a, b]);
     machines.pull();
@@ -28,10 +26,7 @@ suite("a partition by network namespaces (P6)", { skip: notBuilt || noNamespaces
     await b.replace(...take("b"));
     assert.notEqual(await a.hash(), await b.hash());
     // Longer than the silence after which a link counts as lost.
-    await eventually(
-      async () => !(await a.links()).some(isUp) && !(await b.links()).some(isUp),
-      () => "the links are not found to be lost",
-    );
+    await eventually(async () => !(await a.links()).some(isUp) && !(await b.links()).some(isUp));
     await a.replace(add("/list/-", "a5"));
     await sleep(500);
     machines.plug();

@@ -1,6 +1,5 @@
 /** Errors of the real file system under a running node, by a preloaded shim (P1, P7, P8; docs/inside/wal-format.md#what-is-assumed-of-the-disk). */
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { digestsOf, fieldsOf, keyOf, Lost, textOf } from "./fixtures/client.ts";
@@ -8,25 +7,32 @@ import type { Client } from "./fixtures/client.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { FaultShim, noShim } from "./fixtures/fault-shim.ts";
 import type { Fault } from "./fixtures/fault-shim.ts";
-import { notBuilt, run, ServerProcess, TemporaryDirectory } from "./fixtures/program.ts";
+import { notBuilt, run, TemporaryDirectory, ServerProcess } from "./fixtures/program.ts";
 
 const skip = notBuilt === false ? noShim : notBuilt;
-const flags = ["--wal-segment-bytes", "16777216", "--partitions", "4"];
 
-/** A directory with the shim compiled, and nodes on one data directory in it. */
-class Place implements Disposable {
-  readonly #directory = new TemporaryDirectory();
-  readonly data = join(this.#directory.path, "data");
-  readonly shim = new FaultShim(this.#directory.path);
-
-  start({ faults = true } = {}): Promise<ServerProcess> {
-    const environment = faults ? this.shim.environment : {};
-    return ServerProcess.start({ data: this.data, flags, environment });
-  }
-
-  [Symbol.dispose](): void {
-    this.#directory[Symbol.dispose]();
-  }
+/** A node under the shim, with a client. `restart` leaves the shim out. */
+async function faultyNode() {
+  const directory = new TemporaryDirectory();
+  const shim = new FaultShim(directory.path);
+  const server = await ServerProcess.start({
+    directory: directory.path,
+    environment: shim.environment,
+  });
+  return {
+    shim,
+    server,
+    client: await server.connect(),
+    async restart(): Promise<Client> {
+      await server.kill();
+      await server.start({ environment: {} });
+      return server.connect();
+    },
+    async [Symbol.asyncDispose]() {
+      await server.kill();
+      directory[Symbol.dispose]();
+    },
+  };
 }
 
 /** Sets new keys one after the other until one is not acknowledged; gives those that were, and that one's answer. */
@@ -61,7 +67,7 @@ async function mustHold(client: Client, keys: readonly string[], bytes: number):
     assert.equal(textOf(values[at] ?? null), value(key, bytes), `${key} was acknowledged (P1)`);
 }
 
-/** Every 16th write of a load on several connections is larger, so that segments fill. */
+/** Writes in pipelines of 16 on four connections. */
 async function writeMany(server: ServerProcess, count: number, bytes: number) {
   const acknowledged: string[] = [];
   const refused = new Map<string, number>();
@@ -123,35 +129,33 @@ const fatal: readonly FatalCase[] = [
 suite("a disk that fails (P7)", { skip }, () => {
   for (const { title, fault, bytes } of fatal) {
     test(`${title}: nothing is acknowledged any more, exit code 70, and a restart finds what was`, async () => {
-      using place = new Place();
-      await using server = await place.start();
-      using client = await server.connect();
+      await using node = await faultyNode();
+      const { shim, server, client } = node;
       const before = await writeUntil(client, 10, bytes);
-      place.shim.set([fault]);
+      shim.set([fault]);
       const { acknowledged, answer } = await writeUntilRefused(client, 1_000, bytes);
       assert.match(answer, /^(-(UNKNOWNOUTCOME|STOPPED) |lost$)/);
-      assert.equal(place.shim.done.length, 1, place.shim.done.join());
+      assert.equal(shim.done.length, 1, shim.done.join());
       for (let i = 0; i < 3; i++)
         assert.match(await answerOf(client, "SET", keyOf(7), "late"), /^(-STOPPED |lost$)/);
       const ended = await server.ended;
       assert.equal(ended.code, 70, ended.stderr);
       assert.match(ended.stderr, /emergency stop: .*EIO/);
 
-      await using again = await place.start({ faults: false });
-      using reader = await again.connect();
+      using reader = await node.restart();
       await mustHold(reader, [...before, ...acknowledged], bytes);
       assert.equal(await reader.call("EXISTS", keyOf(7)), 0);
-      const stopped = await again.end("SIGTERM");
+      const stopped = await server.end("SIGTERM");
       assert.equal(stopped.code, 0, stopped.stderr);
-      assert.equal((await run(["log", "verify", "--data", place.data])).code, 0);
+      assert.equal((await run(["log", "verify", "--data", server.data])).code, 0);
     });
   }
 
   test("with many clients in flight: no connection gets an OK behind its first error", async () => {
-    using place = new Place();
-    await using server = await place.start();
+    await using node = await faultyNode();
+    const { shim, server } = node;
     const clients = await Promise.all(Array.from({ length: 8 }, () => server.connect()));
-    place.shim.set([{ call: "fdatasync", skip: 60, times: 1, fault: "EIO", part: ".wal" }]);
+    shim.set([{ call: "fdatasync", skip: 60, times: 1, fault: "EIO", part: ".wal" }]);
     const acknowledged: string[] = [];
     await Promise.all(
       clients.map(async (client, lane) => {
@@ -169,39 +173,33 @@ suite("a disk that fails (P7)", { skip }, () => {
       }),
     );
     assert.equal((await server.ended).code, 70);
-    await using again = await place.start({ faults: false });
-    using reader = await again.connect();
+    using reader = await node.restart();
     await mustHold(reader, acknowledged, 200);
   });
 
   test("EIO while it starts: no node, no exit code 0, and the next start is as if nothing had been", async () => {
-    using place = new Place();
-    const first = await place.start();
-    using client = await first.connect();
+    await using node = await faultyNode();
+    const { shim, server, client } = node;
     const keys = await writeUntil(client, 20, 100);
-    await first.end("SIGKILL");
-    place.shim.set([{ call: "fdatasync", times: 1, fault: "EIO", part: ".wal" }]);
-    await assert.rejects(place.start(), /ended with 1 before it was ready:[^]*EIO/);
-    await using again = await place.start({ faults: false });
-    using reader = await again.connect();
+    await server.end("SIGKILL");
+    shim.set([{ call: "fdatasync", times: 1, fault: "EIO", part: ".wal" }]);
+    await assert.rejects(server.start(), /ended with 1 before it was ready:[^]*EIO/);
+    using reader = await node.restart();
     await mustHold(reader, keys, 100);
   });
 
   test("EIO on what a checkpoint writes: the node goes on, the log keeps what the checkpoint lacks", async () => {
-    using place = new Place();
-    const server = await place.start();
-    place.shim.set([{ call: "fdatasync", fault: "EIO", part: "/partitions/" }]);
+    await using node = await faultyNode();
+    const { shim, server, client } = node;
+    shim.set([{ call: "fdatasync", fault: "EIO", part: "/partitions/" }]);
     const { acknowledged, refused } = await writeMany(server, 2_400, 16_384);
     assert.deepEqual([...refused], []);
     assert.ok(
-      place.shim.done.length > 0,
+      shim.done.length > 0,
       "the log went on to another segment, so a checkpoint was tried",
     );
-    using client = await server.connect();
     assert.match(textOf(await client.call("SAVE")), /^-ERR /);
-    await server.end("SIGKILL");
-    await using again = await place.start({ faults: false });
-    using reader = await again.connect();
+    using reader = await node.restart();
     await mustHold(reader, acknowledged, 16_384);
     assert.equal(textOf(await reader.call("SAVE")), "OK");
   });
@@ -227,10 +225,9 @@ suite("a disk that is full (P8)", { skip }, () => {
   ];
   for (const { title, faults } of cases) {
     test(`${title}: writes get DISKFULL and when to come back, reads go on, writes resume`, async () => {
-      using place = new Place();
-      await using server = await place.start();
-      using client = await server.connect();
-      place.shim.set(faults);
+      await using node = await faultyNode();
+      const { shim, server, client } = node;
+      shim.set(faults);
       const { acknowledged, answer } = await writeUntilRefused(client, 1_000, 16_384);
       assert.match(answer, /^-DISKFULL .*retry after \d+ ms/);
       await sleep(1_200);
@@ -239,97 +236,86 @@ suite("a disk that is full (P8)", { skip }, () => {
       const status = await run(["status", "--address", server.address]);
       assert.match(status.stdout, /Condition +disk full/);
 
-      place.shim.set([]);
+      shim.set([]);
       await eventually(
         async () => (await answerOf(client, "SET", keyOf(1), "x")) === "OK",
         () => "writes do not resume",
         10_000,
       );
       await server.end("SIGTERM");
-      await using again = await place.start({ faults: false });
-      using reader = await again.connect();
+      using reader = await node.restart();
       await mustHold(reader, acknowledged, 16_384);
       assert.equal(textOf(await reader.call("GET", keyOf(1))), "x");
     });
   }
 
   test("within the log, as where old bytes are written to new blocks: the write waits, others get DISKFULL, and it is done when there is room", async () => {
-    using place = new Place();
-    await using server = await place.start();
-    using client = await server.connect();
+    await using node = await faultyNode();
+    const { shim, server, client } = node;
     using other = await server.connect();
     const before = await writeUntil(client, 10, 1_000);
-    place.shim.set([
+    shim.set([
       { call: "pwrite", times: 1, fault: "short", part: ".wal" },
       { call: "pwrite", skip: 1, fault: "ENOSPC", part: ".wal" },
     ]);
     const waiting = answerOf(client, "SET", keyOf(1), value(keyOf(1), 1_000));
-    await eventually(
-      async () => place.shim.done.some((line) => line.includes("ENOSPC")),
-      () => "no write has failed",
-    );
+    await eventually(async () => shim.done.some((line) => line.includes("ENOSPC")));
     assert.match(await answerOf(other, "SET", keyOf(2), "x"), /^-DISKFULL /);
     assert.match(await answerOf(other, "DEL", keyOf(2)), /^-DISKFULL /);
     await mustHold(other, before, 1_000);
-    place.shim.set([]);
+    shim.set([]);
     assert.equal(await waiting, "OK");
     await eventually(
       async () => (await answerOf(other, "SET", keyOf(2), value(keyOf(2), 1_000))) === "OK",
-      () => "writes do not resume",
     );
-    await server.end("SIGKILL");
-    await using again = await place.start({ faults: false });
-    using reader = await again.connect();
+    using reader = await node.restart();
     await mustHold(reader, [...before, keyOf(1), keyOf(2)], 1_000);
   });
 
   test("a backlog on a full disk is worked off, and new data is taken once there is room", async () => {
-    using place = new Place();
-    await using server = await place.start();
-    using client = await server.connect();
+    await using node = await faultyNode();
+    const { shim, client } = node;
     const [key = ""] = await writeUntil(client, 1, 100);
     for (let i = 0; i < 5; i++) await client.call("QUEUE.PUSH", "default", `task ${i}`);
-    place.shim.set([{ call: "statfs", fault: "full", part: "wal" }]);
-    await eventually(
-      async () => (await answerOf(client, "SET", keyOf(1), "x")).startsWith("-DISKFULL "),
-      () => "writes are not refused",
+    shim.set([{ call: "statfs", fault: "full", part: "wal" }]);
+    await eventually(async () =>
+      (await answerOf(client, "SET", keyOf(1), "x")).startsWith("-DISKFULL "),
     );
     assert.match(await answerOf(client, "QUEUE.PUSH", "default", "x"), /^-DISKFULL \d+ bytes are/);
     assert.equal(await client.call("DEL", key), 1);
     assert.ok(Array.isArray(await client.call("QUEUE.POP", "default")));
     assert.equal(fieldsOf(await client.call("QUEUE.PURGE", "default")).get("count"), 4);
-    place.shim.set([]);
-    await eventually(
-      async () => (await answerOf(client, "SET", keyOf(1), "x")) === "OK",
-      () => "writes do not resume",
-    );
+    shim.set([]);
+    await eventually(async () => (await answerOf(client, "SET", keyOf(1), "x")) === "OK");
   });
 
   test("at the first start: refused with DISKFULL and exit code 1", async () => {
-    using place = new Place();
-    place.shim.set([{ call: "pwrite", fault: "ENOSPC", part: "/wal/spare-" }]);
-    await assert.rejects(place.start(), /ended with 1 before it was ready:[^]*DISKFULL/);
-    place.shim.set([]);
-    await using again = await place.start();
-    assert.equal((await again.end("SIGTERM")).code, 0);
+    using directory = new TemporaryDirectory();
+    const shim = new FaultShim(directory.path);
+    await using server = new ServerProcess({
+      directory: directory.path,
+      environment: shim.environment,
+    });
+    shim.set([{ call: "pwrite", fault: "ENOSPC", part: "/wal/spare-" }]);
+    await assert.rejects(server.start(), /ended with 1 before it was ready:[^]*DISKFULL/);
+    shim.set([]);
+    await server.start();
+    assert.equal((await server.end("SIGTERM")).code, 0);
   });
 });
 
 suite("a system that writes less than it was asked to", { skip }, () => {
   test("half of every write: all bytes get there all the same, in log, runs and manifests", async () => {
-    using place = new Place();
-    const server = await place.start();
-    place.shim.set([{ call: "pwrite", fault: "short", part: "/data/" }]);
+    await using node = await faultyNode();
+    const { shim, server, client } = node;
+    shim.set([{ call: "pwrite", fault: "short", part: "/data/" }]);
     const { acknowledged, refused } = await writeMany(server, 800, 2_000);
     assert.deepEqual([...refused], []);
-    using client = await server.connect();
     assert.equal(textOf(await client.call("SAVE")), "OK");
     const more = await writeUntil(client, 50, 2_000);
     const digests = await digestsOf(client);
-    assert.ok(place.shim.done.length > 100, `${place.shim.done.length} short writes`);
-    await server.end("SIGKILL");
-    await using again = await place.start({ faults: false });
-    using reader = await again.connect();
+    assert.ok(shim.done.length > 100, `${shim.done.length} short writes`);
+    using reader = await node.restart();
     assert.deepEqual(await digestsOf(reader), digests);
     await mustHold(reader, [...acknowledged, ...more], 2_000);
   });

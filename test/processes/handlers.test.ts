@@ -1,6 +1,5 @@
 /** Handlers over HTTP with real processes. `npm run test:long` has the rounds with 10,000 sessions. */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,12 +9,20 @@ import { connect } from "../../src/client/connect.ts";
 import { handlerSecret } from "./fixtures/delivering-nodes.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { handlerRounds } from "./fixtures/handler-rounds.ts";
-import { ServerProcess, TemporaryDirectory, freePort, notBuilt, run } from "./fixtures/program.ts";
+import {
+  TemporaryDirectory,
+  notBuilt,
+  run,
+  anyPort,
+  freePort,
+  RunningProcess,
+  ServerProcess,
+} from "./fixtures/program.ts";
 
 const root = join(import.meta.dirname, "..", "..");
 
 suite("handlers over HTTP", { skip: notBuilt }, () => {
-  test("the example of docs/handlers.md finishes a session; a kind without waiters is shown", async (t) => {
+  test("the example of docs/handlers.md finishes a session; a kind without waiters is shown", async () => {
     const page = readFileSync(join(root, "docs", "handlers.md"), "utf8");
     const example = join(root, "examples", "handler.mjs");
     assert.ok(page.includes(readFileSync(example, "utf8")), "the page has the example as it is");
@@ -29,25 +36,26 @@ suite("handlers over HTTP", { skip: notBuilt }, () => {
     assert.match(checked, /kind checkout +http:\S+\/checkout +signature +30 +16/);
     assert.match(checked, /kind report +taken by programs/);
 
-    const handler = spawn(process.execPath, [example, "checkout.secret", port], { cwd: directory });
-    t.after(() => handler.kill("SIGKILL"));
-    await once(handler.stdout, "data");
-    let printed = "";
-    handler.stdout.on("data", (chunk: Buffer) => (printed += chunk.toString()));
-    await using node = await ServerProcess.start({ directory, data: "data", http: "127.0.0.1:0" });
+    await using handler = new RunningProcess([process.execPath, example, "checkout.secret", port], {
+      directory,
+    });
+    await once(handler.child.stdout, "data");
+    handler.stdout = "";
+    await using node = await ServerProcess.start({ directory, http: anyPort });
     await using db = await connect(node.address);
     await db.sessions("report").start();
     const id = await db.sessions("checkout").start("pear");
     await eventually(
-      async () => printed.includes("done") && (await db.sessions("checkout").list()).length === 0,
-      () => printed + node.stderr,
+      async () =>
+        handler.stdout.includes("done") && (await db.sessions("checkout").list()).length === 0,
+      () => handler.stdout + node.stderr,
     );
-    assert.equal(printed, `${id} charged\n${id} shipped\n${id} done\n`);
+    assert.equal(handler.stdout, `${id} charged\n${id} shipped\n${id} done\n`);
 
     const { stdout: status } = await run(["status", "--address", node.address]);
     assert.match(status, /Due sessions:? +kind report: 1 not taken, the oldest for \d+ s/);
     assert.match(status, /Handler:? +kind checkout: up, 3 requests, 0 failed/);
-    const url = must(/http:[^,]+/.exec(node.stdout)?.[0]);
+    const { url } = node;
     const metrics = await (await fetch(`${url}/metrics`)).text();
     assert.match(metrics, /^truba_sessions_due\{kind="report"\} 1$/m);
     assert.match(metrics, /^truba_handler_requests_total\{source="kind",name="checkout"\} 3$/m);

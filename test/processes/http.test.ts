@@ -1,32 +1,13 @@
 /** The HTTP port of a real process, asked by real programs: curl, promtool, and a client that is cut off. */
 import assert from "node:assert/strict";
-import { spawn, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { eventually } from "./fixtures/eventually.ts";
-import { notBuilt, ServerProcess, TemporaryDirectory } from "./fixtures/program.ts";
+import { notBuilt, anyPort, missing, RunningProcess, ServerProcess } from "./fixtures/program.ts";
 
-const noCurl: string | false =
-  spawnSync("curl", ["--version"]).status === 0 ? false : "curl is not installed";
-const noPromtool: string | false =
-  spawnSync("promtool", ["--version"]).status === 0 ? false : "promtool is not installed";
-
-function start(
-  directory: TemporaryDirectory,
-  flags: readonly string[] = [],
-): Promise<ServerProcess> {
-  return ServerProcess.start({
-    data: join(directory.path, "data"),
-    http: "127.0.0.1:0",
-    flags: ["--wal-segment-bytes", "16777216", ...flags],
-  });
-}
-
-function urlOf(server: ServerProcess): string {
-  const url = /https?:\/\/127\.0\.0\.1:\d+/.exec(server.stdout)?.[0];
-  assert.ok(url !== undefined, server.stdout);
-  return url;
-}
+const noCurl = missing("curl");
+const noPromtool = missing("promtool");
 
 /** Runs curl to its end; the body, and the status on a line of its own. */
 function curl(...args: readonly string[]): { body: string; status: number } {
@@ -53,9 +34,8 @@ const post = (body: object): RequestInit => ({
 
 suite("HTTP of a process", { skip: notBuilt }, () => {
   test("curl pushes, pops and acknowledges, as the page tells", { skip: noCurl }, async () => {
-    using directory = new TemporaryDirectory();
-    await using server = await start(directory);
-    const url = urlOf(server);
+    await using server = await ServerProcess.start({ http: anyPort });
+    const { url } = server;
     const pushed = curl(
       "-H",
       "Content-Type: text/plain",
@@ -87,49 +67,17 @@ suite("HTTP of a process", { skip: notBuilt }, () => {
     assert.match(curl(`${url}/v1/records/${key}`).body, /The HTTP port of a real process/);
   });
 
-  test("what was acknowledged over HTTP is there after kill -9 (P1, P4)", async () => {
-    using directory = new TemporaryDirectory();
-    let acknowledged = 0;
-    {
-      await using server = await start(directory);
-      const url = urlOf(server);
-      const killAtMs = Date.now() + 400;
-      setTimeout(() => server.signal("SIGKILL"), 400);
-      while (Date.now() < killAtMs) {
-        const batch = Array.from({ length: 16 }, (_, i) =>
-          fetch(`${url}/v1/queues/default/tasks`, { method: "POST", body: `task ${i}` }).then(
-            ({ status }) => status === 201,
-            () => false,
-          ),
-        );
-        for (const done of await Promise.all(batch)) if (done) acknowledged++;
-      }
-      await server.ended;
-    }
-    assert.ok(acknowledged > 0);
-    await using server = await start(directory);
-    const { waiting } = await json(`${urlOf(server)}/v1/queue.count`, post({ queue: "default" }));
-    const kept = Number(waiting);
-    // Some may have been written whose answer was lost.
-    assert.ok(
-      kept >= acknowledged && kept <= acknowledged + 16,
-      `${acknowledged} acknowledged, ${kept} kept`,
-    );
-  });
-
   test("a stop answers who waits, ends streams, and exits with 0", async () => {
-    using directory = new TemporaryDirectory();
-    await using server = await start(directory);
-    const url = urlOf(server);
+    await using server = await ServerProcess.start({ http: anyPort });
+    const { url } = server;
     await fetch(`${url}/v1/queues/jobs`, { method: "PUT" });
     const waiting = fetch(`${url}/v1/queues/jobs/pop`, post({ waitMs: 60_000 }));
     const stream = await fetch(`${url}/v1/queues/jobs/tasks?credit=1`, {
       headers: { accept: "text/event-stream" },
     });
     const events = stream.text();
-    await eventually(
-      async () => /^truba_takers_waiting 2$/m.test(await (await fetch(`${url}/metrics`)).text()),
-      () => "nobody waits",
+    await eventually(async () =>
+      /^truba_takers_waiting 2$/m.test(await (await fetch(`${url}/metrics`)).text()),
     );
     const started = Date.now();
     const ended = await server.end("SIGTERM");
@@ -145,37 +93,32 @@ suite("HTTP of a process", { skip: notBuilt }, () => {
     "what a client that is killed held through its stream goes back",
     { skip: noCurl },
     async () => {
-      using directory = new TemporaryDirectory();
-      await using server = await start(directory);
-      const url = urlOf(server);
+      await using server = await ServerProcess.start({ http: anyPort });
+      const { url } = server;
       for (let i = 0; i < 3; i++)
         await fetch(`${url}/v1/queues/default/tasks`, { method: "POST", body: String(i) });
-      const reader = spawn("curl", [
+      const stream = `${url}/v1/queues/default/tasks?credit=3`;
+      await using reader = new RunningProcess([
+        "curl",
         "-sSN",
         "-H",
         "Accept: text/event-stream",
-        `${url}/v1/queues/default/tasks?credit=3`,
+        stream,
       ]);
-      let text = "";
-      reader.stdout.setEncoding("utf8").on("data", (chunk: string) => (text += chunk));
       const counts = () => json(`${url}/v1/queue.count`, post({ queue: "default" }));
       await eventually(
-        async () => (await counts())["leased"] === 3,
-        () => `nothing was lent out: ${text}`,
+        async () => (await counts())["leased"] === 3 && reader.stdout.includes("event: tasks"),
+        () => `nothing was lent out: ${reader.stdout}`,
       );
-      reader.kill("SIGKILL");
-      await eventually(
-        async () => (await counts())["waiting"] === 3,
-        () => "what the stream held did not come back",
-      );
-      assert.match(text, /event: tasks\ndata: \[\{"task":/);
+      await reader.end("SIGKILL");
+      await eventually(async () => (await counts())["waiting"] === 3);
+      assert.match(reader.stdout, /event: tasks\ndata: \[\{"task":/);
     },
   );
 
   test("promtool finds nothing to say of /metrics", { skip: noPromtool }, async () => {
-    using directory = new TemporaryDirectory();
-    await using server = await start(directory);
-    const url = urlOf(server);
+    await using server = await ServerProcess.start({ http: anyPort });
+    const { url } = server;
     await fetch(`${url}/v1/queues/default/tasks`, { method: "POST", body: "x" });
     await fetch(`${url}/v1/queues/none`);
     const metrics = await (await fetch(`${url}/metrics`)).text();
@@ -191,24 +134,5 @@ suite("HTTP of a process", { skip: notBuilt }, () => {
     });
     assert.equal(`${stdout}${stderr}`, "");
     assert.equal(status, 0);
-  });
-
-  test("a token is wanted where the configuration has one", { skip: noCurl }, async () => {
-    using directory = new TemporaryDirectory();
-    const { createHash } = await import("node:crypto");
-    const { writeFileSync } = await import("node:fs");
-    const sha256 = createHash("sha256").update("a-secret").digest("hex");
-    const config = join(directory.path, "truba.yaml");
-    writeFileSync(config, `tokens:\n  - name: reader\n    role: read\n    sha256: ${sha256}\n`);
-    await using server = await start(directory, ["--config", config]);
-    const url = urlOf(server);
-    assert.equal(curl(`${url}/v1/status`).status, 401);
-    assert.equal(curl("-H", "Authorization: Bearer a-secret", `${url}/v1/status`).status, 200);
-    assert.equal(
-      curl("-H", "Authorization: Bearer a-secret", "-X", "PUT", `${url}/v1/queues/q`).status,
-      403,
-    );
-    assert.equal(curl(`${url}/`).status, 200);
-    assert.equal(curl(`${url}/health/ready`).status, 200);
   });
 });

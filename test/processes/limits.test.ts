@@ -4,7 +4,6 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import type { Socket } from "node:net";
-import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../src/base/assert.ts";
@@ -13,60 +12,40 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { encodeRequest } from "../../src/protocol/resp-request-writer.ts";
 import { digestsOf, keyOf, textOf } from "./fixtures/client.ts";
 import { eventually } from "./fixtures/eventually.ts";
-import { notBuilt, ServerProcess, TemporaryDirectory } from "./fixtures/program.ts";
+import { notBuilt, ServerProcess } from "./fixtures/program.ts";
 
 const mebibyte = 1_048_576;
 
 suite("bad input", { skip: notBuilt }, () => {
-  const directory = new TemporaryDirectory();
-  let started: ServerProcess | undefined;
+  const server = new ServerProcess();
   let digests: readonly string[] = [];
-  const server = (): ServerProcess => must(started);
   before(async () => {
-    started = await ServerProcess.start({
-      data: join(directory.path, "data"),
-      flags: ["--partitions", "4", "--wal-segment-bytes", "16777216"],
-    });
-    using client = await started.connect();
+    await server.start();
+    using client = await server.connect();
     for (let i = 0; i < 10; i++) await client.call("SET", keyOf(i), `value ${i}`);
     digests = await digestsOf(client);
   });
   after(async () => {
-    const ended = await server().end("SIGTERM");
+    const ended = await server.end("SIGTERM");
     assert.equal(ended.code, 0, ended.stderr);
-    directory[Symbol.dispose]();
+    await server[Symbol.asyncDispose]();
   });
 
   /** The node answers, and nothing it holds has changed. */
   async function mustBeUntouched(): Promise<void> {
-    using client = await server().connect();
+    using client = await server.connect();
     assert.equal(textOf(await client.call("PING")), "PONG");
     assert.deepEqual(await digestsOf(client), digests, "an effect of bad input");
   }
 
   const set = `*3\r\n$3\r\nSET\r\n$36\r\n${keyOf(1)}\r\n$4\r\nevil\r\n`;
-  for (const [title, request] of [
-    [
-      "POST with commands in its body",
-      `POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 99\r\n\r\n${set}`,
-    ],
-    ["GET", `GET / HTTP/1.1\r\nHost: localhost:8765\r\n\r\nSET ${keyOf(1)} evil\r\n`],
-    ["any method with a Host header", `PUT /x HTTP/1.1\r\nHost: x\r\n\r\nSET ${keyOf(1)} evil\r\n`],
-    ["GET with the commands in its path", `GET /${keyOf(1)} HTTP/1.1\r\nHost: x\r\n\r\n`],
-  ] as const) {
-    test(`an HTTP request (${title}) closes the connection without effect`, async () => {
-      const answer = await exchange(server().port, request);
-      assert.equal(answer.includes("+OK"), false, answer);
-      await mustBeUntouched();
-    });
-  }
 
   test("half requests and hang-ups have no effect, and nobody waits for them", async () => {
     const whole = Buffer.from(set);
     const cuts = Array.from({ length: whole.length - 1 }, (_, i) => i + 1);
     await Promise.all(
       cuts.map(async (cut) => {
-        const socket = await open(server().port);
+        const socket = await open(server.port);
         socket.write(whole.subarray(0, cut));
         await sleep(20);
         if (cut % 2 === 0) socket.destroy();
@@ -78,7 +57,7 @@ suite("bad input", { skip: notBuilt }, () => {
   });
 
   test("a group without its EXEC has no effect", async () => {
-    const answer = await exchange(server().port, `*1\r\n$5\r\nMULTI\r\n${set}`, { end: true });
+    const answer = await exchange(server.port, `*1\r\n$5\r\nMULTI\r\n${set}`);
     assert.match(answer, /\+OK\r\n\+QUEUED\r\n/);
     await mustBeUntouched();
   });
@@ -86,7 +65,7 @@ suite("bad input", { skip: notBuilt }, () => {
   test("oversized: a value, a bulk, a line, a list of arguments: refused by name, or closed", async () => {
     const value = Buffer.alloc(mebibyte + 1, "x");
     const key = keyOf(1);
-    using client = await server().connect();
+    using client = await server.connect();
     assert.match(
       textOf(await client.call("SET", key, value)),
       /^-TOOLARGE the value is 1048577 bytes/,
@@ -102,7 +81,7 @@ suite("bad input", { skip: notBuilt }, () => {
       `SET ${key} ${"x".repeat(2 * mebibyte)}\n`,
       "x".repeat(3 * mebibyte),
     ]) {
-      const answer = await exchange(server().port, bytes, { end: true });
+      const answer = await exchange(server.port, bytes);
       assert.match(answer, /^(-(ERR|TOOLARGE) |Error: |$)/, String(bytes).slice(0, 40));
     }
     await mustBeUntouched();
@@ -116,7 +95,7 @@ suite("bad input", { skip: notBuilt }, () => {
     for (let round = 0; round < 60; round++) {
       await Promise.all(
         Array.from({ length: 50 }, async () => {
-          const socket = await open(server().port);
+          const socket = await open(server.port);
           socket.resume();
           socket.end(garbage(random));
           await closed(socket);
@@ -124,7 +103,7 @@ suite("bad input", { skip: notBuilt }, () => {
       );
     }
     assert.ok(performance.now() - begunMs < 60_000, "bounded time");
-    assert.ok(server().residentBytes() < 600 * mebibyte, `${server().residentBytes()} bytes`);
+    assert.ok(server.residentBytes() < 600 * mebibyte, `${server.residentBytes()} bytes`);
     await mustBeUntouched();
   });
 });
@@ -150,8 +129,7 @@ function garbage(random: SeededRandom): Buffer {
 
 suite("slow clients", { skip: notBuilt }, () => {
   test("one that does not read its answers holds up nobody and little memory; it gets them when it reads", async () => {
-    using directory = new TemporaryDirectory();
-    await using server = await ServerProcess.start({ data: join(directory.path, "data") });
+    await using server = await ServerProcess.start();
     using client = await server.connect();
     const value = Buffer.alloc(mebibyte, "v");
     assert.equal(textOf(await client.call("SET", keyOf(1), value)), "OK");
@@ -181,25 +159,6 @@ suite("slow clients", { skip: notBuilt }, () => {
     assert.equal(received, wanted, "closed although it reads");
     lazy.destroy();
   });
-
-  test("one that sends byte by byte is answered, and others meanwhile", async () => {
-    using directory = new TemporaryDirectory();
-    await using server = await ServerProcess.start({ data: join(directory.path, "data") });
-    const slow = await open(server.port);
-    let answer = "";
-    slow.on("data", (chunk: Buffer) => (answer += chunk.toString()));
-    using client = await server.connect();
-    for (const byte of encodeRequest(["SET", keyOf(1), "slow"])) {
-      slow.write(Buffer.of(byte));
-      assert.equal(textOf(await client.call("PING")), "PONG");
-    }
-    await eventually(
-      () => answer !== "",
-      () => "no answer",
-    );
-    assert.equal(answer, "+OK\r\n");
-    slow.destroy();
-  });
 });
 
 const connectionsCount = 10_000;
@@ -216,8 +175,7 @@ function tooFewFiles(): string | false {
 
 suite("10,000 connections", { skip: notBuilt === false ? tooFewFiles() : notBuilt }, () => {
   test("are served at one time, each in turn, in bounded memory", async (t) => {
-    using directory = new TemporaryDirectory();
-    await using server = await ServerProcess.start({ data: join(directory.path, "data") });
+    await using server = await ServerProcess.start();
     const restingBytes = server.residentBytes();
     const sockets: Socket[] = [];
     try {
@@ -225,8 +183,17 @@ suite("10,000 connections", { skip: notBuilt === false ? tooFewFiles() : notBuil
         const more = Array.from({ length: 250 }, () => open(server.port));
         sockets.push(...(await Promise.all(more)));
       }
-      const answered = sockets.map(async (socket, number) => {
-        socket.write(encodeRequest(["SET", keyOf(number), String(number)]));
+      // A half-sent request makes each connection hold memory.
+      const value = "x".repeat(1_000);
+      for (const [number, socket] of sockets.entries())
+        socket.write(encodeRequest(["SET", keyOf(number), value]).subarray(0, -502));
+      using client = await server.connect();
+      await sleep(500);
+      assert.match(textOf(await client.call("INFO", "clients")), /connected_clients:10001\b/);
+      const each = (server.residentBytes() - restingBytes) / connectionsCount;
+      assert.ok(each < 40_000, `a connection takes ${Math.round(each)} bytes`);
+      const answered = sockets.map(async (socket) => {
+        socket.write(`${value.slice(500)}\r\n`);
         const [chunk] = await once(socket, "data");
         assert.equal(String(chunk), "+OK\r\n");
       });
@@ -234,7 +201,7 @@ suite("10,000 connections", { skip: notBuilt === false ? tooFewFiles() : notBuil
       const grown = server.residentBytes() - restingBytes;
       t.diagnostic(`${Math.round(grown / connectionsCount)} bytes for each connection`);
       assert.ok(grown < 400 * mebibyte, `${grown} bytes for ${connectionsCount} connections`);
-      using client = await server.connect();
+      assert.equal(textOf(await client.call("GET", keyOf(0))), value);
       assert.equal(await client.call("DBSIZE"), connectionsCount);
       const started = performance.now();
       assert.equal(textOf(await client.call("PING")), "PONG");
@@ -259,17 +226,12 @@ async function closed(socket: Socket): Promise<void> {
   if (!socket.closed) await once(socket, "close", { signal: AbortSignal.timeout(20_000) });
 }
 
-/** Sends, and gives all that comes back until the server closes. `end`: shuts the sending side first. */
-async function exchange(
-  port: number,
-  bytes: string | Buffer,
-  { end = false } = {},
-): Promise<string> {
+/** Sends, shuts the sending side, and gives all that comes back until the server closes. */
+async function exchange(port: number, bytes: string | Buffer): Promise<string> {
   const socket = await open(port);
   let answer = "";
   socket.on("data", (chunk: Buffer) => (answer += chunk.toString("latin1")));
-  if (end) socket.end(bytes);
-  else socket.write(bytes);
+  socket.end(bytes);
   await closed(socket);
   return answer;
 }

@@ -8,7 +8,7 @@ import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, textOf } from "./fixtures/client.ts";
 import { eventually } from "./fixtures/eventually.ts";
-import { freePort, main, notBuilt, TemporaryDirectory } from "./fixtures/program.ts";
+import { main, notBuilt, TemporaryDirectory, freePort, runTool } from "./fixtures/program.ts";
 
 const skip = notBuilt === false && !existsSync("/dev/full") ? "there is no /dev/full" : notBuilt;
 
@@ -47,11 +47,11 @@ suite("output that goes nowhere", { skip }, () => {
     });
 
   test("a command whose output cannot be written says so in one line, and ends with 1", async () => {
-    const child = spawn("sh", ["-c", `${process.execPath} ${main} token >/dev/full`]);
-    let said = "";
-    child.stderr.setEncoding("utf8").on("data", (text: string) => (said += text));
-    const [code] = await once(child, "close");
+    const { code, stderr } = await runTool("sh", [
+      "-c",
+      `${process.execPath} ${main} token >/dev/full`,
+    ]);
     assert.equal(code, 1);
-    assert.match(said, /^truba: standard output: ENOSPC[^\n]*\n$/);
+    assert.match(stderr, /^truba: standard output: ENOSPC[^\n]*\n$/);
   });
 });

@@ -6,8 +6,8 @@ import type { AddressInfo } from "node:net";
 import { dirname, join, normalize } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { chromium } from "playwright-core";
 import { publint } from "publint";
+import { closePage, launch, noChromium, openPage } from "./fixtures/chromium.ts";
 import { graphOf } from "./fixtures/module-graph.ts";
 import {
   install,
@@ -17,14 +17,10 @@ import {
   packageRoot,
   runNode,
 } from "./fixtures/packed.ts";
-import { notBuilt, ServerProcess, TemporaryDirectory } from "./fixtures/program.ts";
+import { notBuilt, TemporaryDirectory, anyPort, ServerProcess } from "./fixtures/program.ts";
 
 /** With the packages that it stands on, which nobody has to install beside it. */
 const tarballMaxBytes = 1_500_000;
-const executablePath = process.env["CHROMIUM"] ?? "/usr/bin/chromium";
-const noChromium: string | false = existsSync(executablePath)
-  ? false
-  : `${executablePath} is missing: the browser door was not tried in a browser`;
 
 /** Uses values and types of the door, as a user under the strictest settings would. */
 const usage = `
@@ -158,26 +154,18 @@ async function outcomeIn(html: string): Promise<unknown> {
   });
   await new Promise<void>((resolve) => void server.listen(0, "127.0.0.1", resolve));
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  using directory = new TemporaryDirectory();
   await using node = await ServerProcess.start({
-    data: join(directory.path, "data"),
-    http: "127.0.0.1:0",
+    http: anyPort,
     flags: ["--http-origins", origin],
   });
-  const http = /http:\/\/127\.0\.0\.1:\d+/.exec(node.stdout)?.[0] ?? "";
-  const args = ["--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"];
-  const browser = await chromium.launch({ executablePath, args });
+  await using browser = await launch();
   try {
-    const opened = await browser.newPage();
-    const complaints: string[] = [];
-    opened.on("pageerror", ({ message }) => complaints.push(message));
-    await opened.goto(`${origin}/?node=${encodeURIComponent(http)}`);
+    const opened = await openPage(browser, `${origin}/?node=${encodeURIComponent(node.url)}`);
     await opened.waitForFunction("globalThis.outcome !== undefined", { timeout: 15_000 });
     const outcome: unknown = await opened.evaluate("globalThis.outcome");
-    assert.deepEqual(complaints, []);
+    await closePage(opened);
     return outcome;
   } finally {
-    await browser.close();
     server.close();
     server.closeAllConnections();
   }

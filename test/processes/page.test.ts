@@ -2,18 +2,11 @@
  * The node's page in a real Chromium: what it shows, wide and narrow, light and dark, by mouse and by keyboard. What it looks like is kept in test-artifacts/.
  */
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
-import { type Browser, type BrowserContextOptions, type Page, chromium } from "playwright-core";
-import { notBuilt, ServerProcess, TemporaryDirectory } from "./fixtures/program.ts";
-
-const executablePath = process.env["CHROMIUM"] ?? "/usr/bin/chromium";
-const noChromium: string | false = existsSync(executablePath)
-  ? false
-  : `${executablePath} is missing: the page was not looked at`;
-const artifacts = join(import.meta.dirname, "..", "..", "test-artifacts");
+import type { Browser } from "playwright-core";
+import { closePage, launch, noChromium, openPage, overflowOf, shoot } from "./fixtures/chromium.ts";
+import { notBuilt, anyPort, ServerProcess } from "./fixtures/program.ts";
+import { tokenOf, tokensYaml } from "./fixtures/tokens.ts";
 
 // Run in the page.
 const focused = `document.activeElement.getAttribute("aria-label") ?? document.activeElement.textContent`;
@@ -23,14 +16,6 @@ const inlineScript = `{
   document.body.append(script);
 }`;
 
-/** By how much the page is wider than its window. */
-function overflowOf(page: Page): Promise<unknown> {
-  return page.evaluate("Math.max(0, document.documentElement.scrollWidth - innerWidth)");
-}
-
-const urlOf = (server: ServerProcess): string =>
-  /http:\/\/127\.0\.0\.1:\d+/.exec(server.stdout)?.[0] ?? "";
-
 const push = async (url: string, queue: string, count: number): Promise<void> => {
   for (let i = 0; i < count; i++)
     await fetch(`${url}/v1/queues/${queue}/tasks`, { method: "POST", body: "x" });
@@ -39,50 +24,21 @@ const push = async (url: string, queue: string, count: number): Promise<void> =>
 suite("the node's page", { skip: notBuilt || noChromium }, () => {
   let browser: Browser;
   before(async () => {
-    mkdirSync(artifacts, { recursive: true });
-    browser = await chromium.launch({
-      executablePath,
-      args: ["--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"],
-    });
+    browser = await launch();
   });
   after(() => browser.close());
 
-  /** Opens the page and fails on anything that it complains of. */
-  const open = async (url: string, options: BrowserContextOptions = {}): Promise<Page> => {
-    const context = await browser.newContext(options);
-    const page = await context.newPage();
-    page.on("pageerror", (error) => assert.fail(error.message));
-    page.on("console", (message) => {
-      if (message.type() === "error" && !/401|Failed to load resource/.test(message.text()))
-        assert.fail(message.text());
-    });
-    await page.goto(url);
-    return page;
-  };
-
   test("shows the node as it is and follows it, wide and narrow, light and dark", async () => {
-    using directory = new TemporaryDirectory();
-    const config = join(directory.path, "truba.yaml");
-    writeFileSync(config, "sessions:\n  checkout:\n    number: 1\n");
     await using server = await ServerProcess.start({
-      data: join(directory.path, "data"),
-      http: "127.0.0.1:0",
-      flags: [
-        "--config",
-        config,
-        "--cluster-name",
-        "Warehouse 13",
-        "--name",
-        "first",
-        "--wal-segment-bytes",
-        "16777216",
-      ],
+      http: anyPort,
+      settings: "sessions:\n  checkout:\n    number: 1\n",
+      flags: ["--cluster-name", "Warehouse 13", "--name", "first"],
     });
-    const url = urlOf(server);
+    const { url } = server;
     await push(url, "default", 3);
     const markup = "<img src=x onerror=alert(1)>".replaceAll(" ", "_");
     await fetch(`${url}/v1/queues/${encodeURIComponent(markup)}`, { method: "PUT" });
-    const page = await open(url, { viewport: { width: 1280, height: 900 } });
+    const page = await openPage(browser, url, { viewport: { width: 1280, height: 900 } });
     await page.getByText("serving", { exact: true }).waitFor();
     assert.equal(
       await page.getByRole("heading", { level: 1 }).innerText(),
@@ -104,45 +60,38 @@ suite("the node's page", { skip: notBuilt || noChromium }, () => {
     );
     await push(url, "default", 2);
     await row.locator("td", { hasText: /^5$/ }).waitFor({ timeout: 5_000 });
-    await page.screenshot({ path: join(artifacts, "page-wide.png"), fullPage: true });
+    await shoot(page, "page-wide");
 
     for (const [name, options] of [
       ["narrow", { viewport: { width: 360, height: 740 } }],
       ["dark", { viewport: { width: 1100, height: 900 }, colorScheme: "dark" }],
     ] as const) {
-      const other = await open(url, options);
+      const other = await openPage(browser, url, options);
       await other.getByText("serving", { exact: true }).waitFor();
       assert.equal(await overflowOf(other), 0, name);
-      await other.screenshot({ path: join(artifacts, `page-${name}.png`), fullPage: true });
+      await shoot(other, `page-${name}`);
       await other.goto(`${url}/api`);
       assert.equal(await overflowOf(other), 0, `${name} /api`);
       await other.locator("#post_queues_queue_pop summary").click();
       await other.getByText("leaseEndsAtMs").first().waitFor();
-      await other.screenshot({ path: join(artifacts, `api-${name}.png`) });
-      await other.context().close();
+      await shoot(other, `api-${name}`);
+      await closePage(other);
     }
 
     await server.end("SIGTERM");
     await page.getByText("not reached").waitFor({ timeout: 5_000 });
     assert.match(await page.getByRole("alert").innerText(), /does not answer/);
-    await page.screenshot({ path: join(artifacts, "page-gone.png"), fullPage: true });
-    await page.context().close();
+    await shoot(page, "page-gone");
+    await closePage(page);
   });
 
   test("asks for a token where the node wants one, and works by the keyboard alone", async () => {
-    using directory = new TemporaryDirectory();
-    const sha256 = createHash("sha256").update("a-secret").digest("hex");
-    const config = join(directory.path, "truba.yaml");
-    writeFileSync(config, `tokens:\n  - name: reader\n    role: read\n    sha256: ${sha256}\n`);
-    await using server = await ServerProcess.start({
-      data: join(directory.path, "data"),
-      http: "127.0.0.1:0",
-      flags: ["--config", config, "--wal-segment-bytes", "16777216"],
-    });
-    const page = await open(urlOf(server), { viewport: { width: 800, height: 600 } });
+    const settings = tokensYaml(tokenOf("read", "a-secret"));
+    await using server = await ServerProcess.start({ http: anyPort, settings });
+    const page = await openPage(browser, server.url, { viewport: { width: 800, height: 600 } });
     const field = page.getByLabel("Token");
     await field.waitFor();
-    await page.screenshot({ path: join(artifacts, "page-token.png") });
+    await shoot(page, "page-token");
     // The field has the focus already.
     await page.keyboard.type("wrong");
     await page.keyboard.press("Enter");
@@ -158,17 +107,12 @@ suite("the node's page", { skip: notBuilt || noChromium }, () => {
     }
     for (const name of ["To the content", "HTTP interface", "Copy: Node.js", "Copy: HTTP address"])
       assert.ok(reached.has(name), name);
-    await page.context().close();
+    await closePage(page);
   });
 
   test("loads nothing from elsewhere and runs nothing inline", async () => {
-    using directory = new TemporaryDirectory();
-    await using server = await ServerProcess.start({
-      data: join(directory.path, "data"),
-      http: "127.0.0.1:0",
-      flags: ["--wal-segment-bytes", "16777216"],
-    });
-    const url = urlOf(server);
+    await using server = await ServerProcess.start({ http: anyPort });
+    const { url } = server;
     const context = await browser.newContext();
     const page = await context.newPage();
     const elsewhere: string[] = [];

@@ -5,9 +5,10 @@ import { must } from "../../src/base/assert.ts";
 import { textOf } from "../acceptance/place.ts";
 import { ask, shop } from "../contract/log-store.ts";
 import { batch, codeOf, textsOf } from "../contract/shared-log.ts";
-import { freshLog, instance, storeOf, until } from "../postgres/instances.ts";
+import { freshLog, instance, storeOf } from "../postgres/instances.ts";
 import { PostgresServer, noPostgres, urlOf } from "../postgres/postgres-server.ts";
 import { playRounds } from "../postgres/rounds.ts";
+import { eventually } from "./fixtures/eventually.ts";
 import { notBuilt } from "./fixtures/program.ts";
 
 const waiters = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
@@ -55,7 +56,7 @@ suite("failovers of PostgreSQL", { skip: noPostgres, concurrency: true }, () => 
     await primary.stop();
     await standby.start();
     await standby.sql("SELECT pg_promote()");
-    await until(() => [a, b].every(({ node }) => node.cluster.database?.losses === 1));
+    await eventually(() => [a, b].every(({ node }) => node.cluster.database?.losses === 1));
     assert.match(a.said.join("\n"), /has lost acknowledged writes .* at least 5 of them/);
     assert.equal(b.node.cluster.database?.lostOperations, 0);
     await a.db.queue("default").push("new");
@@ -64,7 +65,7 @@ suite("failovers of PostgreSQL", { skip: noPostgres, concurrency: true }, () => 
       tasks.map(({ value }) => textOf(value)),
       ["kept", "new"],
     );
-    await until(() => must(a.node.partitions[0]).digest === must(b.node.partitions[0]).digest);
+    await eventually(() => must(a.node.partitions[0]).digest === must(b.node.partitions[0]).digest);
   });
 
   test(

@@ -6,21 +6,23 @@ import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { silentLogger } from "../../src/base/logger.ts";
 import { type OpenOptions, connect, open } from "../../src/index.ts";
-import { freshLog, until } from "../postgres/instances.ts";
+import { freshLog } from "../postgres/instances.ts";
 import { PostgresServer, noPostgres, urlOf } from "../postgres/postgres-server.ts";
+import { eventually } from "./fixtures/eventually.ts";
 import {
-  ServerProcess,
   TemporaryDirectory,
-  freePort,
   notBuilt,
   run,
+  anyPort,
+  freePort,
   runServe,
+  ServerProcess,
 } from "./fixtures/program.ts";
 
 const patch = [{ op: "add", path: "/a", value: 1 }] as const;
 
 async function got(node: ServerProcess, path: string): Promise<string> {
-  const response = await fetch(`${/http:\/\/[\d.:]+/.exec(node.stdout)?.[0]}${path}`);
+  const response = await fetch(`${node.url}${path}`);
   return `${response.status} ${await response.text()}`;
 }
 
@@ -128,7 +130,7 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
       logger: { ...silentLogger, error: (fields) => (said += JSON.stringify(fields)) },
     });
     await using newer = await open(copy, given);
-    await until(() => said.includes("another process runs on a copy of this data directory"));
+    await eventually(() => said.includes("another process runs on a copy of this data directory"));
     assert.equal((await newer.records().set(randomUUID(), "a value")).created, true);
   });
 
@@ -147,7 +149,7 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
     const start = (name: string) =>
       ServerProcess.start({
         data: place(),
-        http: "127.0.0.1:0",
+        http: anyPort,
         flags: ["--config", config, "--name", name],
       });
     await using a = await start("anna");
@@ -163,16 +165,16 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
       await using db = await connect(a.address);
       await db.document("notes").patch(patch);
     }
-    await until(async () => (await got(b, "/v1/documents/notes")).includes('"a":1'));
+    await eventually(async () => (await got(b, "/v1/documents/notes")).includes('"a":1'));
     const { stdout } = await run(["status", "--address", b.address]);
     assert.match(stdout, /schema truba of postgres:\S+, connected[^]*lag[^]*anna[^]*boris/);
     assert.match(await got(b, "/metrics"), /^truba_database_connected 1$/m);
     await own.stop();
-    await until(async () => /^503 .*is unavailable/.test(await got(b, "/health/ready")));
+    await eventually(async () => /^503 .*is unavailable/.test(await got(b, "/health/ready")));
     assert.match(await got(b, "/v1/status"), /"connection":"unavailable"/);
     assert.equal((await a.end("SIGTERM")).code, 0);
     await own.start();
-    await until(async () => (await got(b, "/health/ready")).startsWith("200"));
+    await eventually(async () => (await got(b, "/health/ready")).startsWith("200"));
 
     await own.sql(
       "CREATE ROLE app LOGIN; ALTER ROLE app SET default_transaction_isolation = 'repeatable read'",

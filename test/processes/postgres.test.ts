@@ -12,15 +12,9 @@ import { LossyProxy } from "../acceptance/lossy-proxy.ts";
 import { textOf } from "../acceptance/place.ts";
 import { ask, logStoreContract, shop } from "../contract/log-store.ts";
 import { batch } from "../contract/shared-log.ts";
-import {
-  type Instance,
-  type Log,
-  freshLog,
-  instance,
-  storeOf,
-  until,
-} from "../postgres/instances.ts";
+import { type Instance, type Log, freshLog, instance, storeOf } from "../postgres/instances.ts";
 import { PostgresServer, noPooler, noPostgres } from "../postgres/postgres-server.ts";
+import { eventually } from "./fixtures/eventually.ts";
 
 let server: PostgresServer;
 
@@ -55,7 +49,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
       const log = freshLog(server);
       await using a = await instance(log);
       await using b = await instance(log);
-      await until(async () => {
+      await eventually(async () => {
         await Promise.all([a, b].map((each) => tasksOf(each).push("a task")));
         return (await firstEntry(log)) !== "0";
       });
@@ -192,7 +186,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
       const untouched = await versions();
       for (let i = 0; i < 3; i++) await ask(writer, { batches: [batch(i)] });
       assert.deepEqual(await versions(), untouched);
-      await until(() => news === 3 && reader.notifies);
+      await eventually(() => news === 3 && reader.notifies);
     });
 
     test(
@@ -242,7 +236,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
         AS $$ BEGIN RAISE disk_full USING MESSAGE = 'No space left on device'; END $$;
         CREATE TRIGGER no_room BEFORE INSERT ON ${log.schema}.entries EXECUTE FUNCTION ${log.schema}.refuse()`);
       const sent = tasksOf(a).push("sent");
-      await until(() => a.node.cluster.database?.trouble !== undefined);
+      await eventually(() => a.node.cluster.database?.trouble !== undefined);
       const partition = must(a.node.partitions[0]);
       await assert.rejects(partition.barrier(), { code: "NOQUORUM", message: /No space left/ });
       assert.match(must(partition.admit()).text, /No space left on device; nothing was done/);

@@ -3,42 +3,34 @@ import assert from "node:assert/strict";
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { WebSocket } from "ws";
 import { eventually } from "./fixtures/eventually.ts";
-import { notBuilt, ServerProcess, TemporaryDirectory } from "./fixtures/program.ts";
-
-const noNginx: string | false =
-  spawnSync("nginx", ["-v"]).status === 0 ? false : "nginx is not installed";
+import {
+  notBuilt,
+  TemporaryDirectory,
+  anyPort,
+  freePort,
+  missing,
+  ServerProcess,
+} from "./fixtures/program.ts";
 
 const page = readFileSync(new URL("../../docs/behind-a-proxy.md", import.meta.url), "utf8");
 const location = /```nginx\n([^]*?)```/.exec(page)?.[1] ?? "";
 const map = /`(map \$http_upgrade [^`]*)`/.exec(page)?.[1] ?? "";
 
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const address = server.address();
-  server.close();
-  await once(server, "close");
-  return typeof address === "object" && address !== null ? address.port : 0;
-}
-
-suite("behind nginx", { skip: notBuilt || noNginx }, () => {
+suite("behind nginx", { skip: notBuilt || missing("nginx") }, () => {
   const directory = new TemporaryDirectory();
-  let node: ServerProcess | undefined;
+  const node = new ServerProcess({
+    http: anyPort,
+    flags: ["--http-origins", "http://truba.example"],
+  });
   let nginx: ChildProcess | undefined;
   let port = 0;
   before(async () => {
     port = await freePort();
-    node = await ServerProcess.start({
-      data: join(directory.path, "data"),
-      http: "127.0.0.1:0",
-      flags: ["--http-origins", "http://truba.example", "--wal-segment-bytes", "16MiB"],
-    });
-    const own = /http:\/\/127\.0\.0\.1:\d+/.exec(node.stdout)?.[0] ?? "";
+    await node.start();
     const file = join(directory.path, "nginx.conf");
     const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
       .map((name) => `${name}_temp_path ${directory.path}/${name};`)
@@ -47,7 +39,7 @@ suite("behind nginx", { skip: notBuilt || noNginx }, () => {
       file,
       `pid ${directory.path}/pid; error_log ${directory.path}/errors; events {}
       http { access_log off; gzip on; ${temporary} ${map}
-        server { listen 127.0.0.1:${port}; ${location.replace("http://127.0.0.1:8080", own)} } }`,
+        server { listen 127.0.0.1:${port}; ${location.replace("http://127.0.0.1:8080", node.url)} } }`,
     );
     nginx = spawn("nginx", ["-c", file, "-g", "daemon off; master_process off;"], {
       stdio: "ignore",
@@ -63,7 +55,7 @@ suite("behind nginx", { skip: notBuilt || noNginx }, () => {
   });
   after(async () => {
     nginx?.kill();
-    await node?.[Symbol.asyncDispose]();
+    await node[Symbol.asyncDispose]();
     directory[Symbol.dispose]();
   });
 

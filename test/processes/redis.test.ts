@@ -1,16 +1,20 @@
 /** The same commands go to redis-server and to Truba; errors are compared by their codes. */
 import assert from "node:assert/strict";
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
 import { after, before, suite, test } from "node:test";
 import { redisArguments } from "../../bench/redis.ts";
 import { RespError, type RespReply } from "../../src/protocol/resp-reply.ts";
 import { Client, textOf } from "./fixtures/client.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
-import { ServerProcess, TemporaryDirectory, freePort, notBuilt } from "./fixtures/program.ts";
+import {
+  notBuilt,
+  anyPort,
+  freePort,
+  missing,
+  RunningProcess,
+  ServerProcess,
+} from "./fixtures/program.ts";
 import { allowedDifferences, sameScripts } from "./fixtures/redis-scripts.ts";
-import { missing } from "./fixtures/secured-node.ts";
 
 function shown(reply: RespReply): string {
   if (reply instanceof RespError) return `-${reply.code}`;
@@ -54,7 +58,7 @@ async function count(port: number): Promise<void> {
 
 suite("beside redis-server", { skip: notBuilt || missing("redis-server") }, () => {
   let cluster: ProcessCluster;
-  let redis: ChildProcess;
+  let redis: RunningProcess;
   let port: number;
   const flags = ["--partitions", "4"];
 
@@ -62,17 +66,19 @@ suite("beside redis-server", { skip: notBuilt || missing("redis-server") }, () =
     cluster = await ProcessCluster.start({ nodes: 1, flags });
     port = await freePort();
     const settings = ["--appendonly", "no", "--slowlog-log-slower-than", "-1"];
-    redis = spawn("redis-server", [...redisArguments(port, cluster.directory.path), ...settings]);
-    let said = "";
-    redis.stdout?.on("data", (chunk) => (said += String(chunk)));
+    redis = new RunningProcess([
+      "redis-server",
+      ...redisArguments(port, cluster.directory.path),
+      ...settings,
+    ]);
     await eventually(
-      () => said.includes("Ready to accept"),
-      () => said,
+      () => redis.stdout.includes("Ready to accept"),
+      () => redis.stdout,
     );
   });
 
   after(async () => {
-    if (redis.kill("SIGKILL")) await once(redis, "exit");
+    await redis.end("SIGKILL");
     await cluster[Symbol.asyncDispose]();
   });
 
@@ -120,16 +126,14 @@ suite("beside redis-server", { skip: notBuilt || missing("redis-server") }, () =
 });
 
 test("a wildcard is never told as an address", { skip: notBuilt }, async () => {
-  using directory = new TemporaryDirectory();
-  const [port, http] = await Promise.all([freePort(), freePort()]);
+  const port = await freePort();
   await using node = await ServerProcess.start({
-    data: directory.path,
     listen: `127.0.0.1:${port}`,
-    http: `127.0.0.1:${http}`,
+    http: anyPort,
     flags: ["--advertise", `0.0.0.0:${port}`],
   });
   using client = await Client.connect(node.port);
-  const told = [await (await fetch(`http://127.0.0.1:${http}/v1/heartbeat`)).text()];
+  const told = [await (await fetch(`${node.url}/v1/heartbeat`)).text()];
   for (const command of ["CLUSTER SLOTS", "CLUSTER SHARDS", "CLUSTER NODES", "HEARTBEAT"])
     told.push(textOf(await client.call(...command.split(" "))));
   for (const text of told) assert.ok(text.includes("127.0.0.1") && !text.includes("0.0.0.0"), text);

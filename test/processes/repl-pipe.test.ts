@@ -3,11 +3,8 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { after, before, suite, test } from "node:test";
-import { must } from "../../src/base/assert.ts";
 import { eventually } from "./fixtures/eventually.ts";
-import { main, notBuilt } from "./fixtures/program.ts";
-import type { ServerProcess } from "./fixtures/program.ts";
-import { Place } from "./fixtures/repl-place.ts";
+import { main, notBuilt, begin, runTool, ServerProcess } from "./fixtures/program.ts";
 
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
 const value = `'{"name": "Chapayev's Mustache comb"}'`;
@@ -34,13 +31,11 @@ async function piped(args: readonly string[], input: string | Uint8Array): Promi
 }
 
 suite("truba repl from a pipe", { skip: notBuilt }, () => {
-  const place = new Place();
-  let started: ServerProcess | undefined;
-  const port = (): string[] => ["-P", String(must(started).port)];
-  before(async () => {
-    started = await place.serve();
-  });
-  after(() => place[Symbol.asyncDispose]());
+  const server = new ServerProcess();
+  before(() => server.start());
+  after(() => server[Symbol.asyncDispose]());
+
+  const port = (): string[] => ["-P", String(server.port)];
 
   test("answers only, one for each command, exit code 0 when all succeeded", async () => {
     const lines = [`SET ${key} ${value}`, "", `GET ${key}`, `DELETE ${key}`, `GET ${key}`];
@@ -126,31 +121,19 @@ suite("truba repl from a pipe", { skip: notBuilt }, () => {
   });
 
   test("exit code 3 when the node is gone before a command", async () => {
-    await using other = new Place();
-    const server = await other.serve();
-    const child = spawn(process.execPath, [main, "repl", "-P", String(server.port)]);
-    let stdout = "";
-    child.stdout.setEncoding("utf8").on("data", (text: string) => (stdout += text));
-    child.stdin.write(`GET ${key}\n`);
-    await eventually(
-      () => stdout === "Not found\n",
-      () => stdout,
-    );
-    await server.end("SIGKILL");
-    child.stdin.end(`GET ${key}\n`);
-    await once(child, "close");
-    assert.equal(stdout, "Not found\nFailed to read an entry\n");
-    assert.equal(child.exitCode, 3);
+    await using other = await ServerProcess.start();
+    await using repl = begin(["repl", "-P", String(other.port)]);
+    repl.child.stdin.write(`GET ${key}\n`);
+    await eventually(() => repl.stdout === "Not found\n");
+    await other.kill();
+    repl.child.stdin.end(`GET ${key}\n`);
+    const { code, stdout } = await repl.ended;
+    assert.deepEqual([stdout, code], ["Not found\nFailed to read an entry\n", 3]);
   });
 
   test("whoever reads may stop early", { skip: process.platform === "win32" }, async () => {
     const command = `yes 'GET ${key}' | "${process.execPath}" "${main}" repl ${port().join(" ")} | head -n 2`;
-    const child = spawn("sh", ["-c", command]);
-    let stdout = "";
-    let stderr = "";
-    child.stdout.setEncoding("utf8").on("data", (text: string) => (stdout += text));
-    child.stderr.setEncoding("utf8").on("data", (text: string) => (stderr += text));
-    await once(child, "close");
+    const { stdout, stderr } = await runTool("sh", ["-c", command]);
     assert.equal(stdout, "Not found\nNot found\n");
     assert.equal(stderr, "");
   });

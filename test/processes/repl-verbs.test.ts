@@ -1,11 +1,11 @@
 /** `truba repl` against a real node: queues and sessions, names that Tab asks for, tokens and TLS (docs/repl.md). */
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
 import { suite, test } from "node:test";
 import { Certificates, noOpenssl } from "../certificates.ts";
 import { notBuilt, run } from "./fixtures/program.ts";
 import { noTerminal } from "./fixtures/pseudo-terminal.ts";
 import { Place } from "./fixtures/repl-place.ts";
+import { tokenOf, tokensYaml } from "./fixtures/tokens.ts";
 
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
 
@@ -81,9 +81,7 @@ suite("truba repl: who may connect", { skip: notBuilt }, () => {
   test("a token by flag, by environment or by auth; without one there is no connection", async () => {
     await using place = new Place();
     const secret = "truba_0123456789abcdef";
-    const sha256 = createHash("sha256").update(secret).digest("hex");
-    const settings = `tokens:\n  - name: app\n    role: write\n    sha256: ${sha256}\n`;
-    const server = await place.serve({ settings });
+    const server = await place.serve({ settings: tokensYaml(tokenOf("write", secret)) });
     const words = ["repl", "-P", String(server.port), "-c", `GET ${key}`];
     for (const [args, environment] of [
       [["--token", secret], {}],

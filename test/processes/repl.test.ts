@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { textOf } from "./fixtures/client.ts";
-import { type ClusterNode, ProcessCluster } from "./fixtures/cluster.ts";
+import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
-import { notBuilt } from "./fixtures/program.ts";
+import { notBuilt, type ServerProcess } from "./fixtures/program.ts";
 import { noTerminal, PseudoTerminal } from "./fixtures/pseudo-terminal.ts";
 import { Place } from "./fixtures/repl-place.ts";
 
@@ -75,16 +75,15 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
     await first.kill();
     const reconnected = behindComment(afterOne);
     await terminal.shows(`${withoutPrompt(opening)}${reconnected}`);
-    using client = await second.process.connect();
+    using client = await second.connect();
     assert.equal(await client.call("SET", key, "kept"), "OK");
     await third.kill();
     await terminal.shows(
       `${withoutPrompt(opening)}${withoutPrompt(reconnected)}${behindComment(afterTwo)}`,
     );
     await terminal.prompted();
-    await eventually(
-      async () => textOf(await client.call("HEARTBEAT")).includes("cluster size (1) is smaller"),
-      () => "HEARTBEAT has no warning",
+    await eventually(async () =>
+      textOf(await client.call("HEARTBEAT")).includes("cluster size (1) is smaller"),
     );
     await Promise.all([terminal.ask(`SET ${key} lost`, /^Error: .*majority/), isAlone(second)]);
     await first.start();
@@ -117,7 +116,7 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
     terminal.type(typed);
     await terminal.shows(`${greeting}${wrapped(`> ${typed}`, 40)}`);
     await server.end("SIGKILL");
-    await place.serve({ port: server.port });
+    await server.start();
     const again = wrapped(`Reconnected to a database of Warehouse 13 at ${address}\n`, 40) + list;
     await terminal.shows(`${greeting}${again}${wrapped(`> ${typed}`, 40)}`);
     terminal.type(" done\r");
@@ -131,16 +130,13 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
     const server = await place.serve();
     const terminal = place.terminal(server.port);
     const address = `127.0.0.1:${server.port}`;
-    await eventually(
-      () => terminal.screen.text.endsWith("\n> "),
-      () => terminal.screen.text,
-    );
+    await terminal.prompted();
     const shown = terminal.screen.text;
     server.signal("SIGSTOP");
     terminal.type(`SET ${key} v\r`);
     await terminal.shows(`${shown}SET ${key} v\n`);
     await server.end("SIGKILL");
-    await place.serve({ port: server.port });
+    await server.start();
     await terminal.shows(
       `${shown}SET ${key} v\nReconnected to a database of Warehouse 13 at ${address}\n` +
         `Known nodes:\n${address}\nCreated (1 replicas)\n> `,
@@ -206,8 +202,8 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
 });
 
 /** One node of three: it says within 5 s that a majority is missing, and reads locally. */
-async function isAlone(node: ClusterNode): Promise<void> {
-  using client = await node.process.connect();
+async function isAlone(node: ServerProcess): Promise<void> {
+  using client = await node.connect();
   const startMs = performance.now();
   for (const reply of await Promise.all(
     client.pipeline([

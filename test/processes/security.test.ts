@@ -1,6 +1,7 @@
 /** Tokens with real programs (docs/security.md#tokens): what is refused at the start, and tokens over RESP, lines and HTTP, as redis-cli, ioredis, node-redis and our own commands see it. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
@@ -9,10 +10,18 @@ import { Redis as Redis6 } from "ioredis6";
 import * as nodeRedis5 from "redis5";
 import * as nodeRedis6 from "redis6";
 import { keyOf, textOf } from "./fixtures/client.ts";
-import { notBuilt, run, TemporaryDirectory, runServe } from "./fixtures/program.ts";
-import type { ServerProcess } from "./fixtures/program.ts";
-import { configure, makeToken, missing, runTool, startIn } from "./fixtures/secured-node.ts";
-import type { Token } from "./fixtures/secured-node.ts";
+import {
+  notBuilt,
+  run,
+  TemporaryDirectory,
+  anyPort,
+  missing,
+  runServe,
+  runTool,
+  ServerProcess,
+} from "./fixtures/program.ts";
+import { makeToken, tokenOf, tokensYaml } from "./fixtures/tokens.ts";
+import type { Token } from "./fixtures/tokens.ts";
 
 /** Of both generations of ioredis. */
 interface IoRedis {
@@ -58,23 +67,24 @@ suite("listening beyond loopback", { skip: notBuilt }, () => {
         new RegExp(`${flag}: 0\\.0\\.0\\.0:0 can be reached from other machines`),
       );
       assert.match(ended.stderr, /truba token/);
+      assert.match(ended.stderr, /--insecure/);
       assert.equal(existsSync(data), false);
     });
   }
 
   test("with a token is allowed; that there is no TLS is told in the log", async () => {
-    using directory = new TemporaryDirectory();
-    configure(directory, [await makeToken("app", "write")]);
-    await using server = await startIn(directory, { listen: "0.0.0.0:0" });
+    const settings = tokensYaml(tokenOf("write", randomUUID()));
+    await using server = await ServerProcess.start({ settings, listen: "0.0.0.0:0" });
     assert.match(server.stderr, /in the clear/);
     using client = await server.connect();
     assert.equal(textOf(await client.call("PING")), "-NOAUTH Authentication required.");
   });
 
   test("with --insecure is allowed, and told in the log", async () => {
-    using directory = new TemporaryDirectory();
-    await using server = await startIn(directory, { listen: "0.0.0.0:0", flags: ["--insecure"] });
+    await using server = await ServerProcess.start({ listen: "0.0.0.0:0", flags: ["--insecure"] });
     assert.match(server.stderr, /may read and write everything/);
+    using client = await server.connect();
+    assert.equal(textOf(await client.call("PING")), "PONG");
   });
 });
 
@@ -101,7 +111,7 @@ suite("truba token and config check", { skip: notBuilt }, () => {
     assert.match(checked.stdout, /^ci:2 +read$/m);
     assert.match(checked.stdout, /^order +7 +0\.5 +1 +20 /m);
     assert.ok(!checked.stdout.includes(secret));
-    await using server = await startIn(directory);
+    await using server = await ServerProcess.start({ directory: directory.path });
     using client = await server.connect();
     assert.equal(textOf(await client.call("AUTH", "ci:2", secret)), "OK");
   });
@@ -126,21 +136,16 @@ suite("truba token and config check", { skip: notBuilt }, () => {
 });
 
 suite("a node with tokens", { skip: notBuilt }, () => {
-  let directory: TemporaryDirectory;
   let server: ServerProcess;
   let app: Token;
   let reader: Token;
 
   before(async () => {
-    directory = new TemporaryDirectory();
     [app, reader] = await Promise.all([makeToken("app", "write"), makeToken("reader", "read")]);
-    configure(directory, [app, reader], `sessions:\n  order: {number: 7}\n`);
-    server = await startIn(directory, { http: "127.0.0.1:0" });
+    const settings = `${tokensYaml(app, reader)}sessions:\n  order: {number: 7}\n`;
+    server = await ServerProcess.start({ settings, http: anyPort });
   });
-  after(async () => {
-    await server[Symbol.asyncDispose]();
-    directory[Symbol.dispose]();
-  });
+  after(() => server[Symbol.asyncDispose]());
 
   const cli = (...args: readonly string[]) =>
     runTool("redis-cli", ["-p", String(server.port), "--no-auth-warning", ...args]);
@@ -228,10 +233,9 @@ suite("a node with tokens", { skip: notBuilt }, () => {
   }
 
   test("over HTTP the same tokens, as Bearer", async () => {
-    const url = /http:\/\/\S+(?=,)/.exec(server.stdout)?.[0] ?? "";
     const get = async (secret?: string): Promise<number> => {
       const headers = secret === undefined ? {} : { authorization: `Bearer ${secret}` };
-      const response = await fetch(`${url}/v1/queues`, { headers });
+      const response = await fetch(`${server.url}/v1/queues`, { headers });
       await response.arrayBuffer();
       return response.status;
     };
@@ -272,7 +276,7 @@ suite("a node with tokens", { skip: notBuilt }, () => {
     const { stderr } = server;
     assert.match(stderr, /a token was shown that is not known/);
     for (const text of [secret, app.secret, reader.secret]) assert.ok(!stderr.includes(text));
-    const found = spawnSync("grep", ["-rlF", app.secret, directory.path], { encoding: "utf8" });
+    const found = spawnSync("grep", ["-rlF", app.secret, server.data], { encoding: "utf8" });
     assert.equal(found.stdout, "");
   });
 });

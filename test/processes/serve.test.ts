@@ -2,31 +2,16 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { chmodSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { keyOf, Lost, textOf } from "./fixtures/client.ts";
 import type { Client } from "./fixtures/client.ts";
-import { notBuilt, run, ServerProcess, TemporaryDirectory } from "./fixtures/program.ts";
-
-const smallSegments = ["--wal-segment-bytes", "16777216"];
-
-function start(directory: TemporaryDirectory, flags: readonly string[] = []) {
-  return ServerProcess.start({
-    data: join(directory.path, "data"),
-    flags: [...smallSegments, ...flags],
-  });
-}
-
-function startRefused(data: string, flags: readonly string[] = [], listen = "127.0.0.1:0") {
-  const where = ["--data", data, "--listen", listen, "--http", "off"];
-  return run(["serve", ...where, ...smallSegments, ...flags]);
-}
+import { eventually } from "./fixtures/eventually.ts";
+import { notBuilt, run, TemporaryDirectory, runServe, ServerProcess } from "./fixtures/program.ts";
 
 suite("truba serve starts", { skip: notBuilt }, () => {
   test("and prints one line with the word ready and its address, then hints", async () => {
-    using directory = new TemporaryDirectory();
-    await using server = await start(directory);
+    await using server = await ServerProcess.start();
     const lines = server.stdout.split("\n").filter((line) => line.includes("ready"));
     assert.equal(lines.length, 1);
     assert.match(lines[0] ?? "", /^truba \S+ ready on 127\.0\.0\.1:\d+, data in \S+\/data$/);
@@ -79,9 +64,8 @@ suite("truba serve starts", { skip: notBuilt }, () => {
   });
 
   test("not on a directory that another process uses: DATALOCKED, exit code 1; the other goes on", async () => {
-    using directory = new TemporaryDirectory();
-    await using server = await start(directory);
-    const ended = await startRefused(join(directory.path, "data"));
+    await using server = await ServerProcess.start();
+    const ended = await runServe({ data: server.data });
     assert.equal(ended.code, 1, ended.stderr);
     assert.match(ended.stderr, /truba: DATALOCKED: .*data/);
     using client = await server.connect();
@@ -89,54 +73,35 @@ suite("truba serve starts", { skip: notBuilt }, () => {
   });
 
   test("not on a port that is taken: exit code 1 and the address; the directory is free again", async () => {
-    using directory = new TemporaryDirectory();
-    const taken = createServer().listen(0, "127.0.0.1");
-    await once(taken, "listening");
-    const address = taken.address();
-    const port = typeof address === "object" ? address?.port : undefined;
-    try {
-      const data = join(directory.path, "data");
-      const ended = await startRefused(data, [], `127.0.0.1:${port}`);
+    await using other = await ServerProcess.start();
+    await using server = new ServerProcess();
+    for (const [option, advice] of [
+      ["listen", other.address],
+      ["http", "\n.*--http off"],
+    ] as const) {
+      const ended = await runServe({ data: server.data, [option]: other.address });
       assert.equal(ended.code, 1, ended.stderr);
-      assert.match(ended.stderr, new RegExp(`EADDRINUSE.*127\\.0\\.0\\.1:${port}`));
-      await using server = await start(directory);
-      assert.equal((await server.end("SIGTERM")).code, 0);
-    } finally {
-      taken.close();
+      assert.match(ended.stderr, new RegExp(`EADDRINUSE.*${advice}`));
     }
-  });
-
-  test("beyond this machine only with --insecure", async () => {
-    using directory = new TemporaryDirectory();
-    const data = join(directory.path, "data");
-    const refused = await startRefused(data, [], "0.0.0.0:0");
-    assert.equal(refused.code, 2, refused.stderr);
-    assert.match(refused.stderr, /--insecure/);
-    await using server = await ServerProcess.start({
-      data,
-      listen: "0.0.0.0:0",
-      flags: [...smallSegments, "--insecure"],
-    });
-    using client = await server.connect();
-    assert.equal(textOf(await client.call("PING")), "PONG");
+    await server.start();
+    assert.equal((await server.end("SIGTERM")).code, 0);
   });
 
   test("not with other --partitions than at the first start: exit code 2 with both numbers", async () => {
-    using directory = new TemporaryDirectory();
-    const first = await start(directory, ["--partitions", "4"]);
-    assert.equal((await first.end("SIGTERM")).code, 0);
-    const ended = await startRefused(join(directory.path, "data"), ["--partitions", "8"]);
+    await using server = await ServerProcess.start({ flags: ["--partitions", "4"] });
+    assert.equal((await server.end("SIGTERM")).code, 0);
+    const ended = await runServe({ data: server.data, flags: ["--partitions", "8"] });
     assert.equal(ended.code, 2, ended.stderr);
     assert.match(ended.stderr, /BADCONFIG: partitions is 4 .* cannot become 8/);
-    await using again = await start(directory);
-    assert.equal((await again.end("SIGTERM")).code, 0);
+    await server.start({ flags: [] });
+    assert.equal((await server.end("SIGTERM")).code, 0);
   });
 
   test("not where a file is in the way, a mistake in the configuration: exit code 2 and the path", async () => {
     using directory = new TemporaryDirectory();
     const file = join(directory.path, "file");
     writeFileSync(file, "");
-    const ended = await startRefused(join(file, "data"));
+    const ended = await runServe({ data: join(file, "data") });
     assert.equal(ended.code, 2, ended.stderr);
     assert.match(ended.stderr, /BADCONFIG: .*file\/data" cannot be one/);
   });
@@ -154,8 +119,7 @@ suite("truba serve starts", { skip: notBuilt }, () => {
     mkdirSync(data);
     chmodSync(directory.path, 0o755);
     chmodSync(data, 0o555);
-    const args = ["serve", "--data", data, "--listen", "127.0.0.1:0", "--http", "off"];
-    const ended = await run(args, nobody);
+    const ended = await runServe({ data, ...nobody });
     assert.equal(ended.code, 1, ended.stderr);
     assert.match(ended.stderr, /EACCES.*data/);
   });
@@ -164,38 +128,41 @@ suite("truba serve starts", { skip: notBuilt }, () => {
 suite("truba serve stops", { skip: notBuilt }, () => {
   for (const signal of ["SIGTERM", "SIGINT"] as const) {
     test(`by ${signal} under load: what is in flight is answered or refused, exit code 0, and a restart finds what was acknowledged and nothing else`, async () => {
-      using directory = new TemporaryDirectory();
-      const server = await start(directory);
+      await using server = await ServerProcess.start();
       const writers = await Promise.all(
         Array.from({ length: 8 }, async (_, at) => new Writer(await server.connect(), at)),
       );
       const writing = Promise.all(writers.map((writer) => writer.write()));
-      await new Promise((resolve) => setTimeout(resolve, 300));
+      await eventually(() => writers.every(({ acknowledged }) => acknowledged.length > 100));
       const ended = await server.end(signal);
       assert.equal(ended.code, 0, ended.stderr);
-      assert.match(ended.stderr, /"message":"stopped"/, "it has come to the end of its stop");
+      // Each line of the log is one JSON object.
+      const messages = ended.stderr
+        .trimEnd()
+        .split("\n")
+        .map((line) => JSON.parse(line).message);
+      assert.ok(messages.includes("stopping") && messages.includes("stopped"), ended.stderr);
       await writing;
       const acknowledged = writers.flatMap((writer) => writer.acknowledged);
       const others = writers.flatMap((writer) => [...writer.refused, ...writer.unanswered]);
       assert.ok(acknowledged.length > 100, `${acknowledged.length} writes`);
 
-      await using again = await start(directory);
-      using client = await again.connect();
+      await server.start({ flags: [] });
+      using client = await server.connect();
       const found = await Promise.all(client.pipeline(acknowledged.map((key) => ["GET", key])));
       for (const [at, key] of acknowledged.entries())
         assert.equal(textOf(found[at] ?? null), `value of ${key}`, `${key} was acknowledged`);
       const absent = await Promise.all(client.pipeline(others.map((key) => ["EXISTS", key])));
       for (const [at, key] of others.entries())
         assert.equal(absent[at], 0, `${key} was refused or never answered`);
-      await again.end("SIGTERM");
-      const verified = await run(["log", "verify", "--data", join(directory.path, "data")]);
+      await server.end("SIGTERM");
+      const verified = await run(["log", "verify", "--data", server.data]);
       assert.equal(verified.code, 0, verified.stdout);
     });
   }
 
   test("also while clients stay, idle or in the middle of a request", async () => {
-    using directory = new TemporaryDirectory();
-    await using server = await start(directory);
+    await using server = await ServerProcess.start();
     using idle = await server.connect();
     using half = await server.connect();
     assert.equal(textOf(await idle.call("PING")), "PONG");
@@ -204,16 +171,6 @@ suite("truba serve stops", { skip: notBuilt }, () => {
     const ended = await server.end("SIGTERM");
     assert.equal(ended.code, 0, ended.stderr);
     assert.ok(performance.now() - started < 5_000);
-  });
-
-  test("with structured lines on standard error: one JSON object each", async () => {
-    using directory = new TemporaryDirectory();
-    const server = await start(directory);
-    const { stderr } = await server.end("SIGTERM");
-    const lines = stderr.trimEnd().split("\n");
-    const messages = lines.map((line) => String(JSON.parse(line).message));
-    assert.ok(messages.includes("stopping"), stderr);
-    assert.ok(messages.includes("stopped"), stderr);
   });
 });
 

@@ -1,19 +1,26 @@
 /** The commands beside serve, against real nodes and the files that they leave: status, log dump, log verify, bench. */
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import { createServer } from "node:net";
 import type { Socket } from "node:net";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
-import { promisify } from "node:util";
 import { must } from "../../src/base/assert.ts";
 import { keyOf, textOf } from "./fixtures/client.ts";
+import { eventually } from "./fixtures/eventually.ts";
 import { fingerprint, StoppedNode } from "./fixtures/log-damage.ts";
-import { main, notBuilt, run, ServerProcess, TemporaryDirectory } from "./fixtures/program.ts";
+import {
+  main,
+  notBuilt,
+  run,
+  TemporaryDirectory,
+  freePort,
+  runTool,
+  ServerProcess,
+} from "./fixtures/program.ts";
 
-const flags = ["--partitions", "2", "--wal-segment-bytes", "16777216", "--name", "the-node"];
+const flags = ["--partitions", "2", "--name", "the-node"];
 
 /** `truba set`, and all that it says. */
 async function set(
@@ -25,21 +32,17 @@ async function set(
 }
 
 suite("truba status", { skip: notBuilt }, () => {
-  const directory = new TemporaryDirectory();
-  let server: ServerProcess | undefined;
+  const server = new ServerProcess({ flags });
   before(async () => {
-    server = await ServerProcess.start({ data: join(directory.path, "data"), flags });
+    await server.start();
     using client = await server.connect();
     for (let number = 0; number < 7; number++)
       assert.equal(textOf(await client.call("SET", keyOf(number), "value")), "OK");
   });
-  after(async () => {
-    await server?.[Symbol.asyncDispose]();
-    directory[Symbol.dispose]();
-  });
+  after(() => server[Symbol.asyncDispose]());
 
   test("prints a short table for people, with the warning of the heartbeat", async () => {
-    const { code, stdout, stderr } = await run(["status", "--address", must(server).address]);
+    const { code, stdout, stderr } = await run(["status", "--address", server.address]);
     assert.equal(code, 0, stderr);
     const lines = stdout.trimEnd().split("\n");
     const shown = new Map(lines.map((line) => [line.split(" ", 1)[0], line]));
@@ -55,7 +58,7 @@ suite("truba status", { skip: notBuilt }, () => {
   });
 
   test("prints one line of JSON with --json", async () => {
-    const { code, stdout } = await run(["status", "--json", "--address", must(server).address]);
+    const { code, stdout } = await run(["status", "--json", "--address", server.address]);
     assert.equal(code, 0);
     assert.equal(stdout.trimEnd().split("\n").length, 1);
     const status = JSON.parse(stdout);
@@ -70,31 +73,24 @@ suite("truba status", { skip: notBuilt }, () => {
   });
 
   test("truba set names a replication factor, which outlives a restart and the old option", async () => {
-    using place = new TemporaryDirectory();
-    const options = { data: join(place.path, "data"), flags: ["--replication-factor", "1"] };
-    {
-      await using node = await ServerProcess.start(options);
-      assert.deepEqual(await set(node, "replication-factor", "8"), {
-        code: 1,
-        said: 'truba: replication-factor is "8"; it must be a whole number from 1 to 7\n',
-      });
-      assert.equal((await set(node, "partitions", "8")).code, 2);
-      assert.deepEqual(await set(node, "replication-factor", "2"), {
-        code: 0,
-        said: "replication-factor is 2 now\n",
-      });
-      await node.end("SIGKILL");
-    }
-    await using node = await ServerProcess.start(options);
+    await using node = await ServerProcess.start({ flags: ["--replication-factor", "1"] });
+    assert.deepEqual(await set(node, "replication-factor", "8"), {
+      code: 1,
+      said: 'truba: replication-factor is "8"; it must be a whole number from 1 to 7\n',
+    });
+    assert.equal((await set(node, "partitions", "8")).code, 2);
+    assert.deepEqual(await set(node, "replication-factor", "2"), {
+      code: 0,
+      said: "replication-factor is 2 now\n",
+    });
+    await node.end("SIGKILL");
+    await node.start();
     const { stdout } = await run(["status", "--address", node.address]);
     assert.match(stdout, /Warning.*cluster size \(1\) is smaller than a replication factor \(2\)!/);
   });
 
   test("says that nothing answers, and where, with exit code 1", async () => {
-    const unused = createServer().listen(0, "127.0.0.1");
-    await once(unused, "listening");
-    const port = portOf(unused.address());
-    unused.close();
+    const port = await freePort();
     const { code, stdout, stderr } = await run(["status", "--address", `127.0.0.1:${port}`]);
     assert.equal(code, 1);
     assert.equal(stdout, "");
@@ -152,8 +148,7 @@ suite("truba status", { skip: notBuilt }, () => {
 
 suite("truba bench", { skip: notBuilt }, () => {
   test("measures SET, GET and both, in a table and as JSON", async () => {
-    using directory = new TemporaryDirectory();
-    await using server = await ServerProcess.start({ data: join(directory.path, "data"), flags });
+    await using server = await ServerProcess.start({ flags });
     const small = ["-n", "2000", "-c", "8", "-P", "4", "-k", "100", "--address", server.address];
     const table = await run(["bench", ...small, "-t", "set,get,mixed"]);
     assert.equal(table.code, 0, table.stderr);
@@ -190,10 +185,10 @@ suite("truba bench", { skip: notBuilt }, () => {
   });
 
   test("says when no node is there, and when it goes away, with exit code 1", async () => {
-    using directory = new TemporaryDirectory();
-    const server = await ServerProcess.start({ data: join(directory.path, "data"), flags });
+    await using server = await ServerProcess.start({ flags });
     const load = run(["bench", "-n", "100000000", "--address", server.address]);
-    await new Promise((resolve) => setTimeout(resolve, 1_000));
+    using client = await server.connect();
+    await eventually(async () => (await client.call("DBSIZE")) !== 0);
     await server.end("SIGKILL");
     const gone = await load;
     assert.equal(gone.code, 1);
@@ -269,7 +264,7 @@ suite("truba log", { skip: notBuilt }, () => {
     { skip: process.platform === "win32" },
     async () => {
       const command = `"${process.execPath}" "${main}" log dump --data "${data}" | head -n 1`;
-      const { stdout, stderr } = await promisify(execFile)("sh", ["-c", command]);
+      const { stdout, stderr } = await runTool("sh", ["-c", command]);
       assert.equal(stdout.split("\n").length, 2);
       assert.equal(stderr, "");
     },

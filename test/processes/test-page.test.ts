@@ -1,18 +1,16 @@
 /** `/test`, the page of the course exercise, in a real Chromium: against our nodes, and against a server that has the exercise's four addresses and nothing else. */
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
 import { WebSocketServer } from "ws";
 import { closePage, launch, noChromium, openPage, overflowOf, shoot } from "./fixtures/chromium.ts";
-import { DocumentNodes, textOf } from "./fixtures/exchanging-nodes.ts";
-import { eventually } from "./fixtures/eventually.ts";
 import { notBuilt } from "./fixtures/program.ts";
+import { documentNode } from "./fixtures/document-node.ts";
+import { tokenOf, tokensYaml } from "./fixtures/tokens.ts";
 
 const transcript = [
   `[{"op":"add","path":"/0","value":[]}]`,
@@ -34,11 +32,10 @@ suite("the page /test", { skip: notBuilt || noChromium }, () => {
   after(() => browser.close());
 
   test("the exercise's transcript typed on two nodes is the same document on both, and on one that comes late", async () => {
-    await using nodes = new DocumentNodes();
-    const a = await nodes.start({ name: "a" });
-    const b = await nodes.start({ name: "b", peers: [a] });
-    const onA = await openPage(browser, `http://${a}/test`);
-    const onB = await openPage(browser, `http://${b}/test`);
+    await using a = await documentNode("a");
+    await using b = await documentNode("b", { peers: [a.host] });
+    const onA = await openPage(browser, `${a.url}/test`);
+    const onB = await openPage(browser, `${b.url}/test`);
     assert.deepEqual(await onA.getByRole("heading").allInnerTexts(), [
       "/replace",
       "/get",
@@ -69,43 +66,39 @@ suite("the page /test", { skip: notBuilt || noChromium }, () => {
       const last = new Map(told.map(({ Source, Id }) => [Source, Id]));
       assert.deepEqual({ ...vclock }, Object.fromEntries(last));
     }
-    assert.equal(await textOf(a), helloWorld);
-    assert.equal(await textOf(b), helloWorld);
+    assert.equal(await a.text(), helloWorld);
+    assert.equal(await b.text(), helloWorld);
     await shoot(onA, "test-page");
-    const c = await nodes.start({ name: "c", peers: [b] });
-    await eventually(
-      async () => (await textOf(c)) === helloWorld,
-      () => "c has it",
-    );
+    await using c = await documentNode("c", { peers: [b.host] });
+    await c.holds(helloWorld);
 
     await submit(onA, `[{"op":"test","path":"/0/0","value":"Bye"}]`);
     await onA.locator("#answer.bad", { hasText: /^409: .*\/0\/0/ }).waitFor();
     await submit(onA, "[");
     await onA.locator("#answer.bad", { hasText: /^400: / }).waitFor();
     await shoot(onA, "test-page-refused");
-    assert.equal(await textOf(a), helloWorld);
+    assert.equal(await a.text(), helloWorld);
     await closePage(onA);
     await closePage(onB);
   });
 
   test("below /d/NAME it speaks of that document, and connects again when the node is back", async () => {
-    await using nodes = new DocumentNodes();
-    const a = await nodes.start({ name: "a" });
-    const page = await openPage(browser, `http://${a}/d/notes/test`, {
+    await using a = await documentNode("a");
+    const page = await openPage(browser, `${a.url}/d/notes/test`, {
       viewport: { width: 360, height: 740 },
     });
     await submit(page, `[{"op":"add","path":"/<img src=x onerror=alert(1)>","value":"<b>"}]`);
     await page.locator("#get", { hasText: "onerror" }).waitFor();
     await page.locator("#output > div").first().waitFor();
     assert.equal(await page.locator("img, #get b, #output b").count(), 0);
-    assert.equal(await textOf(a), "{}");
+    assert.equal(await a.text(), "{}");
     assert.equal(await overflowOf(page), 0);
     await shoot(page, "test-page-narrow");
-    await nodes.end("a", "SIGKILL");
+    await a.kill();
     await page.getByText("not connected").waitFor();
     await submit(page, "[]");
     await page.locator("#answer.bad", { hasText: "does not answer" }).waitFor();
-    await nodes.start({ name: "a", http: a });
+    await a.start();
     await page.getByText("connected", { exact: true }).waitFor();
     await page.locator("#output > div").first().waitFor();
     assert.equal(await page.locator("#output > div").count(), 1, "the stream, once");
@@ -175,12 +168,10 @@ suite("the page /test", { skip: notBuilt || noChromium }, () => {
   });
 
   test("where tokens are wanted it asks for one, and the stream takes it too", async () => {
-    await using nodes = new DocumentNodes();
-    const config = join(nodes.path, "truba.yaml");
-    const sha256 = createHash("sha256").update("a-secret/+").digest("hex");
-    writeFileSync(config, `tokens:\n  - name: writer\n    role: write\n    sha256: ${sha256}\n`);
-    const a = await nodes.start({ name: "a", flags: ["--config", config] });
-    const page = await openPage(browser, `http://${a}/test`);
+    await using a = await documentNode("a", {
+      settings: tokensYaml(tokenOf("write", "a-secret/+")),
+    });
+    const page = await openPage(browser, `${a.url}/test`);
     await page.getByLabel("This node wants a token").fill("a-secret/+");
     await page.keyboard.press("Enter");
     await page.getByText("connected", { exact: true }).waitFor();

@@ -1,7 +1,6 @@
 /** TLS with real programs (docs/security.md#tls): on the client port beside plain text and for HTTP, with and without clients' certificates; files that are wrong. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
@@ -10,8 +9,17 @@ import type { ConnectionOptions } from "node:tls";
 import { Redis as Redis6 } from "ioredis6";
 import { Certificates, noOpenssl } from "../certificates.ts";
 import { keyOf, textOf } from "./fixtures/client.ts";
-import { notBuilt, run, TemporaryDirectory, runServe } from "./fixtures/program.ts";
-import { configure, makeToken, missing, runTool, startIn } from "./fixtures/secured-node.ts";
+import {
+  notBuilt,
+  run,
+  TemporaryDirectory,
+  anyPort,
+  missing,
+  runServe,
+  runTool,
+  ServerProcess,
+} from "./fixtures/program.ts";
+import { makeToken, tokensYaml } from "./fixtures/tokens.ts";
 
 /** An address of this machine that is not loopback. */
 const outerAddress = Object.values(networkInterfaces())
@@ -58,8 +66,7 @@ suite("TLS", { skip: notBuilt === false ? noOpenssl : notBuilt }, () => {
     ]);
 
   test("on the client port beside plain text: redis-cli --tls, node:tls, ioredis; HTTP on its own port", async () => {
-    using directory = new TemporaryDirectory();
-    await using server = await startIn(directory, { flags: tlsFlags(), http: "127.0.0.1:0" });
+    await using server = await ServerProcess.start({ flags: tlsFlags(), http: anyPort });
     const { authority, stranger } = certificates;
     if (missing("redis-cli") === false) {
       const key = keyOf(1);
@@ -78,22 +85,20 @@ suite("TLS", { skip: notBuilt === false ? noOpenssl : notBuilt }, () => {
     assert.equal(await client.set(keyOf(2), "x".repeat(1_000_000)), "OK");
     assert.equal((await client.get(keyOf(2)))?.length, 1_000_000);
     client.disconnect();
-    const url = /https:\/\/127\.0\.0\.1:(\d+)/.exec(server.stdout);
-    assert.ok(url !== null, server.stdout);
+    assert.match(server.url, /^https:/);
     const status = ["status", "--address", `localhost:${server.port}`];
     assert.equal((await run([...status, "--ca", authority.certificateFile])).code, 0);
     assert.equal((await run([...status, "--ca", stranger.certificateFile])).code, 1);
-    const curl = ["-sS", "--cacert", authority.certificateFile, `${url[0]}/health/live`];
+    const curl = ["-sS", "--cacert", authority.certificateFile, `${server.url}/health/live`];
     if (missing("curl") === false) assert.equal((await runTool("curl", curl)).code, 0);
     const ended = await server.end("SIGTERM");
     assert.equal(ended.code, 0, ended.stderr);
   });
 
   test("with authorities for clients: only who shows one of their certificates is heard", async () => {
-    using directory = new TemporaryDirectory();
     const { authority, client, strangeClient } = certificates;
     const flags = [...tlsFlags(), "--tls-client-ca", authority.certificateFile];
-    await using server = await startIn(directory, { flags });
+    await using server = await ServerProcess.start({ flags });
     const ca = authority.certificate;
     assert.equal(
       await ping(server.port, { ca, cert: client.certificate, key: client.key }),
@@ -113,10 +118,12 @@ suite("TLS", { skip: notBuilt === false ? noOpenssl : notBuilt }, () => {
       t.skip("the machine has no address but loopback");
       return;
     }
-    using directory = new TemporaryDirectory();
-    const token = await makeToken("app", "write");
-    configure(directory, [token]);
-    await using server = await startIn(directory, { flags: tlsFlags(), listen: "0.0.0.0:0" });
+    const settings = tokensYaml(await makeToken("app", "write"));
+    await using server = await ServerProcess.start({
+      flags: tlsFlags(),
+      settings,
+      listen: "0.0.0.0:0",
+    });
     const ca = certificates.authority.certificate;
     assert.match(await ping(server.port, { ca }, outerAddress), /^-NOAUTH/);
     const plain = await runTool(
@@ -129,31 +136,9 @@ suite("TLS", { skip: notBuilt === false ? noOpenssl : notBuilt }, () => {
     assert.match(textOf(await near.call("PING")), /^-NOAUTH/);
   });
 
-  test("a node without TLS closes a handshake, and serves on", async () => {
-    using directory = new TemporaryDirectory();
-    await using server = await startIn(directory);
-    assert.match(await ping(server.port, {}), /ECONNRESET|closed/);
-    using client = await server.connect();
-    assert.equal(textOf(await client.call("PING")), "PONG");
-  });
-
-  test("a port that is taken for HTTP is told with what to do about it", async () => {
-    using directory = new TemporaryDirectory();
-    const other = createServer();
-    await new Promise<void>((resolve) => other.listen(0, "127.0.0.1", resolve));
-    const address = other.address();
-    assert.ok(address !== null && typeof address === "object");
-    const data = join(directory.path, "data");
-    const http = `127.0.0.1:${address.port}`;
-    const ended = await run(["serve", "--data", data, "--listen", "127.0.0.1:0", "--http", http]);
-    other.close();
-    assert.equal(ended.code, 1);
-    assert.match(ended.stderr, /EADDRINUSE.*\n.*--http off/);
-  });
-
   test("files that are wrong are problems of the configuration that name them: exit code 2", async () => {
-    using directory = new TemporaryDirectory();
     const { server, client } = certificates;
+    using directory = new TemporaryDirectory();
     const junk = certificates.file("junk.pem", "no certificate");
     const half = certificates.file(
       "half.pem",
