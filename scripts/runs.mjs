@@ -1,11 +1,15 @@
-/** Runs of Node that checks are made of: one after the other, each with a limit of time, and nothing of it left behind. `test.mjs` and `test-long.mjs` use it. */
+/**
+ * Runs Node for `test.mjs` and `test-long.mjs`: with a time limit, and leaving no process behind.
+ */
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { PrepareError, root } from "./prepare.mjs";
 
 /** @typedef {{ title: string, args: string[], limitMinutes: number, env?: Record<string, string> }} Run */
 
 /**
- * Reads `--only STEP,STEP` and `--list`, and gives the rest back. Ends the process when a step is not known, or when words stand there without `--only`.
+ * Reads `--only STEP,STEP` and `--list`, and gives the rest back. An unknown step, or words without
+ * `--only`, end the process.
  * @param {string[]} given
  * @param {readonly string[]} names
  */
@@ -29,30 +33,60 @@ export function readSteps(given, names) {
 }
 
 /**
- * Runs Node on the arguments with the output of this process, of which `onLine` gets each line. Throws PrepareError unless it succeeds in time. The child leads a group of
- * its own, so that what it started and left behind ends with it.
- * @param {Run} run
- * @param {(line: string) => void} [onLine]
+ * Keeps `width` runs going, in their order, and prints the output of each in one piece. After a
+ * failure no further run starts. Failed runs are printed last, and then PrepareError is thrown.
+ * @param {readonly Run[]} runs
+ * @param {number} width
  */
-export async function execute({ title, args, limitMinutes, env }, onLine) {
+export async function executeAll(runs, width) {
+  const waiting = [...runs];
+  /** @type {{ output: string, message: string }[]} */
+  const failures = [];
+  const lane = async () => {
+    for (let run = waiting.shift(); run !== undefined; run = waiting.shift()) {
+      let output = "";
+      try {
+        await execute(run, undefined, (text) => void (output += text));
+        process.stdout.write(output);
+      } catch (error) {
+        if (!(error instanceof PrepareError)) throw error;
+        failures.push({ output, message: error.message });
+        waiting.length = 0;
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: width }, lane));
+  for (const { output } of failures) process.stdout.write(output);
+  if (failures.length > 0)
+    throw new PrepareError(failures.map(({ message }) => message).join("\n"));
+}
+
+/**
+ * Runs Node on the arguments. Throws PrepareError unless it succeeds in time. The child leads a
+ * process group, so the processes that it leaves behind end with it.
+ * @param {Run} run
+ * @param {(line: string) => void} [onLine] Gets each line of the standard output.
+ * @param {(text: string) => void} [print] Gets both outputs.
+ */
+export async function execute(
+  { title, args, limitMinutes, env },
+  onLine,
+  print = (text) => void process.stdout.write(text),
+) {
   const start = Date.now();
-  console.log(`\n── ${title} ${"─".repeat(Math.max(3, 90 - title.length))}`);
-  const stdout = onLine === undefined ? "inherit" : "pipe";
+  print(`\n── ${title} ${"─".repeat(Math.max(3, 90 - title.length))}\n`);
   const child = spawn(process.execPath, args, {
     cwd: root,
     env: { ...process.env, ...env },
-    stdio: ["inherit", stdout, "inherit"],
+    stdio: ["ignore", "pipe", "pipe"],
     detached: true,
   });
   const end = () => endGroup(child.pid);
-  const stop = () => {
-    end();
-    process.exit(130);
-  };
-  process.once("SIGINT", stop).once("SIGTERM", stop);
+  process.on("exit", end).on("SIGINT", interrupt).on("SIGTERM", interrupt);
+  child.stderr.setEncoding("utf8").on("data", print);
   let rest = "";
-  child.stdout?.setEncoding("utf8").on("data", (/** @type {string} */ text) => {
-    process.stdout.write(text);
+  child.stdout.setEncoding("utf8").on("data", (/** @type {string} */ text) => {
+    print(text);
     const lines = (rest + text).split("\n");
     rest = lines.pop() ?? "";
     for (const line of lines) onLine?.(line);
@@ -62,24 +96,22 @@ export async function execute({ title, args, limitMinutes, env }, onLine) {
     late = true;
     end();
   }, limitMinutes * 60_000);
-  const result = await new Promise((resolve, reject) => {
-    child.once("error", reject);
-    child.once("exit", (code, signal) => {
-      end();
-      // What it has said is read to its end.
-      if (child.stdout === null || child.stdout.readableEnded) resolve(signal ?? code);
-      else child.stdout.once("end", () => resolve(signal ?? code));
-    });
-  });
+  child.once("exit", end);
+  const [code, signal] = await once(child, "close");
+  const result = signal ?? code;
   clearTimeout(timer);
-  process.off("SIGINT", stop).off("SIGTERM", stop);
+  process.off("exit", end).off("SIGINT", interrupt).off("SIGTERM", interrupt);
   if (late) {
     throw new PrepareError(`${title}: not done after ${limitMinutes} minutes, so it was ended.`);
   }
   if (result !== 0) {
     throw new PrepareError(`${title}: failed (${result}) after ${secondsSince(start)}.`);
   }
-  console.log(`── ${title}: passed in ${secondsSince(start)}`);
+  print(`── ${title}: passed in ${secondsSince(start)}\n`);
+}
+
+function interrupt() {
+  process.exit(130);
 }
 
 /** @param {number | undefined} group */

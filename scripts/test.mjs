@@ -1,5 +1,5 @@
 /**
- * `npm test`: every check of the repository, in order, up to the first that fails.
+ * `npm test`: every check of the repository, two runs at a time, up to the first failure.
  *
  *   npm test                                 all steps
  *   npm test -- --only types,unit            some steps
@@ -9,17 +9,27 @@
 import "./node-version.mjs";
 
 const fs = await import("node:fs");
+const { availableParallelism } = await import("node:os");
 const path = await import("node:path");
 const { prepare, PrepareError, root } = await import("./prepare.mjs");
-const { execute, readSteps, secondsSince } = await import("./runs.mjs");
+const { executeAll, readSteps, secondsSince } = await import("./runs.mjs");
 
 /** @typedef {import("./runs.mjs").Run} Run */
 
 const simulation = ["--import", "tsx", "--enable-source-maps"];
 const tests = [...simulation, "--test-reporter=spec"];
 
-/** Runs in a list are done at one time: a processor each, where there are two.
- * @type {Record<string, (words: string[]) => (Run | Run[])[]>} */
+/** The unit suite runs in so many parts, so that neither processor waits long for the other. */
+const unitParts = 4;
+
+/** Process suites of half a minute or more start first, and the short ones fill the end. */
+const longSuites =
+  /^(cluster|crash|damage|documents(-page.*)?|faults|package|readme|repl|sessions)\./;
+
+/** These steps are quick or make dist/, and pass before the others begin. */
+const firstSteps = new Set(["types", "lint", "format", "unused", "build"]);
+
+/** @type {Record<string, (words: string[]) => Run[]>} */
 const steps = {
   types: () => [
     tool("Types", "typescript/bin/tsc", "--noEmit"),
@@ -30,21 +40,20 @@ const steps = {
   unused: () => [
     tool("Unused files, exports and dependencies", "knip/bin/knip.js", "--no-progress"),
   ],
-  unit: (words) => [
-    ["1", "2"].map((half) => ({
-      title: `Unit suite, half ${half}`,
+  build: () => [{ title: "Build", args: ["scripts/build.mjs"], limitMinutes: 2 }],
+  unit: (words) =>
+    Array.from({ length: unitParts }, (_, at) => ({
+      title: `Unit suite, part ${at + 1} of ${unitParts}`,
       args: [...tests, "test/all.ts", ...words],
-      env: { TRUBA_TEST_HALF: half },
-      limitMinutes: 15,
+      env: { TRUBA_TEST_PART: `${at + 1}/${unitParts}` },
+      limitMinutes: 10,
     })),
-  ],
-  simulate: () => [
+  simulate: () =>
     ["1", "51"].map((seed) => ({
       title: `Cluster simulation, 50 seeds from ${seed}`,
       args: [...simulation, "simulator/main.ts", "--seed", seed, "--seeds", "50"],
       limitMinutes: 10,
     })),
-  ],
   postgres: (words) => [
     {
       title: "Library and acceptance suites on PostgreSQL",
@@ -52,7 +61,6 @@ const steps = {
       limitMinutes: 5,
     },
   ],
-  build: () => [{ title: "Build", args: ["scripts/build.mjs"], limitMinutes: 2 }],
   processes: (words) =>
     processSuites(words).map((file) => ({
       title: `Processes: ${file}`,
@@ -65,20 +73,17 @@ const chosen = readSteps(process.argv.slice(2), Object.keys(steps));
 const started = Date.now();
 try {
   await prepare({ build: false });
-  for (const name of chosen.names) {
-    for (const run of steps[name]?.(chosen.words) ?? []) await together(run);
+  for (const isFirst of [true, false]) {
+    const names = chosen.names.filter((name) => firstSteps.has(name) === isFirst);
+    const runs = names.flatMap((name) => steps[name]?.(chosen.words) ?? []);
+    await executeAll(runs, Math.min(2, availableParallelism()));
   }
+  console.log(`\nAll of ${chosen.names.join(", ")} passed in ${secondsSince(started)}.`);
 } catch (error) {
   if (!(error instanceof PrepareError)) throw error;
-  console.error(`\n${error.message}`);
-  process.exit(1);
-}
-console.log(`\nAll of ${chosen.names.join(", ")} passed in ${secondsSince(started)}.`);
-
-/** @param {Run | Run[]} runs */
-async function together(runs) {
-  const results = await Promise.allSettled([runs].flat().map((run) => execute(run)));
-  for (const result of results) if (result.status === "rejected") throw result.reason;
+  // On the same stream as the output, and without `exit`, which would cut off a full pipe.
+  console.log(`\n${error.message}`);
+  process.exitCode = 1;
 }
 
 /**
@@ -100,5 +105,6 @@ function processSuites(words) {
     .filter((name) => name.endsWith(".test.ts"))
     .filter((name) => words.length === 0 || words.some((word) => name.includes(word)))
     .sort()
+    .sort((a, b) => Number(longSuites.test(b)) - Number(longSuites.test(a)))
     .map((name) => `test/processes/${name}`);
 }

@@ -24,8 +24,8 @@ const words =
 if (noPostgres === false) {
   await using server = await PostgresServer.create();
   const args = [...process.execArgv, join(import.meta.dirname, "..", "all.ts"), ...words];
-  const halves = ["1", "2"].map(async (half) => {
-    const env = { ...process.env, TRUBA_TEST_LOG: server.url, TRUBA_TEST_HALF: half };
+  const halves = ["1/2", "2/2"].map(async (half) => {
+    const env = { ...process.env, TRUBA_TEST_LOG: server.url, TRUBA_TEST_PART: half };
     const child = spawn(process.execPath, args, { env, stdio: "inherit" });
     await once(child, "exit");
     if (child.exitCode !== 0) process.exitCode = 1;

@@ -1,16 +1,15 @@
-/** The client that loses nodes: whom it goes to, what it tells, what it sends again and when it gives up (docs/repl.md#when-nodes-go; Warehouse). */
+/** The REPL's failover, news, repeats and patience, in virtual time (docs/repl.md). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { NodeNetwork } from "../../../src/base/node-network.ts";
+import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
+import { SimulatedNetwork } from "../../../simulator/simulated-network.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { plainText } from "../../../src/cli/repl/answer-text.ts";
-import { SystemClock } from "../../../src/base/system-clock.ts";
 import { ClusterNews } from "../../../src/cli/repl/cluster-news.ts";
 import { CommandSender } from "../../../src/cli/repl/command-sender.ts";
 import { readTypedLine, type TypedRequest } from "../../../src/cli/repl/typed-line.ts";
 import { RespError } from "../../../src/protocol/resp-reply.ts";
 import type { RespReply } from "../../../src/protocol/resp-reply.ts";
-import { eventually } from "../../processes/fixtures/eventually.ts";
 import { ScriptedCluster, ScriptedNode } from "./scripted-node.ts";
 
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
@@ -18,7 +17,8 @@ const patience = { beatMs: 20, silentBeats: 8, connectMs: 150, unreachableMs: 30
 const never = new AbortController().signal;
 
 /** A client, and all that it tells. */
-class World implements AsyncDisposable {
+class World {
+  readonly clock = new SimulatedClock();
   readonly cluster = new ScriptedCluster();
   readonly nodes: ScriptedNode[] = [];
   readonly told: string[] = [];
@@ -27,22 +27,23 @@ class World implements AsyncDisposable {
   readonly lists: string[][] = [];
   readonly #clients: CommandSender[] = [];
 
-  static async start(count: number, replicationFactor = 1): Promise<World> {
-    const world = new World();
-    world.cluster.replicationFactor = replicationFactor;
-    for (let i = 0; i < count; i++) world.nodes.push(await ScriptedNode.start(world.cluster));
-    return world;
+  async start(count: number, replicationFactor = 1): Promise<void> {
+    const { clock, cluster } = this;
+    cluster.network = new SimulatedNetwork({ clock, random: new SeededRandom(1) });
+    cluster.wallMs = () => clock.wallMs();
+    cluster.replicationFactor = replicationFactor;
+    for (let i = 0; i < count; i++) this.nodes.push(await ScriptedNode.start(cluster));
   }
 
-  client(token?: string): CommandSender {
+  async connect(token?: string): Promise<CommandSender> {
     this.news.print = (text) => {
       const address = /^Reconnected .* at (.*)/.exec(text)?.[1];
       if (address !== undefined) this.lists.push(text.split("\n").slice(2));
       this.told.push(address === undefined ? text : `reconnected ${this.#name(address)}`);
     };
     const options = {
-      network: new NodeNetwork(),
-      clock: new SystemClock({ keepsAlive: true }),
+      network: this.cluster.network,
+      clock: this.clock,
       random: new SeededRandom(7),
       addresses: [this.node(0).address],
       token,
@@ -50,6 +51,10 @@ class World implements AsyncDisposable {
     };
     const client = new CommandSender(options, this.news);
     this.#clients.push(client);
+    await client.connected.catch(async (error: unknown) => {
+      await client.close();
+      throw error;
+    });
     return client;
   }
 
@@ -65,129 +70,125 @@ class World implements AsyncDisposable {
     return got.map(([address = ""]) => this.#name(address));
   }
 
-  async told1(text: string): Promise<void> {
-    await eventually(
-      () => this.told.includes(text),
-      () => `${text} in ${this.told.join()}`,
-      5_000,
-    );
+  async until(holds: () => boolean): Promise<void> {
+    for (let ms = 0; !holds(); ms++) {
+      assert.ok(ms < 5_000, `waited in vain for ${String(holds)}; told: ${this.told.join()}`);
+      await new Promise<void>((resolve) => void this.clock.after(1, resolve));
+    }
+  }
+
+  hears(text: string): Promise<void> {
+    return this.until(() => this.told.includes(text));
+  }
+
+  /** Waits for more than `count` further heartbeats. */
+  beats(count: number): Promise<void> {
+    const before = this.whoGot("HEARTBEAT").length;
+    return this.until(() => this.whoGot("HEARTBEAT").length > before + count);
   }
 
   #name(address: string): string {
     return `node ${this.cluster.nodes.indexOf(address)}`;
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  async stop(): Promise<void> {
     for (const client of this.#clients) await client.close();
     for (const node of this.nodes) await node.die();
   }
 }
 
-// What never answers must not hold up the others.
-suite("the client of a cluster", { timeout: 30_000 }, () => {
-  test("goes to the nodes that live, the last to join first, and leaves those out that it lost", async () => {
-    await using world = await World.start(3, 2);
+suite("the client of a cluster", () => {
+  let world: World;
+
+  /** A test with a fresh world, whose time passes while the test waits. */
+  function it(title: string, play: () => Promise<void>): void {
+    void test(title, () => {
+      world = new World();
+      return world.clock.drive(play().finally(() => world.stop()));
+    });
+  }
+
+  it("goes to the nodes that live, the last to join first, and leaves those out that it lost", async () => {
+    await world.start(3, 2);
     const [first = "", second = "", third = ""] = world.cluster.nodes;
-    await world.client().connected;
+    await world.connect();
     assert.deepEqual(world.news.greeting.split("\n").slice(2), [first, second, third]);
     await world.node(0).die();
-    await world.told1("reconnected node 2");
+    await world.hears("reconnected node 2");
     assert.deepEqual(world.lists[0], [second, third]);
     await world.node(2).die();
-    await world.told1("reconnected node 1");
+    await world.hears("reconnected node 1");
     const warning = "WARNING: cluster size (1) is smaller than a replication factor (2)!";
     assert.deepEqual(world.lists[1], [second, warning]);
   });
 
-  test("a lost node is listed again once the cluster has dropped it and taken it back", async () => {
-    await using world = await World.start(2);
-    await world.client().connected;
+  it("a lost node is listed again once the cluster has dropped it and taken it back", async () => {
+    await world.start(2);
+    await world.connect();
     await world.node(0).die();
-    await world.told1("reconnected node 1");
+    await world.hears("reconnected node 1");
     const both = [...world.cluster.nodes];
     world.cluster.nodes = both.slice(1);
-    const beats = world.whoGot("HEARTBEAT").length;
-    await eventually(
-      () => world.whoGot("HEARTBEAT").length > beats + 2,
-      () => "no heartbeats",
-    );
+    await world.beats(2);
     world.cluster.nodes = both;
     await world.node(0).listen();
     await world.node(1).die();
-    await world.told1("reconnected node 0");
+    await world.hears("reconnected node 0");
     assert.deepEqual(world.lists.at(-1), [both[0]]);
   });
 
-  test("a node that is silent is lost, though its connections stay", async () => {
-    await using world = await World.start(2);
-    const client = world.client();
-    await client.connected;
+  it("a node that is silent is lost, though its connections stay", async () => {
+    await world.start(2);
+    const client = await world.connect();
     world.node(0).frozen = true;
     // It waits behind no heartbeat: it is asked again of the other node.
     assert.equal(statusOf(await client.call(request(`SET ${key} v`), never)), "created");
     assert.deepEqual(world.told, ["reconnected node 1"]);
   });
 
-  test("a command that waits does not make the node look lost", async () => {
-    await using world = await World.start(2);
-    const client = world.client();
-    await client.connected;
+  it("a command that waits does not make the node look lost", async () => {
+    await world.start(2);
+    const client = await world.connect();
     const ending = new AbortController();
     const popped = client.call(request("queue pop emails WAIT 60"), ending.signal);
     popped.catch(() => {});
-    const beats = world.whoGot("HEARTBEAT").length;
-    await eventually(
-      () => world.whoGot("HEARTBEAT").length > beats + 15,
-      () => "no heartbeats",
-    );
+    await world.beats(15);
     assert.deepEqual(world.told, []);
     ending.abort();
     await assert.rejects(popped, { reason: "interrupted" });
   });
 
-  test("what Tab asks for does not wait behind a command that waits", async () => {
-    await using world = await World.start(1);
-    const client = world.client();
-    await client.connected;
+  it("what Tab asks for does not wait behind a command that waits", async () => {
+    await world.start(1);
+    const client = await world.connect();
     const ending = new AbortController();
     const popped = client.call(request("queue pop emails WAIT 60"), ending.signal);
     popped.catch(() => {});
-    await eventually(
-      () => world.whoGot("QUEUE.POP").length === 1,
-      () => "no pop",
-    );
+    await world.until(() => world.whoGot("QUEUE.POP").length === 1);
     world.cluster.replies.set("QUEUE.LIST", ["+list\r\n"]);
     assert.equal(await client.ask(["QUEUE.LIST"]), "list");
     ending.abort();
     await assert.rejects(popped, { reason: "interrupted" });
   });
 
-  test("what is interrupted is over for the node as well, and the client goes on", async () => {
-    await using world = await World.start(1);
-    const client = world.client();
-    await client.connected;
+  it("what is interrupted is over for the node as well, and the client goes on", async () => {
+    await world.start(1);
+    const client = await world.connect();
     const ending = new AbortController();
     const popped = client.call(request("queue pop emails WAIT 60"), ending.signal);
-    await eventually(
-      () => world.whoGot("QUEUE.POP").length === 1,
-      () => "no pop",
-    );
+    await world.until(() => world.whoGot("QUEUE.POP").length === 1);
     ending.abort();
     await assert.rejects(popped, { reason: "interrupted" });
     assert.equal(statusOf(await client.call(request(`SET ${key} v`), never)), "created");
-    await eventually(
-      () => world.node(0).connectionsCount === 2,
-      () => "the old connections are still there",
-    );
+    await world.until(() => world.node(0).connectionsCount === 2);
     assert.deepEqual(world.told, [], "nothing was lost, so nothing is told");
   });
 
   for (const afterDoing of [false, true]) {
     const when = afterDoing ? "after it has done it" : "before it does it";
-    test(`a write whose node dies ${when} is sent again with its request id and done once (P3)`, async () => {
-      await using world = await World.start(2);
-      const client = world.client();
-      await client.connected;
+    it(`a write whose node dies ${when} is sent again with its request id and done once (P3)`, async () => {
+      await world.start(2);
+      const client = await world.connect();
       world.node(0).diesOf = { command: "RECORD.SET", afterDoing };
       const reply = await client.call(request(`SET ${key} v`), never);
       assert.equal(statusOf(reply), "created");
@@ -200,10 +201,9 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
     });
   }
 
-  test("two writes have two request ids, and reads have none", async () => {
-    await using world = await World.start(1);
-    const client = world.client();
-    await client.connected;
+  it("two writes have two request ids, and reads have none", async () => {
+    await world.start(1);
+    const client = await world.connect();
     await client.call(request(`SET ${key} v`), never);
     await client.call(request(`SET ${key} v`), never);
     await client.call(request(`GET ${key}`), never);
@@ -211,26 +211,21 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
     assert.deepEqual(world.cluster.requests.at(-1)?.slice(1), ["RECORD.GET", key]);
   });
 
-  test("the same node is taken back when it is the only one, and what was on its way is done", async () => {
-    await using world = await World.start(1);
-    const client = world.client();
-    await client.connected;
+  it("the same node is taken back when it is the only one, and what was on its way is done", async () => {
+    await world.start(1);
+    const client = await world.connect();
     world.node(0).diesOf = { command: "RECORD.SET", afterDoing: true };
     const writing = client.call(request(`SET ${key} v`), never);
-    await eventually(
-      () => world.node(0).connectionsCount === 0,
-      () => "it lives",
-    );
+    await world.until(() => world.node(0).connectionsCount === 0);
     await world.node(0).listen();
     assert.equal(statusOf(await writing), "created");
     assert.deepEqual(world.told, ["reconnected node 0"]);
     assert.deepEqual(world.lists[0], world.cluster.nodes);
   });
 
-  test("a command fails when no known node answers, and says whether it was sent (P7)", async () => {
-    await using world = await World.start(2);
-    const client = world.client();
-    await client.connected;
+  it("a command fails when no known node answers, and says whether it was sent (P7)", async () => {
+    await world.start(2);
+    const client = await world.connect();
     await world.node(1).die();
     world.node(0).diesOf = { command: "RECORD.SET", afterDoing: false };
     for (const [line, wasSent, patienceMs] of [
@@ -238,20 +233,19 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
       [`SET ${key} v`, false, patience.unreachableMs],
       [`GET ${key}`, false, patience.unreachableMs],
     ] as const) {
-      const started = performance.now();
+      const started = world.clock.monotonicMs();
       await assert.rejects(client.call(request(line), never), isNoNode(wasSent));
-      const tookMs = performance.now() - started;
+      const tookMs = world.clock.monotonicMs() - started;
       assert.ok(tookMs >= patienceMs - 5, `${line} was given up after ${tookMs} ms`);
     }
     await world.node(1).listen();
-    await world.told1("reconnected node 1");
+    await world.hears("reconnected node 1");
     assert.equal(statusOf(await client.call(request(`GET ${key}`), never)), "missing");
   });
 
-  test("what passes is asked again, with the same request id; what does not is the answer", async () => {
-    await using world = await World.start(1);
-    const client = world.client();
-    await client.connected;
+  it("what passes is asked again, with the same request id; what does not is the answer", async () => {
+    await world.start(1);
+    const client = await world.connect();
     world.cluster.replies.set("RECORD.SET", [
       "-NOTLEADER this node does not lead\r\n",
       "-UNKNOWNOUTCOME nobody knows\r\n",
@@ -264,20 +258,18 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
     assert.equal(new Set(ids.map((words) => words.at(-1))).size, 1);
   });
 
-  test("what does not pass in time is the answer", async () => {
-    await using world = await World.start(1);
-    const client = world.client();
-    await client.connected;
+  it("what does not pass in time is the answer", async () => {
+    await world.start(1);
+    const client = await world.connect();
     const refusals = Array.from({ length: 100 }, () => "-OVERLOADED not now\r\n");
     world.cluster.replies.set("RECORD.SET", refusals);
     const reply = await client.call(request(`SET ${key} v`), never);
     assert.ok(reply instanceof RespError && reply.code === "OVERLOADED");
   });
 
-  test("a missing majority is told at once, and hides no earlier attempt (P7)", async () => {
-    await using world = await World.start(2);
-    const client = world.client();
-    await client.connected;
+  it("a missing majority is told at once, and hides no earlier attempt (P7)", async () => {
+    await world.start(2);
+    const client = await world.connect();
     for (const code of ["NOQUORUM", "UNKNOWNOUTCOME"]) {
       world.cluster.replies.set("RECORD.SET", ["-NOQUORUM no majority\r\n"]);
       const reply = await client.call(request(`SET ${key} v`), never);
@@ -286,70 +278,58 @@ suite("the client of a cluster", { timeout: 30_000 }, () => {
     }
   });
 
-  test("a node that is stopping is left for another", async () => {
-    await using world = await World.start(2);
-    const client = world.client();
-    await client.connected;
+  it("a node that is stopping is left for another", async () => {
+    await world.start(2);
+    const client = await world.connect();
     world.cluster.replies.set("RECORD.SET", ["-SHUTTINGDOWN the node is stopping\r\n"]);
     assert.equal(statusOf(await client.call(request(`SET ${key} v`), never)), "created");
     assert.deepEqual(world.whoGot("RECORD.SET"), ["node 0", "node 1"]);
   });
 
-  test("a request that ends every node that gets it is not sent for ever", async () => {
-    await using world = await World.start(1);
-    const client = world.client();
-    await client.connected;
+  it("a request that ends every node that gets it is not sent for ever", async () => {
+    await world.start(1);
+    const client = await world.connect();
     world.node(0).diesOf = { command: "RECORD.SET", afterDoing: false, again: true };
     await assert.rejects(client.call(request(`SET ${key} v`), never), isNoNode(true));
     assert.equal(world.whoGot("RECORD.SET").length, 8);
   });
 
-  test("a warning that comes up is told once", async () => {
-    await using world = await World.start(2, 2);
-    await world.client().connected;
+  it("a warning that comes up is told once", async () => {
+    await world.start(2, 2);
+    await world.connect();
     const both = world.cluster.nodes;
     world.cluster.nodes = both.slice(0, 1);
     const warning = "WARNING: cluster size (1) is smaller than a replication factor (2)!";
-    await world.told1(warning);
+    await world.hears(warning);
     world.cluster.nodes = both;
-    const beats = world.whoGot("HEARTBEAT").length;
-    await eventually(
-      () => world.whoGot("HEARTBEAT").length > beats + 3,
-      () => "no heartbeats",
-    );
+    await world.beats(3);
     assert.deepEqual(world.told, [warning]);
   });
 
-  test("a token is named on both connections, and again to the next node", async () => {
-    await using world = await World.start(2);
+  it("a token is named on both connections, and again to the next node", async () => {
+    await world.start(2);
     world.cluster.token = "secret";
-    const stranger = world.client();
-    await assert.rejects(stranger.connected, { code: "NOAUTH" });
-    await stranger.close();
-    const client = world.client("secret");
-    await client.connected;
+    await assert.rejects(world.connect(), { code: "NOAUTH" });
+    const client = await world.connect("secret");
     await world.node(0).die();
-    await world.told1("reconnected node 1");
+    await world.hears("reconnected node 1");
     assert.equal(statusOf(await client.call(request(`SET ${key} v`), never)), "created");
   });
 
-  test("a token that is named later stands for the connections to come", async () => {
-    await using world = await World.start(2);
-    const client = world.client();
-    await client.connected;
+  it("a token that is named later stands for the connections to come", async () => {
+    await world.start(2);
+    const client = await world.connect();
     assert.equal(await client.authenticate("secret", never), "OK");
     world.cluster.token = "secret";
     await world.node(0).die();
-    await world.told1("reconnected node 1");
+    await world.hears("reconnected node 1");
   });
 
-  test("a server of another kind is not taken for a node", async () => {
-    await using world = await World.start(1);
+  it("a server of another kind is not taken for a node", async () => {
+    await world.start(1);
     world.cluster.replies.set("HEARTBEAT", ["-ERR unknown command\r\n", "+PONG\r\n"]);
-    const first = world.client();
-    await assert.rejects(first.connected, /unknown command/);
-    await first.close();
-    await assert.rejects(world.client().connected, { code: "BADANSWER" });
+    await assert.rejects(world.connect(), /unknown command/);
+    await assert.rejects(world.connect(), { code: "BADANSWER" });
   });
 });
 

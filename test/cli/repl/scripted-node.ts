@@ -1,8 +1,8 @@
 /**
- * A node for the client to lose: it speaks RESP on a real socket of this machine, tells the heartbeat that it is told to tell, keeps records and the outcomes
- * of request ids with all nodes of its cluster, and can die, freeze, come back, or answer as it is told.
+ * A node for a client to lose. It speaks RESP, shares records and request ids with its cluster, and
+ * can die, freeze, come back or give scripted answers.
  */
-import type { Address, Connection, Listener } from "../../../src/base/network.ts";
+import type { Address, Connection, Listener, Network } from "../../../src/base/network.ts";
 import { must } from "../../../src/base/assert.ts";
 import { NodeNetwork } from "../../../src/base/node-network.ts";
 import { addressText } from "../../../src/cli/address.ts";
@@ -11,6 +11,8 @@ import { RespReplyDecoder } from "../../../src/protocol/resp-reply-decoder.ts";
 /** What all nodes of a cluster share. */
 export class ScriptedCluster {
   readonly name = "Warehouse 13";
+  network: Network = new NodeNetwork();
+  wallMs = (): number => Date.now();
   id = "13";
   replicationFactor = 1;
   /** What heartbeats list. */
@@ -72,7 +74,7 @@ export class ScriptedNode implements AsyncDisposable {
     this.frozen = false;
     this.diesOf = undefined;
     const address = this.#address ?? { host: "127.0.0.1", port: 0 };
-    this.#listener = await new NodeNetwork().listen(address, (connection) =>
+    this.#listener = await this.cluster.network.listen(address, (connection) =>
       this.#accept(connection),
     );
     this.#address = this.#listener.address;
@@ -137,7 +139,7 @@ export class ScriptedNode implements AsyncDisposable {
   #reply(words: readonly string[]): string {
     const { cluster } = this;
     const [command = "", key = "", value = ""] = words;
-    if (command === "HELLO") return `%1\r\n+time_ms\r\n:${Date.now()}\r\n`;
+    if (command === "HELLO") return `%1\r\n+time_ms\r\n:${this.cluster.wallMs()}\r\n`;
     if (command === "AUTH") return "+OK\r\n";
     if (command === "HEARTBEAT") return this.#heartbeat();
     if (this.isCutOff) return "-NOQUORUM no majority\r\n";
@@ -167,7 +169,7 @@ export class ScriptedNode implements AsyncDisposable {
     return (
       `%6\r\n+clusterId\r\n+${this.cluster.id}\r\n+ready\r\n#${this.isCutOff ? "f" : "t"}\r\n` +
       `${bulk("cluster")}${bulk(name)}${bulk("nodes")}*${nodes.length}\r\n${list}` +
-      `${bulk("replicationFactor")}:${replicationFactor}\r\n${bulk("timeMs")}:${Date.now()}\r\n`
+      `${bulk("replicationFactor")}:${replicationFactor}\r\n${bulk("timeMs")}:${this.cluster.wallMs()}\r\n`
     );
   }
 }
