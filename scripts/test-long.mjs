@@ -139,6 +139,7 @@ const steps = {
       "test/all.ts",
       "node/crash-points",
       "documents/documents-crash",
+      "wal/retire-random",
       "cluster.test",
     ],
     env: { TRUBA_TEST_WHOLE: "1" },

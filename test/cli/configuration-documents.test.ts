@@ -1,8 +1,8 @@
-/** Documents in the configuration: peers from flag, variable and file, and what only the file can say (docs/documents.md#peers). */
+/** Settings of documents: peers from flag, variable and file, and the section `documents`. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { parsePeerAddress } from "../../src/cli/peer-addresses.ts";
-import { load, problems } from "./configuration-fixture.ts";
+import { load, problems, refuses } from "./configuration-fixture.ts";
 
 const peersOf = (given: Parameters<typeof load>[0]): readonly string[] | undefined =>
   load(given).values?.documentPeers?.map(({ text }) => text);
@@ -46,8 +46,8 @@ suite("documents in the configuration", () => {
     const found = problems({ file: "documents:\n  peers:\n    - a:1\n    - b\n    - {c: 1}\n" });
     assert.match(found[0] ?? "", /^truba\.yaml:4: one of peers is "b"; it must be HOST:PORT/);
     assert.match(found[1] ?? "", /^truba\.yaml:5: one of peers is a map; it must be HOST:PORT/);
-    assert.match(
-      problems({ flags: { documentPeers: "a:1,a:1" } })[0] ?? "",
+    refuses(
+      { flags: { documentPeers: "a:1,a:1" } },
       /^--document-peers: document-peers is "a:1,a:1"; it must be 1 to 256 peers, each once/,
     );
     assert.deepEqual(peersOf({ file: "documents:\n  peers: a:1, b:2\n" }), ["a:1", "b:2"]);
@@ -66,11 +66,7 @@ suite("documents in the configuration", () => {
     assert.equal(load({ file: days("30") }).values?.documentHistoryDays, 30);
     assert.equal(load({ file: days("90d") }).values?.documentHistoryDays, 90);
     for (const wrong of ["0", "1.5", "36501", "always"])
-      assert.match(
-        problems({ file: days(wrong) })[0] ?? "",
-        /^truba\.yaml:2: history-days .* must be .*36,?500/,
-        wrong,
-      );
+      refuses({ file: days(wrong) }, /^truba\.yaml:2: history-days .* must be .*36,?500/);
   });
 
   test("a section that says nothing is none; what it may not say is told", () => {
@@ -80,7 +76,7 @@ suite("documents in the configuration", () => {
       'truba.yaml:2: documents has no setting "peer"; did you mean peers?',
       "truba.yaml:3: peer-token-file is empty; it must be a path of 1 to 4,096 bytes",
     ]);
-    assert.match(problems({ file: "documents: [a]" })[0] ?? "", /documents must be lines of NAME/);
+    refuses({ file: "documents: [a]" }, /documents must be lines of NAME/);
   });
 
   test("the secret for peers is read from a file of its own and shown in no problem", () => {

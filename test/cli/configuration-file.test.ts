@@ -1,17 +1,14 @@
-/** The file of the configuration: what it may hold, and that every problem is told with its line. */
+/** The configuration file: its allowed contents, and the line of every problem. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { ConfigurationFiles } from "../../src/cli/configuration-file.ts";
 import { loadConfiguration } from "../../src/cli/configuration.ts";
-import { filesOf, load, problems } from "./configuration-fixture.ts";
+import { filesOf, load, problems, refuses } from "./configuration-fixture.ts";
 
 suite("the configuration file", () => {
   test("plain numbers are judged as they are written", () => {
-    assert.match(
-      problems({ file: "partitions: 1e1" })[0] ?? "",
-      /^truba\.yaml:1: partitions is "1e1"/,
-    );
-    assert.match(problems({ file: "partitions: 0x10" })[0] ?? "", /is "0x10"/);
+    refuses({ file: "partitions: 1e1" }, /^truba\.yaml:1: partitions is "1e1"/);
+    refuses({ file: "partitions: 0x10" }, /is "0x10"/);
     assert.equal(load({ file: "name: 007\ninsecure: true" }).values?.name, "007");
   });
 
@@ -79,11 +76,8 @@ suite("the configuration file", () => {
 
   test("what is not UTF-8 is a problem that says so", () => {
     const text = "# Zürich\npartitions: 8\n";
-    assert.match(
-      problems({ file: Buffer.from(text, "latin1") })[0] ?? "",
-      /is not UTF-8 from line 1/,
-    );
-    assert.match(problems({ file: Buffer.from(text, "utf16le") })[0] ?? "", /is in UTF-16/);
+    refuses({ file: Buffer.from(text, "latin1") }, /is not UTF-8 from line 1/);
+    refuses({ file: Buffer.from(text, "utf16le") }, /is in UTF-16/);
   });
 
   test("a byte-order mark and any line ends are fine", () => {
@@ -97,7 +91,7 @@ suite("the configuration file", () => {
 
   test("a value that begins with a sign of YAML: the problem names the quotes that it wants", () => {
     for (const file of ["listen: [::1]:8765", "documents:\n  peers:\n  - [::1]:80"])
-      assert.match(problems({ file })[0] ?? "", /begins with \[ must stand in quotes$/);
+      refuses({ file }, /begins with \[ must stand in quotes$/);
   });
 
   test("truba.yaml may be missing; a file that was asked for may not", () => {

@@ -1,4 +1,5 @@
 /** Loading a configuration from texts, for its tests. */
+import assert from "node:assert/strict";
 import type { ConfigurationFiles } from "../../src/cli/configuration-file.ts";
 import { loadConfiguration } from "../../src/cli/configuration.ts";
 import type { LoadedConfiguration } from "../../src/cli/configuration.ts";
@@ -36,4 +37,11 @@ export function load({
 /** Each problem as it is printed. */
 export function problems(given: Given): string[] {
   return load(given).problems.map(({ source, text }) => `${source}: ${text}`);
+}
+
+/** Asserts that the first problem matches. */
+export function refuses(given: Given, problem: RegExp): void {
+  const [first] = problems(given);
+  assert.ok(first !== undefined, `no problem in ${JSON.stringify(given)}`);
+  assert.match(first, problem);
 }

@@ -1,10 +1,10 @@
-/** The sections of truba.yaml, tokens and sessions: what they may hold; every problem with its line; no secret in any of them. */
+/** The sections `tokens` and `sessions`. Every problem has its line and shows no secret. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
 import { loadConfiguration } from "../../src/cli/configuration.ts";
 import { checkKinds } from "../../src/machines/sessions/kinds.ts";
-import { filesOf, load, problems } from "./configuration-fixture.ts";
+import { filesOf, load, problems, refuses } from "./configuration-fixture.ts";
 
 const hash = "0123456789abcdef".repeat(4);
 const otherHash = "fedcba9876543210".repeat(4);
@@ -214,17 +214,11 @@ suite("kinds of sessions in the file", () => {
       load({ file }).sections.sessions?.map(({ name }) => name),
       ["__proto__", "constructor"],
     );
-    assert.match(
-      problems({ file: "sessions: {a: {number: 1, __proto__: 2}}" })[0] ?? "",
-      /no setting "__proto__"/,
-    );
+    refuses({ file: "sessions: {a: {number: 1, __proto__: 2}}" }, /no setting "__proto__"/);
   });
 
   test("a name with a blank at its end is refused, not taken for another", () => {
-    assert.match(
-      problems({ file: 'sessions: {" mail": {number: 1}}' })[0] ?? "",
-      /must have a name/,
-    );
+    refuses({ file: 'sessions: {" mail": {number: 1}}' }, /must have a name/);
   });
 
   test("256 kinds fit into a file, on lines of their own and in brackets; 257 are too many (P8)", () => {

@@ -1,7 +1,7 @@
-/** Values as people write them: with what clings to them, with units, and by other names. */
+/** Values as people write them: with blanks, quotes and units, and by other names. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { load, problems } from "./configuration-fixture.ts";
+import { load, refuses } from "./configuration-fixture.ts";
 
 suite("values of the configuration", () => {
   test("what clings to a value is taken off, from every source", () => {
@@ -23,11 +23,8 @@ suite("values of the configuration", () => {
     assert.equal(values?.partitions, 4);
     assert.equal(sources.get("partitions"), "default");
     for (const variable of ["TRUBA_DATA", "TRUBA_TLS_CERT", "TRUBA_CONFIG"])
-      assert.match(
-        problems({ environment: { [variable]: "" } })[0] ?? "",
-        /is empty; it must be a path/,
-      );
-    assert.match(problems({ flags: { name: "" } })[0] ?? "", /name is empty/);
+      refuses({ environment: { [variable]: "" } }, /is empty; it must be a path/);
+    refuses({ flags: { name: "" } }, /name is empty/);
   });
 
   test("sizes have units", () => {
@@ -36,8 +33,8 @@ suite("values of the configuration", () => {
     assert.equal(values?.walSegmentBytes, 2 ** 26);
     assert.equal(values?.requestIdsBytes, 1e9);
     assert.equal(values?.diskReserveBytes, 2 ** 29);
-    assert.match(
-      problems({ flags: { walSegmentBytes: "64M" } })[0] ?? "",
+    refuses(
+      { flags: { walSegmentBytes: "64M" } },
       /must be a size from 16,777,216 to .* such as 67108864 or 64MiB; did you mean 64MiB\?$/,
     );
   });
@@ -49,8 +46,8 @@ suite("values of the configuration", () => {
       { unplaced: ["--port=9000"] },
       { file: "port: 9000" },
     ])
-      assert.match(
-        problems(given)[0] ?? "",
+      refuses(
+        given,
         /did you mean (TRUBA_HTTP|TRUBA_LISTEN|--listen|listen)\? It takes HOST:PORT$/,
       );
   });

@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import fc from "fast-check";
 import { problemsText } from "../../src/cli/configuration-problem.ts";
 import { environmentNameOf, keyOf, optionNames, options } from "../../src/cli/options.ts";
-import { load, problems } from "./configuration-fixture.ts";
+import { load, problems, refuses } from "./configuration-fixture.ts";
 
 suite("configuration", () => {
   test("nothing given: the defaults of the design", () => {
@@ -164,10 +164,7 @@ suite("options", () => {
       ["--listen: 0.0.0.0:81", "--http: 0.0.0.0:80"],
     );
     assert.equal(load({ flags: { http: "off" } }).values?.http, "off");
-    assert.match(
-      problems({ flags: { http: "on" } })[0] ?? "",
-      /http is "on"; it must be off or HOST:PORT/,
-    );
+    refuses({ flags: { http: "on" } }, /http is "on"; it must be off or HOST:PORT/);
   });
 
   test("a token is authentication: the node may listen beyond loopback", () => {
@@ -196,11 +193,7 @@ suite("options", () => {
       "a.example",
       "https://a,",
     ]) {
-      assert.match(
-        problems({ flags: { httpOrigins: bad } })[0] ?? "",
-        /http-origins is .* origins such as/,
-        bad,
-      );
+      refuses({ flags: { httpOrigins: bad } }, /http-origins is .* origins such as/);
     }
   });
 
@@ -229,10 +222,7 @@ suite("options", () => {
     "-a:1",
   ]) {
     test(`listen ${JSON.stringify(listen)} is refused`, () => {
-      assert.match(
-        problems({ flags: { listen } })[0] ?? "",
-        /^--listen: listen is .* must be HOST:PORT/,
-      );
+      refuses({ flags: { listen } }, /^--listen: listen is .* must be HOST:PORT/);
     });
   }
 

@@ -1,4 +1,4 @@
-/** Files of documents that are missing or damaged: a start refuses, or says, what `truba log verify` finds, and neither finds anything in a sound folder. */
+/** Missing and damaged files of documents: a start and `truba log verify` agree on them. */
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,10 +7,9 @@ import { NodeFileSystem } from "../../src/base/node-file-system.ts";
 import { openDataDirectory } from "../../src/cli/data-directory.ts";
 import { type Verification, verifyData } from "../../src/cli/verify.ts";
 import type { Node } from "../../src/node/node.ts";
-import { openWorld } from "../documents/documents-world.ts";
+import { openWorld, add } from "../documents/documents-world.ts";
 import { keepAlive } from "../node-builder.ts";
 
-const add = (path: string, value: unknown): string => JSON.stringify([{ op: "add", path, value }]);
 const sink = { isTTY: false, write: () => true };
 
 class Folder {
@@ -123,7 +122,7 @@ suite("files of documents", () => {
       bytes[60] = (bytes[60] ?? 0) ^ 1;
       writeFileSync(path, bytes);
       const { damage, notes } = await folder.verify();
-      // What history makes up for is mended, and no damage.
+      // A file that can be rebuilt from history does not count as damage.
       const told = name === "history-1" ? damage.map(({ text }) => text) : notes;
       assert.match(told.join(), new RegExp(name));
       assert.equal(damage.length, name === "history-1" ? 1 : 0);

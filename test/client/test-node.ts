@@ -1,4 +1,4 @@
-/** A node in memory with its client port on a free port of loopback: the real server, for tests of the client over real sockets. */
+/** A node in memory with real ports on loopback, for tests of the client. */
 import { must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/clock.ts";
 import type { FileSystem } from "../../src/base/file-system.ts";
@@ -23,7 +23,7 @@ export interface TestNodeOptions extends ContextOptions {
   readonly sessions?: readonly SessionDefinition<never, unknown>[];
   /** The client port takes TLS too. */
   readonly tls?: TlsFiles;
-  /** What it finds in its data folder, which is named `memory`. Default: nothing. */
+  /** A disk whose data folder is named `memory`. Default: an empty one. */
   readonly files?: FileSystem;
   readonly clock?: Clock;
   readonly requestIdsBytes?: number;

@@ -6,15 +6,14 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { directoryOf } from "../../src/documents/document-name.ts";
-import { HybridClock } from "../../src/documents/order/hybrid-clock.ts";
-import { Replica } from "../../src/documents/order/replica.ts";
+import type { Replica } from "../../src/documents/order/replica.ts";
 import type { WireTransaction } from "../../src/documents/exchange.ts";
 import { compareStamps } from "../../src/documents/order/stamp.ts";
 import type { Node } from "../../src/node/node.ts";
 import { loseAll, randomChooser, type CrashChooser } from "../../simulator/crash-chooser.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
-import { openWorld } from "./documents-world.ts";
+import { openWorld, bareReplica } from "./documents-world.ts";
 
 const names = ["one", "two", "default"];
 /** The step between the disk operations that are tried. */
@@ -39,9 +38,7 @@ class CrashWorld {
   written(name: string, n: number): WireTransaction {
     let peer = this.#peers.get(name);
     if (peer === undefined) {
-      const clock = new HybridClock(this.clock);
-      peer = new Replica({ name, source: "b", lenient: name === "default", clock });
-      peer.restored();
+      peer = bareReplica(name, "b", this.clock);
       this.#peers.set(name, peer);
     }
     const issued = peer.issue([{ op: "add", path: `/b${n % 5}`, value: n }]);
@@ -92,13 +89,7 @@ class CrashWorld {
     const { documents } = node;
     for (const name of names) {
       const vclock = documents.head(name)?.vclock ?? {};
-      const reference = new Replica({
-        name,
-        source: "reference",
-        lenient: name === "default",
-        clock: new HybridClock(this.clock),
-      });
-      reference.restored();
+      const reference = bareReplica(name, "reference", this.clock);
       for (const source of ["a", "b"]) {
         const least = this.acknowledged.get(`${name} ${source}`) ?? 0;
         const count = vclock[source] ?? 0;
@@ -184,36 +175,28 @@ async function crashAt(
 }
 
 suite("documents and power loss (P1, P7)", () => {
-  for (const kind of ["nothing unsynced is left", "some of what was unsynced is left"] as const) {
-    test(`everything acknowledged is there and no Id is used twice, wherever the story is cut off: ${kind}`, async () => {
+  for (const [title, first, crash] of [
+    ["nothing unsynced is left", 0, (at) => crashAt(at, loseAll)],
+    [
+      "some of what was unsynced is left",
+      5,
+      (at) => crashAt(at, randomChooser(new SeededRandom(at), 100)),
+    ],
+    [
+      "a kill leaves unsynced files, and the power goes after the next checkpoint",
+      3,
+      (at) => crashAt(at, loseAll, "kill"),
+    ],
+  ] satisfies [string, number, (at: number) => Promise<boolean>][])
+    test(`everything acknowledged is there and no Id is used twice, wherever the story is cut off: ${title}`, async () => {
       let points = 0;
-      for (let point = kind.startsWith("some") ? 5 : 0; ; point += stride) {
-        const choose = kind.startsWith("some")
-          ? randomChooser(new SeededRandom(point), 100)
-          : loseAll;
-        try {
-          if (!(await crashAt(point, choose))) break;
-        } catch (error) {
-          throw new Error(`cut off at operation ${point}: ${String(error)}`, { cause: error });
-        }
-        points++;
+      try {
+        while (await crash(first + points * stride)) points++;
+      } catch (error) {
+        throw new Error(`cut off at operation ${first + points * stride}`, { cause: error });
       }
       assert(points > 20, `${points} points`);
     });
-  }
-
-  test("a process that was killed leaves names and bytes that the disk has not got yet; the next one trims nothing that they stand for", async () => {
-    let points = 0;
-    for (let point = 3; ; point += stride) {
-      try {
-        if (!(await crashAt(point, loseAll, "kill"))) break;
-      } catch (error) {
-        throw new Error(`killed at operation ${point}: ${String(error)}`, { cause: error });
-      }
-      points++;
-    }
-    assert(points > 20, `${points} points`);
-  });
 
   test("history that a killed process left unsynced makes up for a damaged checkpoint, and lasts", async () => {
     let cut = true;

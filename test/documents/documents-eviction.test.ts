@@ -1,18 +1,7 @@
 /** Eviction over whole nodes: the cut, the returning member, and its status afterwards. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { TrubaError } from "../../src/base/errors.ts";
-import type { Node } from "../../src/node/node.ts";
-import { carry, openWorld } from "./documents-world.ts";
-
-const add = (path: string, value: unknown): string => JSON.stringify([{ op: "add", path, value }]);
-
-async function exchange(a: Node, b: Node): Promise<void> {
-  for (let round = 0; round < 4; round++) {
-    await carry(a.documents, b.documents, "notes");
-    await carry(b.documents, a.documents, "notes");
-  }
-}
+import { openWorld, add, exchange } from "./documents-world.ts";
 
 suite("evicting a member", () => {
   test("who comes back issues again what the cut refuses, under a new name; all agree on clocks and documents, also after restarts (P6)", async () => {
@@ -22,14 +11,14 @@ suite("evicting a member", () => {
     b.documents.met("notes", "a");
     await a.documents.patch("notes", add("/a", 1));
     await b.documents.patch("notes", add("/b", 1));
-    await exchange(a, b);
+    await exchange(a, b, 4);
     // Cut off, b goes on writing.
     for (let n = 0; n < 3; n++) await b.documents.patch("notes", add(`/lost${n}`, n));
     const held = a.documents.head("notes")?.vclock["b"];
     assert.equal(await a.documents.evict("notes", "b"), held);
     const { members } = await a.documents.status("notes");
     assert.equal(members.find(({ source }) => source === "b")?.kind, "evicted");
-    await exchange(a, b);
+    await exchange(a, b, 4);
     const renamed = b.documents.sourceOf("notes");
     assert.match(renamed, /^b~[0-9a-f]{8}$/);
     for (const checkpointed of [false, true]) {
@@ -48,7 +37,7 @@ suite("evicting a member", () => {
       assert.equal(b.documents.sourceOf("notes"), renamed, "the new name is kept");
       await a.documents.read("notes");
       await b.documents.read("notes");
-      await exchange(a, b);
+      await exchange(a, b, 4);
     }
     const made = await b.documents.patch("notes", add("/more", 1));
     assert.equal(made.source, renamed);
@@ -56,22 +45,18 @@ suite("evicting a member", () => {
   });
 
   test("a node does not evict itself, nor one that nobody knows", async () => {
-    const node = await openWorld().open();
+    await using node = await openWorld().open();
     await node.documents.patch("notes", add("/a", 1));
     for (const [source, wanted] of [
       ["a", "BADVALUE"],
       ["nobody", "NOMEMBER"],
     ] as const) {
-      await assert.rejects(
-        node.documents.evict("notes", source),
-        (error: unknown) => error instanceof TrubaError && error.code === wanted,
-      );
+      await assert.rejects(node.documents.evict("notes", source), { code: wanted });
     }
-    await node.stop();
   });
 
   test("who waits for a cut is let go by a signal, and the eviction goes on", async () => {
-    const node = await openWorld().open();
+    await using node = await openWorld().open();
     const { documents } = node;
     await documents.patch("notes", add("/a", 1));
     documents.met("notes", "b");
@@ -82,6 +67,5 @@ suite("evicting a member", () => {
     setTimeout(() => controller.abort(new Error("enough")), 20);
     await assert.rejects(given, /enough/);
     await assert.rejects(documents.evict("notes", "b", AbortSignal.abort(new Error("no"))), /no/);
-    await node.stop();
   });
 });

@@ -6,9 +6,7 @@ import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
 import { SystemClock } from "../../src/base/system-clock.ts";
 import { documentsGroup } from "../../src/documents/storage/journal.ts";
 import type { Node } from "../../src/node/node.ts";
-import { carry, openWorld, until } from "./documents-world.ts";
-
-const add = (path: string, value: unknown): string => JSON.stringify([{ op: "add", path, value }]);
+import { carry, openWorld, until, add } from "./documents-world.ts";
 
 /** Entries of the journal that are still in the log. */
 function journalOf(node: Node): number {
@@ -27,28 +25,26 @@ suite("checkpoints of documents (P1)", () => {
     await first.documents.patch("notes", add("/last", 1));
     await first.documents.patch("other", add("/x", 1));
     await first.stop();
-    const second = await world.open();
+    await using second = await world.open();
     const view = await second.documents.read("notes");
     assert.equal(JSON.parse(view.text).last, 1);
     assert.equal(view.transactions, before.transactions + 1);
     assert.deepEqual(second.documents.list(), ["default", "notes", "other"]);
     assert.equal((await second.documents.patch("notes", add("/more", 1))).id, 32);
-    await second.stop();
   });
 
   test("many checkpoints and restarts later all is there, place by place", async () => {
     const world = openWorld();
     const texts: string[] = [];
     for (let run = 0; run < 6; run++) {
-      const node = await world.open();
+      await using node = await world.open();
       for (let n = 0; n < 10; n++) {
         await node.documents.patch("notes", add(`/k${n}`, `${run}-${n}`));
         texts.push((await node.documents.read("notes")).text);
         if (n % 4 === run % 4) await node.checkpoint();
       }
-      await node.stop();
     }
-    const node = await world.open();
+    await using node = await world.open();
     const page = await node.documents.history("notes", { count: 1_000 });
     assert.equal(page.total, 60);
     assert.deepEqual(
@@ -66,12 +62,11 @@ suite("checkpoints of documents (P1)", () => {
       { text: empty.text, transactions: empty.transactions },
       { text: "{}", transactions: 0 },
     );
-    await node.stop();
   });
 
   test("links get what they lack from memory and from files alike", async () => {
     const world = openWorld();
-    const first = await world.open();
+    await using first = await world.open();
     for (let n = 0; n < 200; n++) await first.documents.patch("notes", add(`/k${n}`, n));
     await first.checkpoint();
     for (let n = 0; n < 5; n++) await first.documents.patch("notes", add(`/l${n}`, n));
@@ -97,7 +92,6 @@ suite("checkpoints of documents (P1)", () => {
     assert.equal(last?.id, 205);
     assert.deepEqual(await first.documents.after("notes", "a", 205, 10), []);
     assert.deepEqual(await first.documents.after("notes", "nobody", 0, 10), []);
-    await first.stop();
   });
 
   test("the log is trimmed under endless writes of documents (P8)", async () => {
@@ -116,10 +110,9 @@ suite("checkpoints of documents (P1)", () => {
     assert(most <= 6, `${most} segments were alive at once`);
     assert(node.checkpoints.completed > 2);
     await node.stop();
-    const again = await world.open();
+    await using again = await world.open();
     for (const name of ["d0", "d1", "d2"])
       assert.equal((await again.documents.read(name)).transactions, 200);
-    await again.stop();
   });
 
   test("two nodes that checkpoint while they are apart hold equal history when they have met (P6)", async () => {
@@ -210,8 +203,7 @@ suite("damaged files of a document (P7)", () => {
       handle.closeSync();
     }
     assert(refused > 10, `${refused} refusals`);
-    const node = await world.open();
+    await using node = await world.open();
     assert.equal((await node.documents.read("notes")).text, text, "it was only the flipped bit");
-    await node.stop();
   });
 });

@@ -1,14 +1,11 @@
 /** A document's past: pages of history, earlier states, and refolding after late arrivals. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { SystemClock } from "../../src/base/system-clock.ts";
-import { HybridClock } from "../../src/documents/order/hybrid-clock.ts";
-import { Replica } from "../../src/documents/order/replica.ts";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Replica } from "../../src/documents/order/replica.ts";
 import type { WireTransaction } from "../../src/documents/exchange.ts";
 import type { Json } from "../../src/base/json.ts";
-import { Follower, openWorld, until } from "./documents-world.ts";
-
-const add = (path: string, value: unknown): string => JSON.stringify([{ op: "add", path, value }]);
+import { Follower, openWorld, until, add, bareReplica } from "./documents-world.ts";
 
 /** A node elsewhere that writes by itself. */
 class Elsewhere {
@@ -16,13 +13,7 @@ class Elsewhere {
   readonly sent: WireTransaction[] = [];
 
   constructor(source: string, name: string) {
-    this.replica = new Replica({
-      name,
-      source,
-      lenient: false,
-      clock: new HybridClock(new SystemClock()),
-    });
-    this.replica.restored();
+    this.replica = bareReplica(name, source);
   }
 
   write(path: string, value: number | string): void {
@@ -38,15 +29,11 @@ class Elsewhere {
 }
 
 /** Later writes get a later stamp. */
-function nextMillisecond(): Promise<void> {
-  return new Promise((resolve) => {
-    setTimeout(resolve, 3);
-  });
-}
+const nextMillisecond = () => sleep(3);
 
 suite("history of a document", () => {
   test("comes in pages, from either end, by source and by verdict, from files and memory alike", async () => {
-    const node = await openWorld().open();
+    await using node = await openWorld().open();
     const { documents } = node;
     const other = new Elsewhere("b", "notes");
     for (let n = 0; n < 30; n++) {
@@ -88,19 +75,12 @@ suite("history of a document", () => {
     assert(conflicts.some(({ kind, loser }) => kind === "rejected" && loser.source === "b"));
     for (const { operations } of all.transactions)
       assert(!JSON.stringify(operations).includes('"~"'), "Truba's own member is hidden");
-    await node.stop();
   });
 
   test("time travel gives what folding up to there gives, by place and by time, far back and near", async () => {
-    const node = await openWorld().open();
+    await using node = await openWorld().open();
     const { documents } = node;
-    const reference = new Replica({
-      name: "notes",
-      source: "reference",
-      lenient: false,
-      clock: new HybridClock(new SystemClock()),
-    });
-    reference.restored();
+    const reference = bareReplica("notes", "reference");
     const texts = ["{}"];
     for (let n = 0; n < 120; n++) {
       await documents.patch("notes", add(`/k${n % 11}`, n));
@@ -123,7 +103,6 @@ suite("history of a document", () => {
     }
     assert.equal((await documents.read("notes", { timeMs: 0 })).text, "{}");
     assert.equal((await documents.read("notes", { timeMs: Date.now() + 1_000 })).text, texts[120]);
-    await node.stop();
   });
 });
 
@@ -144,13 +123,7 @@ suite("what comes from before all that can be undone", () => {
     await documents.patch("notes", add("/k20", 20));
     const summary = await documents.receive("notes", late.sent, { source: "b", kind: "truba" });
     assert.equal(summary.accepted, 10);
-    const reference = new Replica({
-      name: "notes",
-      source: "reference",
-      lenient: false,
-      clock: new HybridClock(new SystemClock()),
-    });
-    reference.restored();
+    const reference = bareReplica("notes", "reference");
     reference.receive(
       [...late.sent, ...(await documents.after("notes", "a", 0, 1_000_000))],
       "truba",
@@ -172,10 +145,9 @@ suite("what comes from before all that can be undone", () => {
     assert(await node.checkpoint());
     await check(documents);
     await node.stop();
-    const again = await world.open();
+    await using again = await world.open();
     assert.equal((await again.documents.read("notes")).text, view.text);
     await check(again.documents);
-    await again.stop();
   });
 
   test("a checkpoint under way does not lose its places, whenever it begins", async () => {
@@ -202,14 +174,13 @@ suite("what comes from before all that can be undone", () => {
       const { text, transactions } = await documents.read("notes");
       assert.equal(transactions, 1_801);
       await node.stop();
-      const again = await world.open();
+      await using again = await world.open();
       assert.equal((await again.documents.read("notes")).text, text);
-      await again.stop();
     }
   });
 
   test("patches that come meanwhile wait for it", async () => {
-    const node = await openWorld().open();
+    await using node = await openWorld().open();
     const { documents } = node;
     const late = new Elsewhere("b", "notes");
     late.write("/late", 1);
@@ -219,20 +190,16 @@ suite("what comes from before all that can be undone", () => {
     const all = await Promise.all([
       documents.receive("notes", late.sent, { source: "b", kind: "truba" }),
       ...Array.from({ length: 10 }, async (_, n) => {
-        for (let turn = 0; turn < n; turn++)
-          await new Promise((resolve) => {
-            setImmediate(resolve);
-          });
+        for (let turn = 0; turn < n; turn++) await new Promise(setImmediate);
         return documents.patch("notes", add(`/m${n}`, n));
       }),
     ]);
     assert.equal(all.length, 11);
     assert.equal((await documents.read("notes")).transactions, 31);
-    await node.stop();
   });
 
   test("nodes that are met meanwhile are members afterwards (D10)", async () => {
-    const node = await openWorld().open();
+    await using node = await openWorld().open();
     const { documents } = node;
     const late = new Elsewhere("b", "notes");
     late.write("/late", 1);
@@ -247,14 +214,11 @@ suite("what comes from before all that can be undone", () => {
     while (!state.received) {
       met.push(`n${met.length}`);
       documents.knows(met.slice(-1));
-      await new Promise((resolve) => {
-        setImmediate(resolve);
-      });
+      await new Promise(setImmediate);
     }
     await receiving;
     const { members } = await documents.status("notes");
     const sources = new Set(members.map(({ source }) => source));
     for (const source of met) assert.ok(sources.has(source), `${source} of ${met.length}`);
-    await node.stop();
   });
 });

@@ -9,27 +9,20 @@ import { directoryOf } from "../../src/documents/document-name.ts";
 import { documentsGroup } from "../../src/documents/storage/journal.ts";
 import type { Replication } from "../../src/node/replication.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
-import { openWorld, until } from "./documents-world.ts";
+import { openWorld, until, add } from "./documents-world.ts";
 import { enough, short } from "../node/disk-space.ts";
-
-const add = (path: string, value: unknown): string => JSON.stringify([{ op: "add", path, value }]);
-
-function code(wanted: string): (error: unknown) => boolean {
-  return (error) => error instanceof TrubaError && error.code === wanted;
-}
 
 suite("documents when the node refuses", () => {
   test("a full disk refuses patches with DISKFULL; reads go on, and patches when there is space", async () => {
-    const node = await openWorld().open();
+    await using node = await openWorld().open();
     await node.documents.patch("notes", add("/a", 1));
     node.setDiskSpace(short);
-    await assert.rejects(node.documents.patch("notes", add("/b", 1)), code("DISKFULL"));
+    await assert.rejects(node.documents.patch("notes", add("/b", 1)), { code: "DISKFULL" });
     const from = { source: "b", kind: "truba" } as const;
-    await assert.rejects(node.documents.receive("notes", [], from), code("DISKFULL"));
+    await assert.rejects(node.documents.receive("notes", [], from), { code: "DISKFULL" });
     assert.equal((await node.documents.read("notes")).text, '{"a":1}');
     node.setDiskSpace(enough);
     await node.documents.patch("notes", add("/b", 1));
-    await node.stop();
   });
 
   test("a node that drains answers what it has, and takes nothing new", async () => {
@@ -40,11 +33,11 @@ suite("documents when the node refuses", () => {
     );
     await Promise.resolve();
     const drained = node.drain();
-    await assert.rejects(node.documents.patch("notes", add("/late", 1)), code("SHUTTINGDOWN"));
+    await assert.rejects(node.documents.patch("notes", add("/late", 1)), { code: "SHUTTINGDOWN" });
     await drained;
     assert.equal((await Promise.all(inHand)).length, 20);
     await node.stop();
-    await assert.rejects(node.documents.read("notes"), code("STOPPED"));
+    await assert.rejects(node.documents.read("notes"), { code: "STOPPED" });
   });
 
   test("a node that stops without draining says of what it has in hand that nobody knows, and the next start tells", async () => {
@@ -60,10 +53,9 @@ suite("documents when the node refuses", () => {
     await node.stop();
     const told = await answer;
     assert(["durable", "UNKNOWNOUTCOME"].includes(told), told);
-    const again = await world.open();
+    await using again = await world.open();
     const { text } = await again.documents.read("notes");
     if (told === "durable") assert.equal(text, '{"a":1,"b":1}');
-    await again.stop();
   });
 
   test("a checkpoint under way does not keep a node from stopping", async () => {
@@ -100,7 +92,7 @@ suite("a lost journal (P7)", () => {
     for (let n = 0; n < 5; n++) await first.documents.patch("notes", add(`/k${n}`, n));
     await first.stop();
     damageJournal(files, '"/k0"');
-    await assert.rejects(world.open(), code("DATADAMAGED"));
+    await assert.rejects(world.open(), { code: "DATADAMAGED" });
     const replication: Replication = { sender: { send: () => {} }, copy: () => undefined };
     const second = await world.open({ replication });
     const { source } = second.documents;
@@ -110,13 +102,12 @@ suite("a lost journal (P7)", () => {
     assert.deepEqual({ source: made.source, id: made.id }, { source, id: 1 });
     assert.equal((await second.documents.patch("new", add("/n", 1))).source, source);
     await second.stop();
-    const third = await world.open({ replication });
+    await using third = await world.open({ replication });
     assert.equal(third.documents.source, source, "the name is kept");
     assert.equal((await third.documents.read("notes")).text, '{"a":1,"b":2}');
     assert.equal((await third.documents.patch("notes", add("/c", 3))).id, 2);
     const again = await third.documents.patch("new", add("/n", 2));
     assert.deepEqual({ source: again.source, id: again.id }, { source, id: 2 });
-    await third.stop();
   });
 });
 
@@ -130,13 +121,12 @@ suite("a lost journal of documents without files (P7)", () => {
     damageJournal(files, '"/k2"');
     const replication: Replication = { sender: { send: () => {} }, copy: () => undefined };
     const second = await world.open({ replication });
-    await assert.rejects(second.documents.read("notes"), code("NODOCUMENT"));
+    await assert.rejects(second.documents.read("notes"), { code: "NODOCUMENT" });
     const made = await second.documents.patch("notes", add("/b", 2));
     assert.match(made.source ?? "", /^a~/);
     await second.stop();
-    const third = await world.open({ replication });
+    await using third = await world.open({ replication });
     assert.equal((await third.documents.read("notes")).text, '{"b":2}');
-    await third.stop();
   });
 });
 
@@ -174,15 +164,14 @@ suite("damaged heads of checkpoints (P7)", () => {
     const page = await node.documents.history("notes", { count: 1_000 });
     assert.equal(page.transactions.length, 32);
     await node.stop();
-    const again = await world.open();
+    await using again = await world.open();
     assert.equal((await again.documents.read("notes")).transactions, 32);
-    await again.stop();
   });
 
   test("where both are damaged the document is refused, what the journal has of it is rescued, and the log does not grow", async () => {
     const world = await damagedWorld(true);
-    const node = await world.open();
-    await assert.rejects(node.documents.read("notes"), code("DOCUMENTDAMAGED"));
+    await using node = await world.open();
+    await assert.rejects(node.documents.read("notes"), { code: "DOCUMENTDAMAGED" });
     await assert.rejects(
       node.documents.patch("notes", add("/x", 1)),
       /checkpoint-3 is damaged at offset/,
@@ -200,7 +189,6 @@ suite("damaged heads of checkpoints (P7)", () => {
     handle.readSync(bytes, 0);
     handle.closeSync();
     assert(bytes.includes('"/last"'));
-    await node.stop();
   });
 
   test("what was rescued is not forgotten: the document is refused, also when its files can be read again", async () => {
@@ -212,13 +200,12 @@ suite("damaged heads of checkpoints (P7)", () => {
     await node.stop();
     const path = `data/documents/${directoryOf("notes")}/rescued-1`;
     world.files.openSync(path, "create").closeSync();
-    const again = await world.open();
+    await using again = await world.open();
     await assert.rejects(again.documents.read("notes"), {
       code: "DOCUMENTDAMAGED",
       message: /rescued-1; move the directory away/,
     });
     assert.equal((await again.documents.read("other")).text, '{"a":1}');
-    await again.stop();
   });
 });
 
@@ -284,10 +271,9 @@ suite("documents and memory (P8)", () => {
   });
 
   test("names that are only looked at or watched do not add up to documents", async () => {
-    const node = await openWorld().open();
+    await using node = await openWorld().open();
     for (let n = 0; n < 20; n++)
-      await assert.rejects(node.documents.read(`none-${n}`), code("NODOCUMENT"));
+      await assert.rejects(node.documents.read(`none-${n}`), { code: "NODOCUMENT" });
     assert.deepEqual(node.documents.list(), ["default"]);
-    await node.stop();
   });
 });

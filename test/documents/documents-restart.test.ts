@@ -3,9 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
-import { Follower, carry, openWorld, until } from "./documents-world.ts";
-
-const add = (path: string, value: unknown): string => JSON.stringify([{ op: "add", path, value }]);
+import { Follower, openWorld, until, add, exchange } from "./documents-world.ts";
 
 suite("what was final stays final (D10)", () => {
   for (const way of ["stopped", "killed", "stopped behind a checkpoint"] as const)
@@ -17,13 +15,7 @@ suite("what was final stays final (D10)", () => {
       for (let n = 0; n < 3; n++) await a.documents.patch("notes", add(`/k${n}`, n));
       const finals = async (): Promise<number> => (await a.documents.read("notes")).final;
       assert.equal(await finals(), 0, "b has not been heard");
-      for (let round = 0; round < 50 && (await finals()) < 3; round++) {
-        await carry(a.documents, b.documents, "notes");
-        await carry(b.documents, a.documents, "notes");
-        await new Promise((resolve) => {
-          setTimeout(resolve, 2);
-        });
-      }
+      for (let round = 0; round < 50 && (await finals()) < 3; round++) await exchange(a, b, 1);
       assert.equal(await finals(), 3);
       assert.equal((await a.documents.status("notes")).agreement, "converged");
       await b.stop();
@@ -56,7 +48,7 @@ suite("what was final stays final (D10)", () => {
     await node.documents.patch("notes", add("/a", 1));
     assert.equal((await node.documents.read("notes")).final, 1);
     await node.stop();
-    const again = await world.open();
+    await using again = await world.open();
     again.documents.expect(1);
     const { view, agreement } = await again.documents.status("notes");
     assert.deepEqual([view.final, agreement], [1, "not heard"]);
@@ -67,14 +59,13 @@ suite("what was final stays final (D10)", () => {
       null,
       "nothing is final there",
     );
-    await again.stop();
   });
 });
 
 suite("converged", () => {
   test("is said when every member was heard since the start: itself, by a link, or by a peer that is linked with it", async () => {
     const world = openWorld();
-    const node = await world.open();
+    await using node = await world.open();
     const { documents } = node;
     const agreement = async (name: string): Promise<string> =>
       (await documents.status(name)).agreement;
@@ -105,11 +96,10 @@ suite("converged", () => {
     assert.equal(await agreement("notes"), "catching up", "c lacks what it was never said to have");
     assert.deepEqual(said(1, ["c"]), [], "an old word that comes late");
     assert.deepEqual(documents.head("notes")?.alike, []);
-    await node.stop();
   });
 
   test("is not said where one vector clock has two documents: that raises the alarm", async () => {
-    const node = await openWorld().open();
+    await using node = await openWorld().open();
     const { documents } = node;
     await documents.patch("notes", add("/a", 1));
     documents.memberSaid("notes", "b", { vclock: { a: 1 }, hash: "00".repeat(32), alike: [] });
@@ -118,7 +108,6 @@ suite("converged", () => {
     const { hash } = await documents.read("notes");
     documents.memberSaid("notes", "b", { vclock: { a: 1 }, hash, alike: [] });
     assert.equal((await documents.status("notes")).agreement, "converged");
-    await node.stop();
   });
 });
 

@@ -1,14 +1,12 @@
 /** Retention: when history is trimmed, the answers afterwards, and the start of a new peer. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { TrubaError } from "../../src/base/errors.ts";
 import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
 import { directoryOf } from "../../src/documents/document-name.ts";
 import type { Node } from "../../src/node/node.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
-import { openWorld } from "./documents-world.ts";
+import { openWorld, add } from "./documents-world.ts";
 
-const add = (path: string, value: unknown): string => JSON.stringify([{ op: "add", path, value }]);
 const dayMs = 86_400_000;
 
 class RetentionWorld {
@@ -38,10 +36,6 @@ class RetentionWorld {
   }
 }
 
-function code(wanted: string): (error: unknown) => boolean {
-  return (error) => error instanceof TrubaError && error.code === wanted;
-}
-
 suite("retention of history", () => {
   test("what is older than asked for goes, the document stays, and what was given up is said (P7)", async () => {
     const world = new RetentionWorld();
@@ -51,22 +45,13 @@ suite("retention of history", () => {
     assert(world.historyFiles("a") < 14, `${world.historyFiles("a")} files of history`);
     const view = await clock.drive(first.documents.read("notes"));
     assert.equal(view.transactions, 100);
-    await assert.rejects(
-      clock.drive(first.documents.read("notes", { position: 3 })),
-      code("HISTORYTRIMMED"),
-    );
-    await assert.rejects(
-      clock.drive(first.documents.history("notes", { from: 1 })),
-      code("HISTORYTRIMMED"),
-    );
-    await assert.rejects(
-      clock.drive(first.documents.after("notes", "a", 0, 1_000)),
-      code("HISTORYTRIMMED"),
-    );
-    await assert.rejects(
-      clock.drive(first.documents.sequence("notes", 0, 1_000)),
-      code("HISTORYTRIMMED"),
-    );
+    for (const ask of [
+      () => first.documents.read("notes", { position: 3 }),
+      () => first.documents.history("notes", { from: 1 }),
+      () => first.documents.after("notes", "a", 0, 1_000),
+      () => first.documents.sequence("notes", 0, 1_000),
+    ])
+      await assert.rejects(clock.drive<unknown>(ask()), { code: "HISTORYTRIMMED" });
     const page = await clock.drive(first.documents.history("notes", { count: 1_000 }));
     const [oldest] = page.transactions;
     assert(oldest !== undefined && oldest.position > 1 && oldest.position <= 65);
@@ -140,10 +125,9 @@ suite("retention of history", () => {
     assert(base !== undefined);
     const b = await world.open("b");
     const sender = { source: "a", kind: "truba" } as const;
-    await assert.rejects(
-      clock.drive(b.documents.installBase("notes", "{}", sender)),
-      code("BADVALUE"),
-    );
+    await assert.rejects(clock.drive(b.documents.installBase("notes", "{}", sender)), {
+      code: "BADVALUE",
+    });
     assert(await clock.drive(b.documents.installBase("notes", base, sender)));
     assert.equal(await clock.drive(b.documents.installBase("notes", base, sender)), false, "once");
     await clock.drive(a.documents.patch("notes", add("/more", 1)));

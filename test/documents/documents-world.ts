@@ -1,11 +1,14 @@
 /** A node for tests of documents: by default on a disk in memory, with the system clock. */
 import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Clock } from "../../src/base/clock.ts";
 import type { FileSystem } from "../../src/base/file-system.ts";
 import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { SystemClock } from "../../src/base/system-clock.ts";
 import type { Documents } from "../../src/documents/documents.ts";
+import { HybridClock } from "../../src/documents/order/hybrid-clock.ts";
+import { Replica } from "../../src/documents/order/replica.ts";
 import type { DocumentEvent, DocumentListener } from "../../src/documents/vocabulary.ts";
 import { limits } from "../../src/base/limits.ts";
 import type { Node } from "../../src/node/node.ts";
@@ -17,7 +20,8 @@ import { type NodeSetup, openNode } from "../node-builder.ts";
 
 export interface World {
   readonly files: FileSystem;
-  open(options?: NodeSetup): Promise<Node>;
+  /** `await using` stops the node; that needs a clock that runs by itself. */
+  open(options?: NodeSetup): Promise<Node & AsyncDisposable>;
 }
 
 export function openWorld(
@@ -29,7 +33,10 @@ export function openWorld(
   let runs = 0;
   return {
     files,
-    open: (options) => openNode({ ...setup, random: new SeededRandom(++runs), ...options }),
+    async open(options) {
+      const node = await openNode({ ...setup, random: new SeededRandom(++runs), ...options });
+      return Object.assign(node, { [Symbol.asyncDispose]: () => node.stop() });
+    },
   };
 }
 
@@ -49,6 +56,32 @@ export async function carry(from: Documents, to: Documents, name: string): Promi
   const own = from.clockFor(name);
   if (own !== undefined) to.heard(name, new Map([[own.source, own]]));
   to.memberSaid(name, sender.source, { ...head, hash: head.hash ?? null });
+}
+
+/** Carries the document `notes` both ways, with time for the clocks to move on. */
+export async function exchange(a: Node, b: Node, rounds: number): Promise<void> {
+  for (let round = 0; round < rounds; round++) {
+    await carry(a.documents, b.documents, "notes");
+    await carry(b.documents, a.documents, "notes");
+    await sleep(2);
+  }
+}
+
+/** A patch of one `add`. */
+export function add(path: string, value: unknown): string {
+  return JSON.stringify([{ op: "add", path, value }]);
+}
+
+/** A replica without a node, as a peer or as the reference for a node's answers. */
+export function bareReplica(
+  name: string,
+  source: string,
+  clock: Clock = new SystemClock(),
+): Replica {
+  const lenient = name === "default";
+  const replica = new Replica({ name, source, lenient, clock: new HybridClock(clock) });
+  replica.restored();
+  return replica;
 }
 
 /** A listener that records its events and applies them to its copy of the document. */
@@ -93,9 +126,7 @@ export class Follower implements DocumentListener {
 export async function until(condition: () => boolean, what: string): Promise<void> {
   for (let turns = 0; turns < 2_000; turns++) {
     if (condition()) return;
-    await new Promise((resolve) => {
-      setTimeout(resolve, 1);
-    });
+    await sleep(1);
   }
   assert.fail(`not within two seconds: ${what}`);
 }

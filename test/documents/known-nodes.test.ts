@@ -2,9 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
-import { openWorld, until } from "./documents-world.ts";
-
-const add = (path: string, value: unknown): string => JSON.stringify([{ op: "add", path, value }]);
+import { openWorld, until, add } from "./documents-world.ts";
 
 suite("nodes that were met (D10)", () => {
   test("are members of every document, also after a restart and of documents that they have not written", async () => {
@@ -15,7 +13,7 @@ suite("nodes that were met (D10)", () => {
     const { final } = await first.documents.patch("notes", add("/a", 1));
     assert.equal(final, false);
     await first.stop();
-    const second = await world.open();
+    await using second = await world.open();
     assert.deepEqual([...second.documents.knownNodes], ["b"]);
     assert.equal((await second.documents.patch("other", add("/a", 1))).final, false);
     const { members } = await second.documents.status("other");
@@ -26,19 +24,17 @@ suite("nodes that were met (D10)", () => {
         ["b", "truba"],
       ],
     );
-    await second.stop();
   });
 
   test("take no Id for that: the first patch of two nodes that have met is their first transaction (D2)", async () => {
-    const node = await openWorld().open();
+    await using node = await openWorld().open();
     node.documents.knows(["b"]);
     const { id, vclock } = await node.documents.patch("notes", add("/a", 1));
     assert.deepEqual([id, vclock], [1, { a: 1 }]);
-    await node.stop();
   });
 
   test("are not waited for in new documents once they were evicted from one and cannot be reached", async () => {
-    const node = await openWorld().open();
+    await using node = await openWorld().open();
     node.documents.knows(["b"]);
     await node.documents.patch("notes", add("/a", 1));
     assert.equal(await node.documents.evict("notes", "b"), 0);
@@ -47,11 +43,10 @@ suite("nodes that were met (D10)", () => {
       (await node.documents.patch("new", add("/a", 1), { untilFinal: true })).final,
       true,
     );
-    await node.stop();
   });
 
   test("are not forgotten again when others go on telling of them: two nodes would tell each other for ever", async () => {
-    const node = await openWorld().open();
+    await using node = await openWorld().open();
     node.documents.knows(["b"]);
     await node.documents.patch("notes", add("/a", 1));
     await node.documents.evict("notes", "b");
@@ -60,7 +55,6 @@ suite("nodes that were met (D10)", () => {
     await node.documents.patch("notes", add("/a", 2));
     await node.documents.patch("notes", add("/a", 3), { untilFinal: true });
     assert.equal(node.documents.knows(["b"]), false, "that is nothing new");
-    await node.stop();
   });
 
   test("whoever waits for finality when the node stops hears that the change may be there: it is not to be made again (P7)", async () => {

@@ -1,17 +1,16 @@
-/** What a replica starts from, what it may forget, and how it goes on from a checkpoint of another one. */
+/** A replica's log and checkpoints: starting, trimming, and installing a peer's checkpoint. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { decodeToken } from "../../src/log/log-token.ts";
 import type { RaftLog } from "../../src/log/raft-log.ts";
-import { changeKinds } from "../../src/raft/membership-change.ts";
 import type { ReplicaId } from "../../src/raft/vocabulary.ts";
 import { batch, codeOf, put } from "../contract/shared-log.ts";
-import { LogCluster, configurationOf } from "./log-cluster.ts";
-import { LogDisk } from "./log-disk.ts";
+import { LogCluster, configurationOf, electedThree, changeOf } from "./log-cluster.ts";
+import { openDisk } from "./log-disk.ts";
 
 const three = { configuration: configurationOf([1, 2, 3]) };
 
-/** As a checkpoint of what was read does: says what it must carry, and trims. */
+/** Trims as a checkpoint does, and gives that checkpoint's position and token. */
 function checkpoint(log: RaftLog): { position: number; token: Uint8Array } {
   const { committed, token } = log.status();
   log.trim(committed);
@@ -26,8 +25,7 @@ async function write(cluster: LogCluster, leader: ReplicaId, from: number, count
 
 suite("RaftLog: a copy that was away", () => {
   test("gets a checkpoint when its entries are gone, and goes on behind it", async () => {
-    const cluster = await LogCluster.open(three);
-    const leader = await cluster.elect();
+    const { cluster, leader } = await electedThree();
     const away = leader === 3 ? 2 : 3;
     await write(cluster, leader, 0, 3);
     cluster.isolate(away);
@@ -53,8 +51,7 @@ suite("RaftLog: a copy that was away", () => {
   });
 
   test("P1: the checkpoint counts as held only when the reset of the log is durable", async () => {
-    const cluster = await LogCluster.open(three);
-    const leader = await cluster.elect();
+    const { cluster, leader } = await electedThree();
     const away = leader === 3 ? 2 : 3;
     cluster.isolate(away);
     await write(cluster, leader, 0, 5);
@@ -83,8 +80,7 @@ suite("RaftLog: a copy that was away", () => {
   });
 
   test("a crash between the checkpoint and the reset of the log: the next start resets it", async () => {
-    const cluster = await LogCluster.open(three);
-    const leader = await cluster.elect();
+    const { cluster, leader } = await electedThree();
     const away = leader === 3 ? 2 : 3;
     cluster.isolate(away);
     await write(cluster, leader, 0, 5);
@@ -104,9 +100,7 @@ suite("RaftLog: a copy that was away", () => {
   });
 
   test("the same when its own log is longer, but another one", async () => {
-    const cluster = await LogCluster.open(three);
-    const old = await cluster.elect();
-    const others = [1, 2, 3].filter((replica) => replica !== old);
+    const { cluster, leader: old, others } = await electedThree();
     cluster.isolate(old);
     for (let i = 0; i < 20; i++) put(cluster.log(old), batch(100 + i));
     await cluster.settle();
@@ -124,8 +118,7 @@ suite("RaftLog: a copy that was away", () => {
   });
 
   test("P7: an own checkpoint that the log contradicts is refused", async () => {
-    const disk = new LogDisk();
-    await disk.open();
+    await using disk = await openDisk();
     await disk.read(1);
     const { committed, token } = disk.log(1).status();
     await disk.reopen();
@@ -133,7 +126,6 @@ suite("RaftLog: a copy that was away", () => {
     await disk.openOnly();
     disk.log(1).readFrom(committed, token);
     assert.throws(() => disk.log(1).readFrom(committed + 1, token), { code: "DATADAMAGED" });
-    await disk.close();
   });
 });
 
@@ -146,10 +138,7 @@ suite("RaftLog: membership", () => {
     assert.equal(await cluster.elect([1]), 1);
     const { group } = cluster.log(1);
     const before = decodeToken(cluster.log(1).status().token);
-    const added = group.propose({
-      transition: "auto",
-      changes: [{ kind: changeKinds.addLearner, replica: 2 }],
-    });
+    const added = group.propose(changeOf("addLearner", 2));
     await cluster.settle();
     await cluster.read(1);
     assert.deepEqual((await added).learners, [2]);
@@ -173,11 +162,7 @@ suite("RaftLog: membership", () => {
   test("a second change while one is under way, and one that makes no sense, are refused", async () => {
     const cluster = await LogCluster.open(three);
     const { group } = cluster.log(await cluster.elect());
-    const change = (replica: ReplicaId) =>
-      group.propose({
-        transition: "auto",
-        changes: [{ kind: changeKinds.addLearner, replica }],
-      });
+    const change = (replica: ReplicaId) => group.propose(changeOf("addLearner", replica));
     const first = change(4);
     assert.equal(await codeOf(change(5)), "BADCHANGE");
     await cluster.settle();
@@ -191,14 +176,10 @@ suite("RaftLog: membership", () => {
   });
 
   test("a copy that is removed is told, and leads no more", async () => {
-    const cluster = await LogCluster.open(three);
-    const leader = await cluster.elect();
+    const { cluster, leader } = await electedThree();
     let told = 0;
     cluster.log(leader).onRemoved(() => told++);
-    const removed = cluster.log(leader).group.propose({
-      transition: "auto",
-      changes: [{ kind: changeKinds.remove, replica: leader }],
-    });
+    const removed = cluster.log(leader).group.propose(changeOf("remove", leader));
     await cluster.settle();
     for (const replica of [1, 2, 3]) await cluster.read(replica);
     assert.ok(!(await removed).voters.includes(leader));
@@ -210,8 +191,7 @@ suite("RaftLog: membership", () => {
   });
 
   test("leadership is handed over", async () => {
-    const cluster = await LogCluster.open(three);
-    const leader = await cluster.elect();
+    const { cluster, leader } = await electedThree();
     const heir = leader === 2 ? 3 : 2;
     cluster.log(leader).group.transferLeadership(heir);
     await cluster.settle();
@@ -225,10 +205,7 @@ suite("RaftLog: membership", () => {
       replicas: [1, 2],
     });
     await cluster.elect([1]);
-    const joined = cluster.log(1).group.propose({
-      transition: "auto",
-      changes: [{ kind: changeKinds.addVoter, replica: 2 }],
-    });
+    const joined = cluster.log(1).group.propose(changeOf("addVoter", 2));
     await cluster.settle();
     await cluster.read(1);
     await joined;
@@ -254,8 +231,7 @@ suite("RaftLog: who a copy is", () => {
   const bootstrap = { replica: 4, configuration: configurationOf([4]) };
 
   test("stands in its log from the first flush on", async () => {
-    const disk = new LogDisk({ bootstrap });
-    await disk.open();
+    const disk = await openDisk({ bootstrap });
     put(disk.log(1), batch(0));
     await disk.settle();
     assert.equal(disk.wal.group(1).hardState?.votedFor, 4);
@@ -268,8 +244,7 @@ suite("RaftLog: who a copy is", () => {
   });
 
   test("a log of another copy is refused", async () => {
-    const disk = new LogDisk({ bootstrap });
-    await disk.open();
+    const disk = await openDisk({ bootstrap });
     await disk.close();
     const wrong = disk.reopened({ bootstrap: { ...bootstrap, replica: 5 } });
     await assert.rejects(wrong.openOnly(), { code: "BADCONFIG" });
@@ -277,8 +252,7 @@ suite("RaftLog: who a copy is", () => {
   });
 
   test("a copy that was removed leaves its vote behind, and another one may come", async () => {
-    const disk = new LogDisk({ bootstrap });
-    await disk.open();
+    const disk = await openDisk({ bootstrap });
     const { term } = disk.log(1).status();
     disk.logs.remove(1);
     await disk.settle();

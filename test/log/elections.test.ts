@@ -1,15 +1,14 @@
-/** What replicas of a group remember and tell of votes when their logs are on disks (Ongaro's thesis, 3.8; docs/inside/raft.md). */
+/** Votes of replicas whose logs are on disks (Ongaro's thesis, 3.8; docs/inside/raft.md). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { changeKinds } from "../../src/raft/membership-change.ts";
 import { messageTypes } from "../../src/raft/vocabulary.ts";
 import type { ReplicaId } from "../../src/raft/vocabulary.ts";
 import { loseAll } from "../../simulator/crash-chooser.ts";
 import { batch, put } from "../contract/shared-log.ts";
 import { messageOf } from "../raft/cores.ts";
-import { LogCluster, configurationOf } from "./log-cluster.ts";
+import { LogCluster, configurationOf, changeOf } from "./log-cluster.ts";
 
-/** The power of a replica fails: what its disk has not synced is lost. */
+/** The power of a replica fails, and unsynced data is lost. */
 async function losePower(cluster: LogCluster, replica: ReplicaId): Promise<void> {
   const { files } = cluster.disk(replica);
   await cluster.stop(replica);
@@ -44,16 +43,13 @@ suite("RaftLog: elections", () => {
   test("who refuses a vote says what is committed: the last voter learns that it needs the other no more, and leads", async () => {
     const cluster = await LogCluster.open({ configuration: configurationOf([1, 2]) });
     assert.equal(await cluster.elect(), 1);
-    const demoted = cluster.log(1).group.propose({
-      transition: "auto",
-      changes: [{ kind: changeKinds.addLearner, replica: 2 }],
-    });
+    const demoted = cluster.log(1).group.propose(changeOf("addLearner", 2));
     await cluster.settle();
     for (const replica of [1, 2]) await cluster.read(replica);
     assert.deepEqual((await demoted).voters, [1]);
     await cluster.tick(2);
     await cluster.read(2);
-    // The next entry reaches 2; 1 loses it with its power, and has not written down that the change is committed.
+    // The next entry reaches 2. Then 1 loses its power, that entry, and the change's commit.
     put(cluster.log(1), batch(1));
     cluster.disk(1).files.failAfter(0);
     await cluster.settle();

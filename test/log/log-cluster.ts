@@ -1,17 +1,18 @@
 /**
- * Several replicas of one group, each over its own simulated disk, joined in memory: the node's turn, the transport and the fetching of checkpoints, as far as a log
- * needs them. Messages arrive in order unless a test cuts a way.
+ * Replicas of one group on simulated disks, with the turns, transport and checkpoint transfer that
+ * a log needs. Messages arrive in order unless a test cuts a link.
  */
 import { must } from "../../src/base/assert.ts";
 import type { RaftLog } from "../../src/log/raft-log.ts";
 import { RaftInvariants } from "../../src/raft/invariants.ts";
+import { changeKinds } from "../../src/raft/membership-change.ts";
 import { messageTypes } from "../../src/raft/vocabulary.ts";
 import type { Configuration, Message, ReplicaId } from "../../src/raft/vocabulary.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { LogDisk } from "./log-disk.ts";
 
 const group = 1;
-/** Enough for any election, and for what was not decided to be given up. */
+/** Enough for any election, and for undecided requests to be given up. */
 const ticksMax = 200;
 
 export function configurationOf(
@@ -41,7 +42,7 @@ export class LogCluster {
   readonly invariants = new RaftInvariants();
   /** Ways that lose everything, as `from>to`. */
   readonly cut = new Set<string>();
-  /** Checkpoints that were installed: who, at which position. */
+  /** Installed checkpoints, by replica and position. */
   readonly installed: { readonly replica: ReplicaId; readonly position: number }[] = [];
   /** Every batch that the reader of a replica has read, since its disk was new. */
   readonly history = new Map<ReplicaId, string[]>();
@@ -91,7 +92,7 @@ export class LogCluster {
     from?: { position: number; token?: Uint8Array; installed?: boolean },
   ): Promise<void> {
     const disk = this.disk(replica);
-    // A log that begins anew behind a checkpoint drops what was on disk behind another entry, which looks like a loss.
+    // A reset behind a checkpoint drops conflicting entries, which looks like a loss.
     if (from?.installed === true) this.#unseen.add(replica);
     await disk.openOnly([group]);
     this.#down.delete(replica);
@@ -102,7 +103,7 @@ export class LogCluster {
     await this.settle();
   }
 
-  /** The process ends; what it had on the wire arrives. */
+  /** The process ends; messages that it has sent still arrive. */
   async stop(replica: ReplicaId): Promise<void> {
     this.#down.add(replica);
     await this.disk(replica).crash();
@@ -142,7 +143,7 @@ export class LogCluster {
     }
   }
 
-  /** Time passes until there is a leader that has read all; who it is. */
+  /** Lets time pass until a leader has read its whole log, and gives that leader. */
   async elect(replicas: Iterable<ReplicaId> = this.disks.keys()): Promise<ReplicaId> {
     const asked = [...replicas];
     for (let i = 0; i < ticksMax; i++) {
@@ -154,7 +155,7 @@ export class LogCluster {
     throw new Error(`no leader after ${ticksMax} ticks`);
   }
 
-  /** What the reader of a replica has not read yet. */
+  /** The batches that the replica's reader has not read yet. */
   async read(replica: ReplicaId): Promise<string[]> {
     if (this.#down.has(replica)) return [];
     const texts: string[] = [];
@@ -173,7 +174,7 @@ export class LogCluster {
     while (await this.#step());
   }
 
-  /** The same for so long, whatever is left then: a disk may be slow. */
+  /** The same for a fixed time, even if a slow disk has work left. */
   async run(ms: number): Promise<void> {
     for (let i = 0; i < ms; i++) await this.#step();
   }
@@ -211,7 +212,7 @@ export class LogCluster {
     this.invariants.observe(copies.map((replica) => this.log(replica).group.raft));
   }
 
-  /** The newest checkpoint of who announced one comes over, as a transport would bring it. */
+  /** Brings over the announcer's newest checkpoint, as a transport would. */
   #install(replica: ReplicaId, message: Message): void {
     const log = this.log(replica);
     const source = this.log(message.from).group;
@@ -223,4 +224,15 @@ export class LogCluster {
     }
     source.snapshotSent(replica, true);
   }
+}
+
+/** Three voters after their first election. */
+export async function electedThree() {
+  const cluster = await LogCluster.open({ configuration: configurationOf([1, 2, 3]) });
+  const leader = await cluster.elect();
+  return { cluster, leader, others: [1, 2, 3].filter((replica) => replica !== leader) };
+}
+
+export function changeOf(kind: keyof typeof changeKinds, replica: ReplicaId) {
+  return { transition: "auto", changes: [{ kind: changeKinds[kind], replica }] } as const;
 }

@@ -12,7 +12,7 @@ import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
 import { drain } from "../contract/shared-log.ts";
 
-/** What a segment of {@link segmentBytes} can hold, and a little less. */
+/** A little less than a segment of {@link segmentBytes} can hold. */
 export const entryMaxBytes = 30_000;
 const segmentBytes = 65_536;
 
@@ -29,7 +29,7 @@ export interface LogDiskOptions {
 export class LogDisk {
   readonly clock: SimulatedClock;
   readonly files: SimulatedFileSystem;
-  /** What a sync takes from now on. */
+  /** The duration of a sync from now on. */
   syncMs: number;
   readonly #options: LogDiskOptions;
   readonly #random: SeededRandom;
@@ -62,7 +62,7 @@ export class LogDisk {
     return must(must(this.#open).byGroup.get(group));
   }
 
-  /** Opens the groups and starts them: a lone replica leads, and its own entry is durable and read. */
+  /** Opens and starts the groups. A lone replica leads, with its own entry durable and read. */
   async open(groups: readonly number[] = [1]): Promise<void> {
     await this.openOnly(groups);
     this.logs.start();
@@ -122,7 +122,7 @@ export class LogDisk {
     await this.clock.drive(this.wal.close());
   }
 
-  /** The process ends without a word; what was not synced may be lost. */
+  /** The process ends abruptly; unsynced data may be lost. */
   async crash(): Promise<void> {
     await this.clock.drive(this.wal.abandon());
   }
@@ -131,4 +131,11 @@ export class LogDisk {
     await this.close();
     await this.open(groups);
   }
+}
+
+/** An open disk with the log 1. `await using` closes it. */
+export async function openDisk(...options: ConstructorParameters<typeof LogDisk>) {
+  const disk = new LogDisk(...options);
+  await disk.open();
+  return Object.assign(disk, { [Symbol.asyncDispose]: () => disk.close() });
 }

@@ -1,4 +1,4 @@
-/** The log over the WAL: what it keeps from one start to the next, and what it does that the contract does not speak of. */
+/** The log over the WAL: restarts, and behaviour beyond the contract of `SharedLog`. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { loseAll } from "../../simulator/crash-chooser.ts";
@@ -6,14 +6,13 @@ import { decodeToken, encodeToken } from "../../src/log/log-token.ts";
 import type { LogToken } from "../../src/log/log-token.ts";
 import type { RaftLog } from "../../src/log/raft-log.ts";
 import { batch, drain, put, textsOf } from "../contract/shared-log.ts";
-import { LogDisk } from "./log-disk.ts";
+import { LogDisk, openDisk } from "./log-disk.ts";
 
 const plenty = 1_048_576;
 
 suite("RaftLog of one voter: a restart", () => {
   test("P1: what was confirmed is there, in a new term, behind it an own empty entry", async () => {
-    const disk = new LogDisk();
-    await disk.open();
+    await using disk = await openDisk();
     const first = disk.log(1).status();
     for (let i = 0; i < 5; i++) put(disk.log(1), batch(i));
     await disk.settle();
@@ -32,12 +31,10 @@ suite("RaftLog of one voter: a restart", () => {
       entries.filter((entry) => entry.batch.length === 0).map(({ position }) => position),
       [1, before.last + 1],
     );
-    await disk.close();
   });
 
   test("P1: the same after a power loss that takes all that was not synced", async () => {
-    const disk = new LogDisk();
-    await disk.open();
+    await using disk = await openDisk();
     for (let i = 0; i < 5; i++) put(disk.log(1), batch(i));
     await disk.settle();
     put(disk.log(1), batch(5));
@@ -50,12 +47,10 @@ suite("RaftLog of one voter: a restart", () => {
       textsOf(drain(disk.log(1), plenty)),
       Array.from({ length: 5 }, (_, i) => `batch ${i}`),
     );
-    await disk.close();
   });
 
   test("trimmed entries stay away, and reading goes on behind the checkpoint", async () => {
-    const disk = new LogDisk();
-    await disk.open();
+    await using disk = await openDisk();
     for (let i = 0; i < 8; i++) put(disk.log(1), batch(i));
     await disk.settle();
     drain(disk.log(1), plenty);
@@ -72,12 +67,10 @@ suite("RaftLog of one voter: a restart", () => {
       "batch 6",
       "batch 7",
     ]);
-    await disk.close();
   });
 
   test("a trim names the term of the entry, also of an earlier start", async () => {
-    const disk = new LogDisk();
-    await disk.open();
+    await using disk = await openDisk();
     for (let i = 0; i < 3; i++) put(disk.log(1), batch(i));
     await disk.settle();
     const { term } = disk.log(1).status();
@@ -89,12 +82,10 @@ suite("RaftLog of one voter: a restart", () => {
     disk.log(1).trim(disk.log(1).status().last);
     await disk.settle();
     assert.equal(disk.wal.group(1).trimmedTo.term, disk.log(1).status().term);
-    await disk.close();
   });
 
   test("a reset lasts, and the log goes on behind it, in no earlier term", async () => {
-    const disk = new LogDisk();
-    await disk.open();
+    await using disk = await openDisk();
     const { term } = disk.log(1).status();
     put(disk.log(1), batch(0));
     const token = encodeToken({ ...tokenOf(disk.log(1)), term: 7 });
@@ -109,12 +100,10 @@ suite("RaftLog of one voter: a restart", () => {
     disk.log(1).readFrom(500);
     assert.deepEqual(textsOf(await disk.read(1)), ["batch 2"]);
     assert.deepEqual(disk.wal.group(1).reset, { index: 500, term: 7, token });
-    await disk.close();
   });
 
   test("before it leads a log can be read, takes no batch, and writes nothing", async () => {
-    const disk = new LogDisk();
-    await disk.open();
+    await using disk = await openDisk();
     put(disk.log(1), batch(0));
     await disk.settle();
     await disk.close();
@@ -124,7 +113,6 @@ suite("RaftLog of one voter: a restart", () => {
     assert.equal(disk.wal.stagedRecords, 0);
     assert.deepEqual(textsOf(drain(log, plenty)), ["batch 0"]);
     assert.equal(log.append(batch(1))?.code, "NOTLEADER");
-    await disk.close();
   });
 });
 
@@ -145,8 +133,7 @@ suite("RaftLog of one voter: one disk for all logs of a node", () => {
   });
 
   test("what is appended during a slow flush waits for the next one", async () => {
-    const disk = new LogDisk({ syncMs: 20 });
-    await disk.open();
+    await using disk = await openDisk({ syncMs: 20 });
     const log = disk.log(1);
     // Slow syncs make the log use the thread pool.
     for (let i = 0; i < 8; i++) {
@@ -162,12 +149,10 @@ suite("RaftLog of one voter: one disk for all logs of a node", () => {
     assert.deepEqual(textsOf(drain(log, plenty)), ["batch 10"]);
     await disk.settle();
     assert.deepEqual(textsOf(drain(log, plenty)), ["batch 11"]);
-    await disk.close();
   });
 
   test("a reset during a slow flush is not confirmed by that flush", async () => {
-    const disk = new LogDisk({ syncMs: 20 });
-    await disk.open();
+    await using disk = await openDisk({ syncMs: 20 });
     const log = disk.log(1);
     for (let i = 0; i < 8; i++) {
       put(log, batch(i));
@@ -186,7 +171,6 @@ suite("RaftLog of one voter: one disk for all logs of a node", () => {
     await disk.settle();
     await reset;
     assert.equal(disk.wal.group(1).reset?.index, 900);
-    await disk.close();
   });
 
   test("P7: an error of the disk leaves all logs stopped", async () => {
@@ -203,14 +187,12 @@ suite("RaftLog of one voter: one disk for all logs of a node", () => {
   });
 
   test("a batch that no segment can hold is refused and leaves no gap", async () => {
-    const disk = new LogDisk();
-    await disk.open();
+    await using disk = await openDisk();
     const log = disk.log(1);
     assert.equal(log.append(Buffer.alloc(60_000))?.code, "TOOLARGE");
     assert.equal(put(log, batch(1)), 2);
     await disk.settle();
     assert.deepEqual(textsOf(drain(log, plenty)), ["batch 1"]);
-    await disk.close();
   });
 });
 

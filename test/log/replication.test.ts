@@ -1,11 +1,11 @@
-/** The log of three replicas: what confirms an entry, and what becomes of those that wait when the leader changes. */
+/** The log of three replicas: commits, and waiting requests when the leader changes. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { messageTypes, roles } from "../../src/raft/vocabulary.ts";
 import type { ReplicaId } from "../../src/raft/vocabulary.ts";
 import { batch, codeOf, put } from "../contract/shared-log.ts";
-import { LogCluster, configurationOf } from "./log-cluster.ts";
+import { LogCluster, configurationOf, electedThree } from "./log-cluster.ts";
 
 const three = { configuration: configurationOf([1, 2, 3]) };
 
@@ -30,8 +30,7 @@ function holdDisks(cluster: LogCluster, replicas: readonly ReplicaId[], syncMs =
 
 suite("RaftLog of three voters: what confirms an entry", () => {
   test("every copy reads the same, in order", async () => {
-    const cluster = await LogCluster.open(three);
-    const leader = await cluster.elect();
+    const { cluster, leader } = await electedThree();
     for (let i = 0; i < 4; i++) put(cluster.log(leader), batch(i));
     await cluster.settle();
     for (const replica of [1, 2, 3]) {
@@ -91,8 +90,7 @@ suite("RaftLog of three voters: what confirms an entry", () => {
   });
 
   test("one send for each group and turn", async () => {
-    const cluster = await LogCluster.open(three);
-    const leader = await cluster.elect();
+    const { cluster, leader } = await electedThree();
     await cluster.settle();
     cluster.sent.length = 0;
     for (let i = 0; i < 5; i++) put(cluster.log(leader), batch(i));
@@ -106,8 +104,7 @@ suite("RaftLog of three voters: what confirms an entry", () => {
   });
 
   test("the hard state is not written again with every batch", async () => {
-    const cluster = await LogCluster.open(three);
-    const leader = await cluster.elect();
+    const { cluster, leader } = await electedThree();
     const states = [1, 2, 3].map((replica) => cluster.disk(replica).wal.group(1).hardState);
     for (let i = 0; i < 5; i++) {
       put(cluster.log(leader), batch(i));
@@ -120,9 +117,7 @@ suite("RaftLog of three voters: what confirms an entry", () => {
 
 suite("RaftLog of three voters: the leader changes", () => {
   test("an entry that another one has replaced is read nowhere", async () => {
-    const cluster = await LogCluster.open(three);
-    const old = await cluster.elect();
-    const others = [1, 2, 3].filter((replica) => replica !== old);
+    const { cluster, leader: old, others } = await electedThree();
     cluster.isolate(old);
     for (let i = 0; i < 3; i++) put(cluster.log(old), batch(i));
     await cluster.settle();
@@ -138,8 +133,7 @@ suite("RaftLog of three voters: the leader changes", () => {
   });
 
   test("an entry that the next leader has taken over is read", async () => {
-    const cluster = await LogCluster.open(three);
-    const old = await cluster.elect();
+    const { cluster, leader: old } = await electedThree();
     const [heir = 0, third = 0] = [1, 2, 3].filter((replica) => replica !== old);
     cluster.cut.add(`${heir}>${old}`);
     cluster.cut.add(`${old}>${third}`);
@@ -160,8 +154,7 @@ suite("RaftLog of three voters: the leader changes", () => {
   });
 
   test("a copy that does not lead passes batches and questions on, and says who leads", async () => {
-    const cluster = await LogCluster.open(three);
-    const leader = await cluster.elect();
+    const { cluster, leader } = await electedThree();
     const other = leader === 1 ? 2 : 1;
     assert.equal(cluster.log(other).status().leader, String(leader));
     assert.equal(cluster.log(other).reachedTerm, cluster.log(leader).leadingTerm);
@@ -177,8 +170,7 @@ suite("RaftLog of three voters: the leader changes", () => {
   });
 
   test("P2: a leader that was cut off answers no read: NOQUORUM after 60 ticks", async () => {
-    const cluster = await LogCluster.open(three);
-    const leader = await cluster.elect();
+    const { cluster, leader } = await electedThree();
     cluster.isolate(leader);
     const code = codeOf(cluster.log(leader).barrier());
     let decided = false;
@@ -193,9 +185,7 @@ suite("RaftLog of three voters: the leader changes", () => {
   });
 
   test("P2: a read that a leader did not answer is asked again of the next one", async () => {
-    const cluster = await LogCluster.open(three);
-    const old = await cluster.elect();
-    const others = [1, 2, 3].filter((replica) => replica !== old);
+    const { cluster, leader: old, others } = await electedThree();
     cluster.isolate(old);
     const barrier = cluster.log(old).barrier();
     const leader = await cluster.elect(others);
@@ -207,9 +197,7 @@ suite("RaftLog of three voters: the leader changes", () => {
   });
 
   test("P2: no read before an entry of the leader's own term is committed", async () => {
-    const cluster = await LogCluster.open(three);
-    const old = await cluster.elect();
-    const others = [1, 2, 3].filter((replica) => replica !== old);
+    const { cluster, leader: old, others } = await electedThree();
     cluster.isolate(old);
     // Votes pass, appends do not.
     let next: ReplicaId = 0;
@@ -238,8 +226,7 @@ suite("RaftLog of three voters: the leader changes", () => {
   });
 
   test("all who ask in one turn share one round", async () => {
-    const cluster = await LogCluster.open(three);
-    const leader = await cluster.elect();
+    const { cluster, leader } = await electedThree();
     cluster.sent.length = 0;
     const barriers = Array.from({ length: 20 }, () => cluster.log(leader).barrier());
     await cluster.settle();
@@ -249,8 +236,7 @@ suite("RaftLog of three voters: the leader changes", () => {
   });
 
   test("OVERLOADED when more than the limit waits to be confirmed", async () => {
-    const cluster = await LogCluster.open(three);
-    const leader = await cluster.elect();
+    const { cluster, leader } = await electedThree();
     cluster.isolate(leader);
     const large = Buffer.alloc(30_000);
     let code: string | undefined;

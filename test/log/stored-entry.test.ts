@@ -5,7 +5,7 @@ import { decodeToken, encodeToken } from "../../src/log/log-token.ts";
 import { fromStoredBody, storedBody } from "../../src/log/stored-entry.ts";
 import { entryKinds } from "../../src/raft/vocabulary.ts";
 import { batch, textsOf } from "../contract/shared-log.ts";
-import { LogDisk } from "./log-disk.ts";
+import { openDisk } from "./log-disk.ts";
 
 const marker = "fe54525542414501";
 
@@ -38,8 +38,7 @@ suite("the stored form of an entry", () => {
   });
 
   test("a batch that looks like a configuration is a batch after a restart", async () => {
-    const disk = new LogDisk();
-    await disk.open();
+    await using disk = await openDisk();
     const text = Buffer.from(`${marker}01`, "hex");
     void disk.log(1).append(Buffer.from(text));
     void disk.log(1).append(batch(1));
@@ -47,7 +46,6 @@ suite("the stored form of an entry", () => {
     await disk.close();
     await disk.openOnly();
     assert.deepEqual(textsOf(await disk.read(1)), [text.toString(), "batch 1"]);
-    await disk.close();
   });
 
   test("a kind of a later version is refused", () => {

@@ -1,7 +1,8 @@
 /**
- * Several real nodes in one process, each with a disk and a clock of its own, joined by a sender that carries messages in a millisecond. Checkpoints are fetched
- * as a transport would. What goes wrong is said by the test: who is cut off, who dies, what its disk has lost.
+ * Several nodes in one process, each with its own disk and clock. Messages take a millisecond. The
+ * test causes all faults: cuts, deaths and lost writes.
  */
+import assert from "node:assert/strict";
 import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { Node } from "../../src/node/node.ts";
@@ -21,7 +22,7 @@ export const dataDirectory = "/srv/data";
 const delayMs = 1;
 const chunkBytes = 4_096;
 
-/** An operation that was asked for, and what was answered. */
+/** The answers to one operation. */
 export interface Asked {
   readonly answers: Outcome[];
 }
@@ -106,7 +107,7 @@ export class Host {
     await this.#cluster.clock.drive(node.stop());
   }
 
-  /** The process is killed; what it has written stays. */
+  /** The process is killed; its written data stays. */
   async die(): Promise<void> {
     this.#process?.kill();
     this.#node = undefined;
@@ -115,7 +116,7 @@ export class Host {
     this.files.restart();
   }
 
-  /** After a start that the power has ended: the disk keeps of what was not synced what the seed says. */
+  /** The power fails during a start. The seed chooses the unsynced data that survives. */
   async loseStart(seed: number): Promise<void> {
     this.#process?.kill();
     this.files.crash(new SeededRandom(seed));
@@ -136,6 +137,18 @@ export class Host {
     return asked;
   }
 
+  /** Sends its checkpoint in chunks, as a transport would. */
+  async sendCheckpoint(group: number, receiver: ReturnType<Node["receiveCheckpoint"]>) {
+    const exported = await this.node.exportCheckpoint(group);
+    await receiver.begin(exported.manifest);
+    for (const { name, bytes } of exported.files)
+      for (let at = 0; at < bytes; at += chunkBytes)
+        await receiver.write(name, await exported.read(name, at, Math.min(chunkBytes, bytes - at)));
+    const received = await receiver.finish();
+    exported.release();
+    return received;
+  }
+
   /** A message has arrived. */
   receive(from: Host, group: number, message: Message): void {
     this.#process?.soon(() => {
@@ -153,17 +166,7 @@ export class Host {
     let ok = false;
     const receiver = node.receiveCheckpoint(group);
     try {
-      const exported = await from.node.exportCheckpoint(group);
-      await receiver.begin(exported.manifest);
-      for (const { name, bytes } of exported.files) {
-        for (let at = 0; at < bytes; at += chunkBytes)
-          await receiver.write(
-            name,
-            await exported.read(name, at, Math.min(chunkBytes, bytes - at)),
-          );
-      }
-      const received = await receiver.finish();
-      exported.release();
+      const received = await from.sendCheckpoint(group, receiver);
       this.beforeInstall();
       ok = await node.installCheckpoint(group, received, message);
       this.installed.push(ok);
@@ -189,7 +192,7 @@ export class Cluster {
     }
   }
 
-  /** All nodes run; who leads is not decided. Replica n + 1 is on host n. */
+  /** All nodes run, and no leader is elected yet. Replica n + 1 is on host n. */
   static async open(options: ClusterOptions = {}): Promise<Cluster> {
     const cluster = new Cluster(options);
     for (const host of cluster.hosts) await host.start();
@@ -255,6 +258,17 @@ export class Cluster {
 
   async stop(): Promise<void> {
     for (const host of this.hosts) if (host.isUp) await host.stop();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  /** Asserts that the hosts have the leader's state of a partition. */
+  async expectEqual(id = 0, hosts = this.hosts): Promise<void> {
+    const wanted = summaryOf((await this.leader(id)).partition(id));
+    for (const host of hosts)
+      assert.equal(summaryOf(host.partition(id)), wanted, `host ${host.number}, partition ${id}`);
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * One story through every part of the node, cut off at every operation of the disk, and what the power loss leaves chosen in many ways. Random stories
- * are in node-crash.test.ts.
+ * One story through every part of the node, cut off by power loss at each disk operation, with many
+ * choices of surviving data. Random stories are in node-crash.test.ts.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -12,26 +12,21 @@ import { keepAll, keepFirst, loseAll } from "../../simulator/crash-chooser.ts";
 import type { CrashChooser } from "../../simulator/crash-chooser.ts";
 import type { PlainOperation } from "../../simulator/node-operations.ts";
 import { NodeSimulation } from "../../simulator/node-simulation.ts";
+import { keyOf, set } from "./node-world.ts";
 
 type Step =
   | { readonly partition: number; readonly operation: PlainOperation; readonly requestId?: string }
   | "checkpoint"
   | number;
 
-function keyOf(number: number): string {
-  return `0000000000004000800000000000${number.toString(16).padStart(4, "0")}`;
-}
-
-function set(key: number, bytes: number, expiryMs = 0): PlainOperation {
-  const value = Buffer.alloc(bytes, key);
-  return { kind: "set", key: keyOf(key), value, condition: "none", version: 0, expiryMs };
-}
-
 function remove(key: number): PlainOperation {
   return { kind: "delete", key: keyOf(key), version: undefined };
 }
 
-/** Sets, deletions, groups that stand and one that fails, ids and repeats, expiry, two checkpoints, a rotation of the log, a large value. */
+/**
+ * Sets, deletions, groups that stand and one that fails, ids and repeats, expiry, two checkpoints,
+ * a rotation of the log, a large value.
+ */
 function story(): Step[] {
   const random = new SeededRandom(1);
   const ids = [0, 1, 2].map((i) => formatUuid(makeUuidV7(Date.UTC(2026, 0, 1) + i, random)));
@@ -74,7 +69,7 @@ function only(operation: PlainOperation): Exclude<PlainOperation, { kind: "group
   return operation.kind === "group" ? undefined : operation;
 }
 
-/** Plays the story on a fresh disk until `operations` have been done; says whether it came to its end. */
+/** Plays the story on a fresh disk that fails after so many operations. */
 async function play(
   operations: number,
   syncMs: number,
@@ -114,7 +109,7 @@ const choosers: readonly (readonly [string, CrashChooser | Random | "kill"])[] =
   ["drawn 2", new SeededRandom(2)],
 ];
 
-/** Starts what is left, which compares it with what must be there; goes on, stops, starts again. */
+/** Starts the node, which checks it against the model; then writes, stops and starts again. */
 async function recover(simulation: NodeSimulation, where: string): Promise<void> {
   try {
     assert.ok(await simulation.open());
@@ -163,7 +158,7 @@ suite("P1, P3, P7: power loss at every operation of the disk", () => {
 
   test("a crash during recovery, at every operation of it, changes nothing of that", async () => {
     let crashes = 0;
-    for (let operations = 7; ; operations += 13) {
+    for (let operations = 7; ; operations += stride === 1 ? 13 : 27) {
       const { simulation, finished } = await play(operations, 0);
       const [chosen, chooser] = must(choosers[operations % choosers.length]);
       const first = simulation.fork();

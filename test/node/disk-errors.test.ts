@@ -1,6 +1,7 @@
-/** Errors of the disk other than a loss of power: P1 and P7 when it fails for good, P8 when it is full. */
+/** A disk that fails for good (P1, P7) or is full (P8). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import type { Issued, NodeSimulation } from "../../simulator/node-simulation.ts";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { recordsOf } from "../../simulator/node-state.ts";
@@ -14,7 +15,7 @@ suite("P1, P7: a log that cannot be made durable", () => {
     [20, "write"],
   ] as const) {
     test(`EIO on ${on}, which takes ${syncMs} ms: the node stops, acknowledges nothing any more, and a restart recovers`, async () => {
-      const simulation = await startNode({ syncMs });
+      await using simulation = await startNode({ syncMs });
       await fill(simulation, 40);
       // So long that the log has sealed itself and is idle.
       await simulation.clock.advanceSettled(2_500);
@@ -29,17 +30,16 @@ suite("P1, P7: a log that cannot be made durable", () => {
       assert.equal(simulation.node.condition, "stopped");
       assert.equal(codeOf(simulation.issue(0, set(4))), "STOPPED");
       assert.equal(await simulation.clock.drive(simulation.node.checkpoint()), false);
-      // Reads of what was acknowledged go on until the process ends.
+      // Acknowledged records can be read until the process ends.
       assert.equal(recordsOf(must(simulation.node.partitions[0])).size, 20);
       await simulation.die("kill");
       assert.ok(await simulation.open());
       await fill(simulation, 10);
-      await simulation.stop();
     });
   }
 
   test("a checkpoint under way when the log fails ends without a word too many", async () => {
-    const simulation = await startNode();
+    await using simulation = await startNode();
     await fill(simulation, 100, 300);
     const checkpoint = simulation.node.checkpoint();
     simulation.files.fail({ on: "sync", path: /wal\/0/, code: "EIO" });
@@ -49,7 +49,6 @@ suite("P1, P7: a log that cannot be made durable", () => {
     await simulation.clock.drive(simulation.node.stop());
     await simulation.die("kill");
     assert.ok(await simulation.open());
-    await simulation.stop();
   });
 
   for (const [on, path] of [
@@ -60,7 +59,7 @@ suite("P1, P7: a log that cannot be made durable", () => {
     ["rename", /manifest$/],
   ] as const) {
     test(`EIO on ${on} of ${path.source} costs the checkpoint only; the next one succeeds`, async () => {
-      const simulation = await startNode();
+      await using simulation = await startNode();
       await fill(simulation, 100);
       simulation.files.fail({ on, path, code: "EIO", times: 2 });
       assert.equal(await simulation.clock.drive(simulation.node.checkpoint()), false);
@@ -70,14 +69,24 @@ suite("P1, P7: a log that cannot be made durable", () => {
       simulation.verify();
       await simulation.die("kill");
       assert.ok(await simulation.open());
-      await simulation.stop();
     });
   }
 });
 
+/** Writes more than the log's segments hold, while no further one can be made. */
+async function outgrowSegments(simulation: NodeSimulation): Promise<Issued[]> {
+  simulation.files.fail({ on: "write", path: /spare-.*tmp/, code: "ENOSPC", times: Infinity });
+  const issued = [];
+  for (let i = 0; i < 60; i++) {
+    issued.push(simulation.issue(0, set(i, 3_000)));
+    await simulation.clock.advanceSettled(20);
+  }
+  return issued;
+}
+
 suite("P8: a full disk", () => {
   test("below the low-water mark writes are refused, reads go on, and writes resume by themselves", async () => {
-    const simulation = await startNode();
+    await using simulation = await startNode();
     await fill(simulation, 20);
     const room = simulation.files.capacityBytes;
     simulation.files.capacityBytes = limits.diskReserveBytes;
@@ -93,11 +102,10 @@ suite("P8: a full disk", () => {
     const taken = simulation.issue(0, set(1));
     await simulation.clock.settle();
     assert.equal(codeOf(taken), "record");
-    await simulation.stop();
   });
 
   test("a node that starts on a full disk refuses writes from the start, and reads go on", async () => {
-    const simulation = await startNode();
+    await using simulation = await startNode();
     await fill(simulation, 20);
     await simulation.stop();
     const room = simulation.files.capacityBytes;
@@ -108,11 +116,10 @@ suite("P8: a full disk", () => {
     simulation.files.capacityBytes = room;
     await simulation.clock.advanceSettled(1_500);
     assert.equal(simulation.node.condition, "serving");
-    await simulation.stop();
   });
 
   test("a deadline that passes while the disk is full is handled in the reserve", async () => {
-    const simulation = await startNode({ partitions: 1 });
+    await using simulation = await startNode({ partitions: 1 });
     simulation.issue(0, set(1, 10, 2_000));
     await simulation.clock.settle();
     simulation.files.capacityBytes = limits.diskReserveBytes;
@@ -122,17 +129,11 @@ suite("P8: a full disk", () => {
     assert.equal(records.count, 1);
     await simulation.clock.advanceSettled(10_000);
     assert.equal(records.count, 0);
-    await simulation.stop();
   });
 
   test("ENOSPC while a segment is made: what waits for it waits, and is confirmed when there is space", async () => {
     const simulation = await startNode({ partitions: 1 });
-    simulation.files.fail({ on: "write", path: /spare-.*tmp/, code: "ENOSPC", times: Infinity });
-    const issued = [];
-    for (let i = 0; i < 60; i++) {
-      issued.push(simulation.issue(0, set(i, 3_000)));
-      await simulation.clock.advanceSettled(20);
-    }
+    const issued = await outgrowSegments(simulation);
     const codes = issued.map(codeOf);
     assert.equal(simulation.fatal, undefined, String(simulation.fatal?.stack));
     assert.ok(codes.includes("record") && codes.includes("DISKFULL"), codes.join(" "));
@@ -156,12 +157,7 @@ suite("P8: a full disk", () => {
 
   test("a stop does not wait for space; what waited is unknown", async () => {
     const simulation = await startNode({ partitions: 1 });
-    simulation.files.fail({ on: "write", path: /spare-.*tmp/, code: "ENOSPC", times: Infinity });
-    const issued = [];
-    for (let i = 0; i < 60; i++) {
-      issued.push(simulation.issue(0, set(i, 3_000)));
-      await simulation.clock.advanceSettled(20);
-    }
+    const issued = await outgrowSegments(simulation);
     const waiting = issued.filter((one) => codeOf(one) === "open");
     await simulation.clock.drive(simulation.node.drain().then(() => simulation.node.stop()));
     for (const one of waiting)
@@ -174,7 +170,7 @@ suite("P8: a full disk", () => {
   });
 
   test("ENOSPC while a checkpoint is written: tried again, and the log is trimmed then", async () => {
-    const simulation = await startNode({ partitions: 1, segmentBytes: 32_768 });
+    await using simulation = await startNode({ partitions: 1, segmentBytes: 32_768 });
     simulation.files.fail({
       on: "write",
       path: /\.run$|manifest/,
@@ -196,6 +192,5 @@ suite("P8: a full disk", () => {
     );
     simulation.verify();
     assert.ok(recordsOf(must(simulation.node.partitions[0])).has(keyOf(6)));
-    await simulation.stop();
   });
 });

@@ -1,4 +1,4 @@
-/** P8: on a full disk new data is refused, and what is there can be worked off. */
+/** P8: on a full disk new data is refused, and the backlog can be worked off. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { makesRoom, operationCodes } from "../../src/machines/operation.ts";
@@ -11,7 +11,7 @@ const payload = Buffer.from("x");
 
 suite("a full disk (P8)", () => {
   test("records, tasks and sessions can be taken away, alone and in groups; nothing can be added", async () => {
-    const world = await RequestsWorld.open();
+    await using world = await RequestsWorld.open();
     const owner = world.owner();
     const { requests } = world.node;
     await world.call("record.set", { key, value: payload }, owner);
@@ -49,11 +49,10 @@ suite("a full disk (P8)", () => {
     assert.equal((await world.call("record.get", { key }, owner)).value, null);
     world.node.setDiskSpace(enough);
     await world.push(queue, "again", owner);
-    await world.stop();
   });
 
   test("a pop that waits is served, and what a connection held goes back", async () => {
-    const world = await RequestsWorld.open();
+    await using world = await RequestsWorld.open();
     const [first, second] = [world.owner(), world.owner()];
     await world.push(queue, "a task", first);
     await world.call("queue.pop", { queue }, first);
@@ -62,7 +61,6 @@ suite("a full disk (P8)", () => {
     world.node.requests.closeOwner(first);
     await world.clock.advance(100);
     assert.equal((await waiting).tasks.length, 1);
-    await world.stop();
   });
 
   test("no operation that carries a client's bytes is done in the reserve", () => {

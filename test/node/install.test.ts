@@ -1,6 +1,6 @@
 /**
- * A copy so far behind that its leader's log no longer reaches back gets the leader's checkpoint in the place of its state (docs/inside/checkpoint-format.md#transfer), whole or not at all: also when
- * the power goes at any operation of the disk on the way.
+ * A replica that is too far behind for its leader's log installs the leader's checkpoint. It does
+ * so whole or not at all, also under power loss (docs/inside/checkpoint-format.md#transfer).
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -17,11 +17,14 @@ interface Story {
   readonly cluster: Cluster;
   /** Far behind, and cut off. */
   readonly behind: Host;
-  /** What it has. */
+  /** The summary of its state. */
   readonly old: string;
 }
 
-/** One host misses what the others write, checkpoint, and trim from their logs. `leading`: it led when it was cut off, and has operations in hand. */
+/**
+ * One host misses entries that the others then trim. With `leading` it led when it was cut off, and
+ * has operations in hand.
+ */
 async function farBehind(leading: boolean): Promise<Story & { readonly inHand: readonly Asked[] }> {
   const cluster = await Cluster.open();
   for (let i = 0; i < 10; i++) await cluster.ask(set(i, 50));
@@ -43,8 +46,7 @@ async function farBehind(leading: boolean): Promise<Story & { readonly inHand: r
 async function expectEqual({ cluster }: Story): Promise<void> {
   await cluster.ask(set(60));
   await cluster.run(1_500);
-  const wanted = summaryOf((await cluster.leader()).partition());
-  for (const host of cluster.hosts) assert.equal(summaryOf(host.partition()), wanted);
+  await cluster.expectEqual();
 }
 
 suite("a checkpoint of a peer takes the place of a state", () => {
@@ -86,7 +88,7 @@ suite("a checkpoint of a peer takes the place of a state", () => {
   });
 
   test("P7: a run that has rotted under a node that runs does not stop its merges for ever: it is written anew, from memory", async () => {
-    const cluster = await Cluster.open({ hosts: 1 });
+    await using cluster = await Cluster.open({ hosts: 1 });
     const [host] = cluster.hosts;
     const { files } = must(host);
     const runs = (): string[] => files.paths().filter((path) => path.endsWith(".run"));
@@ -100,7 +102,6 @@ suite("a checkpoint of a peer takes the place of a state", () => {
     await must(host).die();
     await must(host).start();
     assert.equal(must(host).partition().state.digest, digest);
-    await cluster.stop();
   });
 
   test("P3, P7: what waits on the copy goes on waiting, and is done once", async () => {
@@ -140,7 +141,9 @@ suite("a checkpoint of a peer takes the place of a state", () => {
     const message = await messageOf(story);
     behind.cutOff = false;
     await cluster.run(2_000);
-    const { receiver, received } = await fetched(story);
+    const receiver = behind.node.receiveCheckpoint(0);
+    const leader = await cluster.leader();
+    const received = await cluster.clock.drive(leader.sendCheckpoint(0, receiver));
     const before = behind.partition();
     assert.equal(
       await cluster.clock.drive(behind.node.installCheckpoint(0, received, message)),
@@ -167,23 +170,7 @@ async function messageOf({ cluster, behind }: Story) {
   return must(found, "no checkpoint was announced");
 }
 
-async function fetched({ cluster, behind }: Story) {
-  const leader = await cluster.leader();
-  const receiver = behind.node.receiveCheckpoint(0);
-  const received = await cluster.clock.drive(
-    (async () => {
-      const exported = await leader.node.exportCheckpoint(0);
-      await receiver.begin(exported.manifest);
-      for (const { name, bytes } of exported.files)
-        await receiver.write(name, await exported.read(name, 0, bytes));
-      exported.release();
-      return receiver.finish();
-    })(),
-  );
-  return { receiver, received };
-}
-
-/** What the manifest on the disk says of where its checkpoint came from. */
+/** The manifest's flag for a checkpoint that came from a peer. */
 async function installedOn({ cluster, behind }: Story): Promise<number | undefined> {
   const { store } = await cluster.clock.drive(
     CheckpointStore.open({

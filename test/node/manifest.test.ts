@@ -1,4 +1,4 @@
-/** What stands in a manifest beside the runs (docs/inside/checkpoint-format.md), and that data directories of early versions open. */
+/** The state in a manifest, also of early versions (docs/inside/checkpoint-format.md). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -46,7 +46,7 @@ async function stoppedWithCheckpoint(): Promise<NodeSimulation> {
 
 suite("the manifest's state", () => {
   test("names the term of its last entry, and carries the token of the log as of there", async () => {
-    const simulation = await startNode();
+    await using simulation = await startNode();
     await fill(simulation, 10);
     await simulation.stop();
     assert.ok(await simulation.open());
@@ -60,7 +60,6 @@ suite("the manifest's state", () => {
     assert.equal(token.term, term);
     assert.equal(token.replica, 1);
     assert.deepEqual(token.configuration.voters, [1]);
-    await simulation.stop();
   });
 
   test("one without token and installed is that of an early version: it loads, and the next one has them", async () => {

@@ -1,4 +1,4 @@
-/** What the tests of the node share: a simulation with one shape, and operations that are short to write. */
+/** A node that the simulator checks against a model, and short ways to write operations. */
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { Node } from "../../src/node/node.ts";
@@ -20,7 +20,7 @@ export function set(key: number, bytes = 10, expiryMs = 0): PlainOperation {
 /** A new node; a sync of more than 2 ms makes its log use the thread pool. */
 export async function startNode(
   options: { partitions?: number; segmentBytes?: number; syncMs?: number } = {},
-): Promise<NodeSimulation> {
+): Promise<NodeSimulation & AsyncDisposable> {
   const { partitions = 2, segmentBytes = 65_536, syncMs = 0 } = options;
   const simulation = new NodeSimulation({
     seed: 1,
@@ -30,7 +30,7 @@ export async function startNode(
   });
   assert.ok(await simulation.open());
   await simulation.clock.settle();
-  return simulation;
+  return Object.assign(simulation, { [Symbol.asyncDispose]: () => simulation.stop() });
 }
 
 /** Sets so many keys, a few at a time. */

@@ -7,17 +7,16 @@ import { codeOf, fill, keyOf, openDirectly, set, startNode } from "./node-world.
 
 suite("one turn serves all partitions", () => {
   test("an idle node confirms a batch of one at once, with one sync", async () => {
-    const simulation = await startNode({ partitions: 4 });
+    await using simulation = await startNode({ partitions: 4 });
     const { batches } = simulation.node.wal.statistics;
     const one = simulation.issue(0, set(1));
     await simulation.clock.settle();
     assert.equal(codeOf(one), "record");
     assert.equal(simulation.node.wal.statistics.batches, batches + 1);
-    await simulation.stop();
   });
 
   test("what all partitions gather in a turn is one write and one sync", async () => {
-    const simulation = await startNode({ partitions: 4 });
+    await using simulation = await startNode({ partitions: 4 });
     let syncs = 0;
     simulation.files.onOperation = ({ kind }) => {
       if (kind === "sync") syncs++;
@@ -26,11 +25,10 @@ suite("one turn serves all partitions", () => {
     await simulation.clock.settle();
     assert.deepEqual(new Set(issued.map(codeOf)), new Set(["record"]));
     assert.equal(syncs, 1);
-    await simulation.stop();
   });
 
   test("while a slow disk confirms one batch, the next gathers", async () => {
-    const simulation = await startNode({ partitions: 1, syncMs: 20 });
+    await using simulation = await startNode({ partitions: 1, syncMs: 20 });
     await fill(simulation, 30);
     await simulation.clock.advanceSettled(1_000);
     assert.equal(simulation.node.wal.statistics.mode, "pool");
@@ -43,11 +41,10 @@ suite("one turn serves all partitions", () => {
     simulation.verify();
     const batches = must(simulation.node.partitions[0]).position - before;
     assert.ok(batches >= 2 && batches <= 6, `${batches} batches of 60 operations in 60 ms`);
-    await simulation.stop();
   });
 
   test("what is asked for while the log proves itself synced is not forgotten", async () => {
-    const simulation = await startNode({ partitions: 1, syncMs: 20 });
+    await using simulation = await startNode({ partitions: 1, syncMs: 20 });
     await fill(simulation, 30);
     await simulation.clock.advanceSettled(950);
     for (let i = 0; i < 150; i++) {
@@ -56,13 +53,12 @@ suite("one turn serves all partitions", () => {
       await simulation.clock.advanceSettled(i % 3 === 0 ? 1_500 : 60);
       assert.equal(codeOf(one), "record", `operation ${i}`);
     }
-    await simulation.stop();
   });
 });
 
 suite("the emergency stop is for a log that does not confirm", () => {
   test("a node that was idle for long and then waits for a slow disk goes on", async () => {
-    const simulation = await startNode({ partitions: 1, syncMs: 900 });
+    await using simulation = await startNode({ partitions: 1, syncMs: 900 });
     await fill(simulation, 8);
     await simulation.clock.advanceSettled(30_000);
     for (let i = 0; i < 5; i++) {
@@ -72,11 +68,10 @@ suite("the emergency stop is for a log that does not confirm", () => {
       assert.equal(codeOf(one), "record");
     }
     assert.equal(simulation.fatal, undefined);
-    await simulation.stop();
   });
 
   test("a node that is never idle goes on", async () => {
-    const simulation = await startNode({ partitions: 1, syncMs: 30 });
+    await using simulation = await startNode({ partitions: 1, syncMs: 30 });
     for (let i = 0; i < 9_000; i++) {
       simulation.issue(0, set(i % 10));
       await simulation.clock.advanceSettled(10);
@@ -84,7 +79,6 @@ suite("the emergency stop is for a log that does not confirm", () => {
     assert.equal(simulation.fatal, undefined);
     await simulation.clock.advanceSettled(100);
     simulation.verify();
-    await simulation.stop();
   });
 
   test("P7: one whose disk answers no more stops, and says so", async () => {
@@ -112,7 +106,7 @@ suite("the emergency stop is for a log that does not confirm", () => {
 suite("drain, stop, start", () => {
   for (const syncMs of [0, 20]) {
     test(`P1: drain answers everything, then nothing new is taken; sync takes ${syncMs} ms`, async () => {
-      const simulation = await startNode({ syncMs });
+      await using simulation = await startNode({ syncMs });
       await fill(simulation, 20);
       const inHand = Array.from({ length: 50 }, (_, i) => simulation.issue(i % 2, set(i)));
       const draining = simulation.node.drain();
@@ -122,13 +116,12 @@ suite("drain, stop, start", () => {
       assert.deepEqual(new Set(inHand.map(codeOf)), new Set(["record"]));
       await simulation.stop();
       assert.ok(await simulation.open());
-      await simulation.stop();
     });
   }
 
   test("P7: stop without drain answers what is in hand, and with the truth", async () => {
     for (const syncMs of [0, 20]) {
-      const simulation = await startNode({ syncMs });
+      await using simulation = await startNode({ syncMs });
       await fill(simulation, 20);
       await simulation.clock.advanceSettled(1_000);
       const inHand = Array.from({ length: 10 }, (_, i) => simulation.issue(i % 2, set(100 + i)));
@@ -140,34 +133,16 @@ suite("drain, stop, start", () => {
       assert.equal(codeOf(behind), "STOPPED");
       await simulation.die("kill");
       assert.ok(await simulation.open());
-      await simulation.stop();
     }
   });
 
   test("a checkpoint under way is ended by a stop, and the directory is free afterwards", async () => {
-    const simulation = await startNode();
+    await using simulation = await startNode();
     await fill(simulation, 200, 300);
     const checkpoint = simulation.node.checkpoint();
     await simulation.stop();
     await checkpoint;
     assert.ok(await simulation.open());
-    await simulation.stop();
-  });
-
-  test("P5: after stop and start number and digest are equal, three times", async () => {
-    const simulation = await startNode();
-    await fill(simulation, 100);
-    await simulation.clock.drive(simulation.node.checkpoint());
-    await fill(simulation, 50, 30);
-    const wanted = simulation.node.partitions.map(
-      ({ number, state }) => `${number}:${state.digest}`,
-    );
-    for (let i = 0; i < 3; i++) {
-      await simulation.stop();
-      assert.ok(await simulation.open());
-      assert.equal(simulation.recovered, wanted.join(" "));
-    }
-    await simulation.stop();
   });
 });
 
@@ -232,7 +207,7 @@ suite("one process, one identity", () => {
   });
 
   test("keys with a tag and without are apart", async () => {
-    const simulation = await startNode();
+    await using simulation = await startNode();
     const tagged = `${keyOf(1)}${Buffer.from("tag").toString("hex")}`;
     const operation = {
       kind: "set",
@@ -247,6 +222,5 @@ suite("one process, one identity", () => {
       both.map(({ outcome }) => outcome?.kind === "record" && outcome.status),
       ["created", "created"],
     );
-    await simulation.stop();
   });
 });

@@ -5,7 +5,7 @@ import { must } from "../../src/base/assert.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import { limits } from "../../src/base/limits.ts";
 import { detached } from "../../src/machines/owner.ts";
-import { codeOf, textOf, turn, worldWithQueue } from "./requests-world.ts";
+import { codeOf, textOf, turn, worldWithQueue, payloadsOf } from "./requests-world.ts";
 
 function push(queue: string): unknown {
   return { verb: "queue.push", request: { queue, payload: Buffer.from("x") } };
@@ -13,7 +13,7 @@ function push(queue: string): unknown {
 
 suite("P4: what an owner holds", () => {
   test("goes back at once when its connection ends, behind all its requests", async () => {
-    const world = await worldWithQueue();
+    await using world = await worldWithQueue();
     const owner = world.owner();
     for (let i = 0; i < 5; i++) await world.push("q", String(i), owner);
     const { tasks } = await world.call("queue.pop", { queue: "q", count: 4 }, owner);
@@ -24,58 +24,51 @@ suite("P4: what an owner holds", () => {
     world.node.requests.closeOwner(owner);
     assert.deepEqual(await acked, { settled: 1, lost: [] });
     await turn();
-    const count = await world.call("queue.count", { queue: "q" }, detached);
+    const count = await world.call("queue.count", { queue: "q" });
     assert.deepEqual(count, { waiting: 4, delayed: 0, leased: 0, dead: 0 });
-    const info = await world.call("session.get", { session: session.session }, detached);
+    const info = await world.call("session.get", { session: session.session });
     assert.equal(info.state, "stored");
     const next = await world.call("queue.pop", { queue: "q", count: 4 }, world.owner());
-    assert.deepEqual(
-      next.tasks.map(({ payload }) => textOf(payload)),
-      ["1", "2", "3", "4"],
-      "their old places",
-    );
-    await world.stop();
+    assert.deepEqual(payloadsOf(next.tasks), ["1", "2", "3", "4"], "their old places");
   });
 
   test("is not touched when another's connection ends, nor what is detached", async () => {
-    const world = await worldWithQueue();
+    await using world = await worldWithQueue();
     const [one, other] = [world.owner(), world.owner()];
     for (let i = 0; i < 3; i++) await world.push("q", String(i), one);
     await world.call("queue.pop", { queue: "q" }, one);
     await world.call("queue.pop", { queue: "q" }, other);
-    await world.call("queue.pop", { queue: "q" }, detached);
+    await world.call("queue.pop", { queue: "q" });
     const kept = await world.call("session.new", { kind: "job", detached: true }, other);
     world.node.requests.closeOwner(other);
     await turn();
-    const count = await world.call("queue.count", { queue: "q" }, detached);
+    const count = await world.call("queue.count", { queue: "q" });
     assert.deepEqual([count.waiting, count.leased], [1, 2]);
-    const info = await world.call("session.get", { session: kept.session }, detached);
+    const info = await world.call("session.get", { session: kept.session });
     assert.equal(info.state, "active");
-    await world.stop();
   });
 
   test("goes back when the node starts again, more than one operation may give back", async () => {
-    const world = await worldWithQueue();
+    await using world = await worldWithQueue();
     const owner = world.owner();
     const tasks = 3 * limits.sweepMaxRows + 5;
     await Promise.all(Array.from({ length: tasks }, () => world.push("q", "x", owner)));
     for (let left = tasks; left > 0; left -= limits.takeMaxCount)
       await world.call("queue.pop", { queue: "q", count: limits.takeMaxCount }, owner);
-    const held = await world.call("queue.count", { queue: "q" }, detached);
+    const held = await world.call("queue.count", { queue: "q" });
     assert.equal(held.leased, tasks);
     await world.die();
     await world.start();
     await turn();
     await turn();
-    const count = await world.call("queue.count", { queue: "q" }, detached);
+    const count = await world.call("queue.count", { queue: "q" });
     assert.deepEqual([count.waiting, count.leased], [tasks, 0]);
-    await world.stop();
   });
 });
 
 suite("sweeps", () => {
   test("a purge drops everything, however much, and nothing that was pushed behind it", async () => {
-    const world = await worldWithQueue();
+    await using world = await worldWithQueue();
     const owner = world.owner();
     const tasks = 2 * limits.sweepMaxRows + 10;
     await Promise.all(Array.from({ length: tasks }, () => world.push("q", "x", owner)));
@@ -83,15 +76,14 @@ suite("sweeps", () => {
     const later = world.push("q", "later", owner);
     assert.deepEqual(await purged, { count: tasks });
     await later;
-    const { waiting } = await world.call("queue.count", { queue: "q" }, detached);
+    const { waiting } = await world.call("queue.count", { queue: "q" });
     assert.equal(waiting, 1);
-    await world.stop();
   });
 });
 
 suite("atomic groups", () => {
   test("a new session takes the tag of a record's key as it is written, capitals too", async () => {
-    const world = await worldWithQueue();
+    await using world = await worldWithQueue();
     const key = "{Order-7}0B5DA5B0-9C5A-4E6F-8B0E-3F3C7A1D2E4F";
     const [, opened] = (await world.node.requests.atomic(
       [
@@ -101,7 +93,6 @@ suite("atomic groups", () => {
       { owner: world.owner() },
     )) as [unknown, { session: string }];
     assert.match(opened.session, /^\{Order-7\}/);
-    await world.stop();
   });
 
   test("all of it, with a response for each; a new session takes the tag of the group", async () => {
@@ -118,8 +109,7 @@ suite("atomic groups", () => {
           verb: "record.set",
           request: { key: "{q}00000000-0000-4000-8000-000000000001", value: Buffer.from("v") },
         },
-        { verb: "queue.push", request: { queue: "{q}.next", payload: Buffer.from("n") } },
-      ].slice(0, 3) as never,
+      ],
       { owner },
     );
     const [acked, opened, written] = responses as [
@@ -134,7 +124,7 @@ suite("atomic groups", () => {
   });
 
   test("none of it when a lease, an epoch or a version does not hold; says which and why", async () => {
-    const world = await worldWithQueue();
+    await using world = await worldWithQueue();
     const owner = world.owner();
     const key = "{q}00000000-0000-4000-8000-000000000001";
     const session = await world.call("session.new", { kind: "job", tag: "q" }, owner);
@@ -175,11 +165,10 @@ suite("atomic groups", () => {
       textOf(must((await world.call("record.get", { key }, owner)).value ?? undefined)),
       "1",
     );
-    await world.stop();
   });
 
   test("keys on several partitions, and what cannot stand in a group, are refused", async () => {
-    const world = await worldWithQueue();
+    await using world = await worldWithQueue();
     const groupOf = (...requests: unknown[]): Promise<string> =>
       codeOf(world.node.requests.atomic(requests as never, { owner: detached }));
     assert.equal(await groupOf(push("q"), push("r"), push("s"), push("t")), "CROSSSLOT");
@@ -192,18 +181,16 @@ suite("atomic groups", () => {
       "NOTSUPPORTED",
     );
     assert.equal(await groupOf(...Array.from({ length: 1_025 }, () => push("q"))), "TOOLARGE");
-    await world.stop();
   });
 
   test("P3: a group with a request id is done once", async () => {
-    const world = await worldWithQueue();
+    await using world = await worldWithQueue();
     const group = (): Promise<readonly object[]> =>
       world.node.requests.atomic(
         [{ verb: "queue.push", request: { queue: "q", payload: Buffer.from("x") } }],
         { owner: detached, requestId: "once" },
       );
     assert.deepEqual(await group(), await group());
-    assert.equal((await world.call("queue.count", { queue: "q" }, detached)).waiting, 1);
-    await world.stop();
+    assert.equal((await world.call("queue.count", { queue: "q" })).waiting, 1);
   });
 });

@@ -1,4 +1,4 @@
-/** P3 at the node: what the machines cannot see. The rest is in test/machines/once.test.ts. */
+/** The node's part of P3. The rest is in test/machines/once.test.ts. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
@@ -36,7 +36,7 @@ async function fill(world: RequestsWorld): Promise<number> {
 
 suite("request ids at a node (P3)", () => {
   test("a purge in slices, repeated, answers the same sum and leaves what came later", async () => {
-    const world = await RequestsWorld.open();
+    await using world = await RequestsWorld.open();
     const count = limits.sweepMaxRows * 2 + 10;
     await pushMany(world, count);
     const purge = (): Promise<ResponseOf<"queue.purge">> =>
@@ -47,11 +47,10 @@ suite("request ids at a node (P3)", () => {
     assert.deepEqual(await purge(), first);
     const { waiting } = await world.call("queue.count", { queue: "default" }, detached);
     assert.equal(waiting, limits.sweepMaxRows + 1);
-    await world.stop();
   });
 
   test("a push that a full queue has refused stays refused for the library, which may have sent it twice, and is done for others when there is room", async () => {
-    const world = await RequestsWorld.open();
+    await using world = await RequestsWorld.open();
     const queue = "small";
     await world.call("queue.create", { queue, maxSize: 1 }, detached);
     const push = (id: string): Promise<unknown> =>
@@ -62,24 +61,22 @@ suite("request ids at a node (P3)", () => {
     await world.call("queue.purge", { queue }, detached);
     await assert.rejects(push(libraryId(1)), { code: "QUEUEFULL" });
     await push("order-1");
-    await world.stop();
   });
 
   test("a session whose id is spelled otherwise is the same one, on the same partition", async () => {
-    const world = await RequestsWorld.open();
+    await using world = await RequestsWorld.open();
     const id = "0190a0b0-0000-4abc-8def-00000000000a";
     const open = (spelled: string): Promise<ResponseOf<"session.new">> =>
       once(world, spelled, "session.new", { kind: "job", detached: true });
     const first = await open(id);
     for (const spelled of [`"${id}"`, id.toUpperCase(), `"${id.toUpperCase()}"`])
       assert.deepEqual(await open(spelled), first);
-    await world.stop();
   });
 });
 
 suite("the room for request ids (P8)", () => {
   test("when it is full a new id waits for five seconds, and is then refused with OVERLOADED: surely not done", async () => {
-    const world = await RequestsWorld.open({ requestIdsBytes: 20_000 });
+    await using world = await RequestsWorld.open({ requestIdsBytes: 20_000 });
     const count = await fill(world);
     const push = (id: string): Promise<unknown> =>
       once(world, id, "queue.push", { queue: "default", payload: Buffer.from("x") });
@@ -97,26 +94,23 @@ suite("the room for request ids (P8)", () => {
     await assert.rejects(push("another"), { code: "OVERLOADED" });
     const { waiting } = await world.call("queue.count", { queue: "default" }, detached);
     assert.equal(waiting, count);
-    await world.stop();
   });
 
   test("requests without an id, and those of the library, go on meanwhile", async () => {
-    const world = await RequestsWorld.open({ requestIdsBytes: 20_000 });
+    await using world = await RequestsWorld.open({ requestIdsBytes: 20_000 });
     await fill(world);
     await pushMany(world, 10);
     for (let i = 1; i < 500; i++)
       await once(world, libraryId(i), "queue.purge", { queue: "default" });
-    await world.stop();
   });
 
   test("who waits goes on when the oldest are old enough", async () => {
-    const world = await RequestsWorld.open({ requestIdsBytes: 20_000 });
+    await using world = await RequestsWorld.open({ requestIdsBytes: 20_000 });
     await fill(world);
     await world.clock.advance(limits.onceWindowMs);
     const early = once(world, "another", "queue.purge", { queue: "default" });
     await assert.rejects(early, { code: "OVERLOADED" });
     await world.clock.advance(0.3 * limits.onceWindowMs);
     await once(world, "another", "queue.purge", { queue: "default" });
-    await world.stop();
   });
 });

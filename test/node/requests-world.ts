@@ -68,6 +68,10 @@ export class RequestsWorld {
     return stopNode(this.node);
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
   /** As if the process had died: nothing is said to anybody, and the files are as they are. */
   async die(): Promise<void> {
     this.node.fail(new Error("the process died"));
@@ -78,13 +82,18 @@ export class RequestsWorld {
     return this.node.requests.openOwner();
   }
 
-  call<V extends Verb>(verb: V, request: RequestOf<V>, owner: Owner): Promise<ResponseOf<V>> {
+  call<V extends Verb>(verb: V, request: RequestOf<V>, owner = detached): Promise<ResponseOf<V>> {
     return this.node.requests.call(verb, request, { owner });
   }
 
   push(queue: string, payload: string, owner: Owner): Promise<ResponseOf<"queue.push">> {
     return this.call("queue.push", { queue, payload: Buffer.from(payload) }, owner);
   }
+}
+
+/** The payloads of tasks as texts. */
+export function payloadsOf(tasks: readonly { readonly payload: Uint8Array }[]): string[] {
+  return tasks.map(({ payload }) => textOf(payload));
 }
 
 export function textOf(bytes: Uint8Array): string {
@@ -106,10 +115,7 @@ export function codeOf(promise: Promise<unknown>): Promise<string> {
   );
 }
 
-/** Lets what is under way come to rest. */
+/** Lets pending turns of the node finish. */
 export async function turn(): Promise<void> {
-  for (let i = 0; i < 6; i++)
-    await new Promise((resolve) => {
-      setImmediate(resolve);
-    });
+  for (let i = 0; i < 6; i++) await new Promise(setImmediate);
 }

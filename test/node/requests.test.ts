@@ -1,15 +1,15 @@
-/** Requests on a node: takes that wait and subscriptions. What the machines do is tested with them. */
+/** Requests on a node: takes that wait, and subscriptions. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { detached } from "../../src/machines/owner.ts";
 import type { DeliveredTask, DeliveredSession } from "../../src/protocol/requests.ts";
-import { RequestsWorld, codeOf, textOf, turn, worldWithQueue } from "./requests-world.ts";
+import { RequestsWorld, codeOf, turn, worldWithQueue, payloadsOf } from "./requests-world.ts";
 
 suite("a pop that waits", () => {
   test("costs the log nothing until there is something, and then has it at once", async () => {
-    const world = await worldWithQueue();
+    await using world = await worldWithQueue();
     const owner = world.owner();
     const position = (): number =>
       world.node.partitions.reduce((sum, each) => sum + each.position, 0);
@@ -20,40 +20,33 @@ suite("a pop that waits", () => {
     assert.equal(position(), before, "nothing went into the log in 29 s");
     await world.push("q", "late", owner);
     const { tasks } = await popped;
-    assert.deepEqual(
-      tasks.map(({ payload }) => textOf(payload)),
-      ["late"],
-    );
-    await world.stop();
+    assert.deepEqual(payloadsOf(tasks), ["late"]);
   });
 
   test("is answered with none when its time is over", async () => {
-    const world = await worldWithQueue();
+    await using world = await worldWithQueue();
     const popped = world.call("queue.pop", { queue: "q", waitMs: 1_000 }, world.owner());
     await turn();
     await world.clock.advance(1_000);
     assert.deepEqual(await popped, { tasks: [] });
-    await world.stop();
   });
 
   test("of a queue that is not there is an error at once", async () => {
-    const world = await worldWithQueue();
+    await using world = await worldWithQueue();
     const popped = world.call("queue.pop", { queue: "none", waitMs: 30_000 }, world.owner());
     assert.equal(await codeOf(popped), "NOQUEUE");
-    await world.stop();
   });
 
   test("of `default` waits for the first push, which makes the queue", async () => {
-    const world = await worldWithQueue();
+    await using world = await worldWithQueue();
     const popped = world.call("queue.pop", { queue: "default", waitMs: 30_000 }, world.owner());
     await turn();
     await world.push("default", "first", detached);
     assert.equal((await popped).tasks.length, 1);
-    await world.stop();
   });
 
   test("longer than the limit is refused, and says the limit", async () => {
-    const world = await worldWithQueue();
+    await using world = await worldWithQueue();
     const popped = world.call(
       "queue.pop",
       { queue: "q", waitMs: limits.waitMaxMs + 1 },
@@ -63,11 +56,10 @@ suite("a pop that waits", () => {
       popped,
       new RegExp(`waitMs is 60001; it must be .*0 to ${limits.waitMaxMs}`),
     );
-    await world.stop();
   });
 
   test("first come, first served; the pops of a thousand who wait are one entry and one sync", async () => {
-    const world = await worldWithQueue();
+    await using world = await worldWithQueue();
     const owner = world.owner();
     const served: number[] = [];
     const waiting = Array.from({ length: 1_000 }, (_, i) =>
@@ -88,11 +80,10 @@ suite("a pop that waits", () => {
       [...tasks].sort((a, b) => must(a) - must(b)),
       "oldest task to who waits longest",
     );
-    await world.stop();
   });
 
   test("a task is asked for once, however many wait", async () => {
-    const world = await worldWithQueue();
+    await using world = await worldWithQueue();
     const owner = world.owner();
     const waiting = Array.from({ length: 50 }, () =>
       world.call("queue.pop", { queue: "q", waitMs: 5_000 }, owner),
@@ -107,11 +98,10 @@ suite("a pop that waits", () => {
     const answers = await Promise.all(waiting);
     assert.equal(answers.filter(({ tasks }) => tasks.length === 1).length, 1);
     assert.equal(partition.waiters.count, 0);
-    await world.stop();
   });
 
   test("a delayed task comes to who waits when its delay is over, never before", async () => {
-    const world = await worldWithQueue();
+    await using world = await worldWithQueue();
     const owner = world.owner();
     let at = 0;
     const popped = world.call("queue.pop", { queue: "q", waitMs: 60_000 }, owner).then((answer) => {
@@ -129,11 +119,10 @@ suite("a pop that waits", () => {
     await world.clock.advance(100);
     assert.equal((await popped).tasks.length, 1);
     assert.ok(at >= pushedAt + 20_000 && at < pushedAt + 20_200, `after ${at - pushedAt} ms`);
-    await world.stop();
   });
 
   test("given up by its signal: it takes nothing", async () => {
-    const world = await worldWithQueue();
+    await using world = await worldWithQueue();
     const owner = world.owner();
     const gone = new AbortController();
     const popped = world.node.requests.call(
@@ -151,11 +140,10 @@ suite("a pop that waits", () => {
       leased: 0,
       dead: 0,
     });
-    await world.stop();
   });
 
   test("given up while its pop is in the log: what comes goes back uncounted, at once", async () => {
-    const world = await worldWithQueue();
+    await using world = await worldWithQueue();
     const answers: unknown[] = [];
     const sink = { settle: (_: number, outcome: unknown) => answers.push(outcome) };
     const giveUp = world.node.requests.submit(
@@ -172,21 +160,20 @@ suite("a pop that waits", () => {
     must(giveUp)();
     await pushed;
     await turn();
-    const { tasks } = await world.call("queue.peek", { queue: "q" }, detached);
+    const { tasks } = await world.call("queue.peek", { queue: "q" });
     assert.deepEqual(
       tasks.map(({ state, deliveries }) => [state, deliveries]),
       [["waiting", 0]],
     );
     assert.deepEqual(answers, []);
-    await world.stop();
   });
 });
 
 suite("a take of sessions", () => {
   test("given up while it is in the log: what comes goes back at once, and no repeat is counted", async () => {
-    const world = await RequestsWorld.open();
-    const session = await world.call("session.new", { kind: "job", tag: "a" }, detached);
-    await world.call("session.store", { ...session, afterMs: 0 }, detached);
+    await using world = await RequestsWorld.open();
+    const session = await world.call("session.new", { kind: "job", tag: "a" });
+    await world.call("session.store", { ...session, afterMs: 0 });
     const { requests } = world.node;
     const giveUp = requests.submit(
       "session.take",
@@ -197,20 +184,19 @@ suite("a take of sessions", () => {
     );
     must(giveUp)();
     await turn();
-    const info = await world.call("session.get", { session: session.session }, detached);
+    const info = await world.call("session.get", { session: session.session });
     assert.deepEqual([info.state, info.repeats], ["stored", 0]);
-    const { sessions } = await world.call("session.take", { kinds: ["job"] }, detached);
+    const { sessions } = await world.call("session.take", { kinds: ["job"] });
     assert.deepEqual(
       sessions.map(({ repeats }) => repeats),
       [1],
     );
-    await world.stop();
   });
 });
 
 suite("a subscription", () => {
   test("brings tasks as far as there is credit, and more with more credit", async () => {
-    const world = await worldWithQueue();
+    await using world = await worldWithQueue();
     const owner = world.owner();
     const got: DeliveredTask[] = [];
     const subscription = world.node.requests.takes.tasks({ queue: "q", credit: 3 }, owner, {
@@ -219,25 +205,18 @@ suite("a subscription", () => {
     });
     for (let i = 0; i < 10; i++) await world.push("q", String(i), owner);
     await turn();
-    assert.deepEqual(
-      got.map(({ payload }) => textOf(payload)),
-      ["0", "1", "2"],
-    );
+    assert.deepEqual(payloadsOf(got), ["0", "1", "2"]);
     subscription.credit(2);
     await turn();
-    assert.deepEqual(
-      got.map(({ payload }) => textOf(payload)),
-      ["0", "1", "2", "3", "4"],
-    );
+    assert.deepEqual(payloadsOf(got), ["0", "1", "2", "3", "4"]);
     subscription.close();
     subscription.credit(5);
     await turn();
     assert.equal(got.length, 5);
-    await world.stop();
   });
 
   test("several share what comes, in turn", async () => {
-    const world = await worldWithQueue();
+    await using world = await worldWithQueue();
     const owner = world.owner();
     const counts = [0, 0, 0];
     for (const i of counts.keys())
@@ -248,11 +227,10 @@ suite("a subscription", () => {
     for (let i = 0; i < 30; i++) await world.push("q", "x", owner);
     await turn();
     assert.deepEqual(counts, [10, 10, 10]);
-    await world.stop();
   });
 
   test("of sessions brings them from every partition, each when it is due", async () => {
-    const world = await RequestsWorld.open();
+    await using world = await RequestsWorld.open();
     const owner = world.owner();
     const got: DeliveredSession[] = [];
     world.node.requests.takes.sessions({ kinds: ["job"], credit: 100 }, owner, {
@@ -274,7 +252,6 @@ suite("a subscription", () => {
     assert.equal(got.length, 0);
     await world.clock.advance(1_500);
     assert.equal(got.length, 20);
-    await world.stop();
   });
 
   test("ends with the node, and says so once, and when to come back", async () => {

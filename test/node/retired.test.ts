@@ -1,4 +1,4 @@
-/** P7 among several nodes: a damaged copy is retired, once and for good, and another one under a new id takes its place; copies no longer wanted go. */
+/** P7 in a cluster: a damaged replica is retired for good and replaced under a new id. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -6,7 +6,7 @@ import { encodeToken } from "../../src/log/log-token.ts";
 import { changeKinds } from "../../src/raft/membership-change.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { Wal } from "../../src/wal/wal.ts";
-import { Cluster, dataDirectory, summaryOf } from "./cluster-world.ts";
+import { Cluster, dataDirectory } from "./cluster-world.ts";
 import type { Host } from "./cluster-world.ts";
 import { set } from "./node-world.ts";
 
@@ -25,15 +25,18 @@ async function clusterAtWork(): Promise<Cluster> {
   return cluster;
 }
 
+/** Partition and id of each retired replica. */
+function retiredOn(host: Host) {
+  return host.node.retired.map(({ partition, replica }) => [partition, replica]);
+}
+
 function replicaOn(host: Host, id: number): number | undefined {
   return host.node.groups[id]?.replica;
 }
 
 async function expectEqual(cluster: Cluster, id: number, hosts: readonly Host[]): Promise<void> {
   await cluster.run(1_000);
-  const wanted = summaryOf((await cluster.leader(id)).partition(id));
-  for (const host of hosts)
-    assert.equal(summaryOf(host.partition(id)), wanted, `host ${host.number}, partition ${id}`);
+  await cluster.expectEqual(id, hosts);
 }
 
 /** Damages the disk of a follower of both partitions, and starts it again. */
@@ -95,11 +98,11 @@ suite("P7: a damaged copy is retired", () => {
   ];
   for (const [name, damage, partitions] of damages) {
     test(`${name}: it says so, the node goes on with its other copies, another copy takes its place`, async () => {
-      const cluster = await clusterAtWork();
+      await using cluster = await clusterAtWork();
       const host = await damageFollower(cluster, damage);
       const { retired } = host.node;
       assert.deepEqual(
-        retired.map(({ partition, replica }) => [partition, replica]),
+        retiredOn(host),
         partitions.map((partition) => [partition, host.number + 1]),
       );
       for (const { reason } of retired) assert.ok(reason.length > 20, reason);
@@ -122,20 +125,16 @@ suite("P7: a damaged copy is retired", () => {
       await host.start();
       assert.deepEqual(host.node.retired, []);
       for (let id = 0; id < 2; id++) await expectEqual(cluster, id, cluster.hosts);
-      await cluster.stop();
     });
   }
 
   test("it stays retired however often the node starts, until another one is wanted", async () => {
-    const cluster = await clusterAtWork();
+    await using cluster = await clusterAtWork();
     const host = await damageFollower(cluster, flipInLog);
     for (let i = 0; i < 3; i++) {
       await host.stop();
       await host.start();
-      assert.deepEqual(
-        host.node.retired.map(({ partition, replica }) => [partition, replica]),
-        [[0, host.number + 1]],
-      );
+      assert.deepEqual(retiredOn(host), [[0, host.number + 1]]);
       assert.equal(host.node.groups[0], undefined);
     }
     host.plans[0] = cluster.planFor(host, 12);
@@ -143,11 +142,10 @@ suite("P7: a damaged copy is retired", () => {
     await host.start();
     assert.deepEqual(host.node.retired, []);
     assert.equal(host.node.groups[0]?.replica, 12);
-    await cluster.stop();
   });
 
   test("one whose name is what was damaged is not taken for the copy before it, and does not begin anew under its id", async () => {
-    const cluster = await clusterAtWork();
+    await using cluster = await clusterAtWork();
     const host = await damageFollower(cluster, flipInLog);
     await replace(cluster, host, 0, 11);
     await cluster.ask(set(41), 0);
@@ -170,11 +168,10 @@ suite("P7: a damaged copy is retired", () => {
       JSON.stringify(host.node.retired),
     );
     assert.equal(host.node.groups[0], undefined);
-    await cluster.stop();
   });
 
   test("one that nobody wanted when it was found damaged does not stand in the way of the next one", async () => {
-    const cluster = await clusterAtWork();
+    await using cluster = await clusterAtWork();
     const host = await damageFollower(cluster, (each) => {
       flipInLog(each);
       each.plans[0] = undefined;
@@ -187,7 +184,6 @@ suite("P7: a damaged copy is retired", () => {
       assert.deepEqual(host.node.retired, []);
       assert.equal(host.node.groups[0]?.replica, 12);
     }
-    await cluster.stop();
   });
 
   test("whenever the power goes while it is retired, the next start ends it", async () => {
@@ -209,11 +205,7 @@ suite("P7: a damaged copy is retired", () => {
         await host.loseStart(operations);
         await host.start();
       }
-      assert.deepEqual(
-        host.node.retired.map(({ partition, replica }) => [partition, replica]),
-        [[0, host.number + 1]],
-        `after ${operations} operations`,
-      );
+      assert.deepEqual(retiredOn(host), [[0, host.number + 1]], `after ${operations} operations`);
       await expectEqual(cluster, 1, cluster.hosts);
       await replace(cluster, host, 0, 11);
       await expectEqual(cluster, 0, cluster.hosts);
@@ -226,7 +218,7 @@ suite("P7: a damaged copy is retired", () => {
 
 suite("copies come and go", () => {
   test("a copy that is wanted no more goes at the next start, with its state", async () => {
-    const cluster = await clusterAtWork();
+    await using cluster = await clusterAtWork();
     const host = must(cluster.hosts[2]);
     await host.stop();
     host.plans[1] = undefined;
@@ -235,21 +227,19 @@ suite("copies come and go", () => {
     assert.deepEqual(pathsOf(host, /0001\/(manifest|.*run)$/), []);
     assert.deepEqual(host.node.retired, []);
     await cluster.ask(set(50), 1);
-    await cluster.stop();
   });
 
   test("a copy under another id begins anew and gets everything from its leader", async () => {
-    const cluster = await clusterAtWork();
+    await using cluster = await clusterAtWork();
     const host = must(cluster.hosts[2]);
     await host.stop();
     await replaceAtStart(cluster, host, 1, 21);
     await expectEqual(cluster, 1, cluster.hosts);
     assert.equal(host.partition(1).stack.records.count, 15);
-    await cluster.stop();
   });
 
   test("a copy goes while the node runs, and another one comes", async () => {
-    const cluster = await clusterAtWork();
+    await using cluster = await clusterAtWork();
     const host = cluster.followers(await cluster.leader(1)).find((each) => each.isUp);
     assert.ok(host !== undefined);
     await cluster.clock.drive(host.node.removeReplica(1));
@@ -265,7 +255,6 @@ suite("copies come and go", () => {
     assert.equal(replicaOn(host, 1), 31);
     await expectEqual(cluster, 1, cluster.hosts);
     assert.equal(host.fatal, undefined);
-    await cluster.stop();
   });
 });
 
@@ -280,17 +269,8 @@ suite("a copy that comes with a checkpoint of a peer", () => {
       const plan = cluster.planFor(host, 41);
       host.plans[1] = plan;
       await propose(cluster, 1, [{ kind: changeKinds.addLearner, replica: 41 }]);
-      const received = await cluster.clock.drive(
-        (async () => {
-          const receiver = host.node.receiveCheckpoint(1);
-          const exported = await leader.node.exportCheckpoint(1);
-          await receiver.begin(exported.manifest);
-          for (const { name, bytes } of exported.files)
-            await receiver.write(name, await exported.read(name, 0, bytes));
-          exported.release();
-          return receiver.finish();
-        })(),
-      );
+      const receiver = host.node.receiveCheckpoint(1);
+      const received = await cluster.clock.drive(leader.sendCheckpoint(1, receiver));
       const position = Number(received.state["position"]);
       host.files.failAfter(operations);
       void host.node.addReplica(1, plan, received).catch(() => {});
@@ -326,7 +306,7 @@ suite("P7: a copy that left never comes back under its old id", () => {
     ["also when the log does not say who it was", false],
   ] as const) {
     test(name, async () => {
-      const cluster = await clusterAtWork();
+      await using cluster = await clusterAtWork();
       const host = must(cluster.hosts[1]);
       if (marked) await cluster.clock.drive(host.node.removeReplica(1));
       const { nodeId } = host.node.identity;
@@ -335,17 +315,13 @@ suite("P7: a copy that left never comes back under its old id", () => {
       for (let i = 0; i < 2; i++) {
         await host.start();
         assert.equal(replicaOn(host, 1), undefined);
-        assert.deepEqual(
-          host.node.retired.map(({ partition, replica }) => [partition, replica]),
-          [[1, 2]],
-        );
+        assert.deepEqual(retiredOn(host), [[1, 2]]);
         await host.stop();
       }
       host.plans[1] = cluster.planFor(host, 51);
       await host.start();
       assert.equal(replicaOn(host, 1), 51);
       assert.deepEqual(host.node.retired, []);
-      await cluster.stop();
     });
   }
 });

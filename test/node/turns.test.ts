@@ -4,7 +4,7 @@ import { openWorld } from "../documents/documents-world.ts";
 
 suite("turns of a node", () => {
   test("one turn asks for one more at most: others in the process have theirs in between", async () => {
-    const node = await openWorld().open();
+    await using node = await openWorld().open();
     let turnsOfOthers = 0;
     let isOver = false;
     const other = (): void => {
@@ -16,6 +16,5 @@ suite("turns of a node", () => {
       await node.documents.patch("notes", `[{"op":"add","path":"/n","value":${n}}]`);
     isOver = true;
     assert(turnsOfOthers >= 90, `others had ${turnsOfOthers} turns while 100 patches were made`);
-    await node.stop();
   });
 });

@@ -1,12 +1,13 @@
-/** What a checkpoint says of its moment, and what a partition that starts from it still knows. */
+/** A checkpoint holds one moment, and a partition starts from it. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { MemoryLog } from "../../src/log/memory-log.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { versionSeven } from "../machines/replica.ts";
+import { set } from "../node/node-world.ts";
 import { digestBatch } from "./foreign-batch.ts";
-import { PartitionWorld, set } from "./partition-world.ts";
+import { PartitionWorld } from "./partition-world.ts";
 
 /** A millisecond passes with each look, so that work in slices lets other work in between. */
 class WearyClock extends SimulatedClock {

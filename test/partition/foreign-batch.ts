@@ -2,7 +2,7 @@
 import { OperationWriter, operationCodes } from "../../src/machines/operation.ts";
 import { batchHeaderBytes, writeBatchHeader } from "../../src/partition/batch.ts";
 import { writeBeginning } from "../../src/partition/writers.ts";
-import { keyOf } from "./partition-world.ts";
+import { keyOf } from "../node/node-world.ts";
 
 export function foreignBatch(
   header: { writer: number; sequence: number; timestamp?: number },
@@ -14,7 +14,7 @@ export function foreignBatch(
   write(writer);
   const batch = writer.take();
   writeBatchHeader(batch, { timestamp: 0, ...header, seed: 0, sending: 0 }, count);
-  // Whoever wrote it has not begun: of a version in which nobody did.
+  // Its writer has not begun, as in versions without that step.
   batch[0] = 2;
   return batch;
 }
@@ -28,7 +28,7 @@ export function writeDelete(writer: OperationWriter): void {
   writer.end();
 }
 
-/** What the leader found at operation `number`. */
+/** The leader's digest at operation `number`. */
 export function digestBatch(sequence: number, number: number, digest: number): Buffer {
   return foreignBatch({ writer: 9, sequence }, (writer) => {
     writer.begin(operationCodes.digest, undefined);

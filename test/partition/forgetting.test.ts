@@ -1,4 +1,4 @@
-/** When request ids are forgotten: ten minutes after they came, whatever the clocks say. */
+/** Request ids are forgotten ten minutes after they came, also when clocks jump. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
@@ -8,7 +8,8 @@ import { Forgetting } from "../../src/partition/forgetting.ts";
 import type { Proposing } from "../../src/partition/proposing.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { versionSeven } from "../machines/replica.ts";
-import { PartitionWorld, set } from "./partition-world.ts";
+import { set } from "../node/node-world.ts";
+import { PartitionWorld } from "./partition-world.ts";
 
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;

@@ -1,11 +1,12 @@
-/** When a partition wants to be visited by the node's turn: else what it waits for would wait for ever. */
+/** A partition asks for the node's turn; without it, its work would wait for ever. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
 import { MemoryLog } from "../../src/log/memory-log.ts";
 import { disconnected } from "../../src/partition/own-operations.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
-import { PartitionWorld, set } from "./partition-world.ts";
+import { set } from "../node/node-world.ts";
+import { PartitionWorld } from "./partition-world.ts";
 
 /** Refuses so many batches, as a group does that has as much in hand as it may. */
 class RefusingLog extends MemoryLog {

@@ -1,4 +1,4 @@
-/** One partition over a log in memory, with virtual time and the part of the node's turn that it needs. */
+/** One partition over a log in memory, with virtual time and a minimal turn of the node. */
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { silentLogger } from "../../src/base/logger.ts";
@@ -52,7 +52,7 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
     this.files = parts.files;
   }
 
-  /** A new partition over a log in memory that always leads, or the next start of one: same log, same checkpoints. */
+  /** A new partition whose log always leads, or a restart on the log and files of `from`. */
   static async open(from?: PartitionWorld, writer = 1): Promise<PartitionWorld> {
     if (from !== undefined) return PartitionWorld.again(from, writer);
     const clock = new SimulatedClock();
@@ -86,9 +86,14 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
     return must(this.#partition);
   }
 
-  /** What went into the log. */
+  /** The batches that went into the log. */
   get batches(): LoggedBatch[] {
     return this.#appended.map(decodeBatch).filter((batch) => batch !== undefined);
+  }
+
+  /** The number of operations in each batch. */
+  get batchSizes(): number[] {
+    return this.batches.map(({ operations }) => operations.length);
   }
 
   /** Gives the operation to the partition; returns its tag. */
@@ -178,13 +183,4 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
       if (this.partition.hasNews) this.partition.applyCommitted(Infinity);
     });
   }
-}
-
-export function keyOf(number: number): string {
-  return `00000000000040008000${number.toString(16).padStart(12, "0")}`;
-}
-
-export function set(key: number, bytes = 10, expiryMs = 0): PlainOperation {
-  const value = Buffer.alloc(bytes, key);
-  return { kind: "set", key: keyOf(key), value, condition: "none", version: 0, expiryMs };
 }

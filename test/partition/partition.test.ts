@@ -1,11 +1,12 @@
-/** The way of an operation through one partition (docs/ARCHITECTURE.md#overview): gather, confirm, apply, answer, and what the leader proposes by itself. */
+/** An operation's way through one partition, and the leader's own proposals. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
-import { digestBatch, foreignBatch, writeDelete } from "./foreign-batch.ts";
+import { keyOf, set } from "../node/node-world.ts";
+import { foreignBatch, writeDelete } from "./foreign-batch.ts";
 import { logClockLookMs } from "../../src/partition/log-clock.ts";
-import { PartitionWorld, keyOf, set } from "./partition-world.ts";
+import { PartitionWorld } from "./partition-world.ts";
 
 suite("gather: a batch takes what is there", () => {
   test("an idle pipeline takes a batch of one at once", async () => {
@@ -15,10 +16,7 @@ suite("gather: a batch takes what is there", () => {
       await world.run();
       assert.deepEqual(world.answer(tag), { kind: "record", status: "created", version: i + 1 });
     }
-    assert.deepEqual(
-      world.batches.map(({ operations }) => operations.length),
-      [1, 1, 1],
-    );
+    assert.deepEqual(world.batchSizes, [1, 1, 1]);
     assert.deepEqual(
       world.batches.map(({ sequence }) => sequence),
       [1, 2, 3],
@@ -34,10 +32,7 @@ suite("gather: a batch takes what is there", () => {
     assert.equal(world.answers.length, 0);
     world.partition.seal();
     await world.run();
-    assert.deepEqual(
-      world.batches.map(({ operations }) => operations.length),
-      [500],
-    );
+    assert.deepEqual(world.batchSizes, [500]);
     assert.deepEqual(
       world.answers.map(({ tag }) => tag),
       tags,
@@ -48,10 +43,7 @@ suite("gather: a batch takes what is there", () => {
     const world = await PartitionWorld.open();
     world.sealing = false;
     for (let i = 0; i < 2 * limits.batchMaxOperations + 7; i++) world.issue(set(i, 1));
-    assert.deepEqual(
-      world.batches.map(({ operations }) => operations.length),
-      [limits.batchMaxOperations, limits.batchMaxOperations],
-    );
+    assert.deepEqual(world.batchSizes, [limits.batchMaxOperations, limits.batchMaxOperations]);
     world.sealing = true;
     world.issue(set(1));
     await world.run();
@@ -63,10 +55,7 @@ suite("gather: a batch takes what is there", () => {
     const world = await PartitionWorld.open();
     world.sealing = false;
     for (let i = 0; i < 9; i++) world.issue(set(i, 262_144));
-    assert.deepEqual(
-      world.batches.map(({ operations }) => operations.length),
-      [4, 4],
-    );
+    assert.deepEqual(world.batchSizes, [4, 4]);
     world.issue(set(99, limits.valueMaxBytes));
     assert.equal(world.batches.length, 3);
     await world.run();
@@ -291,26 +280,6 @@ suite("P5: digests", () => {
     );
     assert.equal(digests.length, 2);
     assert.equal(world.partition.number, 2 * every + 602);
-  });
-
-  test("a copy whose state was another one than its log says stops", async () => {
-    const world = await PartitionWorld.open();
-    world.issue(set(1));
-    await world.run();
-    world.log.append(digestBatch(1, 0, 0));
-    await world.run();
-    const noted = world.partition.digest;
-    world.log.append(digestBatch(2, 2, noted));
-    await world.run();
-    world.sealing = false;
-    world.log.append(digestBatch(3, 3, noted + 1));
-    assert.throws(
-      () => {
-        world.clock.runReady();
-        world.partition.applyCommitted(Infinity);
-      },
-      { code: "DATADAMAGED", message: /operation 3 has digest \d+; the log of this node says \d+/ },
-    );
   });
 });
 

@@ -1,4 +1,4 @@
-/** A partition as leaders come and go (docs/ARCHITECTURE.md#overview): what it takes, what it sends again, what it answers, and to whom. */
+/** A partition as leaders come and go: admission, resending and answers. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -7,8 +7,9 @@ import { AbsentLog } from "../../src/partition/absent-log.ts";
 import { detached } from "../../src/machines/owner.ts";
 import { queueOperation } from "../../src/machines/queues/queue-operation.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
+import { set } from "../node/node-world.ts";
 import { beginning, digestBatch, foreignBatch, writeDelete } from "./foreign-batch.ts";
-import { PartitionWorld, set } from "./partition-world.ts";
+import { PartitionWorld } from "./partition-world.ts";
 import { TermLog } from "./term-log.ts";
 
 const nothing = { bytes: 0, operations: 0 };
@@ -19,7 +20,7 @@ async function open(): Promise<PartitionWorld<TermLog>> {
   return PartitionWorld.over(new TermLog(), clock);
 }
 
-/** Confirms what comes, until nothing does. */
+/** Commits batches until no more come. */
 async function settle(world: PartitionWorld<TermLog>): Promise<void> {
   for (let i = 0; i < 4; i++) {
     world.log.takeOver();
@@ -190,7 +191,7 @@ suite("P3: a batch is applied once, whatever its way does to it", () => {
     world.log.passedOn.push(beginning({ node: 1, name: 77 }));
     world.log.takeOver();
     await world.run();
-    // What it had sent before must never be applied.
+    // Its earlier batch must never be applied.
     world.log.passedOn.unshift(must(late));
     const { number } = world.partition;
     await settle(world);

@@ -1,4 +1,4 @@
-/** Those who wait, while the node refuses: seen by the simulator as a clock that runs without end at one instant. */
+/** Waiters while the node refuses. A bug here is a timer that fires endlessly at one instant. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { detached } from "../../src/machines/owner.ts";
@@ -11,7 +11,7 @@ import { PartitionWorld } from "./partition-world.ts";
 
 suite("waiters of a node with a full disk (P8)", () => {
   test("a session that falls due rings once, not again and again, and comes when there is space", async () => {
-    const world = await RequestsWorld.open();
+    await using world = await RequestsWorld.open();
     const session = await world.call("session.new", { kind: "job", detached: true }, detached);
     await world.call("session.store", { ...session, afterMs: 1_000 }, detached);
     const taken = world.call("session.take", { kinds: ["job"], waitMs: 60_000 }, detached);
@@ -24,7 +24,6 @@ suite("waiters of a node with a full disk (P8)", () => {
       (await taken).sessions.map((each) => each.session),
       [session.session],
     );
-    await world.stop();
   });
 });
 

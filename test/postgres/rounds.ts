@@ -1,8 +1,7 @@
 /**
- * Three `truba serve` on one PostgreSQL, under load, while nodes and database are killed.
- *
- * Clients of every node push numbered tasks. Others take them, and in one group acknowledge each and
- * push its number to a second queue. At the end that queue must hold every acknowledged number once.
+ * Three `truba serve` on one PostgreSQL, under load, while nodes and database are killed. Clients
+ * of every node push numbered tasks. Others take them, and in one group acknowledge each and push
+ * its number to a second queue. At the end that queue must hold every acknowledged number once.
  */
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** Queues, sessions and groups of both through the clients of Redis that people have, and redis-cli (docs/commands.md). */
+/** Queues, sessions and groups through stock Redis clients and redis-cli (docs/commands.md). */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { after, before, suite, test } from "node:test";
@@ -100,13 +100,13 @@ suite("queues and sessions for clients of Redis", { skip: notBuilt }, () => {
       /^BADVALUE DELAY is "soon"; it must be/m,
     );
     assert.match(redisCli(port, "COMMAND", "DOCS", "queue.push"), /summary Adds a task\./);
-    // Each call is a connection of its own: what the first one took is there again.
+    // Each call has its own connection, so the first call's task is back.
     assert.match(redisCli(port, "QUEUE.POP", "cli", "WAIT", "1"), /deliveries 2\n/);
     assert.match(redisCli(port, "QUEUE.POP", "none", "WAIT", "1"), /^NOQUEUE /);
   });
 });
 
-/** A group by its words: in clients whose own `multi` knows only the commands of Redis, and in those that share a connection, one after the other at once. */
+/** Pipelines MULTI, the commands and EXEC: a client's own `multi` knows only Redis commands. */
 async function group(
   client: AnyClient,
   key: string,

@@ -1,4 +1,4 @@
-/** The tools that people have at hand: redis-cli, also with a terminal, redis-benchmark, nc. What is not installed is skipped in clear words. */
+/** Stock tools against a real node: redis-cli, also at a terminal, redis-benchmark and nc. */
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { after, before, suite, test } from "node:test";
@@ -68,7 +68,7 @@ suite("tools", { skip: notBuilt }, () => {
       "in a terminal: greets, hints, answers and leaves",
       { skip: missing(terminal) },
       async () => {
-        // Without a width redis-cli would ask the terminal, which is not there, where its cursor is.
+        // Without a width, redis-cli would ask for the cursor's position and get no answer.
         const command = `stty cols 150 rows 40; exec redis-cli -p ${server.port}`;
         const environment = { TERM: "xterm", HOME: dirname(server.data) };
         await using typed = new RunningProcess([terminal, "-qefc", command, "/dev/null"], {

@@ -1,4 +1,4 @@
-/** Clients that people have, as they are, against a real node: ioredis and node-redis of two generations each, alone and in their cluster modes (docs/commands.md). */
+/** Records through ioredis and node-redis, against a real node (docs/commands.md). */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { setTimeout as wait } from "node:timers/promises";

@@ -1,4 +1,4 @@
-/** Damage on the real file system: a stopped node's files are changed, and the next start refuses or accepts as the tables say (P7). */
+/** P7 on a real disk: a start and `truba log verify` agree on each kind of damage. */
 import assert from "node:assert/strict";
 import * as fs from "node:fs";
 import { join } from "node:path";
@@ -14,14 +14,17 @@ import { notBuilt, run, TemporaryDirectory, runServe, ServerProcess } from "./fi
 const flags = ["--partitions", "2"];
 const keys = Array.from({ length: 300 }, (_, number) => keyOf(number));
 
-/** `clean`: stopped by SIGTERM, one segment, checkpoints with log behind them. `killed`: kill -9 in the second segment, everything still in the log. */
+/**
+ * `clean`: stopped by SIGTERM, one segment, checkpoints with log behind them. `killed`: kill -9 in
+ * the second segment, everything still in the log.
+ */
 type Base = "clean" | "killed";
 
 interface DamageCase {
   readonly title: string;
   readonly base: Base;
   readonly damage: (node: StoppedNode) => void;
-  /** What the refusal says; `undefined`: the start is accepted. */
+  /** The text of the refusal; `undefined`: the start is accepted. */
   readonly refused?: RegExp;
 }
 
@@ -263,7 +266,7 @@ async function makeClean(data: string): Promise<void> {
   assert.deepEqual(seal, [kinds.pad], "a clean stop seals the log");
 }
 
-/** Killed as soon as the log has gone on to its second segment, before a checkpoint lets go of the first. */
+/** Killed when the log begins its second segment, before a checkpoint frees the first. */
 async function makeKilled(data: string): Promise<void> {
   await using server = await ServerProcess.start({ data, flags });
   using client = await server.connect();
@@ -274,7 +277,7 @@ async function makeKilled(data: string): Promise<void> {
   for (let i = 0; !fs.existsSync(second); i++)
     await client.call("SET", keyOf(1_000 + (i % 50)), filler);
   await server.end("SIGKILL");
-  // What a checkpoint in progress has left is removed by every start, also by one that is refused later.
+  // Even a refused start removes the leftovers of an unfinished checkpoint.
   for (const partition of [0, 1]) {
     const directory = join(data, "partitions", `000${partition}`);
     const files = new NodeFileSystem();

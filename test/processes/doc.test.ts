@@ -1,9 +1,8 @@
-/** `truba doc …` against real nodes: what it prints, how it ends, and that watching goes on when the node is killed and comes back. */
+/** `truba doc` against a real node: output, exit codes, and watching across a restart. */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
-import { must } from "../../src/base/assert.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { notBuilt, run, begin, type RunningProcess, ServerProcess } from "./fixtures/program.ts";
 

@@ -1,4 +1,4 @@
-/** The documents' page over several real nodes: links, clocks, conflicts, evictions, and copies that differ. What it looks like is kept in test-artifacts/. */
+/** The documents' page over several real nodes. Screenshots go to test-artifacts/. */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import type { Browser } from "playwright-core";
@@ -51,7 +51,7 @@ suite("the documents' page over several nodes", { skip: notBuilt || noChromium }
     await page.locator("#timeline-count", { hasText: "all final" }).waitFor();
     await shoot(page, "documents-five");
 
-    // Without e nothing new becomes final; a and b write the same place without knowing of each other.
+    // Without e nothing new becomes final. Then a and b write one path while they are apart.
     await e.kill();
     await page.locator("#links-count", { hasText: "3 of 3 up" }).waitFor();
     for (const node of [b, c, d]) await node.end("SIGTERM");
@@ -143,7 +143,7 @@ suite("the documents' page over several nodes", { skip: notBuilt || noChromium }
     await a.patch(list);
     await b.holds(`{"0":[]}`);
     const page = await openPage(browser, `${a.url}/`, wide);
-    // Copies that differ cannot be made: only what the node says of them is.
+    // Replicas cannot be made to differ, so the node's status is altered instead.
     await page.route("**/status", async (route) => {
       const answer = await route.fetch();
       const status = (await answer.json()) as DocumentStatus;

@@ -1,7 +1,4 @@
-/**
- * The documents' page in a real Chromium over one real node: what it shows, by mouse and by keyboard, and what it does when names are hostile, documents large and the node away. What it
- * looks like is kept in test-artifacts/.
- */
+/** The documents' page in Chromium over one real node. Screenshots go to test-artifacts/. */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import type { Browser } from "playwright-core";

@@ -1,4 +1,4 @@
-/** Documents on two machines whose cable is pulled: both go on writing, and agree when it is back (P6). */
+/** P6: two machines write documents while their cable is pulled, and agree afterwards. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";

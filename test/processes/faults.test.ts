@@ -1,4 +1,4 @@
-/** Errors of the real file system under a running node, by a preloaded shim (P1, P7, P8; docs/inside/wal-format.md#what-is-assumed-of-the-disk). */
+/** Errors of the real file system under a running node, made by a preloaded shim (P1, P7, P8). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -35,7 +35,7 @@ async function faultyNode() {
   };
 }
 
-/** Sets new keys one after the other until one is not acknowledged; gives those that were, and that one's answer. */
+/** Sets new keys until a write is refused. Gives the acknowledged keys and the refusal. */
 async function writeUntilRefused(client: Client, from: number, valueBytes: number) {
   const acknowledged: string[] = [];
   for (let number = from; number < from + 100_000; number++) {

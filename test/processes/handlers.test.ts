@@ -1,4 +1,4 @@
-/** Handlers over HTTP with real processes. `npm run test:long` has the rounds with 10,000 sessions. */
+/** Handlers over HTTP with real processes. `npm run test:long` plays 10,000 sessions. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";

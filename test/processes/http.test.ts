@@ -1,4 +1,4 @@
-/** The HTTP port of a real process, asked by real programs: curl, promtool, and a client that is cut off. */
+/** The HTTP port of a real process, with curl, promtool, and a client that is killed. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";

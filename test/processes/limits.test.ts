@@ -1,4 +1,4 @@
-/** Bad input to a real node (P8): a clear error or a closed connection, never a crash, never a half effect, memory bounded. */
+/** P8 on a real node: bad input causes no crash, no partial effect and no unbounded memory. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -108,7 +108,7 @@ suite("bad input", { skip: notBuilt }, () => {
   });
 });
 
-/** Bytes drawn from a seed: noise, or reads whose bytes are changed here and there. Nothing that could be a write. */
+/** Seeded noise, or reads with some bytes changed. It is never a valid write. */
 function garbage(random: SeededRandom): Buffer {
   const bytes = Buffer.alloc(1 + randomBelow(random, 4_096));
   for (let i = 0; i < bytes.length; i++) bytes[i] = randomBelow(random, 256);
@@ -163,7 +163,10 @@ suite("slow clients", { skip: notBuilt }, () => {
 
 const connectionsCount = 10_000;
 
-/** Why so many connections cannot be opened here, or false. Node raises its soft limit to the hard one. */
+/**
+ * Why so many connections cannot be opened here, or false. Node raises its soft limit to the hard
+ * one.
+ */
 function tooFewFiles(): string | false {
   if (process.platform !== "linux") return "the limit of open files is read from /proc";
   const limit = /^Max open files\s+\S+\s+(\S+)/m.exec(

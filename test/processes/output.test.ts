@@ -1,4 +1,4 @@
-/** What a node prints may go nowhere: a full device, a closed pipe, a closed descriptor. It serves all the same (P7). */
+/** A node serves although its output goes to a full device, or a closed pipe or descriptor. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { spawn } from "node:child_process";
@@ -35,12 +35,12 @@ suite("output that goes nowhere", { skip }, () => {
             () => false,
           );
         await eventually(answers, () => "the node does not listen");
-        // What the node prints once it listens has met its end by then.
+        // By then the node has tried to print its greeting.
         await sleep(300);
         using client = await Client.connect(port);
         assert.equal(textOf(await client.call("PING")), "PONG");
       } finally {
-        // The shell and what it has started.
+        // The shell and its children.
         if (child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
         await ended;
       }

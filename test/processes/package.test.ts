@@ -1,4 +1,4 @@
-/** The package: what `npm pack` makes installs into an empty project, has types for every resolution, and its browser door runs in a browser as it is. */
+/** The packed package installs, has types for every resolution, and runs in a browser. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -118,7 +118,7 @@ globalThis.outcome = (async () => {
 })();
 </script>`;
 
-/** Strict TypeScript over one file, with nothing skipped. Returns what the compiler says. */
+/** Strict TypeScript over one file, with nothing skipped. Returns the compiler's output. */
 function typeCheck(folder: string, text: string, settings: Readonly<Record<string, unknown>>) {
   writeFileSync(join(folder, "usage.ts"), text);
   const compilerOptions = {
@@ -141,7 +141,7 @@ function typeCheck(folder: string, text: string, settings: Readonly<Record<strin
   return runNode(folder, ofRepository("typescript", "bin", "tsc"), "-p", ".");
 }
 
-/** What a page comes to that a server of its own gives out, beside a node. */
+/** Serves the page from another origin than the node's, and gives its `outcome`. */
 async function outcomeIn(html: string): Promise<unknown> {
   const dist = join(packageRoot, "dist");
   const server = createServer((request, response) => {

@@ -1,6 +1,4 @@
-/**
- * The node's page in a real Chromium: what it shows, wide and narrow, light and dark, by mouse and by keyboard. What it looks like is kept in test-artifacts/.
- */
+/** The node's page in Chromium. Screenshots go to test-artifacts/. */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import type { Browser } from "playwright-core";

@@ -1,4 +1,4 @@
-/** The log on a real PostgreSQL: its contracts, and several nodes of this process on one database. */
+/** The log on a real PostgreSQL: its contracts, and several nodes on one database. */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** `truba repl` against a real node: queues and sessions, names that Tab asks for, tokens and TLS (docs/repl.md). */
+/** `truba repl` against a real node: queues, sessions, completion, tokens and TLS. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { Certificates, noOpenssl } from "../certificates.ts";

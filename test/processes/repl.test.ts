@@ -1,4 +1,4 @@
-/** `truba repl` against real nodes: Warehouse's transcript at a real terminal, and nodes that die (docs/repl.md). */
+/** `truba repl` at a real terminal: Warehouse's transcript, and nodes that die. */
 import assert from "node:assert/strict";
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";

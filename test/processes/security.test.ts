@@ -1,4 +1,4 @@
-/** Tokens with real programs (docs/security.md#tokens): what is refused at the start, and tokens over RESP, lines and HTTP, as redis-cli, ioredis, node-redis and our own commands see it. */
+/** Tokens on every surface, with stock clients and our own commands (docs/security.md). */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
@@ -233,9 +233,10 @@ suite("a node with tokens", { skip: notBuilt }, () => {
   }
 
   test("over HTTP the same tokens, as Bearer", async () => {
+    const { url } = server;
     const get = async (secret?: string): Promise<number> => {
       const headers = secret === undefined ? {} : { authorization: `Bearer ${secret}` };
-      const response = await fetch(`${server.url}/v1/queues`, { headers });
+      const response = await fetch(`${url}/v1/queues`, { headers });
       await response.arrayBuffer();
       return response.status;
     };

@@ -1,6 +1,5 @@
-/** `truba serve` as a process: how it starts, what it refuses, how it stops. */
+/** `truba serve` as a process: starts, refused starts and stops. */
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { chmodSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";

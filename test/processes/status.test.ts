@@ -1,4 +1,4 @@
-/** The commands beside serve, against real nodes and the files that they leave: status, log dump, log verify, bench. */
+/** The commands status, set, log dump, log verify and bench, against real nodes. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import * as fs from "node:fs";
@@ -227,8 +227,9 @@ suite("truba log", { skip: notBuilt }, () => {
     assert.equal(code, 0, stderr);
     assert.equal(stderr, "");
     assert.match(stdout, /^0000000000000001\.wal {2}segment 1, 16777216 bytes/);
-    // The terms and votes of all groups, then the entries with which their terms begin. The partitions' first entries of their own may share a flush; an operation that is
-    // waited for has its own.
+    // The terms and votes of all groups, then the entries with which their terms begin. The
+    // partitions' first entries of their own may share a flush; an operation that is waited for has
+    // its own.
     assert.match(stdout, /\n {2}batch 2 at \d+: \d+ bytes, 2 records\n {4}hard state/);
     assert.match(stdout, /\n {2}batch 3 at \d+: \d+ bytes, 2 records\n {4}entry: .* 0 bytes at/);
     assert.match(

@@ -1,10 +1,10 @@
-/** Signals to a real process: one press of Ctrl-C that arrives twice, and somebody who does not want to wait. */
+/** Signals to a real process: a Ctrl-C that arrives twice, and a second one that ends the wait. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Program } from "./fixtures/library-program.ts";
-import { main, notBuilt, ServerProcess, TemporaryDirectory } from "./fixtures/program.ts";
+import { main, notBuilt, ServerProcess } from "./fixtures/program.ts";
 
 const repository = join(import.meta.dirname, "../..");
 
@@ -49,11 +49,10 @@ suite("a stop by signals", () => {
 
   const title = "is orderly when the terminal is closed, and while the node waits for its folder";
   test(title, { skip: notBuilt }, async () => {
-    using directory = new TemporaryDirectory();
-    const data = join(directory.path, "data");
-    await using first = await ServerProcess.start({ data });
+    await using first = await ServerProcess.start();
+    const { data } = first;
     const serve = [main, "serve", "--data", data, "--http", "off", "--wait-for-data", "60"];
-    await using second = new Program(serve, directory.path);
+    await using second = new Program(serve, join(data, ".."));
     assert.ok(await second.says(/waiting until/), second.text);
     second.child.kill("SIGTERM");
     await second.ended;

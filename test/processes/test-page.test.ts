@@ -1,4 +1,4 @@
-/** `/test`, the page of the course exercise, in a real Chromium: against our nodes, and against a server that has the exercise's four addresses and nothing else. */
+/** The page `/test` in Chromium, against our nodes and a bare server of the course exercise. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** TLS with real programs (docs/security.md#tls): on the client port beside plain text and for HTTP, with and without clients' certificates; files that are wrong. */
+/** TLS with real programs: both ports, client certificates and wrong files. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
@@ -26,7 +26,7 @@ const outerAddress = Object.values(networkInterfaces())
   .flat()
   .find((one) => one?.family === "IPv4" && !one.internal)?.address;
 
-/** What a PING is answered with, or the code of the error. */
+/** The answer to a PING, or the code of the error. */
 async function ping(port: number, options: ConnectionOptions, host = "127.0.0.1"): Promise<string> {
   const socket = connectTls({ host, port, servername: "localhost", ...options });
   socket.write("*1\r\n$4\r\nPING\r\n");

@@ -1,6 +1,4 @@
-/**
- * A whole node with its client port in a simulated world: virtual time, a disk in memory, and connections whose every byte and every write the test sees.
- */
+/** A node with its client port in virtual time. The test sees every write to a connection. */
 import { must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/clock.ts";
 import type {
@@ -27,7 +25,7 @@ export class Wire implements Connection {
   readonly #clock: Clock;
   /** Each write of the server, corked ones as one. */
   readonly writes: string[] = [];
-  /** The client does not take what the server writes. */
+  /** The client does not read. */
   stalled = false;
   paused = false;
   bufferedBytes = 0;
@@ -40,7 +38,7 @@ export class Wire implements Connection {
     this.#clock = clock;
   }
 
-  /** What the server has written since the last call. */
+  /** The server's output since the last call. */
   take(): string {
     return this.writes.splice(0).join("");
   }
@@ -112,7 +110,7 @@ export class Wire implements Connection {
   }
 }
 
-/** Hands every wire that the test asks for to whoever listens. */
+/** Hands the test's wires to the listener. */
 export class WireNetwork implements Network {
   accept: ((connection: Connection) => void) | undefined;
 
@@ -132,7 +130,7 @@ export interface TestServerOptions extends ContextOptions {
   readonly replicationFactor?: number;
   /** Kinds of sessions; none by default. */
   readonly kinds?: readonly KindSettings[];
-  /** `wires`: {@link TestServer.connect} is the only way in; else through {@link TestServer.network}. */
+  /** Clients come by {@link TestServer.connect} (`wires`) or by {@link TestServer.network}. */
   readonly network?: "wires" | "simulated";
 }
 
@@ -179,7 +177,7 @@ export class TestServer {
     return wire;
   }
 
-  /** Sends, lets everything happen that follows without time passing, and takes what was answered. */
+  /** Sends, lets the node work without time passing, and takes the answer. */
   async exchange(wire: Wire, text: string): Promise<string> {
     wire.send(text);
     await this.clock.settle();

@@ -1,4 +1,4 @@
-/** docs/inside/simulator.md: a whole cluster in one process, its parts and its runs. One seed is one run, to the byte. */
+/** The cluster simulator: its parts, and runs that repeat exactly from their seed. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
@@ -16,7 +16,7 @@ interface Arrival {
   readonly atMs: number;
 }
 
-/** A network of three hosts, and what arrives at host 1. */
+/** A network of three hosts, and the arrivals at host 1. */
 function newNetwork(weather: Partial<Weather> = {}, seed = 1) {
   const clock = new SimulatedClock();
   const arrivals: Arrival[] = [];
@@ -233,12 +233,6 @@ suite("the runs of a cluster", () => {
     assert.throws(() => again(250_000), /livelock/);
   });
 
-  test("different seeds give different runs", async () => {
-    const hashes = new Set<string>();
-    for (let seed = 21; seed < 23; seed++) hashes.add((await runSeed(seed)).hash);
-    assert.equal(hashes.size, 2);
-  });
-
   test("the seeds draw every fault and every size of a cluster", () => {
     const faults = new Set<string>();
     const hosts = new Set<number>();
@@ -257,8 +251,12 @@ suite("the runs of a cluster", () => {
 
   test("P1, P2, P3, P5: some seeds, all faults, everything checked", async () => {
     const happened = { deaths: 0, elections: 0, snapshots: 0, configurations: 0, writes: 0 };
-    for (let seed = 1; seed <= 10; seed++) {
+    // The step `simulate` of `npm test` plays these seeds and many more.
+    const hashes = new Set<string>();
+    const isEnough = () => hashes.size > 1 && !Object.values(happened).includes(0);
+    for (let seed = 1; seed <= 10 && !isEnough(); seed++) {
       const report = await runSeed(seed);
+      assert.equal(hashes.add(report.hash).size, seed, "different seeds give different runs");
       assert.equal(
         report.violation?.text,
         undefined,

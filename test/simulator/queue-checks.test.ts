@@ -1,4 +1,4 @@
-/** The checkers of queues against histories written by hand: tasks, their leases, their order and their ends. */
+/** The checkers of queues against scripted histories: tasks, leases, order and ends. */
 import {
   StateStory,
   ack,
@@ -18,6 +18,7 @@ import {
   tasks,
   tellStories,
   two,
+  firstLeased,
 } from "./state-story.ts";
 
 const lost = refused("LEASELOST", "");
@@ -41,8 +42,7 @@ const good: readonly (readonly [string, StateStory])[] = [
   ],
   [
     "a lease that is over, and a task that is back at its place",
-    two(q)
-      .did(pop(q), tasks(3, { task: 1, stamp: 1 }))
+    firstLeased()
       .did(pop(q), tasks(20, { task: 1, stamp: 1, deliveries: 2 }))
       .did(ack(q, of(1, 3)), lost)
       .did(nack(q, of(1, 20)), settled())
@@ -54,8 +54,7 @@ const good: readonly (readonly [string, StateStory])[] = [
   ],
   [
     "a holder whose connection ends loses its tasks at once",
-    two(q)
-      .did(pop(q), tasks(3, { task: 1, stamp: 1 }))
+    firstLeased()
       .leaves()
       .did(pop(q), tasks(5, { task: 1, stamp: 1, deliveries: 2 }))
       .leftTask(q, 1, 1, "leased", 2)
@@ -73,8 +72,7 @@ const good: readonly (readonly [string, StateStory])[] = [
   ],
   [
     "an acknowledgement with an unknown outcome",
-    two(q)
-      .did(pop(q), tasks(3, { task: 1, stamp: 1 }))
+    firstLeased()
       .lost(ack(q, of(1, 3)))
       .leftTask(q, 2, 2, "waiting"),
   ],
@@ -90,8 +88,7 @@ const good: readonly (readonly [string, StateStory])[] = [
   ],
   [
     "an extension keeps a task",
-    two(q)
-      .did(pop(q), tasks(3, { task: 1, stamp: 1 }))
+    firstLeased()
       .did(extend(q, of(1, 3)), settled(1, 2_000))
       .did(pop(q), tasks(11, { task: 2, stamp: 2 }))
       .did(pop(q), tasks(20, { task: 1, stamp: 1, deliveries: 2 }))
@@ -101,8 +98,7 @@ const good: readonly (readonly [string, StateStory])[] = [
   ],
   [
     "deliveries that do not count",
-    two(q)
-      .did(pop(q), tasks(3, { task: 1, stamp: 1 }))
+    firstLeased()
       .did(nack(q, of(1, 3), { uncounted: true }), settled())
       .did(pop(q), tasks(5, { task: 1, stamp: 1 }))
       .leftTask(q, 1, 1, "leased", 1)
@@ -151,24 +147,21 @@ const bad: readonly (readonly [string, StateStory, RegExp])[] = [
   ["a lost task", two(q).leftTask(q, 2, 2, "waiting"), /P4: orphan: #1/],
   [
     "a lost task that was taken, and given back",
-    two(q)
-      .did(pop(q), tasks(3, { task: 1, stamp: 1 }))
+    firstLeased()
       .did(nack(q, of(1, 3)), settled())
       .leftTask(q, 2, 2, "waiting"),
     /P4: orphan: #1/,
   ],
   [
     "a task that comes back after its acknowledgement",
-    two(q)
-      .did(pop(q), tasks(3, { task: 1, stamp: 1 }))
+    firstLeased()
       .did(ack(q, of(1, 3)), settled())
       .did(pop(q), tasks(20, { task: 1, stamp: 1, deliveries: 2 })),
     /P4: acknowledged, and back/,
   ],
   [
     "an acknowledged task that is there at the end",
-    two(q)
-      .did(pop(q), tasks(3, { task: 1, stamp: 1 }))
+    firstLeased()
       .did(ack(q, of(1, 3)), settled())
       .leftTask(q, 1, 1, "waiting", 1)
       .leftTask(q, 2, 2, "waiting"),
@@ -176,30 +169,24 @@ const bad: readonly (readonly [string, StateStory, RegExp])[] = [
   ],
   [
     "two holders",
-    two(q)
-      .did(pop(q), tasks(3, { task: 1, stamp: 1 }))
-      .did(pop(q), tasks(12, { task: 1, stamp: 1, deliveries: 2 })),
+    firstLeased().did(pop(q), tasks(12, { task: 1, stamp: 1, deliveries: 2 })),
     /P4: two holders/,
   ],
   [
     "two holders, after an extension",
-    two(q)
-      .did(pop(q), tasks(3, { task: 1, stamp: 1 }))
+    firstLeased()
       .did(extend(q, of(1, 3)), settled(1, 2_200))
       .did(pop(q), tasks(15, { task: 1, stamp: 1, deliveries: 2 })),
     /P4: two holders/,
   ],
   [
     "one lease given twice",
-    two(q)
-      .did(pop(q), tasks(3, { task: 1, stamp: 1 }))
-      .meanwhile(pop(q), tasks(3, { task: 1, stamp: 1, deliveries: 2 })),
+    firstLeased().meanwhile(pop(q), tasks(3, { task: 1, stamp: 1, deliveries: 2 })),
     /P4: two holders|P2/,
   ],
   [
     "an acknowledgement with a lease that somebody else has ended",
-    two(q)
-      .did(pop(q), tasks(3, { task: 1, stamp: 1 }))
+    firstLeased()
       .did(nack(q, of(1, 3)), settled())
       .did(pop(q), tasks(6, { task: 1, stamp: 1, deliveries: 2 }))
       .did(ack(q, of(1, 3)), settled())
@@ -208,8 +195,7 @@ const bad: readonly (readonly [string, StateStory, RegExp])[] = [
   ],
   [
     "a lease that holds and is refused",
-    two(q)
-      .did(pop(q), tasks(3, { task: 1, stamp: 1 }))
+    firstLeased()
       .did(ack(q, of(1, 3)), lost)
       .did(push(q, 3), pushed(5))
       .leftTask(q, 1, 1, "leased", 1)
@@ -226,8 +212,7 @@ const bad: readonly (readonly [string, StateStory, RegExp])[] = [
   ],
   [
     "a task that was given back with a delay and comes early",
-    two(q)
-      .did(pop(q), tasks(3, { task: 1, stamp: 1 }))
+    firstLeased()
       .did(nack(q, of(1, 3), { delayMs: 500 }), settled())
       .did(pop(q), tasks(7, { task: 1, stamp: 1, deliveries: 2 })),
     /P4: early/,
@@ -249,8 +234,7 @@ const bad: readonly (readonly [string, StateStory, RegExp])[] = [
   ],
   [
     "a task that was given back and has lost its place",
-    two(q)
-      .did(pop(q), tasks(3, { task: 1, stamp: 1 }))
+    firstLeased()
       .did(nack(q, of(1, 3)), settled())
       .did(push(q, 3), pushed(5))
       .did(pop(q), tasks(6, { task: 2, stamp: 2 }))
@@ -291,8 +275,7 @@ const bad: readonly (readonly [string, StateStory, RegExp])[] = [
   ],
   [
     "deliveries that are not counted",
-    two(q)
-      .did(pop(q), tasks(3, { task: 1, stamp: 1 }))
+    firstLeased()
       .did(nack(q, of(1, 3)), settled())
       .did(pop(q), tasks(5, { task: 1, stamp: 1 })),
     /P4: .* was handed out as delivery 1/,

@@ -1,4 +1,4 @@
-/** The checkers of queues against histories written by hand: greatest sizes, dedup and request ids, numbers, atomic groups. */
+/** The checkers of queues against scripted histories: sizes, ids, numbers and groups. */
 import {
   StateStory,
   ack,
@@ -18,6 +18,7 @@ import {
   tasks,
   tellStories,
   two,
+  firstLeased,
 } from "./state-story.ts";
 
 const full = refused("QUEUEFULL", "");
@@ -149,8 +150,7 @@ const bad: readonly (readonly [string, StateStory, RegExp])[] = [
   ],
   [
     "half a group: aborted, and its push is there",
-    two(q)
-      .did(pop(q), tasks(3, { task: 1, stamp: 1 }))
+    firstLeased()
       .aborted(1, push(q, 11), ack(q, of(1, 9)))
       .leftTask(q, 1, 1, "waiting", 1)
       .leftTask(q, 2, 2, "waiting")
@@ -159,8 +159,7 @@ const bad: readonly (readonly [string, StateStory, RegExp])[] = [
   ],
   [
     "half a group: nobody knows, the push is there and the acknowledged task too",
-    two(q)
-      .did(pop(q), tasks(3, { task: 1, stamp: 1 }))
+    firstLeased()
       .lostGroup(ack(q, of(1, 3)), push(q, 11))
       .leftTask(q, 1, 1, "waiting", 1)
       .leftTask(q, 2, 2, "waiting")
@@ -169,8 +168,7 @@ const bad: readonly (readonly [string, StateStory, RegExp])[] = [
   ],
   [
     "half a group: nobody knows, the task is gone and the push too",
-    two(q)
-      .did(pop(q), tasks(3, { task: 1, stamp: 1 }))
+    firstLeased()
       .lostGroup(ack(q, of(1, 3)), push(q, 11))
       .leftTask(q, 2, 2, "waiting"),
     /P4: orphan: #11/,

@@ -1,6 +1,6 @@
 /**
- * Histories of queues and sessions as a test writes them by hand, one call after the other, on one partition. Log time is 100 ms for each number; so an operation with
- * number 7 was applied at 700.
+ * Scripted histories of queues and sessions on one partition. Log time is 100 ms for each number,
+ * so operation 7 was applied at 700.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -117,7 +117,7 @@ export function session(
 
 export const id = (number: number): string => `{t}${number.toString(16).padStart(16, "0")}`;
 
-/** What a take gives: of each its number, its repeats and the stamps of its records. */
+/** The outcome of a take: for each session its number, repeats and the stamps of its records. */
 export function given(
   epoch: number,
   ...each: (readonly [number: number, repeats: number, ...records: number[]])[]
@@ -269,7 +269,7 @@ export class StateStory {
   }
 }
 
-/** A test for each history: nothing is found in the good ones, and what is wrong in the bad ones is named. */
+/** A test for each history: good ones pass, and the fault of each bad one is named. */
 export function tellStories(
   title: string,
   good: readonly (readonly [string, StateStory])[],
@@ -295,3 +295,6 @@ export function tellStories(
 /** Two pushes, stamps 1 and 2, tasks 1 and 2. */
 export const two = (queue: string): StateStory =>
   new StateStory().did(push(queue, 1), pushed(1)).did(push(queue, 2), pushed(2));
+
+/** Two tasks in `q`, the first one under the lease 3. */
+export const firstLeased = (): StateStory => two(q).did(pop(q), tasks(3, { task: 1, stamp: 1 }));

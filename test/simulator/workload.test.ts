@@ -1,6 +1,4 @@
-/**
- * The load of the cluster simulator on real nodes: nothing is found on one that keeps its promises, through crashes too; and what is broken on purpose is found.
- */
+/** The simulator's workload finds nothing on a correct node, and finds planted faults. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -39,7 +37,7 @@ const kinds = [
   },
 ];
 
-/** Nodes that know nothing of each other, each with a disk of its own. More than one of them is a cluster with a split brain. */
+/** Independent nodes with a disk each. Several of them are a cluster with a split brain. */
 class LoneNodes implements ClusterPort {
   readonly partitions = partitions;
   readonly hosts: readonly number[];
@@ -120,7 +118,7 @@ interface Run {
   readonly seed: number;
   readonly hosts?: number;
   readonly crashes?: number;
-  /** A power loss takes away what was written for so long before. */
+  /** A power loss takes away the writes of this last span of time. */
   readonly losesMs?: number;
   readonly options?: Partial<WorkloadOptions>;
   readonly cluster?: (nodes: LoneNodes) => ClusterPort;

@@ -1,4 +1,4 @@
-/** Damage in every bit, and damage of several kinds at once: what retires nothing but the groups concerned never makes a healthy one shorter. */
+/** Damage in every bit, and of several kinds at once, never shortens a healthy group. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
@@ -65,7 +65,7 @@ async function largeLog(random: SeededRandom): Promise<WalDisk> {
   return run.disk;
 }
 
-/** Healthy groups are as they were; gives the damaged ones, or `undefined` when the log is refused. */
+/** Checks the healthy groups. Gives the damaged ones, or `undefined` for a refused log. */
 async function compare(
   run: WalRun,
   whole: ReadonlyMap<number, string>,
@@ -153,6 +153,8 @@ suite("P7: damage that retires", () => {
     const counts = { none: 0, one: 0, refused: 0 };
     for (let offset = 0; offset < seal.offset + seal.bytes; offset++) {
       for (let bit = 0; bit < 8; bit++) {
+        // The short round flips two bits of each byte.
+        if (bit % 4 !== offset % 4 && process.env["TRUBA_TEST_WHOLE"] !== "1") continue;
         const damaged = copyOf(disk);
         damaged.files.flipBit(pathOfSegment(1), offset, bit);
         const found = bit === offset % 8 ? await opened(damaged, whole) : atRest(damaged, read);
@@ -195,7 +197,7 @@ async function runSeed(seed: number): Promise<number[] | undefined> {
   const whole = groupLines(first.wal);
   await die(first);
   damageAtRandom(random, disk);
-  // Starts that are cut off change nothing of what the next one finds.
+  // Interrupted starts do not change the result of the next one.
   for (let i = randomBelow(random, 3); i > 0; i--) {
     disk.files.failAfter(randomBelow(random, 8));
     const cut = new WalRun(disk);
@@ -239,7 +241,10 @@ async function goOn(run: WalRun, groups: readonly number[]): Promise<void> {
   await run.seal();
 }
 
-/** Not in the last two batches: they prove each other, and without either the end of a log cannot be told from a torn write. */
+/**
+ * Not in the last two batches: they prove each other, and without either the end of a log cannot be
+ * told from a torn write.
+ */
 function damageAtRandom(random: SeededRandom, disk: WalDisk): void {
   const batches = batchesOf(disk);
   const safe = batches.at(-2);

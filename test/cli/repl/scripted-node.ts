@@ -8,14 +8,14 @@ import { NodeNetwork } from "../../../src/base/node-network.ts";
 import { addressText } from "../../../src/cli/address.ts";
 import { RespReplyDecoder } from "../../../src/protocol/resp-reply-decoder.ts";
 
-/** What all nodes of a cluster share. */
+/** The state that all nodes of a cluster share. */
 export class ScriptedCluster {
   readonly name = "Warehouse 13";
   network: Network = new NodeNetwork();
   wallMs = (): number => Date.now();
   id = "13";
   replicationFactor = 1;
-  /** What heartbeats list. */
+  /** The addresses that heartbeats list. */
   nodes: string[] = [];
   readonly records = new Map<string, string>();
   readonly outcomes = new Map<string, string>();
@@ -23,7 +23,7 @@ export class ScriptedCluster {
   readonly requests: string[][] = [];
   /** Replies in place of ours, for the command that they are under; once each. */
   readonly replies = new Map<string, string[]>();
-  /** What AUTH must bring, if anything. */
+  /** The token that AUTH must bring, if any. */
   token: string | undefined;
 }
 
@@ -32,7 +32,7 @@ export class ScriptedNode implements AsyncDisposable {
   #listener: Listener | undefined;
   #address: Address | undefined;
   readonly #connections = new Set<Connection>();
-  /** Takes what comes and answers nothing. */
+  /** Reads requests and answers none. */
   frozen = false;
   /** Is not ready, and refuses records with NOQUORUM. */
   isCutOff = false;

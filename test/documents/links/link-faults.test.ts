@@ -4,7 +4,13 @@ import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { TrubaError } from "../../../src/base/errors.ts";
 import { limits } from "../../../src/base/limits.ts";
-import { LinkedNodes, idsOf } from "./linked-nodes.ts";
+import { LinkedNodes, idsOf, linkedPair, pair } from "./linked-nodes.ts";
+import type { MemoryLink } from "./memory-links.ts";
+
+function loseNextBatch(link: MemoryLink): void {
+  let batches = 0;
+  link.tamper = (text) => (text[0] === "[" && batches++ === 0 ? [] : [text]);
+}
 
 suite("peers that do what they should not", () => {
   const breaks: readonly (readonly [string, string, RegExp])[] = [
@@ -38,11 +44,7 @@ suite("peers that do what they should not", () => {
   ];
   for (const [what, text, problem] of breaks) {
     test(`${what}: the link is closed, said, and tried again late`, async () => {
-      const nodes = new LinkedNodes();
-      const a = nodes.node("a", { peers: ["b"] });
-      nodes.node("b");
-      await nodes.pass(100);
-      const { near, far } = must(nodes.network.links[0]);
+      const { nodes, a, near, far } = await linkedPair();
       far.send(text);
       await nodes.pass(50);
       assert.equal(near.closedWith?.code, 1002);
@@ -55,34 +57,23 @@ suite("peers that do what they should not", () => {
   }
 
   test("a message that is not text: closed with 1003", async () => {
-    const nodes = new LinkedNodes();
-    nodes.node("a", { peers: ["b"] });
-    nodes.node("b");
-    await nodes.pass(100);
-    const { near } = must(nodes.network.links[0]);
+    const { near } = await linkedPair();
     near.arriveBinary(100);
     assert.equal(near.closedWith?.code, 1003);
   });
 
   test("types of messages that it does not know are passed over: a later version may have them", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b"] });
-    nodes.node("b");
-    await nodes.pass(100);
-    const { far } = must(nodes.network.links[0]);
+    const { nodes, a, far } = await linkedPair();
     for (const type of ["later", "constructor", "__proto__"]) far.send(JSON.stringify({ type }));
     await nodes.pass(100);
     assert.equal(a.only.state, "up");
   });
 
   test("duplicates are passed over, what comes out of order is put in order", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b"] });
-    const b = nodes.node("b");
-    await nodes.pass(100);
+    const { nodes, a, b, near } = await linkedPair();
     let held: string | undefined;
     // Every second batch comes behind the one after it, and all come twice.
-    must(nodes.network.links[0]).near.tamper = (text) => {
+    near.tamper = (text) => {
       if (text[0] !== "[") return [text];
       if (held === undefined) {
         held = text;
@@ -102,16 +93,8 @@ suite("peers that do what they should not", () => {
   });
 
   test("a gap is asked for at once: nobody waits for a heartbeat", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b"] });
-    const b = nodes.node("b");
-    await nodes.pass(100);
-    let lose = true;
-    must(nodes.network.links[0]).near.tamper = (text) => {
-      if (text[0] !== "[" || !lose) return [text];
-      lose = false;
-      return [];
-    };
+    const { nodes, a, b, near } = await linkedPair();
+    loseNextBatch(near);
     a.exchange.write(3);
     await nodes.pass(5);
     a.exchange.write(1);
@@ -120,16 +103,8 @@ suite("peers that do what they should not", () => {
   });
 
   test("what was lost with nothing behind it is sent again: unconfirmed for two heartbeats", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b"] });
-    const b = nodes.node("b");
-    await nodes.pass(100);
-    let lose = true;
-    must(nodes.network.links[0]).near.tamper = (text) => {
-      if (text[0] !== "[" || !lose) return [text];
-      lose = false;
-      return [];
-    };
+    const { nodes, a, b, near } = await linkedPair();
+    loseNextBatch(near);
     a.exchange.write(3);
     await nodes.pass(1_000);
     assert.deepEqual(b.exchange.log(), []);
@@ -138,9 +113,7 @@ suite("peers that do what they should not", () => {
   });
 
   test("a payload forged for a known Id is refused and told", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b"] });
-    nodes.node("b");
+    const { nodes, a } = pair();
     a.exchange.write(3);
     await nodes.pass(100);
     must(nodes.network.links[0]).far.send('[{"Source":"a","Id":2,"Payload":"[1]"}]');
@@ -151,9 +124,7 @@ suite("peers that do what they should not", () => {
   });
 
   test("what cannot be stored is refused in words and sent again when it may be", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b"] });
-    const b = nodes.node("b");
+    const { nodes, a, b } = pair();
     b.exchange.refusal = new TrubaError("DISKFULL", "the disk is full", { retryAfterMs: 2_000 });
     a.exchange.write(3);
     await nodes.pass(1_000);
@@ -223,11 +194,7 @@ suite("history that was given up", () => {
   });
 
   test("pieces in the wrong order are refused", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b"] });
-    nodes.node("b");
-    await nodes.pass(100);
-    const { far } = must(nodes.network.links[0]);
+    const { nodes, a, far } = await linkedPair();
     const piece = { type: "base", document: "default", part: 2, parts: 2, text: "[]" };
     far.send(JSON.stringify(piece));
     await nodes.pass(100);

@@ -1,4 +1,5 @@
 /** Nodes that are nothing but links, on one virtual clock. */
+import { must } from "../../../src/base/assert.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import type { Logger } from "../../../src/base/logger.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
@@ -82,6 +83,20 @@ export class LinkedNodes {
   async pass(ms: number): Promise<void> {
     await this.clock.advance(ms);
   }
+}
+
+/** Two nodes, of which `a` dials `b`. */
+export function pair() {
+  const nodes = new LinkedNodes();
+  return { nodes, a: nodes.node("a", { peers: ["b"] }), b: nodes.node("b") };
+}
+
+/** A pair whose link is up, with the link's ends: `near` at `a`, `far` at `b`. */
+export async function linkedPair() {
+  const made = pair();
+  await made.nodes.pass(100);
+  const { near, far } = must(made.nodes.network.links[0]);
+  return { ...made, near, far };
 }
 
 /** Records messages, and sends none. */

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../../src/base/limits.ts";
 import { must } from "../../../src/base/assert.ts";
-import { LinkedNodes, idsOf } from "./linked-nodes.ts";
+import { LinkedNodes, idsOf, pair } from "./linked-nodes.ts";
 
 suite("links between two Truba nodes", () => {
   test("what either has, before and after they are linked, comes to the other, in order for each source", async () => {
@@ -46,9 +46,7 @@ suite("links between two Truba nodes", () => {
   });
 
   test("the default document's transactions carry three fields, others their document", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b"] });
-    nodes.node("b");
+    const { nodes, a } = pair();
     a.exchange.write(1);
     a.exchange.write(1, "notes");
     await nodes.pass(100);
@@ -110,9 +108,7 @@ suite("links between two Truba nodes", () => {
   });
 
   test("while something is tentative clocks come with every heartbeat; a document at rest costs nothing", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b"] });
-    const b = nodes.node("b");
+    const { nodes, a, b } = pair();
     a.exchange.write(1);
     a.exchange.tentative = true;
     await nodes.pass(3_000);
@@ -173,9 +169,7 @@ suite("links between two Truba nodes", () => {
   });
 
   test("round trip and difference of clocks are measured; a clock that is off is no reason to refuse", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b"] });
-    nodes.node("b");
+    const { nodes, a } = pair();
     await nodes.pass(1_500);
     assert.equal(a.only.roundTripMs, 2);
     assert.equal(a.only.skewMs, 0);

@@ -32,6 +32,15 @@ function plainPeer(nodes: LinkedNodes, name = "p") {
   };
 }
 
+/** The node `a`, which has dialed a plain peer. */
+async function dialed(address = "p") {
+  const nodes = new LinkedNodes();
+  const plain = plainPeer(nodes);
+  const a = nodes.node("a", { peers: [address] });
+  await nodes.pass(10);
+  return { nodes, plain, a };
+}
+
 const transaction = (id: number, payload = "[]", source = "p"): string =>
   JSON.stringify({ Source: source, Id: id, Payload: payload });
 
@@ -155,10 +164,7 @@ suite("plain peers that we dial (D12)", () => {
   });
 
   test("what comes in one turn is taken as one", async () => {
-    const nodes = new LinkedNodes();
-    const plain = plainPeer(nodes);
-    const a = nodes.node("a", { peers: ["p"] });
-    await nodes.pass(10);
+    const { nodes, plain, a } = await dialed();
     for (let id = 1; id <= 500; id++) plain.send(transaction(id));
     await nodes.pass(10);
     assert.equal(a.exchange.log().length, 500);
@@ -166,30 +172,21 @@ suite("plain peers that we dial (D12)", () => {
   });
 
   test("some send their log as one array", async () => {
-    const nodes = new LinkedNodes();
-    const plain = plainPeer(nodes);
-    const a = nodes.node("a", { peers: ["p"] });
-    await nodes.pass(10);
+    const { nodes, plain, a } = await dialed();
     plain.send(`[${transaction(1)},${transaction(2)}]`);
     await nodes.pass(10);
     assert.deepEqual(a.exchange.log(), idsOf("p", 2));
   });
 
   test("of another document: HOST:PORT/d/NAME", async () => {
-    const nodes = new LinkedNodes();
-    const plain = plainPeer(nodes);
-    const a = nodes.node("a", { peers: ["p/d/notes"] });
-    await nodes.pass(10);
+    const { nodes, plain, a } = await dialed("p/d/notes");
     plain.send(transaction(1));
     await nodes.pass(10);
     assert.deepEqual(a.exchange.log("notes"), ["p:1"]);
   });
 
   test("garbage is counted and said, and what is none is taken", async () => {
-    const nodes = new LinkedNodes();
-    const plain = plainPeer(nodes);
-    const a = nodes.node("a", { peers: ["p"] });
-    await nodes.pass(10);
+    const { nodes, plain, a } = await dialed();
     const garbage = ["", "{", "null", "3", '"x"', "{}", "[[]]", transaction(-1), transaction(1.5)];
     plain.send(transaction(1), ...garbage, transaction(2));
     const { near } = must(nodes.network.links[0]);
@@ -201,10 +198,7 @@ suite("plain peers that we dial (D12)", () => {
   });
 
   test("one that has restarted and counts anew: what is known stays, and the link says what has happened", async () => {
-    const nodes = new LinkedNodes();
-    const plain = plainPeer(nodes);
-    const a = nodes.node("a", { peers: ["p"] });
-    await nodes.pass(10);
+    const { nodes, plain, a } = await dialed();
     plain.send(transaction(1), transaction(2));
     await nodes.pass(10);
     must(plain.links[0]).break();
@@ -217,10 +211,7 @@ suite("plain peers that we dial (D12)", () => {
   });
 
   test("a gap is told; it is filled by whoever has what is missing", async () => {
-    const nodes = new LinkedNodes();
-    const plain = plainPeer(nodes);
-    const a = nodes.node("a", { peers: ["p"] });
-    await nodes.pass(10);
+    const { nodes, plain, a } = await dialed();
     plain.send(transaction(1), transaction(4));
     await nodes.pass(10);
     assert.deepEqual(a.exchange.log(), ["p:1"]);
@@ -232,10 +223,7 @@ suite("plain peers that we dial (D12)", () => {
   });
 
   test("what is refused is asked for again, by a new connection, until there is room", async () => {
-    const nodes = new LinkedNodes();
-    const plain = plainPeer(nodes);
-    const a = nodes.node("a", { peers: ["p"] });
-    await nodes.pass(10);
+    const { nodes, plain, a } = await dialed();
     plain.send(transaction(1));
     await nodes.pass(10);
     a.exchange.refusal = new TrubaError("DISKFULL", "no room");

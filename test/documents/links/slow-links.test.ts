@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
-import { LinkedNodes, idsOf } from "./linked-nodes.ts";
+import { LinkedNodes, idsOf, linkedPair, pair } from "./linked-nodes.ts";
 
 suite("peers that are away or slow", () => {
   test("a peer that is down is dialed again with full jitter up to 30 s, for ever, and nothing is final meanwhile", async () => {
@@ -25,9 +25,7 @@ suite("peers that are away or slow", () => {
   });
 
   test("a link that is lost is made again at once, and goes on from where both are", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b"] });
-    const b = nodes.node("b");
+    const { nodes, a, b } = pair();
     a.exchange.write(1_000);
     await nodes.pass(15_000);
     must(nodes.network.links[0]).near.break();
@@ -57,11 +55,7 @@ suite("peers that are away or slow", () => {
   });
 
   test("a peer that takes nothing is sent a bounded part; its cursor waits, and it gets the rest later (P8)", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b"] });
-    const b = nodes.node("b");
-    await nodes.pass(100);
-    const { near } = must(nodes.network.links[0]);
+    const { nodes, a, b, near } = await linkedPair();
     near.stuck = true;
     a.exchange.write(5_000, "default", "x".repeat(1_000));
     await nodes.pass(2_000);
@@ -77,9 +71,7 @@ suite("peers that are away or slow", () => {
   });
 
   test("a node whose disk is slow reads no more than it can hold (P8)", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b"] });
-    const b = nodes.node("b");
+    const { nodes, a, b } = pair();
     b.exchange.durableMs = 500;
     a.exchange.write(20_000, "default", "x".repeat(1_000));
     await nodes.pass(400);
@@ -91,9 +83,7 @@ suite("peers that are away or slow", () => {
   });
 
   test("a disk that stands still for longer than any silence does not cost the link", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b"] });
-    const b = nodes.node("b");
+    const { nodes, a, b } = pair();
     b.exchange.durableMs = 25_000;
     a.exchange.write(4_000, "default", "x".repeat(1_000));
     await nodes.pass(24_000);
@@ -105,9 +95,7 @@ suite("peers that are away or slow", () => {
   });
 
   test("a connection that is half open is found out in ten seconds by both ends, and made again", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b"] });
-    const b = nodes.node("b");
+    const { nodes, a, b } = pair();
     await nodes.pass(500);
     nodes.network.cut("a", "b");
     await nodes.pass(9_000);
@@ -123,9 +111,7 @@ suite("peers that are away or slow", () => {
   });
 
   test("a process that stood still does not take its peers for dead", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b"] });
-    nodes.node("b");
+    const { nodes, a } = pair();
     await nodes.pass(500);
     // Nothing of this process runs for a minute: one timer is due, sixty heartbeats are not.
     const { near, far } = must(nodes.network.links[0]);

@@ -1,4 +1,4 @@
-/** A node on a disk in memory with its HTTP port, for tests that inject requests or open sockets. Time is real: Node's own servers know no other. */
+/** A node in memory with its HTTP port. Time is real, because Node's servers need that. */
 import assert from "node:assert/strict";
 import { must } from "../../../src/base/assert.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
@@ -55,7 +55,7 @@ export class HttpWorld implements AsyncDisposable {
   readonly context: ServerContext;
   readonly port: HttpPort;
   readonly routes: readonly Route[];
-  /** What was logged as an error. */
+  /** The fields of logged errors. */
   readonly bugs: object[] = [];
   readonly #app: Injector;
   readonly #alive = keepAlive();
@@ -89,7 +89,7 @@ export class HttpWorld implements AsyncDisposable {
     return this.port.listen({ host: "127.0.0.1", port: 0 });
   }
 
-  /** Asks without a socket, and holds the answer to what the table says of its route. */
+  /** Asks without a socket, and checks the answer against the table of routes. */
   async ask({ method, path, headers = {}, json, bytes }: Asked): Promise<Answered> {
     const payload = json === undefined ? bytes : JSON.stringify(json);
     const timeout = AbortSignal.timeout(answerMaxMs);
@@ -129,7 +129,7 @@ export class HttpWorld implements AsyncDisposable {
     return answered;
   }
 
-  /** The problem, which must have the code. It is asked for as JSON, which the exercise's addresses want to be told. */
+  /** The problem, which must have the code. The exercise's routes need the header for JSON. */
   async problem(asked: Asked, code: string, status?: number): Promise<Problem> {
     const headers = { accept: "application/json, text/event-stream", ...asked.headers };
     const answered = await this.ask({ ...asked, headers });
@@ -191,7 +191,7 @@ export class HttpWorld implements AsyncDisposable {
         pattern.every((part, i) => part.startsWith("{") || part === parts[i])
       );
     };
-    // What is written out goes before what has a name.
+    // A literal path goes before a path with parameters.
     return this.routes
       .filter(fits)
       .sort((a, b) => a.path.split("{").length - b.path.split("{").length)[0];
