@@ -15,10 +15,7 @@ import { TermLog } from "./term-log.ts";
 const nothing = { bytes: 0, operations: 0 };
 const second = 1_000;
 
-async function open(): Promise<PartitionWorld<TermLog>> {
-  const clock = new SimulatedClock();
-  return PartitionWorld.over(new TermLog(), clock);
-}
+const open = () => PartitionWorld.over(new TermLog(), new SimulatedClock());
 
 /** Commits batches until no more come. */
 async function settle(world: PartitionWorld<TermLog>): Promise<void> {

@@ -1,6 +1,5 @@
 /** The lock on the data directory, held by a real process that dies by kill -9. */
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { NodeFileSystem } from "../../src/base/node-file-system.ts";
