@@ -29,7 +29,7 @@ suite("docs/configuration.md", () => {
     const { values } = load({ file: withoutFiles });
     const defaults = load({}).values;
     for (const name of optionNames) {
-      if (!options[name].inFile) continue;
+      if (options[name].inFile === false) continue;
       assert.match(shown.sources.get(name) ?? "", /^truba\.yaml:/, `${keyOf(name)} is not there`);
       if (options[name].default !== undefined)
         assert.deepEqual(values?.[name], defaults?.[name], `${keyOf(name)} is not at its default`);

@@ -1,6 +1,7 @@
 /** Addresses as people write them: `127.0.0.1:8765`, `node-1.example:8765`, `[::1]:8765`. */
 import { isIPv4, isIPv6 } from "node:net";
 import type { Address } from "../base/network.ts";
+import { shown } from "../base/shown-value.ts";
 
 const hostName =
   /^(?=.{1,253}$)[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?)*$/i;
@@ -19,10 +20,9 @@ export function parseAddress(text: string): Address | undefined {
   return valid ? { host, port: Number(digits) } : undefined;
 }
 
-/** `HOST:PORT`, IPv6 in brackets: the inverse of {@link parseAddress}. */
-export function addressText(address: Address): string {
-  const host = address.host.includes(":") ? `[${address.host}]` : address.host;
-  return `${host}:${address.port}`;
+/** The refusal of a value of `--address`. */
+export function addressProblem(given: string): string {
+  return `--address is ${shown(given)}; it must be HOST:PORT, an IPv6 address in brackets`;
 }
 
 /** Whether the host is reachable only from this machine. */
@@ -33,3 +33,5 @@ export function isLoopback(host: string): boolean {
   const shortest = new URL(`http://[${host.replace(/%.*/, "")}]`).hostname;
   return shortest === "[::1]" || /^\[::ffff:7f[0-9a-f]{2}:[0-9a-f]{1,4}\]$/.test(shortest);
 }
+
+export { addressText } from "../client/addresses.ts";

@@ -1,9 +1,9 @@
 /** The options of `truba bench`. All problems are reported at once. */
 import { limits } from "../base/limits.ts";
 import type { Address } from "../base/network.ts";
-import { parseAddress } from "./address.ts";
-import { badUsageExitCode, CommandFailure } from "./command-failure.ts";
 import { shown } from "../base/shown-value.ts";
+import { addressProblem, parseAddress } from "./address.ts";
+import { badUsage } from "./command-failure.ts";
 
 /** As commander gives them. */
 export interface BenchTexts {
@@ -46,11 +46,7 @@ export function parseBenchOptions(given: BenchTexts): BenchOptions {
     return min;
   };
   const address = parseAddress(given.address);
-  if (address === undefined) {
-    problems.push(
-      `--address is ${shown(given.address)}; it must be HOST:PORT, an IPv6 address in brackets`,
-    );
-  }
+  if (address === undefined) problems.push(addressProblem(given.address));
   const options = {
     address: address ?? { host: "127.0.0.1", port: 0 },
     connections: whole("connections", given.connections, 1, limits.connectionsMaxCount),
@@ -68,7 +64,7 @@ export function parseBenchOptions(given: BenchTexts): BenchOptions {
         `the limit is ${inFlightMaxBytes.toLocaleString("en-US")}`,
     );
   }
-  if (problems.length > 0) throw new CommandFailure(problems.join("\ntruba: "), badUsageExitCode);
+  if (problems.length > 0) throw badUsage(problems.join("\ntruba: "));
   return options;
 }
 

@@ -1,11 +1,12 @@
 /** `truba bench`: load on a running node over RESP, and how long each request took. */
 import { errorText, systemErrorCode } from "../base/errors.ts";
+import { Fifo } from "../base/fifo.ts";
 import type { Network } from "../base/network.ts";
 import { randomBelow } from "../base/random.ts";
 import { SeededRandom } from "../base/seeded-random.ts";
+import { addressText } from "../client/addresses.ts";
 import { RespError, type RespReply } from "../protocol/resp-reply.ts";
 import { encodeRequest } from "../protocol/resp-request-writer.ts";
-import { addressText } from "./address.ts";
 import {
   type BenchOptions,
   type BenchTest,
@@ -14,7 +15,7 @@ import {
 } from "./bench-options.ts";
 import { CommandFailure } from "./command-failure.ts";
 import { LatencyHistogram } from "./latency-histogram.ts";
-import { jsonLine, Progress, tableText } from "./output.ts";
+import { jsonLine, numberColumns, Progress, tableText } from "./output.ts";
 import { networkOf, tokenOf } from "./reach.ts";
 import type { ReachFlags } from "./reach-flags.ts";
 import { RespConnection } from "./resp-connection.ts";
@@ -180,8 +181,7 @@ class Load {
 class Lane {
   readonly #load: Load;
   readonly #end: (reason: string) => void;
-  readonly #sent: number[] = [];
-  #oldest = 0;
+  readonly #sent = new Fifo<number>();
   #answered = 0;
   #connection: RespConnection | undefined;
 
@@ -201,7 +201,7 @@ class Lane {
           return;
         }
         nowMs = performance.now();
-        this.#load.answered(value, nowMs - (this.#sent[this.#oldest++] ?? nowMs));
+        this.#load.answered(value, nowMs - (this.#sent.shift() ?? nowMs));
         this.#answered++;
       },
       arrived: () => {
@@ -226,13 +226,6 @@ class Lane {
   fill(room: number): void {
     const next = this.#load.take(room);
     if (next === undefined) return;
-    if (this.#oldest === this.#sent.length) {
-      this.#sent.length = 0;
-      this.#oldest = 0;
-    } else if (this.#oldest > 4_096) {
-      this.#sent.splice(0, this.#oldest);
-      this.#oldest = 0;
-    }
     const nowMs = performance.now();
     for (let i = 0; i < next.count; i++) this.#sent.push(nowMs);
     this.#connection?.send(next.bytes);
@@ -283,11 +276,6 @@ class RequestMaker {
 
 function resultsText(results: readonly BenchResult[]): string {
   const numbers = ["requests", "seconds", "per second", "p50 ms", "p99 ms", "p99.9 ms", "max ms"];
-  const columns = [
-    { title: "test" },
-    ...numbers.map((title) => ({ title, align: "right" as const })),
-    { title: "" },
-  ];
   const rows = results.map((result) => [
     result.test,
     result.requests,
@@ -299,7 +287,7 @@ function resultsText(results: readonly BenchResult[]): string {
     result.maxMs,
     remarks(result),
   ]);
-  return tableText(columns, rows);
+  return tableText(["test", ...numberColumns(...numbers), ""], rows);
 }
 
 function remarks({ misses, errors }: BenchResult): string {

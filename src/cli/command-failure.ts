@@ -2,6 +2,8 @@
 
 /** The exit code of a command that was called in the wrong way. */
 export const badUsageExitCode = 2;
+/** No node answered, or access was refused. */
+export const noConnectionExitCode = 3;
 
 export class CommandFailure extends Error {
   override readonly name = "CommandFailure";
@@ -12,4 +14,8 @@ export class CommandFailure extends Error {
     super(text);
     this.exitCode = exitCode;
   }
+}
+
+export function badUsage(text: string): CommandFailure {
+  return new CommandFailure(text, badUsageExitCode);
 }

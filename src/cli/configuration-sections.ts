@@ -9,9 +9,10 @@ import { suggestion } from "../base/suggestion.ts";
 import { checkedQueueName } from "../machines/queues/queue-request-check.ts";
 import { kindDefaults, kindNumberMax, type KindSettings } from "../machines/sessions/kinds.ts";
 import { roles, type TokenSettings } from "../server/access.ts";
-import type { ConfigurationFiles, FileNode, FileSetting } from "./configuration-file.ts";
+import type { FileNode, FileSetting } from "./configuration-file.ts";
 import type { ConfigurationProblem } from "./configuration-problem.ts";
 import { type ConfiguredHandler, handlerParts, HandlerReader } from "./handler-settings.ts";
+import type { NamedFiles } from "./named-files.ts";
 import {
   choice,
   duration,
@@ -51,7 +52,7 @@ type SectionValues<P extends Parts> = {
 
 const tokenParts = {
   name: listedName({ maxBytes: limits.nameMaxBytes }),
-  role: choice(roles, (role) => role),
+  role: choice(roles),
   // A secret pasted in place of its hash must not reach a log.
   sha256: { ...sha256(), hidden: true },
 } as const;
@@ -82,13 +83,9 @@ const kindParts = {
 /** A queue's other settings belong to the program that creates it. */
 const queueParts = { ...handlerParts, delay: { ...delayKind, default: 1_000 } } as const;
 
-/** Reads the file's sections and appends their problems to `problems`. */
-export function readSections(
-  settings: readonly FileSetting[],
-  files: ConfigurationFiles,
-  problems: ConfigurationProblem[],
-): Sections {
-  const reader = new SectionReader(files, problems);
+/** Reads the file's sections and adds their problems to those of `files`. */
+export function readSections(settings: readonly FileSetting[], files: NamedFiles): Sections {
+  const reader = new SectionReader(files);
   let tokens: readonly TokenSettings[] = [];
   let sessions: readonly KindSettings[] | undefined;
   for (const { key, value } of settings) {
@@ -101,12 +98,14 @@ export function readSections(
 
 class SectionReader {
   readonly handlers: ConfiguredHandler[] = [];
+  /** The sources of values that must be unique. */
+  readonly #claimed = new Map<string, string>();
   readonly #handlerReader: HandlerReader;
   readonly #problems: ConfigurationProblem[];
 
-  constructor(files: ConfigurationFiles, problems: ConfigurationProblem[]) {
-    this.#handlerReader = new HandlerReader(files, problems);
-    this.#problems = problems;
+  constructor(files: NamedFiles) {
+    this.#handlerReader = new HandlerReader(files);
+    this.#problems = files.problems;
   }
 
   tokens(section: FileNode): readonly TokenSettings[] {
@@ -115,13 +114,9 @@ class SectionReader {
       this.#refuse(section, "tokens must be a list of entries with name, role and sha256");
       return [];
     }
-    this.#checkCount(section, {
-      what: "tokens",
-      count: section.items.length,
-      max: limits.tokensMaxCount,
-    });
+    this.#checkCount(section, section.items, "tokens", limits.tokensMaxCount);
     const tokens: TokenSettings[] = [];
-    const places = new Places(this.#problems);
+    this.#claimed.clear();
     for (const item of section.items) {
       if (item.kind !== "map") {
         this.#refuse(item, "a token must have a name, a role and a sha256");
@@ -129,8 +124,8 @@ class SectionReader {
       }
       const token = this.#entry("the token", item, tokenParts);
       if (token === undefined) continue;
-      places.claim(item.source, `the name ${token.name}`, "token");
-      places.claim(item.source, `the sha256 of ${token.name}`, "token", token.sha256);
+      this.#claim(item.source, `the name ${token.name}`, "token");
+      this.#claim(item.source, `the sha256 of ${token.name}`, "token", token.sha256);
       tokens.push(token);
     }
     return tokens;
@@ -142,17 +137,13 @@ class SectionReader {
       this.#refuse(section, "sessions must be lines of KIND: and under each its settings");
       return [];
     }
-    this.#checkCount(section, {
-      what: "kinds of sessions",
-      count: section.settings.length,
-      max: limits.kindsMaxCount,
-    });
+    this.#checkCount(section, section.settings, "kinds of sessions", limits.kindsMaxCount);
     const kinds: KindSettings[] = [];
-    const places = new Places(this.#problems);
+    this.#claimed.clear();
     for (const { key, value, source } of section.settings) {
       const title = `the kind ${shown(key)}`;
-      // The schema trims values, but a name must be valid exactly as written.
-      if (kindName.schema.safeParse(key).data !== key) {
+      // Parsing trims values, but a name must be valid exactly as written.
+      if (kindName.parse(key) !== key) {
         this.#problems.push({ source, text: `${title} must have a name of ${kindName.range}` });
       }
       if (value.kind !== "map") {
@@ -161,7 +152,7 @@ class SectionReader {
       }
       const kind = this.#entry(title, value, kindParts);
       if (kind === undefined) continue;
-      places.claim(source, `the number ${kind.number}`, "kind");
+      this.#claim(source, `the number ${kind.number}`, "kind");
       kinds.push({
         name: key,
         number: kind.number,
@@ -217,11 +208,10 @@ class SectionReader {
         this.#problems.push({ source, text: `${title} has no setting ${shown(key)}${hint}` });
         continue;
       }
-      const result = value.kind === "plain" ? part.schema.safeParse(value.text) : undefined;
-      if (result?.success === true) values.set(key, result.data);
-      else this.#refuse(value, `${key} of ${title} ${whatIs(value, part)}`);
-      // Do not also report an invalid setting as missing.
-      if (!values.has(key)) values.set(key, undefined);
+      const parsed = value.kind === "plain" ? part.parse(value.text) : undefined;
+      if (parsed === undefined) this.#refuse(value, `${key} of ${title} ${whatIs(value, part)}`);
+      // An invalid setting is not also reported as missing.
+      values.set(key, parsed);
     }
     for (const [name, part] of Object.entries(parts)) {
       if (values.has(name)) continue;
@@ -234,28 +224,15 @@ class SectionReader {
       : undefined;
   }
 
-  #checkCount(
-    section: FileNode,
-    { what, count, max }: { what: string; count: number; max: number },
-  ): void {
-    if (count > max) this.#refuse(section, `there are ${count} ${what}; at most ${max} may be`);
+  #checkCount(section: FileNode, { length }: readonly unknown[], of: string, max: number): void {
+    if (length > max) this.#refuse(section, `there are ${length} ${of}; at most ${max} may be`);
   }
 
   #refuse({ source }: FileNode, text: string): void {
     this.#problems.push({ source, text });
   }
-}
 
-/** Reports duplicates among values that must be unique. */
-class Places {
-  readonly #problems: ConfigurationProblem[];
-  readonly #claimed = new Map<string, string>();
-
-  constructor(problems: ConfigurationProblem[]) {
-    this.#problems = problems;
-  }
-
-  claim(source: string, title: string, whose: string, what = title): void {
+  #claim(source: string, title: string, whose: string, what = title): void {
     const other = this.#claimed.get(what);
     if (other === undefined) this.#claimed.set(what, source);
     else this.#problems.push({ source, text: `${title} is that of another ${whose}, at ${other}` });

@@ -7,18 +7,21 @@ import { bareText } from "../base/given-text.ts";
 import type { TlsFiles } from "../base/node-tls.ts";
 import { shown } from "../base/shown-value.ts";
 import { suggestion } from "../base/suggestion.ts";
+import { addressText } from "../client/addresses.ts";
 import { readPostgresAddress } from "../postgres/address.ts";
 import type { PostgresOptions } from "../postgres/primary.ts";
-import { addressText, isLoopback } from "./address.ts";
+import { isLoopback } from "./address.ts";
 import {
   type ConfigurationFiles,
   type FileNode,
   type FileSetting,
   readConfigurationFile,
+  systemConfigurationFiles,
 } from "./configuration-file.ts";
 import { flagTexts, unplacedProblems } from "./configuration-flags.ts";
-import { type ConfigurationProblem, meantOption } from "./configuration-problem.ts";
+import { type ConfigurationProblem, meantOption, problemsText } from "./configuration-problem.ts";
 import { readSections, sectionNames, type Sections, whatIs } from "./configuration-sections.ts";
+import { type NamedFile, NamedFiles } from "./named-files.ts";
 import {
   type Configuration,
   documentKeyOf,
@@ -28,9 +31,7 @@ import {
   optionNames,
   options,
 } from "./options.ts";
-import { readPeerToken } from "./peer-token.ts";
 import { tokenVariable } from "./reach.ts";
-import { type NamedFile, readTlsFiles } from "./tls-files.ts";
 import { refusalOf, type ValueKind } from "./value-kinds.ts";
 
 /** The exit code of a process that refuses its configuration. */
@@ -79,6 +80,20 @@ export interface LoadedConfiguration {
   readonly sources: ReadonlyMap<OptionName, string>;
 }
 
+/** The configuration of this process. If it has problems, sets the exit code and prints them. */
+export function processConfiguration(
+  flags: ConfigurationSources["flags"],
+  unplaced: readonly string[] = [],
+): LoadedConfiguration {
+  const files = systemConfigurationFiles;
+  const loaded = loadConfiguration({ flags, unplaced, environment: process.env, files });
+  if (loaded.values !== undefined) return loaded;
+  process.exitCode = badConfigurationExitCode;
+  // With `--json` they are part of the command's output.
+  if (flags["json"] !== true) process.stderr.write(`${problemsText(loaded.problems)}\n`);
+  return loaded;
+}
+
 /** Reads all sources. Bad input never throws. */
 export function loadConfiguration(given: ConfigurationSources): LoadedConfiguration {
   const layers = new Layers();
@@ -88,36 +103,26 @@ export function loadConfiguration(given: ConfigurationSources): LoadedConfigurat
     if (text !== undefined) layers.set(name, text, "default");
   }
   const configuredFile = flags.get("config") ?? given.environment[environmentNameOf("config")];
-  const sections = readFile(layers, given.files, configuredFile);
+  const files = new NamedFiles(given.files, layers.problems);
+  const sections = readSections(readFile(layers, given.files, configuredFile), files);
   readEnvironment(layers, given.environment);
   for (const [name, text] of flags) layers.set(name, text, `--${keyOf(name)}`);
   layers.problems.push(...unplacedProblems(given.unplaced ?? []));
   checkReach(layers, sections);
-  const tls = loadTls(layers, given.files);
-  const tokenFile = layers.file("documentPeerTokenFile");
-  const peerToken = tokenFile && readPeerToken(given.files, tokenFile, layers.problems);
-  const secretFile = layers.file("peerTokenFile");
-  const clusterSecret = secretFile && readPeerToken(given.files, secretFile, layers.problems);
-  const postgres = loadPostgres(layers, given.files);
   return {
-    values: layers.problems.length === 0 ? layers.all() : undefined,
     sections,
-    tls,
-    peerToken,
-    clusterSecret,
-    postgres,
+    tls: loadTls(layers, files),
+    peerToken: files.secret(layers.file("documentPeerTokenFile")),
+    clusterSecret: files.secret(layers.file("peerTokenFile")),
+    postgres: loadPostgres(layers, files),
+    // Last, because reading the files may add problems.
+    values: layers.problems.length === 0 ? layers.all() : undefined,
     problems: layers.problems,
     sources: layers.sources,
   };
 }
 
-type FileOption =
-  | "tlsCert"
-  | "tlsKey"
-  | "tlsClientCa"
-  | "documentPeerTokenFile"
-  | "peerTokenFile"
-  | "logPasswordFile";
+type FileOption = Extract<OptionName, `tls${string}` | `${string}File`>;
 
 /** The values gathered so far; a later source overrides an earlier one. */
 class Layers {
@@ -128,16 +133,16 @@ class Layers {
 
   /** Sets an option from one source, or records a problem. `key` is its name in that source. */
   set(name: OptionName, text: string, source: string, key = keyOf(name)): void {
-    const result = options[name].schema.safeParse(text);
-    if (!result.success) {
+    const kind = options[name];
+    const parsed = kind.parse(text);
+    if (parsed === undefined) {
       this.#refused.add(name);
       const value = text === "" ? "empty" : shown(text);
-      const kind: ValueKind = options[name];
       const subject = kind.hidden === true && text !== "" ? key : `${key} is ${value}; it`;
       this.problems.push({ source, text: `${subject} ${refusalOf(kind, text)}` });
       return;
     }
-    this.#values.set(name, result.data);
+    this.#values.set(name, parsed);
     this.sources.set(name, source);
   }
 
@@ -152,7 +157,7 @@ class Layers {
     return path === undefined ? undefined : { path, source: this.sources.get(name) ?? keyOf(name) };
   }
 
-  /** Every option of the table, as parsed by its schema. */
+  /** Every option of the table, as parsed by its kind. */
   all(): Configuration {
     const values = optionNames.map((name) => [name, this.#values.get(name)]);
     return Object.fromEntries(values) as Configuration;
@@ -164,11 +169,9 @@ function readFile(
   layers: Layers,
   files: ConfigurationFiles,
   configured: string | undefined,
-): Sections {
+): readonly FileSetting[] {
   // The option's own check reports an invalid path.
-  if (configured !== undefined && !options.config.schema.safeParse(configured).success) {
-    return readSections([], files, layers.problems);
-  }
+  if (configured !== undefined && options.config.parse(configured) === undefined) return [];
   const path = configured ?? defaultFile;
   const { settings, problems } = readConfigurationFile(files, path, {
     required: configured !== undefined,
@@ -181,14 +184,14 @@ function readFile(
     else if (setting.key === documentSection) reader.readDocuments(setting);
     else reader.read(setting);
   }
-  return readSections(sections, files, layers.problems);
+  return sections;
 }
 
 const documentSection = "documents";
 
 /** By their names in the file. */
 const fileNames = new Map(
-  optionNames.filter((name) => options[name].inFile).map((name) => [keyOf(name), name]),
+  optionNames.filter((name) => options[name].inFile !== false).map((name) => [keyOf(name), name]),
 );
 
 /** By their names in the file's section `documents`. */
@@ -230,7 +233,7 @@ class FileReader {
     if (other !== undefined)
       return this.#refuse({ source }, `${key} stands at ${other} already, by another name`);
     this.#places.set(name, source);
-    const { item }: ValueKind = options[name];
+    const { item } = options[name];
     if (value.kind === "plain") return this.#layers.set(name, value.text, source, key);
     if (value.kind === "list" && item !== undefined) {
       const texts = this.#texts(value.items, key, item);
@@ -248,7 +251,7 @@ class FileReader {
     const before = this.#layers.problems.length;
     const texts: string[] = [];
     for (const item of items) {
-      if (item.kind === "plain" && kind.schema.safeParse(item.text).success)
+      if (item.kind === "plain" && kind.parse(item.text) !== undefined)
         texts.push(bareText(item.text));
       else this.#refuse(item, `one of ${key} ${whatIs(item, kind)}`);
     }
@@ -267,7 +270,7 @@ function readEnvironment(layers: Layers, environment: ConfigurationSources["envi
       continue;
     const name = names.get(variable);
     if (name !== undefined) {
-      const { named }: ValueKind = options[name];
+      const { named } = options[name];
       if (bareText(text) !== "" || named === true) layers.set(name, text, variable);
     } else if (!isOfService(variable, text)) {
       const hint = meantOption(variable, [...names.keys()]);
@@ -292,7 +295,7 @@ function checkReach(layers: Layers, { tokens }: Sections): void {
   }
 }
 
-function loadPostgres(layers: Layers, files: ConfigurationFiles): PostgresOptions | undefined {
+function loadPostgres(layers: Layers, files: NamedFiles): PostgresOptions | undefined {
   const { log, logSchema: schema } = layers.all();
   const address = readPostgresAddress(log);
   if ("problem" in address) return undefined;
@@ -301,37 +304,26 @@ function loadPostgres(layers: Layers, files: ConfigurationFiles): PostgresOption
     const text = `${keyOf(name)} is for the own log; in PostgreSQL the database connects the nodes and keeps the copies`;
     if (source !== undefined) layers.problems.push({ source, text });
   }
-  const file = layers.file("logPasswordFile");
-  const password =
-    file &&
-    readPeerToken(files, file, layers.problems, (text) => {
-      // Blanks and quotes may be part of a password.
-      const secret = text.replace(/[\r\n]+$/, "");
-      return secret === "" ? { problem: "is empty" } : { secret };
-    });
+  const password = files.secret(layers.file("logPasswordFile"), (text) => {
+    // Blanks and quotes may be part of a password.
+    const secret = text.replace(/[\r\n]+$/, "");
+    return secret === "" ? { problem: "is empty" } : { secret };
+  });
   return { address, schema, password };
 }
 
 /** Reads the TLS files, if TLS is configured. */
-function loadTls(layers: Layers, files: ConfigurationFiles): TlsFiles | undefined {
+function loadTls(layers: Layers, files: NamedFiles): TlsFiles | undefined {
   const certificate = layers.file("tlsCert");
   const key = layers.file("tlsKey");
-  const clientAuthorities = layers.file("tlsClientCa");
-  const needs = (given: NamedFile | undefined, text: string): void => {
-    if (given !== undefined) layers.problems.push({ source: given.source, text });
-  };
-  if (certificate === undefined || key === undefined) {
-    // An invalid path has been reported already.
-    if (!layers.isSound("tlsCert") || !layers.isSound("tlsKey")) return undefined;
-    needs(certificate, "tls-cert needs tls-key, the private key of the certificate");
-    needs(key, "tls-key needs tls-cert, the certificate of the key");
-    if (certificate === undefined && key === undefined) {
-      needs(
-        clientAuthorities,
-        "tls-client-ca needs tls-cert and tls-key: without TLS no client shows a certificate",
-      );
-    }
-    return undefined;
-  }
-  return readTlsFiles(files, { certificate, key, clientAuthorities }, layers.problems);
+  const ca = layers.file("tlsClientCa");
+  if (certificate !== undefined && key !== undefined) return files.tls({ certificate, key }, ca);
+  const given = certificate ?? key ?? ca;
+  // An invalid path has been reported already.
+  if (!given || !layers.isSound("tlsCert") || !layers.isSound("tlsKey")) return undefined;
+  let text = "tls-client-ca needs tls-cert and tls-key: without TLS no client shows a certificate";
+  if (given === certificate) text = "tls-cert needs tls-key, the private key of the certificate";
+  if (given === key) text = "tls-key needs tls-cert, the certificate of the key";
+  layers.problems.push({ source: given.source, text });
+  return undefined;
 }

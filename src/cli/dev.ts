@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { must } from "../base/assert.ts";
 import { shown } from "../base/shown-value.ts";
-import { badUsageExitCode, CommandFailure } from "./command-failure.ts";
+import { badUsage, CommandFailure } from "./command-failure.ts";
 import { tableText } from "./output.ts";
 import { pathArgument } from "./path-argument.ts";
 
@@ -91,36 +91,22 @@ function plan(options: DevOptions, flags: readonly string[]): readonly DevNode[]
   const data = pathArgument("--data", options.data);
   const own = flags.find((flag) => ownFlags.test(flag));
   if (own !== undefined)
-    throw new CommandFailure(
-      `${shown(own)} differs from node to node, so truba dev sets it`,
-      badUsageExitCode,
-    );
+    throw badUsage(`${shown(own)} differs from node to node, so truba dev sets it`);
   return Array.from({ length: count }, (_, at) => {
     const name = `node-${at + 1}`;
     const address = `${host}:${port + at}`;
-    const place = [
-      "--data",
-      join(data, name),
-      "--listen",
-      address,
-      "--http",
-      `${host}:${httpPort + at}`,
-    ];
+    const folder = join(data, name);
+    const place = ["--data", folder, "--listen", address, "--http", `${host}:${httpPort + at}`];
     const joining = at === 0 ? [] : ["--join", `${host}:${port}`];
-    const isNew = !existsSync(join(data, name));
-    return {
-      name,
-      address,
-      isNew,
-      words: ["serve", "--name", name, ...place, ...joining, ...flags],
-    };
+    const words = ["serve", "--name", name, ...place, ...joining, ...flags];
+    return { name, address, isNew: !existsSync(folder), words };
   });
 }
 
 function whole(flag: string, text: string, max: number): number {
   if (/^[1-9]\d*$/.test(text) && Number(text) <= max) return Number(text);
   const problem = `${flag} is ${shown(text)}; it must be a whole number from 1 to ${max}`;
-  throw new CommandFailure(problem, badUsageExitCode);
+  throw badUsage(problem);
 }
 
 function start(node: DevNode): Started {
@@ -150,10 +136,6 @@ function readyText(
   pages: readonly string[],
   options: DevOptions,
 ): string {
-  const columns = ["node", "clients", "page", "process"].map((title) => ({
-    title,
-    align: "left" as const,
-  }));
   const rows = nodes.map(({ name, address, child }, at) => [
     name,
     address,
@@ -162,7 +144,7 @@ function readyText(
   ]);
   return [
     `The cluster is ready, data in ${options.data}`,
-    tableText(columns, rows).trimEnd(),
+    tableText(["node", "clients", "page", "process"], rows).trimEnd(),
     "Try, in another terminal:",
     `  npx truba repl -H ${host} -P ${options.port}`,
     `  npx truba status --address ${must(nodes.at(-1)).address}`,

@@ -1,20 +1,19 @@
 /** The `truba doc` commands. Each is a client of one node while it runs. */
-import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { buffer as bytesOfStream } from "node:stream/consumers";
 import { errorText, TrubaError } from "../base/errors.ts";
 import { readText } from "../base/given-text.ts";
+import type { Json } from "../base/json.ts";
 import { shown } from "../base/shown-value.ts";
 import { SystemClock } from "../base/system-clock.ts";
 import { SystemRandom } from "../base/system-random.ts";
 import type { DocumentChangeOptions } from "../client/document.ts";
 import { RespChannel } from "../client/resp-channel.ts";
 import { Truba } from "../client/truba.ts";
-import type { Json } from "../base/json.ts";
 import { checkedJson } from "../documents/document-change.ts";
 import { parseJson } from "../patch/json-text.ts";
-import { parseAddress } from "./address.ts";
-import { badUsageExitCode, CommandFailure } from "./command-failure.ts";
+import { addressProblem, parseAddress } from "./address.ts";
+import { badUsage, CommandFailure, noConnectionExitCode } from "./command-failure.ts";
 import {
   acceptedText,
   conflictsText,
@@ -23,21 +22,12 @@ import {
   historyText,
   updateText,
 } from "./doc-text.ts";
-import { cellText, jsonLine } from "./output.ts";
+import { cellText, jsonLine, print } from "./output.ts";
 import { pathArgument } from "./path-argument.ts";
-import { networkOf, tokenOf } from "./reach.ts";
-import type { ReachFlags } from "./reach-flags.ts";
-import { refusalHint, silenceHint } from "./reach-hint.ts";
+import { networkOf, refusalHint, silenceText, tokenOf } from "./reach.ts";
+import type { NodeFlags } from "./reach-flags.ts";
 
-/** No node answered, or access was refused. */
-const noConnectionExitCode = 3;
-
-interface DocFlags extends ReachFlags {
-  readonly address: string;
-  readonly json: boolean;
-}
-
-interface ChangeFlags extends DocFlags {
+interface ChangeFlags extends NodeFlags {
   readonly file?: string | undefined;
   readonly ifHash?: string | undefined;
   readonly final: boolean;
@@ -46,7 +36,7 @@ interface ChangeFlags extends DocFlags {
 
 export async function runGet(
   name: string,
-  flags: DocFlags & { readonly at?: string | undefined },
+  flags: NodeFlags & { readonly at?: string | undefined },
 ): Promise<void> {
   const { at } = flags;
   await withNode(flags, async (db) => {
@@ -55,7 +45,7 @@ export async function runGet(
   });
 }
 
-export async function runList(flags: DocFlags): Promise<void> {
+export async function runList(flags: NodeFlags): Promise<void> {
   await withNode(flags, async (db) => {
     const names: string[] = [];
     for (;;) {
@@ -96,7 +86,7 @@ export async function runChange(
 
 export async function runHistory(
   name: string,
-  flags: DocFlags & {
+  flags: NodeFlags & {
     readonly from: number;
     readonly count: number;
     readonly source?: string | undefined;
@@ -117,7 +107,7 @@ export async function runHistory(
 
 export async function runConflicts(
   name: string,
-  flags: DocFlags & { readonly count: number },
+  flags: NodeFlags & { readonly count: number },
 ): Promise<void> {
   await withNode(flags, async (db) => {
     const conflicts = await db.document(name).conflicts({ count: flags.count });
@@ -125,14 +115,14 @@ export async function runConflicts(
   });
 }
 
-export async function runDocStatus(name: string, flags: DocFlags): Promise<void> {
+export async function runDocStatus(name: string, flags: NodeFlags): Promise<void> {
   await withNode(flags, async (db) => {
     const status = await db.document(name).status();
     await print(flags.json ? jsonLine(status) : documentStatusText(status));
   });
 }
 
-export async function runEvict(name: string, source: string, flags: DocFlags): Promise<void> {
+export async function runEvict(name: string, source: string, flags: NodeFlags): Promise<void> {
   await withNode(flags, async (db) => {
     const cut = await interruptible((signal) => db.document(name).evict(source, { signal }));
     if (cut === undefined) {
@@ -146,7 +136,7 @@ export async function runEvict(name: string, source: string, flags: DocFlags): P
   });
 }
 
-export async function runWatch(name: string, flags: DocFlags): Promise<void> {
+export async function runWatch(name: string, flags: NodeFlags): Promise<void> {
   await withNode(flags, (db) =>
     interruptible(async (signal) => {
       for await (const update of db.document(name).subscribe({ signal })) {
@@ -176,12 +166,9 @@ async function interruptible<T>(work: (signal: AbortSignal) => Promise<T>): Prom
 }
 
 /** Throws CommandFailure for whatever goes wrong. */
-async function withNode(flags: DocFlags, work: (db: Truba) => Promise<unknown>): Promise<void> {
+async function withNode(flags: NodeFlags, work: (db: Truba) => Promise<unknown>): Promise<void> {
   const address = parseAddress(flags.address);
-  if (address === undefined || address.port === 0) {
-    const text = `--address is ${shown(flags.address)}; it must be HOST:PORT, an IPv6 address in brackets`;
-    throw new CommandFailure(text, badUsageExitCode);
-  }
+  if (address === undefined || address.port === 0) throw badUsage(addressProblem(flags.address));
   const clock = new SystemClock({ keepsAlive: true });
   const random = new SystemRandom();
   const channel = new RespChannel({
@@ -208,12 +195,8 @@ const unwanted: ReadonlySet<string> = new Set(["NOAUTH", "WRONGPASS", "MAXCONNEC
 function failureOf(error: unknown, address: string): Error {
   if (!(error instanceof TrubaError)) return error as Error;
   const text = cellText(errorText(error));
-  if (error.code === "NOCONNECTION") {
-    return new CommandFailure(
-      `no node answers at ${text}\n${silenceHint(text)}`,
-      noConnectionExitCode,
-    );
-  }
+  if (error.code === "NOCONNECTION")
+    return new CommandFailure(silenceText(text), noConnectionExitCode);
   if (unwanted.has(error.code))
     return new CommandFailure(
       `the node at ${address} refuses: ${text}${refusalHint(error.code)}`,
@@ -228,24 +211,17 @@ async function jsonGiven(
   file: string | undefined,
 ): Promise<string> {
   if (text !== undefined && file !== undefined)
-    throw new CommandFailure("JSON is given twice: as an argument and by --file", badUsageExitCode);
+    throw badUsage("JSON is given twice: as an argument and by --file");
   if (text !== undefined) return text;
   if (file !== undefined && file !== "-") {
     const path = pathArgument("--file", file);
-    let bytes: Uint8Array;
-    try {
-      bytes = await readFile(path);
-    } catch (error) {
-      const problem = `--file ${shown(file)} cannot be read: ${errorText(error)}`;
-      throw new CommandFailure(problem, badUsageExitCode);
-    }
+    const bytes = await readFile(path).catch((error: unknown) => {
+      throw badUsage(`--file ${shown(file)} cannot be read: ${errorText(error)}`);
+    });
     return textOf(`--file ${shown(file)}`, bytes);
   }
   if (process.stdin.isTTY && file === undefined)
-    throw new CommandFailure(
-      `doc ${kind} needs JSON: as an argument, by --file, or on standard input`,
-      badUsageExitCode,
-    );
+    throw badUsage(`doc ${kind} needs JSON: as an argument, by --file, or on standard input`);
   return textOf("standard input", await bytesOfStream(process.stdin));
 }
 
@@ -253,7 +229,7 @@ async function jsonGiven(
 function textOf(what: string, bytes: Uint8Array): string {
   const reading = readText(bytes);
   if ("text" in reading) return reading.text;
-  throw new CommandFailure(`${what} ${reading.problem}`, badUsageExitCode);
+  throw badUsage(`${what} ${reading.problem}`);
 }
 
 /** Throws CommandFailure for JSON that is invalid or cannot be parsed without loss. */
@@ -261,15 +237,11 @@ function exactValue(text: string): Json {
   try {
     return checkedJson(text, "the document");
   } catch (error) {
-    throw new CommandFailure(cellText(errorText(error)), badUsageExitCode);
+    throw badUsage(cellText(errorText(error)));
   }
 }
 
 /** Whether the output goes to a terminal. */
 function isWatched(): boolean {
   return process.stdout.isTTY;
-}
-
-async function print(text: string): Promise<void> {
-  if (text !== "" && !process.stdout.write(text)) await once(process.stdout, "drain");
 }

@@ -34,14 +34,7 @@ export function acceptedText({ source, id, verdict, final, hash }: Accepted): st
 export function historyText({ transactions, total, final, next }: HistoryPage): string {
   if (transactions.length === 0) return `No transactions; ${total} in all\n`;
   const table = tableText(
-    [
-      { title: "Place", align: "right" },
-      { title: "Transaction" },
-      { title: "Time" },
-      { title: "State" },
-      { title: "Verdict" },
-      { title: "Operations" },
-    ],
+    [{ title: "Place", align: "right" }, "Transaction", "Time", "State", "Verdict", "Operations"],
     transactions.map((one) => [
       one.position,
       `${one.source}:${one.id}`,
@@ -58,13 +51,7 @@ export function historyText({ transactions, total, final, next }: HistoryPage): 
 export function conflictsText(conflicts: readonly Conflict[]): string {
   if (conflicts.length === 0) return "No conflicts\n";
   return tableText(
-    [
-      { title: "Kind" },
-      { title: "Path" },
-      { title: "Loser" },
-      { title: "Winner" },
-      { title: "What" },
-    ],
+    ["Kind", "Path", "Loser", "Winner", "What"],
     conflicts.map(({ kind, path, loser, winner, text }) => [
       kind,
       JSON.stringify(path),
@@ -92,13 +79,7 @@ export function documentStatusText(status: DocumentStatus): string {
     ],
   ]);
   const table = tableText(
-    [
-      { title: "Member" },
-      { title: "Kind" },
-      { title: "Holds" },
-      { title: "Hash" },
-      { title: "Heard" },
-    ],
+    ["Member", "Kind", "Holds", "Hash", "Heard"],
     members.map(({ source: member, kind, vclock, hash: held, heardMs }) => [
       member,
       kind,

@@ -1,15 +1,11 @@
 /** A handler's settings in truba.yaml, and the files that they name. Secrets are never shown. */
-import { errorText } from "../base/errors.ts";
-import { readText } from "../base/given-text.ts";
 import { limits } from "../base/limits.ts";
-import { readCertificates } from "../base/pem.ts";
 import type { Route } from "../delivery/deliveries.ts";
 import type { HandlerSettings } from "../delivery/remote-handler.ts";
 import { base64Bytes } from "../delivery/webhook.ts";
 import type { EndpointSettings } from "../server/http-endpoint.ts";
-import type { ConfigurationFiles, FileSetting } from "./configuration-file.ts";
-import type { ConfigurationProblem } from "./configuration-problem.ts";
-import { type NamedFile, readPem, readTlsFiles } from "./tls-files.ts";
+import type { FileSetting } from "./configuration-file.ts";
+import type { NamedFile, NamedFiles } from "./named-files.ts";
 import { duration, httpUrl, path, whole } from "./value-kinds.ts";
 
 export type ConfiguredHandler = Route & EndpointSettings;
@@ -52,12 +48,10 @@ const headerLine = /^([\w!#$%&'*+.^`|~-]+):[ \t]*([\t -~]+)$/;
 const ownHeader = /^(webhook-.*|content-(type|length)|transfer-encoding|connection|traceparent)$/;
 
 export class HandlerReader {
-  readonly #files: ConfigurationFiles;
-  readonly #problems: ConfigurationProblem[];
+  readonly #files: NamedFiles;
 
-  constructor(files: ConfigurationFiles, problems: ConfigurationProblem[]) {
+  constructor(files: NamedFiles) {
     this.#files = files;
-    this.#problems = problems;
   }
 
   /** `undefined`: the entry names no handler. Never throws. */
@@ -86,7 +80,7 @@ export class HandlerReader {
   #keys(file: NamedFile | undefined): Buffer[] {
     if (file?.path.startsWith(secretPrefix) === true) {
       const text = "secret-file is a secret; it must be the name of a file that holds the secret";
-      this.#problems.push({ source: file.source, text });
+      this.#files.problems.push({ source: file.source, text });
       return [];
     }
     return this.#lines(file, (line) => {
@@ -111,37 +105,24 @@ export class HandlerReader {
   }
 
   #trust(entry: HandlerEntry): EndpointSettings["trust"] {
-    const ca = fileOf(entry, "ca");
     const certificate = fileOf(entry, "cert");
     const key = fileOf(entry, "key");
-    const authorities = ca && readPem(this.#files, ca, readCertificates, this.#problems);
+    const authorities = this.#files.pem(fileOf(entry, "ca"));
     if (certificate === undefined || key === undefined) {
       this.#refuseAll(entry, ["cert", "key"], key === undefined ? "key" : "cert");
       return { authorities };
     }
-    const named = { certificate, key, clientAuthorities: undefined };
-    const own = readTlsFiles(this.#files, named, this.#problems);
+    const own = this.#files.tls({ certificate, key });
     return { authorities, certificate: own?.certificate, key: own?.key };
   }
 
   /** Reads each line but empty ones and comments. `read` returns a value, or a problem as text. */
   #lines<T extends object>(file: NamedFile | undefined, read: (line: string) => T | string): T[] {
-    if (file === undefined) return [];
-    const refuse = (text: string): T[] => {
-      this.#problems.push({ source: file.source, text: `${file.path} ${text}` });
-      return [];
-    };
-    let bytes: Uint8Array | undefined;
-    try {
-      bytes = this.#files.read(file.path);
-    } catch (error) {
-      return refuse(`cannot be read: ${errorText(error)}`);
-    }
-    if (bytes === undefined) return refuse("does not exist");
-    const reading = readText(bytes);
-    if ("problem" in reading) return refuse(reading.problem);
+    const text = this.#files.text(file);
+    if (file === undefined || text === undefined) return [];
+    const refuse = (problem: string): T[] => this.#files.refuse(file, problem) ?? [];
     const values: T[] = [];
-    for (const [index, line] of reading.text.split("\n").entries()) {
+    for (const [index, line] of text.split("\n").entries()) {
       if (/^\s*(#|$)/.test(line)) continue;
       const value = read(line.trim());
       if (typeof value === "string") return refuse(`line ${index + 1} ${value}`);
@@ -152,7 +133,7 @@ export class HandlerReader {
 
   #refuseAll({ title, settings }: HandlerEntry, names: readonly string[], needed: string): void {
     for (const { key, source } of settings.filter((setting) => names.includes(setting.key)))
-      this.#problems.push({ source, text: `${key} of ${title} needs ${needed}` });
+      this.#files.problems.push({ source, text: `${key} of ${title} needs ${needed}` });
   }
 }
 

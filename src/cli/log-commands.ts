@@ -1,5 +1,4 @@
 /** `truba log dump` and `truba log verify`: read-only views of a stopped node's data directory. */
-import { once } from "node:events";
 import { errorText, TrubaError } from "../base/errors.ts";
 import { fromStoredBody } from "../log/stored-entry.ts";
 import { entryKinds } from "../raft/vocabulary.ts";
@@ -14,7 +13,7 @@ import {
   type MembersContent,
   operationText,
 } from "./log-entry.ts";
-import { cellText, jsonLine, pairsText } from "./output.ts";
+import { cellText, jsonLine, pairsText, print } from "./output.ts";
 import { type Verification, verifyData } from "./verify.ts";
 
 interface LogOptions {
@@ -33,12 +32,15 @@ export async function runLogDump({ data, json }: LogOptions): Promise<void> {
     ...(identity instanceof TrubaError ? {} : { nodeId: identity.nodeId }),
   };
   if (identity instanceof TrubaError) process.stderr.write(`truba: warning: ${identity.message}\n`);
-  const output = new Output();
+  let unwritten = "";
   for (const event of scanWal(directory.files, directory.wal, options)) {
     if (isDamage(event)) process.exitCode = damagedExitCode;
-    for (const text of json ? eventLines(event) : eventTexts(event)) await output.write(text);
+    unwritten += (json ? eventLines(event) : eventTexts(event)).join("");
+    if (unwritten.length < 65_536) continue;
+    await print(unwritten);
+    unwritten = "";
   }
-  await output.flush();
+  await print(unwritten);
 }
 
 /** Checks log, manifests and runs; exit code 1 when anything is damaged. */
@@ -46,25 +48,6 @@ export async function runLogVerify({ data, json }: LogOptions): Promise<void> {
   const verification = await verifyData(await openDataDirectory(data), process.stderr);
   if (verification.damage.length > 0) process.exitCode = damagedExitCode;
   process.stdout.write(json ? jsonLine(verification) : verificationText(verification));
-}
-
-/** Standard output in large pieces, no faster than its reader takes them. */
-class Output {
-  #pieces: string[] = [];
-  #length = 0;
-
-  async write(text: string): Promise<void> {
-    this.#pieces.push(text);
-    this.#length += text.length;
-    if (this.#length >= 65_536) await this.flush();
-  }
-
-  async flush(): Promise<void> {
-    const text = this.#pieces.join("");
-    this.#pieces = [];
-    this.#length = 0;
-    if (text !== "" && !process.stdout.write(text)) await once(process.stdout, "drain");
-  }
 }
 
 function isDamage(event: ScanEvent): boolean {

@@ -1,29 +1,18 @@
 /** `truba log init`: makes the tables of a log in PostgreSQL, or prints the SQL for an owner. */
-import { TrubaError, errorText } from "../base/errors.ts";
+import { errorText, TrubaError } from "../base/errors.ts";
 import { SystemClock } from "../base/system-clock.ts";
-import { type PostgresOptions, connectPrimary, ensureSchema } from "../postgres/primary.ts";
+import { connectPrimary, ensureSchema, type PostgresOptions } from "../postgres/primary.ts";
 import { grantsSql, quoted, schemaSql } from "../postgres/schema.ts";
-import { CommandFailure, badUsageExitCode } from "./command-failure.ts";
-import { systemConfigurationFiles as files } from "./configuration-file.ts";
-import { problemsText } from "./configuration-problem.ts";
-import { badConfigurationExitCode, loadConfiguration } from "./configuration.ts";
+import { badUsage, CommandFailure } from "./command-failure.ts";
+import { badConfigurationExitCode, processConfiguration } from "./configuration.ts";
 
 export async function runLogInit(flags: { readonly print: boolean }): Promise<void> {
-  const { values, problems, postgres } = loadConfiguration({
-    flags,
-    environment: process.env,
-    files,
-  });
-  if (values === undefined) {
-    process.stderr.write(`${problemsText(problems)}\n`);
-    process.exitCode = badConfigurationExitCode;
-  } else if (flags.print) {
+  const { values, postgres } = processConfiguration(flags);
+  if (values === undefined) return;
+  if (flags.print) {
     process.stdout.write(script({ schema: values.logSchema, role: postgres?.address.role ?? "" }));
   } else if (postgres === undefined) {
-    throw new CommandFailure(
-      "name the database: --log postgres://USER@HOST/DATABASE",
-      badUsageExitCode,
-    );
+    throw badUsage("name the database: --log postgres://USER@HOST/DATABASE");
   } else {
     await create(postgres).catch((error: unknown) => {
       const isRefused = error instanceof TrubaError && error.code === "BADCONFIG";

@@ -7,7 +7,6 @@ import { badUsageExitCode, CommandFailure } from "./command-failure.ts";
 import { configurationFlags } from "./configuration-flags.ts";
 import { addDocCommands } from "./doc.ts";
 import { withReachFlags } from "./reach-flags.ts";
-import { addReplCommand } from "./repl.ts";
 
 const version = packageVersion();
 
@@ -65,7 +64,7 @@ const where = program
   .option("-a, --address <HOST:PORT>", "any node's client port", "127.0.0.1:8765")
   .option("--json", "print one line of JSON", false);
 withReachFlags(where).action(async (key, options) => {
-  const { runWhere } = await import("./where.ts");
+  const { runWhere } = await import("./node-commands.ts");
   await runWhere(key, options);
 });
 
@@ -76,7 +75,7 @@ const set = program
   .argument("<VALUE>", "its new value")
   .option("-a, --address <HOST:PORT>", "the node's client port", "127.0.0.1:8765");
 withReachFlags(set).action(async (setting, value, options) => {
-  const { runSet } = await import("./set.ts");
+  const { runSet } = await import("./node-commands.ts");
   await runSet(setting, value, options);
 });
 
@@ -104,7 +103,21 @@ program
     runToken(options);
   });
 
-addReplCommand(program);
+const repl = program
+  .command("repl")
+  .description("type commands to a cluster; from a pipe, one command per line")
+  .option("-H, --host <HOST>", "a node's host", "127.0.0.1")
+  .option("-P, --port <PORT>", "its client port", "8765")
+  .option("-c, --command <COMMAND>", "do one command and end")
+  .addHelpText(
+    "after",
+    "\nExit codes: 0 all commands succeeded, 1 one failed, 2 wrong usage, 3 no node answered",
+  );
+withReachFlags(repl).action(async (options) => {
+  const { runRepl } = await import("./repl/run.ts");
+  await runRepl(options);
+});
+
 addDocCommands(program);
 
 const log = program

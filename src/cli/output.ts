@@ -2,6 +2,7 @@
  * Command output. Results go to standard output, as tables for people or JSON for programs.
  * Progress goes to standard error, if that is a terminal.
  */
+import { once } from "node:events";
 
 /** Where text goes; `process.stdout` and `process.stderr` are such. */
 export interface TextSink {
@@ -10,17 +11,25 @@ export interface TextSink {
   readonly columns?: number;
 }
 
-export interface Column {
-  readonly title: string;
-  /** Numbers stand to the right. */
-  readonly align?: "left" | "right";
+/** A plain title is a column aligned to the left. */
+export type Column = string | { readonly title: string; readonly align?: "left" | "right" };
+
+/** Columns aligned to the right. */
+export function numberColumns(...titles: string[]): Column[] {
+  return titles.map((title) => ({ title, align: "right" }));
+}
+
+/** Writes to standard output, no faster than its reader takes it. */
+export async function print(text: string | Buffer): Promise<void> {
+  if (text !== "" && !process.stdout.write(text)) await once(process.stdout, "drain");
 }
 
 /** Titled columns, two spaces apart. Control characters are escaped, since cells are untrusted. */
 export function tableText(
-  columns: readonly Column[],
+  titles: readonly Column[],
   rows: readonly (readonly (string | number | bigint)[])[],
 ): string {
+  const columns = titles.map((title) => (typeof title === "string" ? { title } : title));
   const texts = rows.map((row) => columns.map((_, at) => cellText(row[at] ?? "")));
   const widths = columns.map((column, at) =>
     texts.reduce((widest, row) => Math.max(widest, width(row[at] ?? "")), width(column.title)),

@@ -1,11 +1,11 @@
 /** Paths on the command lines of commands that read no configuration. */
 import { readPath } from "../base/given-path.ts";
 import { shown } from "../base/shown-value.ts";
-import { badUsageExitCode, CommandFailure } from "./command-failure.ts";
+import { badUsage } from "./command-failure.ts";
 
 /** The path that a flag names. Throws CommandFailure when it names none. */
 export function pathArgument(flag: string, given: string): string {
   const reading = readPath(given);
   if ("path" in reading) return reading.path;
-  throw new CommandFailure(`${flag} is ${shown(given)}; it ${reading.problem}`, badUsageExitCode);
+  throw badUsage(`${flag} is ${shown(given)}; it ${reading.problem}`);
 }

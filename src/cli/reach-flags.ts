@@ -10,6 +10,11 @@ export interface ReachFlags {
   readonly key?: string | undefined;
 }
 
+export interface NodeFlags extends ReachFlags {
+  readonly address: string;
+  readonly json?: boolean;
+}
+
 /** Adds them to a command. */
 export function withReachFlags<Args extends unknown[], Options extends OptionValues>(
   command: Command<Args, Options>,

@@ -6,7 +6,7 @@ import { NodeNetwork } from "../base/node-network.ts";
 import { NodeTlsNetwork } from "../base/node-tls-network.ts";
 import { chainOf, type PemReading, readCertificates, readKey } from "../base/pem.ts";
 import { shown } from "../base/shown-value.ts";
-import { badUsageExitCode, CommandFailure } from "./command-failure.ts";
+import { badUsage } from "./command-failure.ts";
 import { pathArgument } from "./path-argument.ts";
 import type { ReachFlags } from "./reach-flags.ts";
 import { readSecret } from "./secret.ts";
@@ -21,20 +21,19 @@ export function tokenOf({ token }: ReachFlags): string | undefined {
   const reading = readSecret(given);
   if ("secret" in reading) return reading.secret;
   const source = token === undefined ? tokenVariable : "--token";
-  throw new CommandFailure(`${source} ${reading.problem}`, badUsageExitCode);
+  throw badUsage(`${source} ${reading.problem}`);
 }
 
 /** Uses TLS with `--tls`, `--ca` or `--cert`. Throws CommandFailure for unreadable files. */
 export function networkOf({ tls, ca, cert, key }: ReachFlags): Network {
-  if ((cert === undefined) !== (key === undefined))
-    throw new CommandFailure("--cert and --key go together", badUsageExitCode);
+  if ((cert === undefined) !== (key === undefined)) throw badUsage("--cert and --key go together");
   if (!tls && ca === undefined && cert === undefined) return new NodeNetwork();
   const secret = pemOf("--key", key, readKey);
   const certificates = pemOf("--cert", cert, readCertificates);
   const chain =
     secret === undefined || certificates === undefined ? undefined : chainOf(certificates, secret);
   if (certificates !== undefined && chain === undefined)
-    throw new CommandFailure("--key is not the key of --cert", badUsageExitCode);
+    throw badUsage("--key is not the key of --cert");
   return new NodeTlsNetwork({
     authorities: pemOf("--ca", ca, readCertificates),
     certificate: chain,
@@ -56,5 +55,36 @@ function pemOf(
     reading = { problem: `cannot be read: ${errorText(error)}` };
   }
   if ("pem" in reading) return reading.pem;
-  throw new CommandFailure(`${flag} ${shown(path)} ${reading.problem}`, badUsageExitCode);
+  throw badUsage(`${flag} ${shown(path)} ${reading.problem}`);
+}
+
+const started = "Is a node running there? Start one with: truba serve";
+
+/** OpenSSL's messages, each with a hint. */
+const tlsHints: readonly (readonly [RegExp, string])[] = [
+  [
+    /self.signed certificate|unable to (?:verify|get)|certificate.*(?:issuer|authority)/i,
+    "Its certificate is of an authority that is not trusted here; --ca FILE names one that is",
+  ],
+  [
+    /altnames|does not match certificate/i,
+    "Its certificate is for other names; connect to one of them",
+  ],
+  [/certificate required|bad certificate/i, "The node wants a certificate: --cert and --key"],
+  [/wrong version number|packet length|EPROTO/i, "What is there speaks no TLS; leave --tls out"],
+  [/certificate has expired/i, "The node's certificate has ended, or a clock is wrong"],
+];
+
+/** For an address where nobody answered, with a hint by the system's or OpenSSL's words. */
+export function silenceText(reason: string): string {
+  const hint = tlsHints.find(([words]) => words.test(reason))?.[1] ?? started;
+  return `no node answers at ${reason}\n${hint}`;
+}
+
+/** For a refusal with this code: a line of its own, or nothing. */
+export function refusalHint(code: string): string {
+  if (code === "NOAUTH") return "\nThe node wants a token: set TRUBA_TOKEN, or give --token";
+  if (code === "WRONGPASS")
+    return "\nThe node does not know the token that TRUBA_TOKEN or --token gives";
+  return code === "NOPERM" ? "\nThe token in TRUBA_TOKEN or --token has another role" : "";
 }

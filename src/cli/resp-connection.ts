@@ -1,10 +1,14 @@
 /** The command line's RESP connection to a running node: requests out, replies in, in order. */
 import { errorText } from "../base/errors.ts";
 import type { Address, Connection, Network } from "../base/network.ts";
+import { addressText } from "../client/addresses.ts";
 import { RespPush, type RespReply } from "../protocol/resp-reply.ts";
 import { RespReplyDecoder } from "../protocol/resp-reply-decoder.ts";
 import { encodeRequest } from "../protocol/resp-request-writer.ts";
-import { addressText } from "./address.ts";
+import { addressProblem, parseAddress } from "./address.ts";
+import { badUsage, CommandFailure } from "./command-failure.ts";
+import { networkOf, silenceText, tokenOf } from "./reach.ts";
+import type { NodeFlags } from "./reach-flags.ts";
 
 export interface ReplyReceiver {
   /** The next reply, an error reply perhaps. */
@@ -16,15 +20,12 @@ export interface ReplyReceiver {
 }
 
 export class RespConnection {
-  /** The other end, its host as a number. */
-  readonly remote: Address;
   readonly #connection: Connection;
   readonly #decoder = new RespReplyDecoder();
   readonly #receiver: ReplyReceiver;
   #open = true;
 
   private constructor(connection: Connection, receiver: ReplyReceiver) {
-    this.remote = connection.remote;
     this.#connection = connection;
     this.#receiver = receiver;
     connection.bind({
@@ -76,43 +77,38 @@ export class RespConnection {
   }
 }
 
+/** A node answers the commands of {@link askNode} at once, whatever else it does. */
+const answerMaxMs = 5_000;
+
 /**
- * Sends commands over a new connection and resolves with one reply each. On failure or after
- * `timeoutMs`, rejects with an Error that names the address.
+ * Sends AUTH, if there is a token, and the commands over a new connection. Resolves with a reply
+ * for each of them. Throws CommandFailure for bad flags, and when no node answers.
  */
-export function ask(
-  network: Network,
-  address: Address,
-  commands: readonly (readonly string[])[],
-  timeoutMs: number,
+export async function askNode(
+  flags: NodeFlags,
+  asked: readonly (readonly string[])[],
 ): Promise<readonly RespReply[]> {
-  return new Promise((resolve, reject) => {
-    const replies: RespReply[] = [];
-    let connection: RespConnection | undefined;
-    let over = false;
-    const finish = (reason: string | undefined): void => {
-      if (over) return;
-      over = true;
-      clearTimeout(timer);
-      connection?.close();
-      if (reason === undefined) resolve(replies);
-      else reject(new Error(`${addressText(address)}: ${reason}`));
-    };
-    const timer = setTimeout(() => finish(`no answer within ${timeoutMs / 1_000} s`), timeoutMs);
-    const receiver: ReplyReceiver = {
+  const address = parseAddress(flags.address);
+  if (address === undefined) throw badUsage(addressProblem(flags.address));
+  const token = tokenOf(flags);
+  const commands = token === undefined ? asked : [["AUTH", token], ...asked];
+  const network = networkOf(flags);
+  const replies: RespReply[] = [];
+  let connection: RespConnection | undefined;
+  const failure = await new Promise<unknown>((end) => {
+    setTimeout(end, answerMaxMs, `no answer within ${answerMaxMs / 1_000} s`).unref();
+    RespConnection.connect(network, address, {
       reply: (value) => void replies.push(value),
       arrived: () => {
-        if (replies.length >= commands.length) finish(undefined);
+        if (replies.length >= commands.length) end(undefined);
       },
-      closed: finish,
-    };
-    RespConnection.connect(network, address, receiver).then(
-      (made) => {
-        connection = made;
-        if (over) made.close();
-        else made.send(Buffer.concat(commands.map((command) => encodeRequest(command))));
-      },
-      (error: unknown) => finish(errorText(error)),
-    );
+      closed: end,
+    }).then((made) => {
+      connection = made;
+      made.send(Buffer.concat(commands.map((command) => encodeRequest(command))));
+    }, end);
   });
+  connection?.close();
+  if (failure === undefined) return replies;
+  throw new CommandFailure(silenceText(`${addressText(address)}: ${errorText(failure)}`));
 }

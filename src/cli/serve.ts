@@ -17,6 +17,7 @@ import { NodeNetwork } from "../base/node-network.ts";
 import { NodeTls } from "../base/node-tls.ts";
 import { SystemClock } from "../base/system-clock.ts";
 import { SystemRandom } from "../base/system-random.ts";
+import { addressText } from "../client/addresses.ts";
 import { isWildcard } from "../cluster/join.ts";
 import type { Deliveries } from "../delivery/deliveries.ts";
 import type { Links } from "../documents/links/links.ts";
@@ -29,21 +30,18 @@ import { HttpPort } from "../server/http/http-port.ts";
 import { connectionBounds, openFilesMax } from "../server/open-files.ts";
 import { processFacts } from "../server/process-facts.ts";
 import { ServerContext } from "../server/server-context.ts";
-import { addressText, isLoopback } from "./address.ts";
-import { advertisedHttp, clientAccess, clusterOptions } from "./cluster-options.ts";
+import { isLoopback } from "./address.ts";
+import { advertisedHttp, clientAccess, clusterOptions, documentLinks } from "./cluster-options.ts";
 import {
   badConfigurationExitCode,
-  loadConfiguration,
   type LoadedConfiguration,
+  processConfiguration,
 } from "./configuration.ts";
-import { systemConfigurationFiles } from "./configuration-file.ts";
-import { problemsText } from "./configuration-problem.ts";
-import { documentLinks } from "./document-links.ts";
 import { createLogger } from "./log.ts";
+import { endOfCertificate } from "./named-files.ts";
 import { nodeDeliveries } from "./node-deliveries.ts";
 import { type Configuration, environmentNameOf, keyOf, optionNames } from "./options.ts";
 import { StopSignals } from "./stop-signals.ts";
-import { endOfCertificate } from "./tls-files.ts";
 
 const startFailedExitCode = 1;
 const emergencyExitCode = 70;
@@ -54,7 +52,7 @@ interface ServeArguments {
   readonly version: string;
 }
 
-interface Running {
+interface ServingNode {
   readonly node: Node;
   readonly port: ClientPort;
   /** `undefined`: switched off. */
@@ -68,18 +66,9 @@ interface Running {
 }
 
 export async function runServe({ flags, unplaced, version }: ServeArguments): Promise<void> {
-  const loaded = loadConfiguration({
-    flags,
-    unplaced,
-    environment: process.env,
-    files: systemConfigurationFiles,
-  });
-  const { values, problems, sources } = loaded;
-  if (values === undefined) {
-    process.stderr.write(`${problemsText(problems)}\n`);
-    process.exitCode = badConfigurationExitCode;
-    return;
-  }
+  const loaded = processConfiguration(flags, unplaced);
+  const { values, sources } = loaded;
+  if (values === undefined) return;
   const logger = createLogger(values.logLevel);
   // Other commands end when nobody reads them; a node goes on.
   process.stdout.removeAllListeners("error").on("error", () => {});
@@ -137,7 +126,7 @@ async function serve(parts: {
 }): Promise<void> {
   const { node, environment, values, loaded, version, signals } = parts;
   const { clock, logger, network } = environment;
-  const { tls, peerToken } = loaded;
+  const { tls } = loaded;
   const advertised = { ...(values.advertise ?? values.listen) };
   const access = clientAccess(loaded);
   const deliveries = nodeDeliveries(node, environment, loaded.sections.handlers);
@@ -152,15 +141,7 @@ async function serve(parts: {
   const port = new ClientPort(context, new CommandIndex(commandTable()), encryption);
   const origins = values.httpOrigins ?? [];
   const freeBytes = (): number => environment.files.freeBytesSync(values.data);
-  const peers = values.documentPeers;
-  const { links, upgrades } = documentLinks({
-    node,
-    environment,
-    peers,
-    token: peerToken,
-    clusterSecret: loaded.clusterSecret,
-    tls,
-  });
+  const { links, upgrades } = documentLinks(node, environment, values, loaded);
   const http =
     values.http === "off"
       ? undefined
@@ -178,7 +159,7 @@ async function serve(parts: {
   let address: Address;
   let httpAddress: Address | undefined;
   const graceMs = (values.shutdownSeconds * 1_000) / 2;
-  const running: Running = { node, port, http, links, deliveries, graceMs, failed: false };
+  const running: ServingNode = { node, port, http, links, deliveries, graceMs, failed: false };
   signals.stopBy((waitFor) => stopInOrder(running, logger, waitFor));
   links.start();
   try {
@@ -299,7 +280,7 @@ function warnOfExposure(
 
 /** Stops accepting requests, answers those in flight, and makes their writes durable. */
 async function stopInOrder(
-  running: Running,
+  running: ServingNode,
   logger: Logger,
   waitFor: (text: string) => void,
 ): Promise<number> {

@@ -1,26 +1,16 @@
 /** `truba status`: a running node's status, as a short table or as JSON. */
-import { errorText } from "../base/errors.ts";
 import { shown } from "../base/shown-value.ts";
 import type { MemberStatus } from "../protocol/heartbeat.ts";
 import { RespError, type RespReply } from "../protocol/resp-reply.ts";
-import { parseAddress } from "./address.ts";
-import { badUsageExitCode, CommandFailure } from "./command-failure.ts";
-import { jsonLine, pairsText, tableText } from "./output.ts";
-import { networkOf, tokenOf } from "./reach.ts";
-import type { ReachFlags } from "./reach-flags.ts";
-import { refusalHint, silenceHint } from "./reach-hint.ts";
-import { ask } from "./resp-connection.ts";
-
-/** A node answers these at once, whatever else it does. */
-const answerMaxMs = 5_000;
-
-interface StatusOptions extends ReachFlags {
-  readonly address: string;
-  readonly json: boolean;
-}
+import { CommandFailure } from "./command-failure.ts";
+import { jsonLine, numberColumns, pairsText, tableText } from "./output.ts";
+import { refusalHint } from "./reach.ts";
+import type { NodeFlags } from "./reach-flags.ts";
+import { textOf } from "./repl/reply-fields.ts";
+import { askNode } from "./resp-connection.ts";
 
 /** The output of `--json`. */
-interface Status {
+interface NodeReport {
   readonly address: string;
   readonly info: Readonly<Record<string, string | number>>;
   readonly heartbeat: Readonly<Record<string, unknown>>;
@@ -37,38 +27,25 @@ interface PartitionStatus {
 }
 
 /** Throws CommandFailure if no server answers, or if the server is not Truba. */
-export async function runStatus(options: StatusOptions): Promise<void> {
+export async function runStatus(options: NodeFlags): Promise<void> {
   const status = await readStatus(options);
   process.stdout.write(options.json ? jsonLine(status) : statusText(status));
 }
 
-async function readStatus(options: StatusOptions): Promise<Status> {
+async function readStatus(options: NodeFlags): Promise<NodeReport> {
   const given = options.address;
-  const address = parseAddress(given);
-  if (address === undefined) {
-    const text = `--address is ${shown(given)}; it must be HOST:PORT, an IPv6 address in brackets`;
-    throw new CommandFailure(text, badUsageExitCode);
-  }
-  const token = tokenOf(options);
-  const login = token === undefined ? [] : [["AUTH", token]];
-  const commands = [...login, ["INFO"], ["HEARTBEAT"], ["TRUBA.DIGEST"]];
-  const network = networkOf(options);
-  let replies: readonly RespReply[];
-  try {
-    replies = await ask(network, address, [...commands, ["TRUBA.NODES"]], answerMaxMs);
-  } catch (error) {
-    const text = errorText(error);
-    throw new CommandFailure(`no node answers at ${text}\n${silenceHint(text)}`);
-  }
+  const commands = [["INFO"], ["HEARTBEAT"], ["TRUBA.DIGEST"], ["TRUBA.NODES"]];
+  const replies = await askNode(options, commands);
   // Version 0.3.0 does not know the last one.
   for (const [at, reply] of replies.slice(0, -1).entries()) {
     if (!(reply instanceof RespError)) continue;
     const answer = shown(`${reply.code} ${reply.text}`);
     const hint = refusalHint(reply.code);
     if (hint !== "") throw new CommandFailure(`the node at ${given} refuses: ${answer}${hint}`);
-    throw new CommandFailure(`${given} answers ${commands[at]?.[0]} with ${answer}: it is no node`);
+    const [command] = commands.at(at - replies.length) ?? ["AUTH"];
+    throw new CommandFailure(`${given} answers ${command} with ${answer}: it is no node`);
   }
-  const [info = null, heartbeat = null, digests = null, nodes] = replies.slice(login.length);
+  const [info = null, heartbeat = null, digests = null, nodes] = replies.slice(-commands.length);
   const status = {
     address: given,
     info: infoOf(info),
@@ -82,7 +59,7 @@ async function readStatus(options: StatusOptions): Promise<Status> {
 }
 
 /** `name:value` lines; numbers as numbers. */
-function infoOf(reply: RespReply): Status["info"] {
+function infoOf(reply: RespReply): NodeReport["info"] {
   const info: Record<string, string | number> = {};
   for (const line of textOf(reply).split("\r\n")) {
     const colon = line.indexOf(":");
@@ -101,9 +78,7 @@ const flagNames = ["ready", "self", "up", "votes"];
 /** A map, which RESP2 sends as a flat array, as an object; so are the maps in it. */
 function recordOf(reply: RespReply): Readonly<Record<string, unknown>> {
   const pairs = new Map<string, unknown>();
-  if (reply instanceof Map) {
-    for (const [name, value] of reply) pairs.set(textOf(name), plainOf(value));
-  } else if (Array.isArray(reply)) {
+  if (Array.isArray(reply)) {
     for (let at = 0; at + 1 < reply.length; at += 2)
       pairs.set(textOf(reply[at] ?? null), plainOf(reply[at + 1] ?? null));
   }
@@ -113,7 +88,6 @@ function recordOf(reply: RespReply): Readonly<Record<string, unknown>> {
 
 function plainOf(reply: RespReply): unknown {
   if (Buffer.isBuffer(reply)) return reply.toString("utf8");
-  if (reply instanceof Map) return recordOf(reply);
   // The only list of a heartbeat is that of its nodes, each a map.
   if (Array.isArray(reply)) return reply.map((item) => recordOf(item));
   return reply;
@@ -122,22 +96,13 @@ function plainOf(reply: RespReply): unknown {
 function partitionsOf(reply: RespReply): PartitionStatus[] {
   if (!Array.isArray(reply)) return [];
   return reply.map((row) => {
-    const [partition, position, number, digest] = (Array.isArray(row) ? row : []).map(Number);
-    return {
-      partition: partition ?? 0,
-      position: position ?? 0,
-      number: number ?? 0,
-      digest: ((digest ?? 0) >>> 0).toString(16).padStart(8, "0"),
-    };
+    const numbers = (Array.isArray(row) ? row : []).map(Number);
+    const [partition = 0, position = 0, number = 0, digest = 0] = numbers;
+    return { partition, position, number, digest: (digest >>> 0).toString(16).padStart(8, "0") };
   });
 }
 
-function textOf(reply: RespReply): string {
-  if (Buffer.isBuffer(reply)) return reply.toString("utf8");
-  return typeof reply === "string" ? reply : "";
-}
-
-function statusText({ address, info, heartbeat, nodes, partitions }: Status): string {
+function statusText({ address, info, heartbeat, nodes, partitions }: NodeReport): string {
   const number = (name: string): number => Number(info[name] ?? 0);
   const bytes = (name: string): string => bytesText(number(name));
   const operations = partitions.reduce((sum, partition) => sum + partition.number, 0);
@@ -180,7 +145,7 @@ function statusText({ address, info, heartbeat, nodes, partitions }: Status): st
   return pairsText(pairs) + (nodes.length > 1 ? `\n${nodesText(nodes)}` : "");
 }
 
-function deliveryPairs(info: Status["info"]): [string, string][] {
+function deliveryPairs(info: NodeReport["info"]): [string, string][] {
   return Object.entries(info).flatMap(([name, value]): [string, string][] => {
     if (name.startsWith("truba_handler")) {
       const form = /^state=(\w+),requests=(\d+),failures=(\d+),(\w+)=(.*)$/;
@@ -201,10 +166,7 @@ function roleText(led: number, all: number): string {
 
 function nodesText(nodes: readonly MemberStatus[]): string {
   return tableText(
-    [
-      ...["node", "address", "role", "votes"].map((title) => ({ title, align: "left" as const })),
-      ...["term", "lag"].map((title) => ({ title, align: "right" as const })),
-    ],
+    ["node", "address", "role", "votes", ...numberColumns("term", "lag")],
     nodes.map(({ name, address, up, role, votes, term, lag }) => [
       name,
       address || "-",

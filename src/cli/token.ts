@@ -4,7 +4,7 @@ import { stringify } from "yaml";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
 import { hashOf, roles, type TokenSettings } from "../server/access.ts";
-import { badUsageExitCode, CommandFailure } from "./command-failure.ts";
+import { badUsage } from "./command-failure.ts";
 import { jsonLine } from "./output.ts";
 import { choice, listedName, type ValueKind } from "./value-kinds.ts";
 
@@ -23,11 +23,7 @@ const secretBytes = 32;
 /** Throws CommandFailure for a name or a role that the configuration would refuse. */
 export function runToken(options: TokenOptions): void {
   const name = valueOf("name", options.name, listedName({ maxBytes: limits.nameMaxBytes }));
-  const role = valueOf(
-    "role",
-    options.role,
-    choice(roles, (word) => word),
-  );
+  const role = valueOf("role", options.role, choice(roles));
   const secret = secretStart + randomBytes(secretBytes).toString("base64url");
   const token: TokenSettings = { name, role, sha256: hashOf(Buffer.from(secret)).toString("hex") };
   if (options.json) process.stdout.write(jsonLine({ ...token, secret }));
@@ -35,12 +31,9 @@ export function runToken(options: TokenOptions): void {
 }
 
 function valueOf<Value>(option: string, given: string, kind: ValueKind<Value>): Value {
-  const result = kind.schema.safeParse(given);
-  if (result.success) return result.data;
-  throw new CommandFailure(
-    `--${option} is ${shown(given)}; it must be ${kind.range}`,
-    badUsageExitCode,
-  );
+  const value = kind.parse(given);
+  if (value !== undefined) return value;
+  throw badUsage(`--${option} is ${shown(given)}; it must be ${kind.range}`);
 }
 
 function tokenText(token: TokenSettings, secret: string): string {

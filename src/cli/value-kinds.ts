@@ -1,9 +1,8 @@
 /** The value kinds of options and file sections: how each is parsed and described. */
-import * as z from "zod";
 import {
-  type DurationUnit,
   durationExamples,
   durationText,
+  type DurationUnit,
   meantDuration,
   readDuration,
   unitsMs,
@@ -11,16 +10,18 @@ import {
 import { readPath } from "../base/given-path.ts";
 import { bareText } from "../base/given-text.ts";
 import { limits } from "../base/limits.ts";
-import type { Address } from "../base/network.ts";
 import { meantSize, readSize, readWhole, sizeExamples } from "../base/size.ts";
 import type { PeerAddress } from "../documents/links/message-link.ts";
+import { readPostgresAddress, readSchemaName } from "../postgres/address.ts";
 import { originOf } from "../server/http/origin.ts";
 import { parseAddress } from "./address.ts";
 import { parsePeerAddress } from "./peer-addresses.ts";
 
 export interface ValueKind<Value = unknown> {
-  /** Parses text; refuses values out of range. */
-  readonly schema: z.ZodType<Value, string>;
+  /** `undefined` for text that is invalid or out of range. */
+  readonly parse: (given: string) => Value | undefined;
+  /** The reason for a refusal, to finish "it …", where the range would not explain it. */
+  readonly problem?: (given: string) => string | undefined;
   /** The accepted values, to finish "it must be …". */
   readonly range: string;
   /** For a comma-separated list: the kind of its items. */
@@ -34,170 +35,125 @@ export interface ValueKind<Value = unknown> {
 }
 
 /** Why a text was refused, to finish "it …". */
-export function refusalOf({ schema, range, meant }: ValueKind, given: string): string {
-  const reason = schema.safeParse(given).error?.issues[0]?.message;
-  return reason === undefined || reason === outOfRange
-    ? `must be ${range}${meant?.(given) ?? ""}`
-    : reason;
+export function refusalOf({ problem, range, meant }: ValueKind, given: string): string {
+  return problem?.(given) ?? `must be ${range}${meant?.(given) ?? ""}`;
 }
 
-const outOfRange = "not in range";
+/** `parse` gets the text without the quotes and blanks around it. */
+function kind<Value>(range: string, parse: ValueKind<Value>["parse"]): ValueKind<Value> {
+  return { range, parse: (given) => parse(bareText(given)) };
+}
 
-/** A schema from a parser that returns `undefined` for bad text. Applies `bareText` first. */
-function fromText<Value>(parse: (given: string) => Value | undefined): z.ZodType<Value, string> {
-  return z.string().transform((given, context): Value => {
-    const value = parse(bareText(given));
-    if (value !== undefined) return value;
-    context.addIssue({ code: "custom", message: outOfRange });
-    return z.NEVER;
-  });
+/** Text that is taken as it is, unless `problemOf` refuses it. */
+function checkedText(range: string, problemOf: (text: string) => string | undefined) {
+  const problem = (given: string) => problemOf(bareText(given));
+  return { ...kind(range, (text) => (problemOf(text) === undefined ? text : undefined)), problem };
+}
+
+/** Items separated by commas. */
+function list<Item>(range: string, item: ValueKind<Item>, maxCount = Infinity) {
+  const parse = (given: string): readonly Item[] | undefined => {
+    const all = given.split(",").map(item.parse);
+    return all.length <= maxCount && all.every((one) => one !== undefined) ? all : undefined;
+  };
+  return { ...kind(range, parse), item };
+}
+
+function between(value: number | undefined, min: number, max: number): number | undefined {
+  return value !== undefined && value >= min && value <= max ? value : undefined;
 }
 
 export function whole({ min, max }: { min: number; max: number }) {
-  return {
-    range: `a whole number from ${min.toLocaleString("en-US")} to ${max.toLocaleString("en-US")}`,
-    schema: fromText((given) => {
-      const value = readWhole(given);
-      return value !== undefined && value >= min && value <= max ? value : undefined;
-    }),
-  };
+  const range = `a whole number from ${min.toLocaleString("en-US")} to ${max.toLocaleString("en-US")}`;
+  return kind(range, (given) => between(readWhole(given), min, max));
 }
 
 /** A size in bytes. */
 export function size({ min, max }: { min: number; max: number }) {
-  return {
-    range: `a size from ${min.toLocaleString("en-US")} to ${max.toLocaleString("en-US")} bytes, such as ${sizeExamples}`,
-    meant: meantSize,
-    schema: fromText((given) => {
-      const value = readSize(given);
-      return value !== undefined && value >= min && value <= max ? value : undefined;
-    }),
-  };
+  const range = `a size from ${min.toLocaleString("en-US")} to ${max.toLocaleString("en-US")} bytes, such as ${sizeExamples}`;
+  return { ...kind(range, (given) => between(readSize(given), min, max)), meant: meantSize };
 }
 
-export function choice<const Word extends string, Value>(
-  words: readonly Word[],
-  to: (word: Word) => Value,
-) {
-  return {
-    range: `one of ${words.join(", ")}`,
-    schema: fromText((given) => {
-      const word = words.find((one) => one === given.toLowerCase());
-      return word === undefined ? undefined : to(word);
-    }),
-  };
+export function choice<const Word extends string>(words: readonly Word[]) {
+  const range = `one of ${words.join(", ")}`;
+  return kind(range, (given) => words.find((one) => one === given.toLowerCase()));
+}
+
+export function trueOrFalse(): ValueKind<boolean> {
+  const { range, parse } = choice(["true", "false"]);
+  return { range, parse: (given) => parse(given) && parse(given) === "true" };
 }
 
 export function address({ portMin }: { portMin: number }) {
-  return {
-    range: `HOST:PORT, the port from ${portMin} to 65535, an IPv6 address in brackets ("[::1]:8765")`,
-    schema: fromText((given) => {
-      const value = parseAddress(given);
-      return value !== undefined && value.port >= portMin ? value : undefined;
-    }),
-  };
+  const range = `HOST:PORT, the port from ${portMin} to 65535, an IPv6 address in brackets ("[::1]:8765")`;
+  return kind(range, (given) => {
+    const value = parseAddress(given);
+    return value !== undefined && value.port >= portMin ? value : undefined;
+  });
 }
 
 /** Client ports of nodes. */
 export function addresses() {
   const item = address({ portMin: 1 });
-  return {
-    item,
-    range: `addresses separated by commas, each ${item.range}`,
-    schema: fromText((given): readonly Address[] | undefined => {
-      const all = given.split(",").map((one) => item.schema.safeParse(one).data);
-      return all.every((one) => one !== undefined) ? all : undefined;
-    }),
-  };
+  return list(`addresses separated by commas, each ${item.range}`, item);
 }
 
 /** Where to listen, or `off`. */
 export function addressOrOff() {
-  const { range, schema } = address({ portMin: 0 });
-  return {
-    range: `off or ${range}`,
-    schema: fromText((given): Address | "off" | undefined => {
-      const read = schema.safeParse(given);
-      return given === "off" ? "off" : read.data;
-    }),
-  };
+  const { range, parse } = address({ portMin: 0 });
+  return kind(`off or ${range}`, (given) => (given === "off" ? given : parse(given)));
 }
 
-export function path() {
+export function path(): ValueKind<string> {
+  const read: (given: string) => { path?: string; problem?: string } = readPath;
   return {
     named: true,
     range: `a path of 1 to ${limits.pathMaxBytes.toLocaleString("en-US")} bytes`,
-    schema: z.string().transform((given, context): string => {
-      const reading = readPath(given);
-      if ("path" in reading) return reading.path;
-      context.addIssue({ code: "custom", message: reading.problem });
-      return z.NEVER;
-    }),
+    parse: (given) => read(given).path,
+    problem: (given) => read(given).problem,
   };
 }
 
 /** A name for people: words with spaces between them. */
 export function humanName() {
-  return {
-    range: `1 to ${limits.nameMaxBytes} bytes of text without control characters or spaces around it`,
-    schema: fromText((given) => {
-      if (/\p{C}|\p{Zl}|\p{Zp}/u.test(given)) return undefined;
-      // No-break spaces look like others, and are typed by nobody on purpose.
-      const name = given.replaceAll(/\p{Zs}/gu, " ");
-      return within(name, limits.nameMaxBytes) ? name : undefined;
-    }),
-  };
+  const range = `1 to ${limits.nameMaxBytes} bytes of text without control characters or spaces around it`;
+  // No-break spaces look like others, and are typed by nobody on purpose.
+  return kind(range, (given) =>
+    matching(given.replaceAll(/\p{Zs}/gu, " "), /^[^\p{C}\p{Zl}\p{Zp}]+$/u, limits.nameMaxBytes),
+  );
 }
 
 /** A name for machines. */
 export function machineName() {
-  return {
-    range: `1 to ${limits.nameMaxBytes} printable ASCII characters without spaces`,
-    schema: fromText((given) => {
-      if (!/^[!-~]+$/.test(given)) return undefined;
-      return within(given, limits.nameMaxBytes) ? given : undefined;
-    }),
-  };
+  const range = `1 to ${limits.nameMaxBytes} printable ASCII characters without spaces`;
+  return kind(range, (given) => matching(given, /^[!-~]+$/, limits.nameMaxBytes));
 }
 
-function within(given: string, maxBytes: number): boolean {
-  return given !== "" && Buffer.byteLength(given) <= maxBytes;
+/** A name that is safe in lists separated by blanks or commas. */
+export function listedName({ maxBytes }: { maxBytes: number }) {
+  const range = `1 to ${maxBytes} printable ASCII characters without spaces and commas`;
+  return kind(range, (given) => matching(given, /^[!-+\--~]+$/, maxBytes));
+}
+
+function matching(name: string, form: RegExp, maxBytes: number): string | undefined {
+  return Buffer.byteLength(name) <= maxBytes && form.test(name) ? name : undefined;
 }
 
 /** An address that Truba posts to. */
 export function httpUrl() {
-  return {
-    range: "a URL that begins with http:// or https://, without a user or a password",
-    schema: fromText((given) => {
-      if (!/^https?:\/\/\S+$/i.test(given) || !URL.canParse(given)) return undefined;
-      const { username, password, href } = new URL(given);
-      return username === "" && password === "" ? href : undefined;
-    }),
-  };
-}
-
-/** Origin of a page. */
-function origin() {
-  return {
-    range: "an origin such as https://app.example:8443",
-    schema: fromText(originOf),
-  };
+  const range = "a URL that begins with http:// or https://, without a user or a password";
+  return kind(range, (given) => {
+    if (!/^https?:\/\/\S+$/i.test(given) || !URL.canParse(given)) return undefined;
+    const { username, password, href } = new URL(given);
+    return username === "" && password === "" ? href : undefined;
+  });
 }
 
 /** Origins of pages. */
 export function origins() {
-  const item = origin();
-  return {
-    range: `1 to ${limits.originsMaxCount} origins such as https://app.example:8443, separated by commas`,
-    item,
-    schema: fromText((given): readonly string[] | undefined => {
-      const all = given.split(",").map((one) => item.schema.safeParse(one).data);
-      const sound = all.filter((one) => one !== undefined);
-      return sound.length === all.length && all.length <= limits.originsMaxCount
-        ? sound
-        : undefined;
-    }),
-  };
+  const item = kind("an origin such as https://app.example:8443", originOf);
+  const range = `1 to ${limits.originsMaxCount} origins such as https://app.example:8443, separated by commas`;
+  return list(range, item, limits.originsMaxCount);
 }
 
 const unitNames = {
@@ -209,64 +165,64 @@ const unitNames = {
 } as const;
 
 /** A duration as a whole number of `unit` (default ms). A bare number is read in `plain` units. */
-export function duration({
-  minMs,
-  maxMs,
-  plain = "s",
-  unit = "ms",
-}: {
+export function duration(bounds: {
   minMs: number;
   maxMs: number;
   plain?: DurationUnit;
   unit?: DurationUnit;
 }) {
+  const { minMs, maxMs, plain = "s", unit = "ms" } = bounds;
   return {
     range: `a duration from ${durationText(minMs)} to ${durationText(maxMs)}${unit === "ms" ? "" : `, in whole ${unitNames[unit]}`}, such as ${durationExamples}; a plain number is ${unitNames[plain]}`,
     meant: (given: string) => meantDuration(given, plain),
-    schema: fromText((given) => {
-      const ms = readDuration(given, plain);
-      const isTaken = ms !== undefined && ms >= minMs && ms <= maxMs && ms % unitsMs[unit] === 0;
-      return isTaken ? ms / unitsMs[unit] : undefined;
-    }),
+    parse: (given: string) => {
+      const ms = between(readDuration(bareText(given), plain), minMs, maxMs);
+      return ms !== undefined && ms % unitsMs[unit] === 0 ? ms / unitsMs[unit] : undefined;
+    },
   };
 }
 
 /** A SHA-256 in hexadecimal digits. */
 export function sha256() {
-  return {
-    range: "the 64 hexadecimal digits of a SHA-256, as `truba token` prints them",
-    schema: fromText((given) => (/^[0-9a-f]{64}$/i.test(given) ? given.toLowerCase() : undefined)),
-  };
-}
-
-/** A name that is safe in lists separated by blanks or commas. */
-export function listedName({ maxBytes }: { maxBytes: number }) {
-  return {
-    range: `1 to ${maxBytes} printable ASCII characters without spaces and commas`,
-    schema: fromText((given) => {
-      if (!/^[!-+\--~]+$/.test(given)) return undefined;
-      return within(given, maxBytes) ? given : undefined;
-    }),
-  };
+  const range = "the 64 hexadecimal digits of a SHA-256, as `truba token` prints them";
+  return kind(range, (given) => (/^[0-9a-f]{64}$/i.test(given) ? given.toLowerCase() : undefined));
 }
 
 const peerForms = "HOST:PORT, or HOST:PORT/d/NAME for one document, with wss:// before it for TLS";
 
-/** A node to exchange documents with. */
-export function peerAddress() {
-  return { range: peerForms, schema: fromText(parsePeerAddress) };
-}
-
 /** Nodes to exchange documents with. */
 export function peerAddresses() {
   return {
-    item: peerAddress(),
+    item: kind(peerForms, parsePeerAddress),
     range: `1 to ${limits.documentLinksMaxCount} peers, each once, separated by commas: ${peerForms}`,
-    schema: fromText((given): readonly PeerAddress[] | undefined => {
-      const texts = given.split(",").map((one) => one.trim());
+    parse: (given: string): readonly PeerAddress[] | undefined => {
+      const texts = bareText(given)
+        .split(",")
+        .map((one) => one.trim());
       const peers = texts.map(parsePeerAddress).filter((one) => one !== undefined);
       const sound = peers.length === texts.length && peers.length <= limits.documentLinksMaxCount;
       return sound && new Set(texts).size === texts.length ? peers : undefined;
-    }),
+    },
   };
+}
+
+const passwordInAddress =
+  "has a password, which must not stand in the address, where other programs see it; use --log-password-file or PGPASSWORD";
+
+export function logAddress(): ValueKind<string> {
+  const checked = checkedText("own or postgres://USER@HOST/DATABASE", (text) => {
+    if (text === "own") return undefined;
+    const database = readPostgresAddress(text);
+    if ("problem" in database) return database.problem;
+    return database.hasPassword ? passwordInAddress : undefined;
+  });
+  // An empty variable must not fall back to a log on a disk that may not last.
+  return { ...checked, named: true, hidden: true };
+}
+
+export function schemaName(): ValueKind<string> {
+  return checkedText("the name of a schema", (text) => {
+    const name = readSchemaName(text);
+    return typeof name === "string" ? undefined : name.problem;
+  });
 }

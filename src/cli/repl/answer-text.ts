@@ -5,8 +5,8 @@
  */
 import { isUtf8 } from "node:buffer";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
+import { placeText } from "../node-commands.ts";
 import { cellText, pairsText, tableText } from "../output.ts";
-import { placeText } from "../where.ts";
 import { type Fields, fieldsOf } from "./reply-fields.ts";
 import type { TypedRequest } from "./typed-line.ts";
 

@@ -1,7 +1,7 @@
 /** Warehouse's words about the cluster: at the start, after a change of nodes, and as a warning. */
+import { addressText } from "../../client/addresses.ts";
 import type { RespLink } from "../../client/resp-link.ts";
 import { sizeWarning } from "../../protocol/heartbeat.ts";
-import { addressText } from "../address.ts";
 import { cellText } from "../output.ts";
 
 /** The other nodes may list a lost node for some seconds more. */

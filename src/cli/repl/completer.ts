@@ -5,9 +5,8 @@
 import type { RespReply } from "../../protocol/resp-reply.ts";
 import type { VerbField } from "../../protocol/verb-facts.ts";
 import { type WordVerb, wordVerbNames } from "../../protocol/verbs.ts";
-import { recordVerbs } from "./record-verbs.ts";
 import { fieldsOf, textOf } from "./reply-fields.ts";
-import { ownWords } from "./typed-line.ts";
+import { commandWords } from "./typed-line.ts";
 import { factsOf, findVerb, placedFields, verbGroups, wordField } from "./verb-usage.ts";
 
 export interface Completion {
@@ -87,8 +86,7 @@ export class Completer {
 
 /** Offers dotted names only after a dot was typed. */
 function firstWords(begun: string): readonly string[] {
-  if (begun.includes(".")) return wordVerbNames.map((verb) => verb.toUpperCase());
-  return [...recordVerbs.map(({ name }) => name), ...verbGroups, ...ownWords];
+  return begun.includes(".") ? wordVerbNames.map((verb) => verb.toUpperCase()) : commandWords;
 }
 
 function verbsOf(group: string): readonly string[] {

@@ -3,16 +3,18 @@
  * failovers. From a pipe or with `-c` it prints only one answer per command, and the exit code
  * reports failures.
  */
-import { once } from "node:events";
 import { TrubaError } from "../../base/errors.ts";
-import type { Address, Network } from "../../base/network.ts";
 import { limits } from "../../base/limits.ts";
+import { shown } from "../../base/shown-value.ts";
 import { SystemClock } from "../../base/system-clock.ts";
 import { SystemRandom } from "../../base/system-random.ts";
+import { addressText } from "../../client/addresses.ts";
 import { LineDecoder } from "../../protocol/line-decoder.ts";
-import { badUsageExitCode, CommandFailure } from "../command-failure.ts";
-import { cellText } from "../output.ts";
-import { refusalHint, silenceHint } from "../reach-hint.ts";
+import { parseAddress } from "../address.ts";
+import { badUsage, CommandFailure, noConnectionExitCode } from "../command-failure.ts";
+import { cellText, print } from "../output.ts";
+import { networkOf, refusalHint, silenceText, tokenOf } from "../reach.ts";
+import type { ReachFlags } from "../reach-flags.ts";
 import { errorAnswer } from "./answer-text.ts";
 import { ClusterNews } from "./cluster-news.ts";
 import { CommandSender, personsPatience } from "./command-sender.ts";
@@ -23,56 +25,56 @@ import { Terminal } from "./terminal.ts";
 
 /** A command failed. */
 const failedExitCode = 1;
-/** No node answered, at the start or to a command; or access was refused. */
-const noConnectionExitCode = 3;
 
-export interface ReplRun {
-  readonly network: Network;
-  readonly address: Address;
-  /** As the user wrote it. */
-  readonly addressText: string;
-  readonly token: string | undefined;
+interface ReplFlags extends ReachFlags {
+  readonly host: string;
+  readonly port: string;
   /** One command instead of those of standard input. */
-  readonly command: string | undefined;
+  readonly command?: string;
 }
 
 /**
  * Runs until the user leaves or the input ends, and sets the exit code. Throws CommandFailure if
  * the first node does not answer.
  */
-export async function runRepl(run: ReplRun): Promise<void> {
-  const isTerminal = run.command === undefined && process.stdin.isTTY && process.stdout.isTTY;
+export async function runRepl(flags: ReplFlags): Promise<void> {
+  const { host, port, command } = flags;
+  const bracketed = host.includes(":") && !host.startsWith("[") ? `[${host}]` : host;
+  const address = parseAddress(`${bracketed}:${port}`);
+  if (address === undefined || address.port === 0)
+    throw badUsage(
+      `--host is ${shown(host)} and --port is ${shown(port)}; they must be the name or number of a host, and 1 to 65535`,
+    );
+  const isTerminal = command === undefined && process.stdin.isTTY && process.stdout.isTTY;
   const news = new ClusterNews();
   const options = {
-    network: run.network,
+    network: networkOf(flags),
     clock: new SystemClock({ keepsAlive: true }),
     random: new SystemRandom(),
-    addresses: [run.address],
-    token: run.token,
+    addresses: [address],
+    token: tokenOf(flags),
     name: "truba-repl",
     patience: personsPatience,
   };
   const client = new CommandSender(options, news);
   try {
-    await connected(client, run);
+    await connected(client, addressText(address));
     if (isTerminal) await atTerminal(client, news);
-    else process.exitCode = await fromPipe(client, run.command);
+    else process.exitCode = await fromPipe(client, command);
   } finally {
     await client.close();
   }
 }
 
-async function connected(client: CommandSender, run: ReplRun): Promise<void> {
+async function connected(client: CommandSender, address: string): Promise<void> {
   try {
     await client.connected;
   } catch (error) {
     if (!(error instanceof TrubaError)) throw error;
     const { code, message } = error;
-    let text = `the node at ${run.addressText} refuses: ${cellText(message)}${refusalHint(code)}`;
-    if (code === "NOCONNECTION")
-      text = `no node answers at ${cellText(message)}\n${silenceHint(message)}`;
-    if (code === "BADANSWER")
-      text = `${run.addressText} is a server of another kind, no node of Truba`;
+    let text = `the node at ${address} refuses: ${cellText(message)}${refusalHint(code)}`;
+    if (code === "NOCONNECTION") text = silenceText(cellText(message));
+    if (code === "BADANSWER") text = `${address} is a server of another kind, no node of Truba`;
     throw new CommandFailure(text, noConnectionExitCode);
   }
 }
@@ -109,7 +111,7 @@ async function fromPipe(client: CommandSender, command: string | undefined): Pro
     if (result.kind === "exit") break;
     if (result.kind === "nothing") continue;
     const { text, succeeded } = result.answer;
-    await print(text);
+    await print(Buffer.concat([Buffer.from(text), Buffer.from("\n")]));
     if (result.kind === "unreachable") code = noConnectionExitCode;
     else if (!succeeded && code === 0) code = failedExitCode;
   }
@@ -120,11 +122,6 @@ const tooLong = {
   kind: "answered",
   answer: errorAnswer(`the line is longer than ${limits.lineMaxBytes} bytes`),
 } as const;
-
-async function print(text: string | Buffer): Promise<void> {
-  const bytes = Buffer.concat([Buffer.from(text), Buffer.from("\n")]);
-  if (!process.stdout.write(bytes)) await once(process.stdout, "drain");
-}
 
 /**
  * The lines of standard input, including an unterminated last line. Strips the byte-order mark that
@@ -141,9 +138,8 @@ async function* inputLines(): AsyncGenerator<Buffer | "toolong"> {
 function firstLine(line: Buffer): Buffer {
   // No command begins with a zero byte, or has one behind its first letter.
   if (/^(?:\xff\xfe|\xfe\xff|\0[^\0]|[^\0]\0)/.test(line.toString("latin1", 0, 2)))
-    throw new CommandFailure(
+    throw badUsage(
       "the commands on standard input are in UTF-16; save them as UTF-8. None was done",
-      badUsageExitCode,
     );
   return line.toString("latin1", 0, 3) === "\xef\xbb\xbf" ? line.subarray(3) : line;
 }

@@ -3,12 +3,12 @@
  * follow the table of verbs, with shell quoting: `queue push emails "hello world" PRIORITY
  * 3` or `QUEUE.PUSH emails …`.
  */
+import { shown } from "../../base/shown-value.ts";
+import { suggestion } from "../../base/suggestion.ts";
 import { RecordKeyParser } from "../../machines/records/record-key.ts";
 import { LineRequest } from "../../protocol/line-request.ts";
 import type { VerbFacts } from "../../protocol/verb-facts.ts";
 import type { WordVerb } from "../../protocol/verbs.ts";
-import { shown } from "../../base/shown-value.ts";
-import { suggestion } from "../../base/suggestion.ts";
 import { type RecordVerb, recordVerbs } from "./record-verbs.ts";
 import {
   changes,
@@ -43,7 +43,8 @@ export type TypedLine =
   | { readonly kind: "refused"; readonly text: string };
 
 /** Words that are for the program, not for the node. */
-export const ownWords = ["help", "auth", "exit", "quit"] as const;
+const ownWords = ["help", "auth", "exit", "quit"];
+export const commandWords = [...recordVerbs.map(({ name }) => name), ...verbGroups, ...ownWords];
 
 /** Reads one line, without its end. A line that begins with `#` is a comment. */
 export function readTypedLine(given: Buffer): TypedLine {
@@ -128,8 +129,7 @@ function wordsRequest(words: readonly Buffer[]): TypedLine {
   }
   const verb = first.includes(".") ? findVerb(first) : undefined;
   if (verb !== undefined) return verbRequest(verb, words.slice(1));
-  const known = [...recordVerbs.map(({ name }) => name), ...verbGroups, ...ownWords];
-  const guess = suggestion(first, known) || "; help lists what there is";
+  const guess = suggestion(first, commandWords) || "; help lists what there is";
   return refused(`unknown command ${shown(text(0))}${guess}`);
 }
 

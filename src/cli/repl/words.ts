@@ -13,114 +13,46 @@
 /** The words, or why there are none. */
 export type Words = readonly Buffer[] | { readonly problem: string };
 
-const blank = 0x20;
-const tab = 0x09;
-const singleQuote = 0x27;
-const doubleQuote = 0x22;
-const backslash = 0x5c;
-const letterX = 0x78;
+/** Blanks, single-quoted text, double-quoted text, an escape, plain text, or a stray character. */
+const pieces = /([ \t]+)|'([^']*)'|"([^"\\]*(?:\\.[^"\\]*)*)"|\\([ \t\\'"])|([^ \t\\'"]+)|./gs;
 
 /** Escapes in double quotes. Other characters, quote and backslash included, mean themselves. */
-const escapes: ReadonlyMap<number, number> = new Map([
-  [0x6e, 0x0a],
-  [0x72, 0x0d],
-  [0x74, 0x09],
-]);
-
-export function splitWords(line: Uint8Array): Words {
-  return new WordSplitter(line).split();
-}
+const escapes: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t" };
 
 const lostQuotes = `a word has quotes in it, which would be lost; put all of it into single quotes, as '{"a":1}'`;
 const lostBackslash = String.raw`a word has a backslash in it, which would be lost; put all of it into single quotes, as 'C:\temp'`;
 
-class WordSplitter {
-  readonly #line: Uint8Array;
-  /** The word being read; no word is longer than the line. */
-  readonly #word: Buffer;
-  #at = 0;
-  #length = 0;
-
-  constructor(line: Uint8Array) {
-    this.#line = line;
-    this.#word = Buffer.alloc(line.length);
-  }
-
-  split(): Words {
-    const words: Buffer[] = [];
-    for (;;) {
-      while (isBlank(this.#line[this.#at])) this.#at++;
-      if (this.#at === this.#line.length) return words;
-      this.#length = 0;
-      const problem = this.#readWord();
-      if (problem !== undefined) return { problem };
-      words.push(Buffer.from(this.#word.subarray(0, this.#length)));
+export function splitWords(line: Uint8Array): Words {
+  const words: string[] = [];
+  let word: string | undefined;
+  let isPlain = false;
+  let isQuoted = false;
+  for (const match of Buffer.from(line).toString("latin1").matchAll(pieces)) {
+    const [piece, blanks, single, double, escaped, plain] = match;
+    if (blanks !== undefined) {
+      if (word !== undefined) words.push(word);
+      word = undefined;
+      isPlain = isQuoted = false;
+      continue;
     }
+    isPlain ||= plain !== undefined;
+    isQuoted ||= /^['"]/.test(piece);
+    if (isPlain && isQuoted) return { problem: lostQuotes };
+    const text = plain ?? single ?? escaped ?? double?.replace(/\\(x[\da-fA-F]{2}|.)/gs, unescaped);
+    if (text === undefined)
+      return { problem: strayProblem(piece, match.index + 1 === line.length) };
+    word = (word ?? "") + text;
   }
-
-  /** Up to the next blank that is not quoted. */
-  #readWord(): string | undefined {
-    let isPlain = false;
-    let isQuoted = false;
-    while (this.#at < this.#line.length && !isBlank(this.#line[this.#at])) {
-      const byte = this.#take();
-      if (byte === singleQuote || byte === doubleQuote) {
-        if (isPlain) return lostQuotes;
-        isQuoted = true;
-        const closed = byte === singleQuote ? this.#readSingle() : this.#readDouble();
-        if (!closed) return `a ${byte === singleQuote ? "single" : "double"} quote is not closed`;
-      } else if (byte === backslash) {
-        if (this.#at === this.#line.length) return "nothing follows the last backslash";
-        const next = this.#take();
-        if (!isBlank(next) && next !== backslash && next !== singleQuote && next !== doubleQuote)
-          return lostBackslash;
-        this.#keep(next);
-      } else {
-        if (isQuoted) return lostQuotes;
-        isPlain = true;
-        this.#keep(byte);
-      }
-    }
-    return undefined;
-  }
-
-  #readSingle(): boolean {
-    while (this.#at < this.#line.length) {
-      const byte = this.#take();
-      if (byte === singleQuote) return true;
-      this.#keep(byte);
-    }
-    return false;
-  }
-
-  #readDouble(): boolean {
-    while (this.#at < this.#line.length) {
-      const byte = this.#take();
-      if (byte === doubleQuote) return true;
-      if (byte !== backslash) this.#keep(byte);
-      else if (this.#at < this.#line.length) this.#keep(this.#readEscape());
-    }
-    return false;
-  }
-
-  #readEscape(): number {
-    const letter = this.#take();
-    if (letter !== letterX) return escapes.get(letter) ?? letter;
-    const digits = Buffer.from(this.#line.subarray(this.#at, this.#at + 2)).toString("latin1");
-    if (!/^[0-9a-f]{2}$/i.test(digits)) return letter;
-    this.#at += 2;
-    return Number.parseInt(digits, 16);
-  }
-
-  #take(): number {
-    return this.#line[this.#at++] ?? 0;
-  }
-
-  #keep(byte: number): void {
-    this.#word[this.#length++] = byte;
-  }
+  if (word !== undefined) words.push(word);
+  return words.map((one) => Buffer.from(one, "latin1"));
 }
 
-function isBlank(byte: number | undefined): boolean {
-  return byte === blank || byte === tab;
+function unescaped(_: string, escape: string): string {
+  if (escape.length === 1) return escapes[escape] ?? escape;
+  return String.fromCharCode(Number.parseInt(escape.slice(1), 16));
+}
+
+function strayProblem(character: string, isLast: boolean): string {
+  if (character === "\\") return isLast ? "nothing follows the last backslash" : lostBackslash;
+  return `a ${character === "'" ? "single" : "double"} quote is not closed`;
 }

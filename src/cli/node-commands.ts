@@ -1,0 +1,45 @@
+/** `truba where` and `truba set`: one command each for a running node. */
+import { shown } from "../base/shown-value.ts";
+import { responseIn } from "../client/resp-responses.ts";
+import type { KeyPlace } from "../protocol/heartbeat.ts";
+import { RespError, type RespReply } from "../protocol/resp-reply.ts";
+import { badUsage, CommandFailure } from "./command-failure.ts";
+import { cellText, jsonLine } from "./output.ts";
+import { refusalHint } from "./reach.ts";
+import type { NodeFlags } from "./reach-flags.ts";
+import { askNode } from "./resp-connection.ts";
+
+/** The reply, in RESP3. Throws CommandFailure when no node answers, or when it refuses. */
+async function replyTo(command: readonly string[], flags: NodeFlags): Promise<RespReply> {
+  const replies = await askNode(flags, [["PING"], ["HELLO", "3"], command]);
+  const refusal = replies.find((reply) => reply instanceof RespError);
+  if (refusal !== undefined) throw new CommandFailure(refusal.text + refusalHint(refusal.code));
+  return replies.at(-1) ?? null;
+}
+
+export async function runWhere(key: string, options: NodeFlags): Promise<void> {
+  const reply = await replyTo(["TRUBA.WHERE", key], options);
+  process.stdout.write(options.json ? jsonLine(responseIn(reply)) : `${placeText(reply)}\n`);
+}
+
+/** The answer of TRUBA.WHERE, with a line for each node. */
+export function placeText(reply: RespReply): string {
+  const { slot, partition, nodes } = responseIn(reply) as KeyPlace;
+  const lines = nodes.map(({ address, name, role }) =>
+    cellText(`${address || "-"} (${name}, ${role})`),
+  );
+  return [`Slot ${slot} of partition ${partition} is on:`, ...lines].join("\n");
+}
+
+/** All that can be changed while a node runs. */
+const changeable = ["replication-factor"] as const;
+
+/** Changes a setting from now on, and for later starts. */
+export async function runSet(setting: string, value: string, options: NodeFlags): Promise<void> {
+  if (!changeable.some((name) => name === setting)) {
+    const text = `${shown(setting)} cannot be changed while a node runs; only ${changeable.join(", ")} can`;
+    throw badUsage(text);
+  }
+  await replyTo(["CONFIG", "SET", setting, value], options);
+  process.stdout.write(`${setting} is ${value} now\n`);
+}
