@@ -1,6 +1,7 @@
 /** Range checks for request fields, in one place so that their messages are uniform. */
 import { durationText } from "../base/duration.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
 
 /** A whole number in a range. Throws TrubaError BADVALUE, or the given code. */
@@ -34,6 +35,14 @@ export function checkedMilliseconds(
     "BADVALUE",
     `${field} is ${shown(value)}; it must be a whole number from ${min} to ${max}: ${durationText(min)} to ${durationText(max)}${given}`,
   );
+}
+
+export function tooLarge(
+  field: string,
+  bytes: number,
+  max: number = limits.valueMaxBytes,
+): TrubaError {
+  return new TrubaError("TOOLARGE", `${field} is ${bytes} bytes; the limit is ${max}`);
 }
 
 function isCount(value: unknown): value is number {

@@ -7,8 +7,7 @@
 import { asBuffer } from "../base/bytes.ts";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
-import { RespAggregate, RespError } from "./resp-reply.ts";
-import type { RespReply } from "./resp-reply.ts";
+import { RespAggregate, RespError, type RespReply } from "./resp-reply.ts";
 
 /**
  * - `reply`: `value` is one, `null` perhaps.

@@ -16,12 +16,12 @@ const noTokens = errorOutcome(
 );
 
 /** How an attempt ended. `afterMs`: how long its answer is to be kept back. */
-export interface Attempt {
+export interface TokenAttempt {
   readonly failure: ErrorOutcome | undefined;
   readonly afterMs: number;
 }
 
-const granted: Attempt = { failure: undefined, afterMs: 0 };
+const granted: TokenAttempt = { failure: undefined, afterMs: 0 };
 
 export class Admission {
   /** `undefined`: nothing may be done before a token is shown. */
@@ -32,11 +32,11 @@ export class Admission {
   #failures = 0;
   #requests = 0;
 
-  constructor(parts: { access: Access; logger: Logger; remote: Address }) {
-    this.#access = parts.access;
-    this.#logger = parts.logger;
-    this.#remote = parts.remote;
-    this.grant = parts.access.unasked;
+  constructor(access: Access, logger: Logger, remote: Address) {
+    this.#access = access;
+    this.#logger = logger;
+    this.#remote = remote;
+    this.grant = access.unasked;
   }
 
   /** Whether the connection has had its chances and is to be closed once it is answered. */
@@ -65,7 +65,7 @@ export class Admission {
   }
 
   /** Tries a token. A failed attempt leaves the grant unchanged. */
-  attempt(secret: Uint8Array, name?: string): Attempt {
+  attempt(secret: Uint8Array, name?: string): TokenAttempt {
     if (!this.#access.required) return { failure: noTokens, afterMs: 0 };
     const grant = this.#access.authenticate(secret, name);
     if (grant !== undefined) {

@@ -1,5 +1,6 @@
 /** A command's arguments: in the decoder's buffer, or in a copy if the command must wait. */
 import { must } from "../base/assert.ts";
+import { TrubaError } from "../base/errors.ts";
 import { shown } from "../base/shown-value.ts";
 import { errorOutcome } from "../machines/outcome.ts";
 
@@ -18,14 +19,13 @@ export class CopiedCall implements Call {
   readonly #starts: number[] = [];
   readonly #ends: number[] = [];
 
-  /** Copies arguments `first` and on, up to `end` (all by default). */
-  constructor(call: Call, first = 0, end = call.count) {
+  constructor(call: Call) {
     let bytes = 0;
-    for (let i = first; i < end; i++) bytes += call.end(i) - call.start(i);
+    for (let i = 0; i < call.count; i++) bytes += call.end(i) - call.start(i);
     this.buffer = Buffer.allocUnsafe(bytes);
-    this.count = end - first;
+    this.count = call.count;
     let at = 0;
-    for (let i = first; i < end; i++) {
+    for (let i = 0; i < call.count; i++) {
       this.#starts.push(at);
       at += call.buffer.copy(this.buffer, at, call.start(i), call.end(i));
       this.#ends.push(at);
@@ -69,6 +69,11 @@ export class CallView implements Call {
   }
 }
 
+/** An argument's bytes, which share the call's buffer. */
+export function bytesOf(call: Call, index: number): Buffer {
+  return call.buffer.subarray(call.start(index), call.end(index));
+}
+
 /** An argument as text; bytes that are not UTF-8 become U+FFFD. */
 export function textOf(call: Call, index: number): string {
   return call.buffer.toString("utf8", call.start(index), call.end(index));
@@ -99,10 +104,9 @@ export function quoted(call: Call, index: number): string {
   return shown(textOf(call, index));
 }
 
-/** A call whose last two arguments are `REQUEST id`, without them. */
-export function withoutRequestId(call: Call): CallView {
-  return new CallView(call, { nameIndex: 0, firstIndex: 1, end: call.count - 2 });
+/** Throws Redis' error for words that are not in their places, unless the condition holds. */
+export function checkSyntax(condition: boolean): asserts condition {
+  if (!condition) throw new TrubaError("ERR", "syntax error");
 }
 
-/** The answer to a call whose words are not in their places. */
-export const syntaxError = errorOutcome("ERR", "syntax error");
+export const notInteger = errorOutcome("ERR", "value is not an integer or out of range");

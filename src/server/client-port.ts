@@ -4,32 +4,31 @@
  */
 import { type Clock, type Timer, delay, standstillMs } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
-import { isFromThisMachine } from "../base/network.ts";
-import type {
-  Address,
-  Connection,
-  ConnectionEvents,
-  Encryption,
-  Listener,
-  Network,
+import {
+  type Address,
+  type Connection,
+  type ConnectionEvents,
+  type Encryption,
+  type Listener,
+  type Network,
+  isFromThisMachine,
 } from "../base/network.ts";
 import { type ClientProtocol, authLineBytes, protocolOf } from "../protocol/first-bytes.ts";
+import type { ClientConnection } from "./client-connection.ts";
 import type { CommandIndex } from "./command-index.ts";
-import { LineSession } from "./line-session.ts";
-import { RespSession } from "./resp/resp-session.ts";
+import { LineConnection } from "./line-connection.ts";
+import { RespConnection } from "./resp/resp-connection.ts";
 import type { ServerContext } from "./server-context.ts";
 
-type ClientSession = RespSession | LineSession;
-
 /** A connection from its first byte to its last. */
-interface Client {
+interface AcceptedSocket {
   /** Replaced when the client starts TLS. */
   connection: Connection;
   /** Whether its bytes come through TLS. */
   encrypted: boolean;
   /** When it was accepted (monotonic ms). */
   readonly acceptedMs: number;
-  session: ClientSession | undefined;
+  client: ClientConnection | undefined;
   /** It is another node, and no client. */
   peer: ConnectionEvents | undefined;
   /** Bytes that came before the protocol was known. */
@@ -57,20 +56,20 @@ export class ClientPort {
   readonly #context: ServerContext;
   readonly #commands: CommandIndex;
   readonly #encryption: Encryption | undefined;
-  readonly #clients = new Set<Client>();
+  readonly #sockets = new Set<AcceptedSocket>();
   /** Refused and half-closed. Their input is dropped, and the next sweep closes any still open. */
   readonly #refused = new Set<Connection>();
   /** Over the limit, and perhaps nodes. The next sweep refuses those that have said nothing. */
-  readonly #surplus = new Set<Client>();
-  #answered: ClientSession[] = [];
+  readonly #surplus = new Set<AcceptedSocket>();
+  #answered: ClientConnection[] = [];
   #listener: Listener | undefined;
   #sweep: Timer | undefined;
   /** When this process went on after it had stood still (monotonic ms). */
   #awakeMs = -Infinity;
   #nextId = 1;
   readonly #leaveTurns: () => void;
-  readonly #markAnswered = (session: ClientSession): void => {
-    this.#answered.push(session);
+  readonly #markAnswered = (client: ClientConnection): void => {
+    this.#answered.push(client);
   };
 
   /** With `encryption`, TLS is accepted, and required of other machines. */
@@ -82,7 +81,7 @@ export class ClientPort {
   }
 
   get connections(): number {
-    return this.#clients.size;
+    return this.#sockets.size;
   }
 
   /** Listens; resolves with the address it got. Throws the system's error. */
@@ -103,11 +102,11 @@ export class ClientPort {
   /** Flushes answers and closes every connection. The node must be drained. */
   async stop(): Promise<void> {
     this.#flush();
-    for (const client of this.#clients) client.connection.end();
+    for (const socket of this.#sockets) socket.connection.end();
     const { clock } = this.#context;
     const deadline = clock.monotonicMs() + lastAnswersMs;
-    while (this.#clients.size > 0 && clock.monotonicMs() < deadline) await delay(clock, 5);
-    for (const { connection } of [...this.#clients, ...this.#surplus]) connection.destroy();
+    while (this.#sockets.size > 0 && clock.monotonicMs() < deadline) await delay(clock, 5);
+    for (const { connection } of [...this.#sockets, ...this.#surplus]) connection.destroy();
     for (const connection of this.#refused) connection.destroy();
     this.#leaveTurns();
   }
@@ -115,49 +114,53 @@ export class ClientPort {
   #accept(connection: Connection): void {
     const { counters } = this.#context;
     counters.connectionsReceived++;
-    const client: Client = {
+    const socket: AcceptedSocket = {
       connection,
       encrypted: false,
       acceptedMs: this.#context.clock.monotonicMs(),
-      session: undefined,
+      client: undefined,
       peer: undefined,
       first: Buffer.alloc(0),
       heldBytes: 0,
       firstMs: 0,
       isUndecided: false,
     };
-    this.#bind(client);
+    this.#bind(socket);
     const { connectionsMaxCount } = this.#context;
-    if (this.#clients.size < connectionsMaxCount) {
-      this.#clients.add(client);
+    if (this.#sockets.size < connectionsMaxCount) {
+      this.#sockets.add(socket);
       return;
     }
     // A flood of clients must not cut the cluster: its first bytes tell whether this is a node.
     const hasPeers = this.#context.node.identity.membership !== undefined;
-    if (hasPeers && this.#surplus.size < limits.membersMaxCount) this.#surplus.add(client);
-    else this.#refuseSurplus(client);
+    if (hasPeers && this.#surplus.size < limits.membersMaxCount) this.#surplus.add(socket);
+    else this.#refuseSurplus(socket);
   }
 
-  #refuseSurplus(client: Client): void {
+  #refuseSurplus(socket: AcceptedSocket): void {
     const { counters, connectionsMaxCount } = this.#context;
-    this.#surplus.delete(client);
+    this.#surplus.delete(socket);
     counters.connectionsRefused++;
     this.#refuse(
-      client.connection,
-      `MAXCONNECTIONS the node has ${this.#clients.size} connections; the limit is ${connectionsMaxCount}`,
+      socket.connection,
+      `MAXCONNECTIONS the node has ${this.#sockets.size} connections; the limit is ${connectionsMaxCount}`,
     );
   }
 
-  #bind(client: Client): void {
-    client.connection.bind({
-      data: (chunk) => this.#data(client, chunk),
-      ended: () => {
-        if (client.peer !== undefined) client.peer.ended();
-        else if (client.session === undefined) client.connection.end();
-        else client.session.ended();
+  #bind(socket: AcceptedSocket): void {
+    socket.connection.bind({
+      data: (chunk) => {
+        if (socket.peer !== undefined) return socket.peer.data(chunk);
+        this.#context.counters.bytesReceived += chunk.length;
+        if (!this.#refused.has(socket.connection)) this.#take(socket, chunk);
       },
-      drained: () => client.session?.drained(),
-      closed: () => this.#forget(client),
+      ended: () => {
+        if (socket.peer !== undefined) socket.peer.ended();
+        else if (socket.client === undefined) socket.connection.end();
+        else socket.client.inputEnded();
+      },
+      drained: () => socket.client?.flush(),
+      closed: () => this.#forget(socket),
     });
   }
 
@@ -170,152 +173,144 @@ export class ClientPort {
     else connection.destroy();
   }
 
-  #forget(client: Client): void {
-    this.#clients.delete(client);
-    this.#refused.delete(client.connection);
-    this.#surplus.delete(client);
-    client.peer?.closed();
-    if (client.session === undefined) return;
-    this.#context.sessions.delete(client.session.id);
-    this.#context.heldBytes -= client.heldBytes;
-    client.heldBytes = 0;
-    client.session.closed();
+  #forget(socket: AcceptedSocket): void {
+    this.#sockets.delete(socket);
+    this.#refused.delete(socket.connection);
+    this.#surplus.delete(socket);
+    socket.peer?.closed();
+    if (socket.client === undefined) return;
+    this.#context.sessions.delete(socket.client.id);
+    this.#context.heldBytes -= socket.heldBytes;
+    socket.heldBytes = 0;
+    socket.client.connectionClosed();
   }
 
-  #data(client: Client, chunk: Uint8Array): void {
-    if (client.peer !== undefined) {
-      client.peer.data(chunk);
-      return;
-    }
-    this.#context.counters.bytesReceived += chunk.length;
-    if (!this.#refused.has(client.connection)) this.#take(client, chunk);
-  }
-
-  #take(client: Client, chunk: Uint8Array): void {
-    if (client.session !== undefined && !client.isUndecided) {
-      this.#feed(client, client.session, chunk);
+  #take(socket: AcceptedSocket, chunk: Uint8Array): void {
+    if (socket.client !== undefined && !socket.isUndecided) {
+      this.#feed(socket, socket.client, chunk);
       return;
     }
     const first =
-      client.first.length === 0 ? Buffer.from(chunk) : Buffer.concat([client.first, chunk]);
+      socket.first.length === 0 ? Buffer.from(chunk) : Buffer.concat([socket.first, chunk]);
     const protocol = protocolOf(first);
     if (protocol === "more") {
-      if (client.first.length === 0) client.firstMs = this.#context.clock.monotonicMs();
-      client.first = first;
+      if (socket.first.length === 0) socket.firstMs = this.#context.clock.monotonicMs();
+      socket.first = first;
       return;
     }
-    client.first = Buffer.alloc(0);
-    if (client.isUndecided) this.#serve(client, protocol, first);
-    else this.#begin(client, protocol, first);
+    socket.first = Buffer.alloc(0);
+    if (socket.isUndecided) this.#serve(socket, protocol, first);
+    else this.#begin(socket, protocol, first);
   }
 
-  #begin(client: Client, protocol: Exclude<ClientProtocol, "more">, first: Buffer): void {
-    const { connection } = client;
+  #begin(socket: AcceptedSocket, protocol: Exclude<ClientProtocol, "more">, first: Buffer): void {
+    const { connection } = socket;
     const open =
-      client.encrypted || protocol === "tls" || isFromThisMachine(connection.remote.host);
+      socket.encrypted || protocol === "tls" || isFromThisMachine(connection.remote.host);
     if (this.#encryption !== undefined && !open) {
       this.#refuse(connection, "NOTSUPPORTED from other machines this node takes TLS only");
       return;
     }
-    if (this.#surplus.has(client) && protocol !== "peer" && protocol !== "tls") {
-      this.#refuseSurplus(client);
+    if (this.#surplus.has(socket) && protocol !== "peer" && protocol !== "tls") {
+      this.#refuseSurplus(socket);
       return;
     }
     switch (protocol) {
       case "resp":
       case "inline":
       case "line":
-        this.#serve(client, protocol, first);
+        this.#serve(socket, protocol, first);
         return;
       case "http":
         // A page can make a browser send HTTP to any port, so none of it may run as a command.
         connection.destroy();
         return;
       case "peer":
-        this.#handOn(client, first);
+        this.#handOn(socket, first);
         return;
       case "tls":
-        this.#encrypt(client, first);
+        this.#encrypt(socket, first);
         return;
       default:
         protocol satisfies never;
     }
   }
 
-  #serve(client: Client, protocol: ClientProtocol, first: Buffer): void {
-    const { connection, session: before } = client;
+  #serve(socket: AcceptedSocket, protocol: ClientProtocol, first: Buffer): void {
+    const { connection, client: before } = socket;
     const id = before?.id ?? this.#nextId++;
     const parts = { id, context: this.#context, connection, answered: this.#markAnswered };
-    const session =
+    const client =
       protocol === "line"
-        ? new LineSession(parts)
-        : (before ?? new RespSession({ ...parts, commands: this.#commands }));
-    if (before !== undefined && before !== session) {
-      session.admission.grant = before.admission.grant;
-      before.closed();
+        ? new LineConnection(parts)
+        : (before ?? new RespConnection(parts, this.#commands));
+    if (before !== undefined && before !== client) {
+      client.admission.grant = before.admission.grant;
+      before.connectionClosed();
     }
-    client.session = session;
-    this.#context.sessions.set(id, session);
+    socket.client = client;
+    this.#context.sessions.set(id, client);
     const authBytes = protocol === "inline" && before === undefined ? authLineBytes(first) : 0;
-    if (authBytes > 0) this.#feed(client, session, first.subarray(0, authBytes));
-    client.isUndecided = authBytes > 0 && session.admission.grant !== undefined;
-    if (authBytes < first.length) this.#take(client, first.subarray(authBytes));
+    if (authBytes > 0) this.#feed(socket, client, first.subarray(0, authBytes));
+    socket.isUndecided = authBytes > 0 && client.admission.grant !== undefined;
+    if (authBytes < first.length) this.#take(socket, first.subarray(authBytes));
   }
 
   /** A link to another node is not counted among the clients, and outlives their stop. */
-  #handOn(client: Client, first: Buffer): void {
+  #handOn(socket: AcceptedSocket, first: Buffer): void {
     const { peers } = this.#context.node;
-    this.#surplus.delete(client);
+    this.#surplus.delete(socket);
     if (!peers.isJoinable) {
-      this.#refuse(client.connection, "NOTSUPPORTED this node takes no peers");
+      this.#refuse(socket.connection, "NOTSUPPORTED this node takes no peers");
       return;
     }
-    this.#clients.delete(client);
-    client.peer = peers.accept(client.connection);
-    client.peer.data(first);
+    this.#sockets.delete(socket);
+    socket.peer = peers.accept(socket.connection);
+    socket.peer.data(first);
   }
 
   /** Starts TLS, at most once. The protocol is then detected from the decrypted bytes. */
-  #encrypt(client: Client, first: Buffer): void {
-    if (this.#encryption === undefined || client.encrypted) {
-      client.connection.destroy();
+  #encrypt(socket: AcceptedSocket, first: Buffer): void {
+    if (this.#encryption === undefined || socket.encrypted) {
+      socket.connection.destroy();
       return;
     }
-    client.encrypted = true;
-    client.connection = this.#encryption.accept(client.connection, first);
-    this.#bind(client);
+    socket.encrypted = true;
+    socket.connection = this.#encryption.accept(socket.connection, first);
+    this.#bind(socket);
   }
 
-  /** Feeds a session, and closes it if incomplete requests hold too much memory. */
-  #feed(client: Client, session: ClientSession, chunk: Uint8Array): void {
-    session.data(chunk);
-    this.#account(client, session);
-    if (session.heldBytes > session.admission.heldMaxBytes) {
+  /** Feeds a client, and closes it if incomplete requests hold too much memory. */
+  #feed(socket: AcceptedSocket, client: ClientConnection, chunk: Uint8Array): void {
+    client.data(chunk);
+    this.#account(socket, client);
+    if (socket.heldBytes > 0 && socket.heldBytes > client.admission.heldMaxBytes) {
       this.#context.logger.warn(
-        { session: session.id, heldBytes: session.heldBytes },
+        { session: client.id, heldBytes: client.heldBytes },
         "closed: a request that is too large for a connection that has not authenticated",
       );
-      session.kill();
+      client.destroy();
       return;
     }
-    if (this.#context.heldBytes <= limits.requestsHeldMaxBytes || !session.holds) return;
+    if (this.#context.heldBytes <= limits.requestsHeldMaxBytes || !client.holds) return;
     this.#context.logger.warn(
-      { session: session.id, heldBytes: this.#context.heldBytes },
+      { session: client.id, heldBytes: this.#context.heldBytes },
       "closed: unfinished requests hold too much memory",
     );
-    session.kill();
+    client.destroy();
   }
 
   #flush(): void {
     const answered = this.#answered;
     if (answered.length === 0) return;
     this.#answered = [];
-    for (const session of answered) session.flush();
+    for (const client of answered) client.flush();
   }
 
-  #account(client: Client, session: ClientSession): void {
-    this.#context.heldBytes += session.heldBytes - client.heldBytes;
-    client.heldBytes = session.heldBytes;
+  #account(socket: AcceptedSocket, client: ClientConnection): void {
+    const { heldBytes } = client;
+    this.#context.heldBytes += heldBytes - socket.heldBytes;
+    socket.heldBytes = heldBytes;
   }
 
   #scheduleSweep(clock: Clock): void {
@@ -330,15 +325,15 @@ export class ClientPort {
       if (this.#context.access.required)
         this.#closeUnauthenticated(before(limits.authenticationMaxMs));
       for (const connection of this.#refused) connection.destroy();
-      for (const client of this.#surplus) this.#refuseSurplus(client);
+      for (const socket of this.#surplus) this.#refuseSurplus(socket);
       this.#scheduleSweep(clock);
     });
   }
 
   /** Closes connections that were accepted at `oldestMs` or before and have shown no token. */
   #closeUnauthenticated(oldestMs: number): void {
-    for (const { session, connection, acceptedMs } of this.#clients) {
-      if (acceptedMs > oldestMs || session?.admission.grant !== undefined) continue;
+    for (const { client, connection, acceptedMs } of this.#sockets) {
+      if (acceptedMs > oldestMs || client?.admission.grant !== undefined) continue;
       this.#context.logger.info(
         { remote: connection.remote.host },
         "closed: the client did not authenticate in time",
@@ -349,12 +344,12 @@ export class ClientPort {
 
   /** Closes connections whose request (first bytes too) or close is pending since `oldestMs`. */
   #closeSlow(oldestMs: number): void {
-    for (const client of this.#clients) {
-      const { session, connection } = client;
-      // A session that was paused has let go of bytes since they were counted.
-      if (session !== undefined) this.#account(client, session);
-      const firstMs = client.first.length > 0 ? client.firstMs : undefined;
-      const since = firstMs ?? session?.arrivingSinceMs;
+    for (const socket of this.#sockets) {
+      const { client, connection } = socket;
+      // A client that was paused has let go of bytes since they were counted.
+      if (client !== undefined) this.#account(socket, client);
+      const firstMs = socket.first.length > 0 ? socket.firstMs : undefined;
+      const since = firstMs ?? client?.arrivingSinceMs;
       if (since === undefined || since > oldestMs) continue;
       this.#context.logger.info(
         { remote: connection.remote.host },

@@ -4,14 +4,12 @@ import { type Call, isWord } from "./call.ts";
 import type { Command } from "./command.ts";
 
 export class CommandIndex {
-  readonly commands: readonly Command[];
   /** Hash of a name → the commands of that hash. */
   readonly #byHash = new Map<number, Command[]>();
   #last: Command;
 
   constructor(commands: readonly Command[]) {
     assert(commands.length > 0, "a command table has commands");
-    this.commands = commands;
     this.#last = commands[0] as Command;
     for (const command of commands) {
       const name = Buffer.from(command.name, "latin1");
@@ -37,11 +35,6 @@ export class CommandIndex {
       return command;
     }
     return undefined;
-  }
-
-  byName(name: string): Command | undefined {
-    const bytes = Buffer.from(name, "utf8");
-    return this.find({ buffer: bytes, count: 1, start: () => 0, end: () => bytes.length });
   }
 }
 

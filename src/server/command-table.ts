@@ -9,30 +9,34 @@ import { connectionCommands } from "./commands/connection.ts";
 import { documentCommands } from "./commands/documents.ts";
 import { functionCommands } from "./commands/functions.ts";
 import { infoCommand } from "./commands/info.ts";
+import { keyspaceCommands } from "./commands/keyspace.ts";
 import { nodeCommands } from "./commands/nodes.ts";
-import { recordCommands } from "./commands/records.ts";
+import { recordReads } from "./commands/record-reads.ts";
+import { manyKeyWrites, recordWrites, setCommand } from "./commands/record-writes.ts";
+import { scanCommand } from "./commands/scan.ts";
 import { serverCommands } from "./commands/server.ts";
 import { subscriptionCommands } from "./commands/subscriptions.ts";
 import { transactionCommands } from "./commands/transactions.ts";
 import { verbCommand } from "./verb-command.ts";
 
-const verbCommands = tableVerbs.map(verbCommand);
+const dataCommands = [
+  setCommand,
+  ...recordReads,
+  ...manyKeyWrites,
+  scanCommand,
+  ...keyspaceCommands,
+  ...recordWrites,
+  ...tableVerbs.map(verbCommand),
+  ...documentCommands,
+  ...subscriptionCommands,
+];
 
 /** COMMAND is part of the table and also describes it. */
 export function commandTable(): readonly Command[] {
-  const dotted = [
-    ...recordCommands.filter(({ name }) => name.includes(".")),
-    ...verbCommands,
-    ...documentCommands,
-    ...subscriptionCommands,
-  ];
   const table: readonly Command[] = [
-    ...recordCommands,
-    ...verbCommands,
-    ...documentCommands,
-    ...subscriptionCommands,
+    ...dataCommands,
     ...transactionCommands,
-    ...functionCommands(dotted),
+    ...functionCommands(dataCommands.filter(({ name }) => name.includes("."))),
     ...connectionCommands,
     clientCommand,
     infoCommand,

@@ -1,12 +1,16 @@
-/** Commands as data, read by dispatch, help, COMMAND, INFO and the reference page. */
-import type { ErrorOutcome, Outcome, ValueOutcome } from "../machines/outcome.ts";
-import type { RespWriter } from "../protocol/resp-writer.ts";
-import type { OutcomeSink } from "../partition/answer.ts";
-import type { NeededRole } from "./access.ts";
-import { type Call, isWord } from "./call.ts";
+/**
+ * Commands as data, read by dispatch, help, COMMAND, INFO and the reference page. `run`, `parse`,
+ * `prepare` and `control` refuse a call by throwing a TrubaError, before they write anything.
+ */
+import { TrubaError } from "../base/errors.ts";
 import type { Operation } from "../machines/operation.ts";
+import { type Outcome, type ValueOutcome, outcomeOf } from "../machines/outcome.ts";
+import type { OutcomeSink } from "../partition/answer.ts";
+import type { RespWriter } from "../protocol/resp-writer.ts";
+import type { NeededRole } from "./access.ts";
+import { type Call, bytesOf, isWord } from "./call.ts";
 import type { ReadScope } from "./request-order.ts";
-import type { CommandSession } from "./resp/session.ts";
+import type { RespClient } from "./resp/resp-client.ts";
 
 export type CommandGroup =
   | "records"
@@ -66,15 +70,15 @@ export interface Subcommand {
   readonly help: string;
   /** Where its key stands, if it has one. */
   readonly key?: number;
-  run(call: Call, session: CommandSession, reply: RespWriter): void;
+  run(call: Call, client: RespClient, reply: RespWriter): void;
 }
 
 /** Answers directly from the node's current state. */
 export interface PlainCommand extends CommandFacts {
   readonly kind: "plain";
   /** For READONLY: whether this copy has the thing to read. By default the keys name records. */
-  finds?(call: Call, session: CommandSession): boolean;
-  run(call: Call, session: CommandSession, reply: RespWriter): void;
+  finds?(call: Call, client: RespClient): boolean;
+  run(call: Call, client: RespClient, reply: RespWriter): void;
 }
 
 /** The inputs of a write besides its arguments. */
@@ -88,16 +92,16 @@ export interface WriteContext {
 export interface WriteCommand extends CommandFacts {
   readonly kind: "write";
   /** Parses the call into an operation that is good until the next parse. */
-  parse(call: Call, session: CommandSession, context?: WriteContext): Operation | ErrorOutcome;
+  parse(call: Call, client: RespClient, context?: WriteContext): Operation;
   /** The call's tag, if any, for a write that needs no key and otherwise follows its group. */
   tagOf?(call: Call): string | undefined;
-  render(outcome: Outcome, reply: RespWriter, session: CommandSession): void;
+  render(outcome: Outcome, reply: RespWriter, client: RespClient): void;
 }
 
 /** Becomes an operation for each of its keys, argument 1 and on. */
 export interface ManyCommand extends CommandFacts {
   readonly kind: "many";
-  parse(call: Call, index: number, session: CommandSession): Operation | ErrorOutcome;
+  parse(call: Call, index: number, client: RespClient): Operation;
   /** Its operations are one group, so its keys must be on one partition. */
   readonly isAtomic: boolean;
   render(outcomes: readonly Outcome[], reply: RespWriter): void;
@@ -107,8 +111,8 @@ export interface ManyCommand extends CommandFacts {
 export interface LogCommand extends CommandFacts {
   readonly kind: "log";
   readonly takesRequestId: boolean;
-  prepare(call: Call, session: CommandSession): PreparedRequest | ErrorOutcome;
-  render(outcome: Outcome, reply: RespWriter, session: CommandSession): void;
+  prepare(call: Call, client: RespClient): PreparedRequest;
+  render(outcome: Outcome, reply: RespWriter, client: RespClient): void;
 }
 
 /** Holds nothing of the call. */
@@ -129,9 +133,9 @@ export interface PreparedRequest {
 /** A read of records. Inside MULTI it sees the group's earlier writes. */
 export interface ReadCommand extends CommandFacts {
   readonly kind: "read";
-  run(call: Call, session: CommandSession, reply: RespWriter): void;
+  run(call: Call, client: RespClient, reply: RespWriter): void;
   /** Answers from the records of its keys. */
-  render(records: readonly ValueOutcome[], call: Call, session: CommandSession): void;
+  render(records: readonly ValueOutcome[], call: Call, client: RespClient): void;
 }
 
 /**
@@ -140,7 +144,7 @@ export interface ReadCommand extends CommandFacts {
  */
 export interface ControlCommand extends CommandFacts {
   readonly kind: "control";
-  control(call: Call, session: CommandSession): void;
+  control(call: Call, client: RespClient): void;
   /** Inside MULTI this is queued in its place. */
   readonly queued?: PlainCommand;
 }
@@ -157,11 +161,32 @@ export function keysCount({ keys: [first, last, step] }: CommandFacts, call: Cal
   return first === 0 ? 0 : Math.floor(((last > 0 ? last : call.count + last) - first) / step) + 1;
 }
 
-/** Narrows a parse result. */
-export function isRefused(
-  parsed: Operation | PreparedRequest | ErrorOutcome,
-): parsed is ErrorOutcome {
-  return "text" in parsed;
+/** Writes the answer of a command that does not go through the log, or its refusal. */
+export function runCommand(
+  command: PlainCommand | ReadCommand,
+  call: Call,
+  client: RespClient,
+): void {
+  try {
+    command.run(call, client, client.reply);
+  } catch (error) {
+    client.writeError(outcomeOf(error));
+  }
+}
+
+export function hasArity({ count }: Call, arity: number): boolean {
+  return arity > 0 ? count === arity : count >= -arity;
+}
+
+export function wrongArity(name: string): TrubaError {
+  return new TrubaError("ERR", `wrong number of arguments for '${name.toLowerCase()}' command`);
+}
+
+/** A copy of the id in a trailing `REQUEST id`. */
+export function requestIdOf(command: Command, call: Call): Buffer | undefined {
+  const bare = call.count - 2;
+  if (bare < Math.abs(command.arity) || !isWord(call, bare, "REQUEST")) return undefined;
+  return Buffer.from(bytesOf(call, bare + 1));
 }
 
 /** The role that a call needs. Learning that a command is unknown needs `read`. */

@@ -1,10 +1,13 @@
 /** Facts about the process and its machine, for INFO. */
 import { arch, platform, release } from "node:os";
-import type { ProcessFacts } from "./server-context.ts";
 
-export const processFacts: ProcessFacts = {
+export type ProcessFacts = typeof processFacts;
+
+export const processFacts = {
   id: process.pid,
+  /** Operating system and architecture. */
   system: `${platform()} ${release()} ${arch()}`,
+  /** In bytes. */
   memory() {
     const { rss, heapUsed, heapTotal, external } = process.memoryUsage();
     const residentMaxBytes = process.resourceUsage().maxRSS * 1_024;

@@ -1,34 +1,29 @@
-/** Finds a record in this node's copy. The caller takes the barrier. */
+/** Reads records in this node's replica. The caller takes the barrier. */
+import { type ValueOutcome, errorOf } from "../machines/outcome.ts";
+import type { RecordKeyParser } from "../machines/records/record-key.ts";
 import type { Records } from "../machines/records/records.ts";
-import type { ErrorOutcome } from "../machines/outcome.ts";
+import type { Node } from "../node/node.ts";
 import type { Call } from "./call.ts";
 import type { ServerContext } from "./server-context.ts";
 
+/** Parses an argument as a key, good until the next one. Throws TrubaError BADKEY. */
+export function keyAt(call: Call, index: number, { key }: ServerContext): RecordKeyParser {
+  const failed = key.parse(call.buffer, call.start(index), call.end(index));
+  if (failed !== undefined) throw errorOf(failed);
+  return key;
+}
+
 /** `address` 0 = there is no such record. Good until the state changes. */
-export interface FoundRecord {
-  readonly failure: undefined;
-  readonly records: Records;
-  readonly address: number;
-}
-
-export type RecordLookup = FoundRecord | { readonly failure: ErrorOutcome };
-
-export function findRecord(call: Call, index: number, context: ServerContext): RecordLookup {
-  const failed = context.key.parse(call.buffer, call.start(index), call.end(index));
-  return failed === undefined ? findParsed(context) : { failure: failed };
-}
-
-/** For the line protocol: the key is a UUID. */
-export function findRecordOfLine(
-  source: Buffer,
-  at: { start: number; end: number },
-  context: ServerContext,
-): RecordLookup {
-  const failed = context.key.parseUuidOnly(source, at.start, at.end);
-  return failed === undefined ? findParsed(context) : { failure: failed };
-}
-
-function findParsed({ key, node }: ServerContext): FoundRecord {
+export function findRecord(
+  key: RecordKeyParser,
+  node: Node,
+): { records: Records; address: number } {
   const { records } = node.partitionOf(key.slot).stack;
-  return { failure: undefined, records, address: records.find(key.buffer, 0, key.bytes) };
+  return { records, address: records.find(key.buffer, 0, key.bytes) };
+}
+
+/** Version 0 = there is no such record. The value is good until the state changes. */
+export function viewRecord(key: RecordKeyParser, node: Node): ValueOutcome {
+  const { records, address } = findRecord(key, node);
+  return records.view(address);
 }

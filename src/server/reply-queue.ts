@@ -9,7 +9,7 @@ import type { OutcomeSink } from "../partition/answer.ts";
 /** Writes the answer of an outcome. */
 export type Render = (outcome: Outcome) => void;
 
-interface Place {
+interface ReplyPlace {
   /** Set when the outcome is there. */
   outcome: Outcome | undefined;
   readonly render: Render | undefined;
@@ -19,7 +19,7 @@ interface Place {
 
 export class ReplyQueue implements OutcomeSink {
   /** Places from `#head` on wait. */
-  #places: Place[] = [];
+  #places: ReplyPlace[] = [];
   #head = 0;
   /** Tag of the place at index 0. */
   #base = 0;

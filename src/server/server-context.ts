@@ -1,47 +1,32 @@
-/** The state shared by all sessions of a client port. */
+/** The state shared by all connections of a client port. */
 import type { Clock } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Address } from "../base/network.ts";
-import type { Deliveries } from "../delivery/deliveries.ts";
 import { isWildcard } from "../cluster/join.ts";
+import type { Deliveries } from "../delivery/deliveries.ts";
+import { RecordKeyParser } from "../machines/records/record-key.ts";
+import { RecordOperation } from "../machines/records/record-request.ts";
 import type { Node } from "../node/node.ts";
 import { Access } from "./access.ts";
 import type { Admission } from "./admission.ts";
 import { EventLoopDelay } from "./event-loop-delay.ts";
-import { RecordOperation } from "./record-operation.ts";
+import type { ProcessFacts } from "./process-facts.ts";
 import { UnreadAnswers } from "./unread-answers.ts";
-import { RecordKeyParser } from "../machines/records/record-key.ts";
 
 /** Counters since start, for INFO and metrics. */
-export interface ServerCounters {
-  connectionsReceived: number;
-  connectionsRefused: number;
-  commandsProcessed: number;
+export const zeroCounters = {
+  connectionsReceived: 0,
+  connectionsRefused: 0,
+  commandsProcessed: 0,
   /** Of these, those of the line protocol. */
-  lineCommandsProcessed: number;
-  errorsAnswered: number;
-  bytesReceived: number;
+  lineCommandsProcessed: 0,
+  errorsAnswered: 0,
+  bytesReceived: 0,
   /** Keys that reads over RESP found, and did not find. */
-  keyHits: number;
-  keyMisses: number;
-}
-
-/** Facts about the process, read anew for each request. */
-export interface ProcessFacts {
-  readonly id: number;
-  /** Operating system and architecture. */
-  readonly system: string;
-  /** In bytes. */
-  memory(): {
-    readonly residentBytes: number;
-    readonly residentMaxBytes: number;
-    readonly heapUsed: number;
-    readonly heapTotal: number;
-    readonly external: number;
-  };
-  cpu(): { readonly userSeconds: number; readonly systemSeconds: number };
-}
+  keyHits: 0,
+  keyMisses: 0,
+};
 
 interface ServerContextParts {
   readonly node: Node;
@@ -72,16 +57,7 @@ export class ServerContext {
   readonly processFacts: ProcessFacts | undefined;
   readonly connectionsMaxCount: number;
   readonly deliveries: Deliveries | undefined;
-  readonly counters: ServerCounters = {
-    connectionsReceived: 0,
-    connectionsRefused: 0,
-    commandsProcessed: 0,
-    lineCommandsProcessed: 0,
-    errorsAnswered: 0,
-    bytesReceived: 0,
-    keyHits: 0,
-    keyMisses: 0,
-  };
+  readonly counters = { ...zeroCounters };
   /** Room for the request being parsed: a parsed operation is encoded before the next is parsed. */
   readonly operation = new RecordOperation();
   readonly key = new RecordKeyParser();
@@ -91,8 +67,8 @@ export class ServerContext {
   readonly unread: UnreadAnswers;
   /** Runs while the client port listens. */
   readonly eventLoopDelay = new EventLoopDelay();
-  /** Open sessions by id. */
-  readonly sessions = new Map<number, ListedSession>();
+  /** Open connections by id. */
+  readonly sessions = new Map<number, ListedClient>();
 
   constructor(parts: ServerContextParts) {
     this.node = parts.node;
@@ -114,10 +90,9 @@ export class ServerContext {
   }
 }
 
-/** A session as CLIENT LIST shows it. */
-export interface ListedSession {
+/** A connection as CLIENT LIST shows it. */
+export interface ListedClient {
   readonly id: number;
-  readonly protocol: "resp" | "line";
   /** Version of RESP that it speaks; 0 = none. */
   readonly respVersion: 0 | 2 | 3;
   readonly remote: Address;
@@ -133,5 +108,5 @@ export interface ListedSession {
   libraryVersion: string;
   lastCommand: string;
   /** Closes the connection. */
-  kill(): void;
+  destroy(): void;
 }

@@ -1,9 +1,15 @@
 /** Commands such as CLIENT and CONFIG: each is a table of subcommands, with a generated HELP. */
+import { TrubaError } from "../base/errors.ts";
 import type { RespWriter } from "../protocol/resp-writer.ts";
-import { errorOutcome } from "../machines/outcome.ts";
 import { type Call, isWord, quoted } from "./call.ts";
-import type { CommandGroup, PlainCommand, Subcommand } from "./command.ts";
-import { type CommandSession, writeError } from "./resp/session.ts";
+import {
+  type CommandGroup,
+  type PlainCommand,
+  type Subcommand,
+  hasArity,
+  wrongArity,
+} from "./command.ts";
+import type { RespClient } from "./resp/resp-client.ts";
 
 interface ContainerFacts {
   readonly name: string;
@@ -11,11 +17,15 @@ interface ContainerFacts {
   readonly help: string;
   readonly flags: readonly string[];
   /** Handles the name alone; without this a subcommand must follow. */
-  readonly alone?: (call: Call, session: CommandSession, reply: RespWriter) => void;
+  readonly alone?: (call: Call, client: RespClient, reply: RespWriter) => void;
 }
 
+/** Without `arity` and `usage` it takes no arguments. */
+export type SubcommandRow = Omit<Subcommand, "arity" | "usage"> & Partial<Subcommand>;
+
 /** A command that is its subcommands. */
-export function container(facts: ContainerFacts, given: readonly Subcommand[]): PlainCommand {
+export function container(facts: ContainerFacts, rows: readonly SubcommandRow[]): PlainCommand {
+  const given = rows.map((row) => ({ arity: 2, usage: "", ...row }));
   const { name, group, help, flags, alone } = facts;
   const subcommands: readonly Subcommand[] = [...given, helpOf(name, given)];
   return {
@@ -30,26 +40,17 @@ export function container(facts: ContainerFacts, given: readonly Subcommand[]): 
     help,
     keys: [0, 0, 0],
     subcommands,
-    run(call, session, reply) {
+    run(call, client, reply) {
       if (call.count === 1) {
-        alone?.(call, session, reply);
+        alone?.(call, client, reply);
         return;
       }
       const found = subcommands.find((each) => isWord(call, 1, each.name));
-      if (found === undefined) {
-        writeError(
-          reply,
-          errorOutcome("ERR", `unknown subcommand ${quoted(call, 1)}. Try ${name} HELP.`),
-        );
-        return;
-      }
-      session.lastCommand = `${name}|${found.name}`;
-      if (found.arity > 0 ? call.count === found.arity : call.count >= -found.arity) {
-        found.run(call, session, reply);
-        return;
-      }
-      const full = `${name}|${found.name}`.toLowerCase();
-      writeError(reply, errorOutcome("ERR", `wrong number of arguments for '${full}' command`));
+      if (found === undefined)
+        throw new TrubaError("ERR", `unknown subcommand ${quoted(call, 1)}. Try ${name} HELP.`);
+      client.lastCommand = `${name}|${found.name}`;
+      if (!hasArity(call, found.arity)) throw wrongArity(client.lastCommand);
+      found.run(call, client, reply);
     },
   };
 }
@@ -69,7 +70,7 @@ function helpOf(name: string, subcommands: readonly Subcommand[]): Subcommand {
     arity: 2,
     usage: "",
     help: "Prints the subcommands.",
-    run(_call, _session, reply) {
+    run(_call, _client, reply) {
       reply.array(lines.length);
       for (const line of lines) reply.simple(line);
     },

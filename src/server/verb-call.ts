@@ -7,7 +7,7 @@ import { assert } from "../base/assert.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { timeMsOf } from "../protocol/moment.ts";
 import type { VerbField } from "../protocol/verb-facts.ts";
-import { type Call, isWord, quoted, textOf } from "./call.ts";
+import { type Call, bytesOf, isWord, quoted, textOf } from "./call.ts";
 import {
   RepeatedText,
   beginsWithDigit,
@@ -114,9 +114,7 @@ export class VerbParser {
         "ERR",
         `${this.#name} announces ${count} payloads and has ${call.count - first}`,
       );
-    request["payloads"] = Array.from({ length: count }, (_, i) =>
-      call.buffer.subarray(call.start(first + i), call.end(first + i)),
-    );
+    request["payloads"] = Array.from({ length: count }, (_, i) => bytesOf(call, first + i));
     return first + count;
   }
 
@@ -167,7 +165,7 @@ function valueOf(plan: Plan, call: Call, index: number): FieldValue {
   if (field.nullable === true && isWord(call, index, "NONE")) return null;
   switch (field.type) {
     case "bytes":
-      return call.buffer.subarray(call.start(index), call.end(index));
+      return bytesOf(call, index);
     case "queue":
     case "session":
     case "kind":

@@ -2,16 +2,19 @@
  * Makes a command of each queue, session and schedule verb in protocol/verbs.ts: `queue.push` is
  * QUEUE.PUSH.
  */
+import { assert } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
-import { type ErrorOutcome, type Outcome, outcomeOf } from "../machines/outcome.ts";
+import { type Outcome, done, outcomeOf } from "../machines/outcome.ts";
 import { detached } from "../machines/owner.ts";
 import { responseOf } from "../node/request-operation.ts";
 import type { RequestContext } from "../node/requests.ts";
+import type { FieldType } from "../protocol/field.ts";
 import type { RespWriter } from "../protocol/resp-writer.ts";
-import type { VerbFacts } from "../protocol/verb-facts.ts";
+import type { VerbFacts, VerbField } from "../protocol/verb-facts.ts";
 import { type TableVerb, type WordVerb, verbs } from "../protocol/verbs.ts";
 import type { Call } from "./call.ts";
 import type {
+  ArgumentFacts,
   Command,
   CommandFacts,
   LogCommand,
@@ -20,10 +23,11 @@ import type {
   WriteCommand,
 } from "./command.ts";
 import { writeResponse } from "./resp/response-writer.ts";
-import { type CommandSession, writeError } from "./resp/session.ts";
+import type { RespClient } from "./resp/resp-client.ts";
 import { VerbParser, numberIn } from "./verb-call.ts";
-import { argumentFacts, usageLine } from "./verb-usage.ts";
-import { waitingReadCommand } from "./waiting-read.ts";
+
+/** The largest answer of a take or a waiting read. */
+const answerMaxBytes = limits.takeMaxBytes + limits.valueMaxBytes;
 
 export function verbCommand(verb: TableVerb): Command {
   const facts: VerbFacts & { kind: Exclude<VerbFacts["kind"], "change"> } = verbs[verb];
@@ -76,15 +80,37 @@ function readCommand(verb: TableVerb, facts: CommandFacts, parser: VerbParser): 
         return true;
       }
     },
-    run(call, { context }, reply) {
-      let response: object;
-      try {
-        response = context.node.requests.read(verb, parser.parse(call));
-      } catch (error) {
-        writeError(reply, outcomeOf(error));
-        return;
-      }
-      writeResponse(response, reply);
+    run: (call, { context }, reply) =>
+      writeResponse(context.node.requests.read(verb, parser.parse(call)), reply),
+  };
+}
+
+/** Like a pop that waits, a read that may wait begins in its turn. */
+function waitingReadCommand(verb: TableVerb, facts: CommandFacts, parser: VerbParser): LogCommand {
+  return {
+    ...facts,
+    kind: "log",
+    takesRequestId: false,
+    prepare(call, { context }) {
+      const { requests } = context.node;
+      const request = parser.parse(call);
+      const begin: PreparedRequest["begin"] = (_requestId, sink, tag) => {
+        const givenUp = new AbortController();
+        const { signal } = givenUp;
+        // No operation has an outcome here, so the response travels with a plain one.
+        void requests.call(verb, request, { owner: detached, signal }).then(
+          (response) => signal.aborted || sink.settle(tag, Object.assign({ response }, done)),
+          (error: unknown) => signal.aborted || sink.settle(tag, outcomeOf(error)),
+        );
+        return () => givenUp.abort();
+      };
+      const scope = requests.slot(verb, request);
+      const holdsWrites = (request["waitMs"] ?? 0) === 0;
+      return { scope, waits: true, onlyReads: true, holdsWrites, answerMaxBytes, begin };
+    },
+    render(outcome, reply) {
+      assert("response" in outcome, "a read that waited brings its response");
+      writeResponse(outcome.response, reply);
     },
   };
 }
@@ -97,13 +123,7 @@ function writeCommand(verb: TableVerb, facts: CommandFacts, parser: VerbParser):
     ...facts,
     kind: "write",
     render: render(verb),
-    parse(call, { context }) {
-      try {
-        return context.node.requests.operation(verb, parser.parse(call), nobody);
-      } catch (error) {
-        return outcomeOf(error);
-      }
-    },
+    parse: (call, { context }) => context.node.requests.operation(verb, parser.parse(call), nobody),
   };
 }
 
@@ -114,19 +134,15 @@ function openingCommand(facts: CommandFacts, parser: VerbParser): WriteCommand {
     ...facts,
     kind: "write",
     render: render(verb),
-    parse(call, session, context = {}) {
-      try {
-        const request = parser.parse(call);
-        if (context.tag !== undefined) request["tag"] ??= context.tag;
-        const { requests } = session.context.node;
-        const owner = request["detached"] === true ? detached : session.owner;
-        const { requestId } = context;
-        const operation = requests.operation(verb, request, { owner, requestId });
-        requests.mayHold(owner, operation.slot);
-        return operation;
-      } catch (error) {
-        return outcomeOf(error);
-      }
+    parse(call, client, context = {}) {
+      const request = parser.parse(call);
+      if (context.tag !== undefined) request["tag"] ??= context.tag;
+      const { requests } = client.context.node;
+      const owner = request["detached"] === true ? detached : client.owner;
+      const { requestId } = context;
+      const operation = requests.operation(verb, request, { owner, requestId });
+      requests.mayHold(owner, operation.slot);
+      return operation;
     },
     tagOf(call) {
       const { tag } = parser.parse(call);
@@ -142,33 +158,53 @@ function logCommand(
   kind: "take" | "admin",
 ): LogCommand {
   const isTake = kind === "take";
-  const prepare = (call: Call, session: CommandSession): PreparedRequest | ErrorOutcome => {
-    try {
-      const request = parser.parse(call);
-      const { requests } = session.context.node;
-      const count = numberIn(request, "count") ?? 1;
-      return {
-        scope: requests.slot(verb, request),
-        // A take of sessions joins the wait queue even without WAIT.
-        waits: isTake && (verb === "session.take" || (request["waitMs"] ?? 0) !== 0),
-        answerMaxBytes: isTake ? answerMaxBytes(count) : 0,
-        begin: (requestId, sink, tag) =>
-          requests.submit(
-            verb,
-            request,
-            { owner: isTake ? session.owner : detached, requestId },
-            sink,
-            tag,
-          ),
-      };
-    } catch (error) {
-      return outcomeOf(error);
-    }
+  const prepare = (call: Call, client: RespClient): PreparedRequest => {
+    const request = parser.parse(call);
+    const { requests } = client.context.node;
+    const count = numberIn(request, "count") ?? 1;
+    return {
+      scope: requests.slot(verb, request),
+      // A take of sessions joins the wait queue even without WAIT.
+      waits: isTake && (verb === "session.take" || (request["waitMs"] ?? 0) !== 0),
+      answerMaxBytes: isTake ? Math.min(count * limits.valueMaxBytes, answerMaxBytes) : 0,
+      begin: (requestId, sink, tag) =>
+        requests.submit(
+          verb,
+          request,
+          { owner: isTake ? client.owner : detached, requestId },
+          sink,
+          tag,
+        ),
+    };
   };
   return { ...facts, kind: "log", takesRequestId: !isTake, prepare, render: render(verb) };
 }
 
-/** The largest possible answer for `count` tasks. */
-function answerMaxBytes(count: number): number {
-  return Math.min(count * limits.valueMaxBytes, limits.takeMaxBytes + limits.valueMaxBytes);
+/** Placeholders behind a word. For other types it is the name of the type. */
+const values: Partial<Record<FieldType, string>> = {
+  kinds: "kind,kind",
+  bytes: "data",
+  int64: "number",
+};
+
+function usageOf(field: VerbField): string {
+  const { word, type, nullable = false, choices = [] } = field;
+  if (type === "payloads") return "count payload [payload ...]";
+  if (word === undefined) return type === "leases" ? "task lease [task lease ...]" : field.name;
+  if (type === "flag") return `[${word}]`;
+  if (type === "choice") return `[${choices.map((choice) => `${word} ${choice}`).join(" | ")}]`;
+  return `[${word} ${values[type] ?? type}${nullable ? "-or-none" : ""}]`;
+}
+
+/** A command's `usage`, without the trailing `[REQUEST id]`. */
+export function usageLine(fields: readonly VerbField[]): string {
+  return fields.map(usageOf).join(" ");
+}
+
+/** One for each field. */
+export function argumentFacts(fields: readonly VerbField[]): readonly ArgumentFacts[] {
+  return fields.map((field) => ({
+    usage: usageOf(field),
+    help: field.nullable === true ? `${field.help}; NONE takes it away` : field.help,
+  }));
 }

@@ -3,7 +3,7 @@ import { durationExamples, meantDuration, readDuration } from "../base/duration.
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { int64Max, int64Min, parseInt64 } from "../protocol/int64.ts";
 import type { Int64 } from "../protocol/requests.ts";
-import { type Call, isWord, quoted, textOf } from "./call.ts";
+import { type Call, bytesOf, isWord, quoted, textOf } from "./call.ts";
 
 /** Caches the last text of an often repeated argument, to avoid decoding the same bytes again. */
 export class RepeatedText {
@@ -124,7 +124,7 @@ export function choiceOf(
 export function utf8Of(call: Call, index: number, label: string): string {
   const text = textOf(call, index);
   if (!text.includes("\ufffd")) return text;
-  const bytes = call.buffer.subarray(call.start(index), call.end(index));
+  const bytes = bytesOf(call, index);
   if (Buffer.from(text, "utf8").equals(bytes)) return text;
   throw new TrubaError("BADVALUE", `${label} is ${quoted(call, index)}; it must be UTF-8`);
 }

@@ -8,6 +8,7 @@
  *     any other       itself
  */
 import { createHash } from "node:crypto";
+import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { isUuidV7, parseUuid, uuidBytes, uuidTextBytes, uuidV7Ms } from "../../base/uuid.ts";
 
@@ -114,4 +115,10 @@ export class RequestIdReader {
     source.copy(this.key, 0, start + 1, start + 1 + clientBytes);
     return true;
   }
+}
+
+/** Throws TrubaError BADVALUE for a malformed id. */
+export function checkRequestId(id: Uint8Array): void {
+  const bad = badRequestId(id);
+  if (bad !== undefined) throw new TrubaError("BADVALUE", bad);
 }

@@ -46,9 +46,8 @@ export interface Expiry {
   readonly flags: number;
 }
 
-/** Options of a DELETE; at most one of the first two. */
+/** Options of a DELETE that names no version. */
 export interface DeleteOptions {
-  readonly version?: number | undefined;
   /** Only a record of this value; else the outcome is `missing`. */
   readonly value?: Buffer | undefined;
   /** The outcome is the value that was there. */

@@ -1,109 +1,160 @@
 /** Requests for records as operations, and their outcomes as responses. */
-import { type ErrorCode, TrubaError } from "../../base/errors.ts";
+import { must } from "../../base/assert.ts";
+import { asBuffer } from "../../base/bytes.ts";
+import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import type { RequestOf, ResponseOf } from "../../protocol/requests.ts";
-import { checkedCount, checkedMilliseconds } from "../checked-count.ts";
+import type { RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
+import { checkedCount, checkedMilliseconds, tooLarge } from "../checked-count.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
-import { type Outcome, errorOf } from "../outcome.ts";
+import { type Outcome, type RecordOutcome, abortReason, errorOf } from "../outcome.ts";
 import {
+  type DeleteOptions,
+  type Expiry,
   type SetOptions,
   encodeRecordCheck,
   encodeRecordDelete,
+  encodeRecordExpire,
   encodeRecordGet,
   encodeRecordSet,
+  plainSet,
 } from "./record-encoding.ts";
-import { type RecordKey, RecordKeyParser } from "./record-key.ts";
+import { RecordKeyParser } from "./record-key.ts";
 
-export type RecordVerb = "record.set" | "record.delete" | "record.get" | "record.check";
+const noValue = Buffer.alloc(0);
+
+/**
+ * Builds the record operations of every surface: `at(key).set(value)`. The client port reuses one
+ * object for all requests. Key and value must not change until the operation is encoded.
+ */
+export class RecordOperation implements Operation {
+  code: number = operationCodes.recordGet;
+  slot = 0;
+  readonly key = new RecordKeyParser();
+  #options = plainSet;
+  #deletion: DeleteOptions | undefined;
+  #version: number | undefined;
+  #expiry: Expiry | undefined;
+  readonly #value = { source: noValue as Buffer, start: 0, end: 0 };
+
+  /** Begins as a read of this key. Throws TrubaError BADKEY. */
+  at(source: Buffer, start = 0, end = source.length): this {
+    const failed = this.key.parse(source, start, end);
+    if (failed !== undefined) throw errorOf(failed);
+    this.code = operationCodes.recordGet;
+    this.slot = this.key.slot;
+    return this;
+  }
+
+  /** As {@link at}, for the line protocol, where a key is a UUID. */
+  atUuid(source: Buffer, start: number, end: number): this {
+    const failed = this.key.parseUuidOnly(source, start, end);
+    if (failed !== undefined) throw errorOf(failed);
+    this.code = operationCodes.recordGet;
+    this.slot = this.key.slot;
+    return this;
+  }
+
+  /** Throws TrubaError TOOLARGE. */
+  set(source: Buffer, start = 0, end = source.length): this {
+    if (end - start > limits.valueMaxBytes) throw tooLarge("the value", end - start);
+    this.code = operationCodes.recordSet;
+    this.#options = plainSet;
+    this.#value.source = source;
+    this.#value.start = start;
+    this.#value.end = end;
+    return this;
+  }
+
+  /** Gives a SET its options. */
+  with(options: SetOptions): this {
+    this.#options = options;
+    return this;
+  }
+
+  delete(ifVersion?: number, options?: DeleteOptions): this {
+    this.code = operationCodes.recordDelete;
+    this.#version = ifVersion;
+    this.#deletion = options;
+    return this;
+  }
+
+  check(version: number): this {
+    this.code = operationCodes.recordCheck;
+    this.#version = version;
+    return this;
+  }
+
+  expire(expiry: Expiry): this {
+    this.code = operationCodes.recordExpire;
+    this.#expiry = expiry;
+    return this;
+  }
+
+  encode(writer: OperationWriter): void {
+    const { code, key } = this;
+    if (code === operationCodes.recordSet) encodeRecordSet(writer, key, this.#options, this.#value);
+    else if (code === operationCodes.recordDelete)
+      encodeRecordDelete(writer, key, this.#version, this.#deletion);
+    else if (code === operationCodes.recordExpire)
+      encodeRecordExpire(writer, key, must(this.#expiry));
+    else if (code === operationCodes.recordCheck)
+      encodeRecordCheck(writer, key, must(this.#version));
+    else encodeRecordGet(writer, key);
+  }
+}
 
 /** Throws TrubaError BADKEY, BADVALUE or TOOLARGE. */
-export function recordOperation<V extends RecordVerb>(verb: V, request: RequestOf<V>): Operation;
-export function recordOperation(verb: RecordVerb, request: RequestOf<RecordVerb>): Operation {
-  const key = recordKey(request.key);
-  switch (verb) {
-    case "record.set": {
-      const set = request as RequestOf<"record.set">;
-      const value = checkedValue(set.value);
-      const options = setOptions(set);
-      return operation(operationCodes.recordSet, key, (writer) =>
-        encodeRecordSet(writer, key, options, { source: value, start: 0, end: value.length }),
-      );
-    }
-    case "record.delete": {
-      const { ifVersion } = request as RequestOf<"record.delete">;
-      if (ifVersion !== undefined) checkVersion("ifVersion", ifVersion);
-      return operation(operationCodes.recordDelete, key, (writer) =>
-        encodeRecordDelete(writer, key, ifVersion),
-      );
-    }
-    case "record.get":
-      return operation(operationCodes.recordGet, key, (writer) => encodeRecordGet(writer, key));
-    case "record.check": {
-      const { ifVersion } = request as RequestOf<"record.check">;
-      checkVersion("ifVersion", ifVersion);
-      return operation(operationCodes.recordCheck, key, (writer) =>
-        encodeRecordCheck(writer, key, ifVersion),
-      );
-    }
-    default:
-      return verb satisfies never;
-  }
+export function recordOperation<V extends VerbOf<"record">>(
+  verb: V,
+  request: RequestOf<V>,
+): Operation {
+  // The fields of the other verbs are a part of these.
+  const fields = request as RequestOf<"record.set">;
+  const { key, value, ifVersion } = fields;
+  const record = new RecordOperation().at(keyBytes(key));
+  if (verb === "record.get") return record;
+  if (verb === "record.set") return record.set(asBuffer(value)).with(setOptions(fields));
+  if (verb === "record.check") return record.check(checkedVersion(ifVersion));
+  return record.delete(ifVersion === undefined ? undefined : checkedVersion(ifVersion));
+}
+
+/** Whether the operation changed a record. */
+export function isWritten(
+  outcome: Outcome,
+): outcome is RecordOutcome & { status: "created" | "updated" | "deleted" } {
+  if (outcome.kind !== "record") return false;
+  const { status } = outcome;
+  return status === "created" || status === "updated" || status === "deleted";
 }
 
 /**
  * `outcome` is not an error. A failed condition is a status, except that `record.check` throws
  * TrubaError VERSIONCONFLICT or NOTFOUND.
  */
-export function recordResponse(verb: RecordVerb, outcome: Outcome, copies = 1): object {
-  if (outcome.kind === "value") {
-    const response: ResponseOf<"record.get"> = {
-      version: outcome.version,
-      value: outcome.value ?? null,
-    };
-    return response;
-  }
+export function recordResponse(
+  verb: VerbOf<"record">,
+  outcome: Outcome,
+  copies = 1,
+): ResponseOf<VerbOf<"record">> {
+  if (outcome.kind === "value") return { version: outcome.version, value: outcome.value ?? null };
   if (outcome.kind !== "record") throw new Error(`${verb} has no outcome ${outcome.kind}`);
   const { status, version } = outcome;
   if (status === "checked") return { version };
-  if (verb === "record.check")
-    throw new TrubaError(refusalCode(status), refusalText(status, version));
-  const written = status === "created" || status === "updated" || status === "deleted";
-  const response: ResponseOf<"record.set"> = { status, version, copies: written ? copies : 0 };
-  return response;
+  if (verb === "record.check") throw errorOf({ kind: "error", ...must(abortReason(outcome)) });
+  return { status, version, copies: isWritten(outcome) ? copies : 0 };
 }
 
 /** Parses a key. Throws TrubaError BADKEY. */
 export function recordKey(key: string | Buffer): RecordKeyParser {
   const parser = new RecordKeyParser();
-  const bytes = typeof key === "string" ? Buffer.from(key, "utf8") : key;
-  const bad = parser.parse(bytes, 0, bytes.length);
-  if (bad !== undefined) throw errorOf(bad);
+  const bytes = keyBytes(key);
+  const failed = parser.parse(bytes, 0, bytes.length);
+  if (failed !== undefined) throw errorOf(failed);
   return parser;
 }
 
-function operation(
-  code: number,
-  key: RecordKey & { readonly slot: number },
-  encode: (writer: OperationWriter) => void,
-): Operation {
-  return { code, slot: key.slot, encode };
-}
-
-function refusalCode(status: string): ErrorCode {
-  return status === "notfound" ? "NOTFOUND" : "VERSIONCONFLICT";
-}
-
-function refusalText(status: string, version: number): string {
-  return status === "notfound" ? "the record does not exist" : `the record has version ${version}`;
-}
-
-function checkedValue(value: Uint8Array): Buffer {
-  if (value.length > limits.valueMaxBytes)
-    throw new TrubaError(
-      "TOOLARGE",
-      `the value is ${value.length} bytes; the limit is ${limits.valueMaxBytes}`,
-    );
-  return Buffer.from(value.buffer, value.byteOffset, value.byteLength);
+function keyBytes(key: string | Buffer): Buffer {
+  return typeof key === "string" ? Buffer.from(key, "utf8") : key;
 }
 
 function setOptions(set: RequestOf<"record.set">): SetOptions {
@@ -113,7 +164,7 @@ function setOptions(set: RequestOf<"record.set">): SetOptions {
       "BADVALUE",
       "at most one of ifAbsent, ifPresent and ifVersion may be given",
     );
-  if (set.ifVersion !== undefined) checkVersion("ifVersion", set.ifVersion);
+  if (set.ifVersion !== undefined) checkedVersion(set.ifVersion);
   const expiryMs =
     set.expiryMs === undefined
       ? 0
@@ -129,6 +180,6 @@ function setOptions(set: RequestOf<"record.set">): SetOptions {
   return { condition, version: set.ifVersion ?? 0, expiryMs };
 }
 
-function checkVersion(name: string, value: number): void {
-  checkedCount(name, value, 0, Number.MAX_SAFE_INTEGER);
+function checkedVersion(value: unknown): number {
+  return checkedCount("ifVersion", value, 0, Number.MAX_SAFE_INTEGER);
 }

@@ -3,19 +3,19 @@
  * there is one shard and never a MOVED. Its master is the leader of the first partition.
  */
 import { must } from "../../base/assert.ts";
+import { TrubaError } from "../../base/errors.ts";
 import type { Address } from "../../base/network.ts";
 import type { KnownNode } from "../../cluster/cluster-view.ts";
-import { partitionOfSlot, slotOf, slotsCount } from "../../placement/slots.ts";
+import type { Identity } from "../../node/identity.ts";
+import { slotOf, slotsCount } from "../../placement/slots.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
-import { errorOutcome } from "../../machines/outcome.ts";
 import { type Call, integerOf, quoted } from "../call.ts";
-import { clusterIdText } from "../cluster-id.ts";
-import type { PlainCommand, Subcommand } from "../command.ts";
+import type { PlainCommand } from "../command.ts";
 import { unready } from "../heartbeat.ts";
 import { writeResponse } from "../resp/response-writer.ts";
+import type { RespClient } from "../resp/resp-client.ts";
 import type { ServerContext } from "../server-context.ts";
-import { type CommandSession, writeError } from "../resp/session.ts";
-import { container } from "../subcommands.ts";
+import { type SubcommandRow, container } from "../subcommands.ts";
 
 const lastSlot = slotsCount - 1;
 
@@ -36,12 +36,12 @@ function shardOf({ node }: ServerContext, local: Address): readonly ShardNode[] 
   return shard.toSorted((a, b) => rank(a) - rank(b));
 }
 
-function slots(_call: Call, { context, local }: CommandSession, reply: RespWriter): void {
+function slots(_call: Call, { context, local }: RespClient, reply: RespWriter): void {
   const up = shardOf(context, local).filter(({ known }) => known.isUp);
   writeResponse([[0, lastSlot, ...up.map(({ host, port, id }) => [host, port, id, {}])]], reply);
 }
 
-function shards(_call: Call, { context, local }: CommandSession, reply: RespWriter): void {
+function shards(_call: Call, { context, local }: RespClient, reply: RespWriter): void {
   const applied = context.node.partitions.reduce((sum, { position }) => sum + position, 0);
   const members = shardOf(context, local).map(({ id, host, port, known }, at) => ({
     id,
@@ -56,7 +56,7 @@ function shards(_call: Call, { context, local }: CommandSession, reply: RespWrit
 }
 
 /** Peers come through the client port, so there is no other port to name behind the @. */
-function nodes(_call: Call, { context, local }: CommandSession, reply: RespWriter): void {
+function nodes(_call: Call, { context, local }: RespClient, reply: RespWriter): void {
   const shard = shardOf(context, local);
   const master = must(shard[0]);
   const lines = shard.map(({ id, host, port, known: { isSelf, isUp } }, at) => {
@@ -68,7 +68,7 @@ function nodes(_call: Call, { context, local }: CommandSession, reply: RespWrite
   reply.verbatim("txt", lines.join(""));
 }
 
-function info(_call: Call, { context, local }: CommandSession, reply: RespWriter): void {
+function info(_call: Call, { context, local }: RespClient, reply: RespWriter): void {
   const shard = shardOf(context, local);
   const { term } = must(shard[0]).known;
   const isDown = unready(context.node)?.code === "NOQUORUM";
@@ -88,18 +88,16 @@ function info(_call: Call, { context, local }: CommandSession, reply: RespWriter
 }
 
 /** The slot of a record key (a UUID is lower-cased first), or of any other key as in Redis. */
-function keySlot(call: Call, session: CommandSession, reply: RespWriter): void {
-  const { key } = session.context;
+function keySlot(call: Call, client: RespClient, reply: RespWriter): void {
+  const { key } = client.context;
   const isRecord = key.parse(call.buffer, call.start(2), call.end(2)) === undefined;
   reply.integer(isRecord ? key.slot : slotOf(call.buffer, call.start(2), call.end(2)));
 }
 
 /** Keys of one slot, up to `count`. It looks at all records of the slot's partition. */
 function keysInSlot(context: ServerContext, slot: number, count: number): readonly Buffer[] {
-  const { partitions } = context.node;
-  const records = partitions[partitionOfSlot(slot, partitions.length)]?.stack.records;
+  const { records } = context.node.partitionOf(slot).stack;
   const keys: Buffer[] = [];
-  if (records === undefined) return keys;
   let cursor = 0;
   do {
     cursor = records.scan(cursor, 1_000, (address) => {
@@ -111,42 +109,32 @@ function keysInSlot(context: ServerContext, slot: number, count: number): readon
   return keys;
 }
 
-/** Argument 2 as a slot; answers with an error if it is none. */
-function slotAt(call: Call, reply: RespWriter): number | undefined {
+/** Argument 2 as a slot. */
+function slotAt(call: Call): number {
   const slot = integerOf(call, 2);
   if (slot !== undefined && slot >= 0 && slot <= lastSlot) return slot;
-  writeError(
-    reply,
-    errorOutcome("ERR", `Invalid slot ${quoted(call, 2)}; there are 0 to ${lastSlot}`),
-  );
-  return undefined;
+  throw new TrubaError("ERR", `Invalid slot ${quoted(call, 2)}; there are 0 to ${lastSlot}`);
 }
 
-const subcommands: readonly Subcommand[] = [
-  { name: "SLOTS", arity: 2, usage: "", help: "Which node owns which slots.", run: slots },
+const subcommands: readonly SubcommandRow[] = [
+  { name: "SLOTS", help: "Which node owns which slots.", run: slots },
   {
     name: "SHARDS",
-    arity: 2,
-    usage: "",
     help: "Which nodes own which slots, with their state.",
     run: shards,
   },
-  { name: "NODES", arity: 2, usage: "", help: "A line for each node.", run: nodes },
-  { name: "INFO", arity: 2, usage: "", help: "State of the cluster.", run: info },
+  { name: "NODES", help: "A line for each node.", run: nodes },
+  { name: "INFO", help: "State of the cluster.", run: info },
   {
     name: "MYID",
-    arity: 2,
-    usage: "",
     help: "Id of this node.",
-    run: (_call, session, reply) => reply.bulkText(clusterIdText(session.context.node.identity)),
+    run: (_call, client, reply) => reply.bulkText(clusterIdText(client.context.node.identity)),
   },
   {
     name: "MYSHARDID",
-    arity: 2,
-    usage: "",
     help: "Id of the one shard: that of the first node.",
-    run(_call, session, reply) {
-      const { identity, cluster } = session.context.node;
+    run(_call, client, reply) {
+      const { identity, cluster } = client.context.node;
       reply.bulkText(clusterIdText(identity, cluster.nodes()[0]?.node));
     },
   },
@@ -156,35 +144,25 @@ const subcommands: readonly Subcommand[] = [
     arity: 3,
     usage: "slot",
     help: "How many records are in a slot. Looks at all records of the slot's partition.",
-    run(call, session, reply) {
-      const slot = slotAt(call, reply);
-      if (slot !== undefined) reply.integer(keysInSlot(session.context, slot, Infinity).length);
-    },
+    run: (call, { context }, reply) =>
+      reply.integer(keysInSlot(context, slotAt(call), Infinity).length),
   },
   {
     name: "GETKEYSINSLOT",
     arity: 4,
     usage: "slot count",
     help: "Up to so many keys in a slot. May look at all records of the slot's partition.",
-    run(call, session, reply) {
-      const slot = slotAt(call, reply);
-      if (slot === undefined) return;
+    run(call, client, reply) {
+      const slot = slotAt(call);
       const count = integerOf(call, 3);
-      if (count === undefined || count < 0) {
-        writeError(reply, errorOutcome("ERR", "Invalid number of keys"));
-        return;
-      }
-      const keys = keysInSlot(session.context, slot, count);
-      reply.array(keys.length);
-      for (const key of keys) reply.bulk(key, 0, key.length);
+      if (count === undefined || count < 0) throw new TrubaError("ERR", "Invalid number of keys");
+      writeResponse(keysInSlot(client.context, slot, count), reply);
     },
   },
   {
     name: "LINKS",
-    arity: 2,
-    usage: "",
     help: "Empty: there is no cluster bus. TRUBA.NODES tells which nodes are heard.",
-    run: (_call, _session, reply) => reply.array(0),
+    run: (_call, _client, reply) => reply.array(0),
   },
 ];
 
@@ -197,3 +175,8 @@ export const clusterCommand: PlainCommand = container(
   },
   subcommands,
 );
+
+/** A node's permanent id in 40 hexadecimal digits: its number and the start of its cluster's id. */
+export function clusterIdText(identity: Identity, nodeId = identity.nodeId): string {
+  return `${nodeId.toString(16).padStart(16, "0")}${identity.clusterId.slice(0, 24)}`;
+}

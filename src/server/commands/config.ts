@@ -3,14 +3,14 @@
  * factor, which can change at run time.
  */
 import { limits } from "../../base/limits.ts";
+import { errorOutcome } from "../../machines/outcome.ts";
 import { readReplicationFactor } from "../../node/replication-factor.ts";
-import type { RespWriter } from "../../protocol/resp-writer.ts";
-import { errorOutcome, outcomeOf } from "../../machines/outcome.ts";
 import { CopiedCall, isWord, textOf } from "../call.ts";
-import type { ControlCommand } from "../command.ts";
+import { type ControlCommand, runCommand } from "../command.ts";
 import { globMatches } from "../glob.ts";
-import type { ServerContext } from "../server-context.ts";
-import { writeError } from "../resp/session.ts";
+import { writeResponse } from "../resp/response-writer.ts";
+import type { WriteReply } from "../resp/resp-client.ts";
+import { type ServerContext, zeroCounters } from "../server-context.ts";
 import { container } from "../subcommands.ts";
 
 const changeable = "replication-factor";
@@ -39,19 +39,14 @@ const refused = errorOutcome(
   "the configuration is read when the node starts, from its file, its environment and its flags; it cannot be changed here",
 );
 
-/** Resolves with the writer of the answer. */
 async function setReplicationFactor(
   text: string,
   { node, logger }: ServerContext,
-): Promise<(reply: RespWriter) => void> {
-  try {
-    const replicationFactor = readReplicationFactor(text);
-    await node.cluster.setReplicationFactor(replicationFactor);
-    logger.info({ replicationFactor }, "changed");
-    return (reply) => reply.ok();
-  } catch (error) {
-    return (reply) => writeError(reply, outcomeOf(error));
-  }
+): Promise<WriteReply> {
+  const replicationFactor = readReplicationFactor(text);
+  await node.cluster.setReplicationFactor(replicationFactor);
+  logger.info({ replicationFactor }, "changed");
+  return (reply) => reply.ok();
 }
 
 const immediate = container(
@@ -67,18 +62,14 @@ const immediate = container(
       arity: -3,
       usage: "pattern [pattern ...]",
       help: "Settings of Redis that mean something here, by glob patterns.",
-      run(call, session, reply) {
+      run(call, client, reply) {
         const patterns = Array.from({ length: call.count - 2 }, (_, i) =>
           textOf(call, i + 2).toLowerCase(),
         );
-        const chosen = settingsOf(session.context).filter(([name]) =>
+        const chosen = settingsOf(client.context).filter(([name]) =>
           patterns.some((pattern) => globMatches(pattern, name)),
         );
-        reply.map(chosen.length);
-        for (const [name, value] of chosen) {
-          reply.bulkText(name);
-          reply.bulkText(value);
-        }
+        writeResponse(Object.fromEntries(chosen), reply);
       },
     },
     {
@@ -87,32 +78,20 @@ const immediate = container(
       arity: -4,
       usage: "parameter value [parameter value ...]",
       help: "Changes replication-factor, from now on and for later starts. All other settings are read when the node starts.",
-      run: (_call, _session, reply) => writeError(reply, refused),
+      run: (_call, client) => client.writeError(refused),
     },
     {
       name: "REWRITE",
       role: "admin",
-      arity: 2,
-      usage: "",
       help: "Refused: the node does not write its configuration.",
-      run: (_call, _session, reply) => writeError(reply, refused),
+      run: (_call, client) => client.writeError(refused),
     },
     {
       name: "RESETSTAT",
       role: "admin",
-      arity: 2,
-      usage: "",
       help: "Sets the counters of INFO's section stats to zero.",
-      run(_call, session, reply) {
-        const { counters } = session.context;
-        counters.connectionsReceived = 0;
-        counters.connectionsRefused = 0;
-        counters.commandsProcessed = 0;
-        counters.lineCommandsProcessed = 0;
-        counters.errorsAnswered = 0;
-        counters.bytesReceived = 0;
-        counters.keyHits = 0;
-        counters.keyMisses = 0;
+      run(_call, client, reply) {
+        Object.assign(client.context.counters, zeroCounters);
         reply.ok();
       },
     },
@@ -124,13 +103,10 @@ export const configCommand: ControlCommand = {
   ...immediate,
   kind: "control",
   flags: [...immediate.flags, "no_multi"],
-  control(given, session) {
+  control(given, client) {
     const call = new CopiedCall(given);
     if (call.count !== 4 || !isWord(call, 1, "SET") || textOf(call, 2).toLowerCase() !== changeable)
-      session.answer((reply) => immediate.run(call, session, reply));
-    else
-      session.answerInTurn(
-        (answer) => void setReplicationFactor(textOf(call, 3), session.context).then(answer),
-      );
+      client.answer(() => runCommand(immediate, call, client));
+    else client.answerInTurn(() => setReplicationFactor(textOf(call, 3), client.context));
   },
 };

@@ -1,10 +1,11 @@
 /** Connection commands, which stock Redis clients send before their first request. */
-import type { RespWriter } from "../../protocol/resp-writer.ts";
-import { type ErrorOutcome, errorOutcome } from "../../machines/outcome.ts";
-import { type Call, integerOf, isWord, textOf, syntaxError } from "../call.ts";
-import { checkClientName } from "../client-name.ts";
-import { type Command, redisVersion } from "../command.ts";
-import { type CommandSession, writeError } from "../resp/session.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { errorOf, errorOutcome } from "../../machines/outcome.ts";
+import { type Call, bytesOf, checkSyntax, integerOf, isWord, notInteger, textOf } from "../call.ts";
+import { type Command, redisVersion, wrongArity } from "../command.ts";
+import { writeResponse } from "../resp/response-writer.ts";
+import type { RespClient } from "../resp/resp-client.ts";
+import { clientNameAt } from "./client.ts";
 
 const facts = {
   kind: "plain",
@@ -34,11 +35,11 @@ interface Greeting {
 }
 
 /** HELLO [version [AUTH user password] [SETNAME name]]: applied entirely or not at all. */
-function parseHello(call: Call): Greeting | ErrorOutcome {
+function parseHello(call: Call): Greeting {
   if (call.count === 1) return { resp3: undefined, name: undefined, authAt: 0 };
   const version = integerOf(call, 1);
   if (version === undefined)
-    return errorOutcome("ERR", "Protocol version is not an integer or out of range");
+    throw new TrubaError("ERR", "Protocol version is not an integer or out of range");
   let name: string | undefined;
   let authAt = 0;
   for (let i = 2; i < call.count;) {
@@ -47,10 +48,8 @@ function parseHello(call: Call): Greeting | ErrorOutcome {
       i += 3;
       continue;
     }
-    if (!isWord(call, i, "SETNAME") || i + 1 >= call.count) return syntaxError;
-    const failed = checkClientName(call, i + 1, "Client names");
-    if (failed !== undefined) return failed;
-    name = textOf(call, i + 1);
+    checkSyntax(isWord(call, i, "SETNAME") && i + 1 < call.count);
+    name = clientNameAt(call, i + 1);
     i += 2;
   }
   return { resp3: version === 3, name, authAt };
@@ -60,94 +59,51 @@ function parseHello(call: Call): Greeting | ErrorOutcome {
  * The token takes effect at once, for the requests that follow. The answer, and with it the switch
  * to RESP3, waits for its turn.
  */
-function hello(call: Call, session: CommandSession): void {
+function hello(call: Call, client: RespClient): void {
   if (call.count > 1 && ![2, 3, undefined].includes(integerOf(call, 1))) {
     // Redis' clients look for its own word.
-    session.answer((reply) => reply.error("NOPROTO", "unsupported protocol version"));
-    return;
+    return client.answer((reply) => {
+      client.context.counters.errorsAnswered++;
+      reply.error("NOPROTO", "unsupported protocol version");
+    });
   }
-  const greeting = parseHello(call);
-  if ("text" in greeting) {
-    session.refuse(greeting);
-    return;
-  }
-  const { resp3, name, authAt } = greeting;
-  if (resp3 === false && session.subscriptions.count > 0) {
-    session.refuse(
-      errorOutcome("ERR", "subscriptions are open, which take RESP3; close them first"),
-    );
-    return;
-  }
-  if (authAt > 0 && !tryToken(call, session, { nameAt: authAt, secretAt: authAt + 1 })) return;
-  if (session.admission.grant === undefined) {
-    session.refuse(helloBeforeAuthentication);
-    return;
-  }
-  if (name !== undefined) session.name = name;
-  session.answer((reply) => {
+  const { resp3, name, authAt } = parseHello(call);
+  if (resp3 === false && client.subscriptions.count > 0)
+    throw new TrubaError("ERR", "subscriptions are open, which take RESP3; close them first");
+  if (authAt > 0 && !client.authenticate(bytesOf(call, authAt + 1), textOf(call, authAt))) return;
+  if (client.admission.grant === undefined) throw errorOf(helloBeforeAuthentication);
+  if (name !== undefined) client.name = name;
+  client.answer((reply) => {
     if (resp3 !== undefined) reply.resp3 = resp3;
-    writeGreeting(session, reply);
+    writeResponse(greetingOf(client), reply);
   });
 }
 
-function auth(call: Call, session: CommandSession): void {
-  if (call.count > 3) session.refuse(syntaxError);
-  else {
-    const nameAt = call.count === 3 ? 1 : 0;
-    if (tryToken(call, session, { nameAt, secretAt: nameAt + 1 })) {
-      session.answer((reply) => reply.ok());
-    }
-  }
+function auth(call: Call, client: RespClient): void {
+  checkSyntax(call.count <= 3);
+  const name = call.count === 3 ? textOf(call, 1) : undefined;
+  if (client.authenticate(bytesOf(call, call.count - 1), name))
+    client.answer((reply) => reply.ok());
 }
 
-/** Whether the token is accepted. Failures get ever later answers, then close the connection. */
-function tryToken(
-  call: Call,
-  session: CommandSession,
-  at: { nameAt: number; secretAt: number },
-): boolean {
-  const { admission, context } = session;
-  const secret = call.buffer.subarray(call.start(at.secretAt), call.end(at.secretAt));
-  const { failure: failed, afterMs } = admission.attempt(
-    secret,
-    at.nameAt === 0 ? undefined : textOf(call, at.nameAt),
-  );
-  if (failed === undefined) return true;
-  if (afterMs === 0) session.refuse(failed);
-  else {
-    const answer = session.answerLater();
-    context.clock.after(afterMs, () => answer((reply) => writeError(reply, failed)));
-    if (admission.exhausted) session.closeAfterAnswers();
-  }
-  return false;
+function readLocally(client: RespClient, isLocal: boolean): void {
+  client.readsLocally = isLocal;
+  client.answer((reply) => reply.ok());
 }
 
-function readLocally(session: CommandSession, isLocal: boolean): void {
-  session.readsLocally = isLocal;
-  session.answer((reply) => reply.ok());
-}
-
-function writeGreeting(session: CommandSession, reply: RespWriter): void {
-  reply.map(9);
-  reply.bulkText("server");
-  reply.bulkText("truba");
-  reply.bulkText("version");
-  reply.bulkText(redisVersion);
-  reply.bulkText("proto");
-  reply.integer(reply.resp3 ? 3 : 2);
-  reply.bulkText("id");
-  reply.integer(session.id);
-  reply.bulkText("mode");
-  reply.bulkText("cluster");
-  reply.bulkText("role");
-  reply.bulkText("master");
-  reply.bulkText("truba_version");
-  reply.bulkText(session.context.version);
-  reply.bulkText("time_ms");
-  reply.integer(session.context.node.requests.logTimeMs);
-  // Last, as in Redis: Lettuce loses its place behind an empty list.
-  reply.bulkText("modules");
-  reply.array(0);
+function greetingOf({ id, respVersion, context }: RespClient): object {
+  return {
+    server: "truba",
+    version: redisVersion,
+    proto: respVersion,
+    id,
+    mode: "cluster",
+    role: "master",
+    truba_version: context.version,
+    time_ms: context.node.requests.logTimeMs,
+    // Last, as in Redis: Lettuce loses its place behind an empty list.
+    modules: [],
+  };
 }
 
 export const connectionCommands: readonly Command[] = [
@@ -179,10 +135,10 @@ export const connectionCommands: readonly Command[] = [
     arity: -1,
     usage: "[message]",
     help: "PONG, or the message.",
-    run(call, _session, reply) {
+    run(call, _client, reply) {
       if (call.count === 1) reply.simple("PONG");
       else if (call.count === 2) reply.bulk(call.buffer, call.start(1), call.end(1));
-      else writeError(reply, errorOutcome("ERR", "wrong number of arguments for 'ping' command"));
+      else throw wrongArity("PING");
     },
   },
   {
@@ -191,7 +147,7 @@ export const connectionCommands: readonly Command[] = [
     arity: 2,
     usage: "message",
     help: "The message.",
-    run: (call, _session, reply) => reply.bulk(call.buffer, call.start(1), call.end(1)),
+    run: (call, _client, reply) => reply.bulk(call.buffer, call.start(1), call.end(1)),
   },
   {
     ...facts,
@@ -200,7 +156,10 @@ export const connectionCommands: readonly Command[] = [
     name: "QUIT",
     arity: -1,
     help: "Answers what was asked before, then OK, then closes the connection.",
-    control: (_call, session) => session.quit(),
+    control(_call, client) {
+      client.answer((reply) => reply.ok());
+      client.closeAfterAnswers();
+    },
   },
   {
     ...facts,
@@ -208,7 +167,7 @@ export const connectionCommands: readonly Command[] = [
     role: "none",
     name: "RESET",
     help: "Makes the connection as new: RESP2, no name, no group.",
-    control: (_call, session) => session.reset(),
+    control: (_call, client) => client.reset(),
   },
   {
     ...facts,
@@ -216,12 +175,11 @@ export const connectionCommands: readonly Command[] = [
     arity: 2,
     usage: "index",
     help: "There is one database, 0.",
-    run(call, _session, reply) {
+    run(call, _client, reply) {
       const index = integerOf(call, 1);
-      if (index === 0) reply.ok();
-      else if (index === undefined) {
-        writeError(reply, errorOutcome("ERR", "value is not an integer or out of range"));
-      } else writeError(reply, errorOutcome("ERR", "SELECT is not allowed in cluster mode"));
+      if (index === undefined) throw errorOf(notInteger);
+      if (index !== 0) throw new TrubaError("ERR", "SELECT is not allowed in cluster mode");
+      reply.ok();
     },
   },
   {
@@ -230,7 +188,7 @@ export const connectionCommands: readonly Command[] = [
     flags: [...facts.flags, "no_multi"],
     name: "READONLY",
     help: "This connection reads the node's own copy, which may lag. A read that finds nothing asks the leader first.",
-    control: (_call, session) => readLocally(session, true),
+    control: (_call, client) => readLocally(client, true),
   },
   {
     ...facts,
@@ -238,12 +196,12 @@ export const connectionCommands: readonly Command[] = [
     flags: [...facts.flags, "no_multi"],
     name: "READWRITE",
     help: "Takes READONLY back: reads are linearizable.",
-    control: (_call, session) => readLocally(session, false),
+    control: (_call, client) => readLocally(client, false),
   },
   {
     ...facts,
     name: "ASKING",
     help: "Accepted: what a client of Redis Cluster sends before it follows an ASK. There are none here.",
-    run: (_call, _session, reply) => reply.ok(),
+    run: (_call, _client, reply) => reply.ok(),
   },
 ];

@@ -4,22 +4,20 @@
  * read waits until the connection's earlier requests are answered, and so do the changes after it.
  */
 import { TrubaError } from "../../base/errors.ts";
+import { type ErrorOutcome, errorOf, outcomeOf } from "../../machines/outcome.ts";
 import { callDocument } from "../../node/document-call.ts";
 import type { AnyDocumentRequest, DocumentVerb } from "../../protocol/document-requests.ts";
 import { documentVerbNames, documentVerbs } from "../../protocol/document-verbs.ts";
 import type { Rejection } from "../../protocol/documents.ts";
 import type { VerbFacts, VerbField } from "../../protocol/verb-facts.ts";
-import { type ErrorOutcome, outcomeOf } from "../../machines/outcome.ts";
 import type { Call } from "../call.ts";
 import type { Command, ControlCommand, PlainCommand } from "../command.ts";
-import { writeDocumentAnswer } from "../resp/document-writer.ts";
 import { historyPage } from "../http/document-history.ts";
-import { type CommandSession, writeError } from "../resp/session.ts";
+import { writeDocumentAnswer } from "../resp/response-writer.ts";
+import type { RespClient, WriteReply } from "../resp/resp-client.ts";
 import { VerbParser, textIn } from "../verb-call.ts";
-import { commandFacts } from "../verb-command.ts";
-import { argumentFacts, usageLine } from "../verb-usage.ts";
-
-type Answer = Parameters<Parameters<CommandSession["answerInTurn"]>[0]>[0];
+import { argumentFacts, commandFacts, usageLine } from "../verb-command.ts";
+import { checkResp3 } from "./subscriptions.ts";
 
 function documentCommand(verb: DocumentVerb): ControlCommand {
   const facts: VerbFacts = documentVerbs[verb];
@@ -29,18 +27,11 @@ function documentCommand(verb: DocumentVerb): ControlCommand {
     ...base,
     kind: "control",
     flags: [...base.flags, "no_multi"],
-    control(call, session) {
-      let asked: AnyDocumentRequest;
-      try {
-        asked = askedIn(verb, parser, call);
-      } catch (error) {
-        session.refuse(outcomeOf(error));
-        return;
-      }
+    control(call, client) {
+      const asked = askedIn(verb, parser, call);
       // A read must not see later writes of the same connection.
-      if (facts.kind === "read" || session.hasTurns)
-        session.answerInTurn((answer) => void run(asked, session, answer));
-      else void run(asked, session, session.answerLater());
+      if (facts.kind === "read" || client.hasTurns) client.answerInTurn(() => run(asked, client));
+      else client.answerLater(run(asked, client));
     },
   };
 }
@@ -53,24 +44,17 @@ function askedIn(verb: DocumentVerb, parser: VerbParser, call: Call): AnyDocumen
   return { verb, request: plain } as unknown as AnyDocumentRequest;
 }
 
-async function run(
-  asked: AnyDocumentRequest,
-  session: CommandSession,
-  answer: Answer,
-): Promise<void> {
-  const { node, clock } = session.context;
+async function run(asked: AnyDocumentRequest, client: RespClient): Promise<WriteReply> {
+  const { node, clock } = client.context;
   const { documents } = node;
   try {
     const response =
       asked.verb === "doc.history"
         ? await historyPage(documents, asked.request.document, asked.request)
-        : await callDocument({ documents, clock }, asked, session.gone);
-    answer((reply) => writeDocumentAnswer(response, reply));
+        : await callDocument({ documents, clock }, asked, client.gone);
+    return (reply) => writeDocumentAnswer(response, reply);
   } catch (error) {
-    // For a client that is gone nobody waits any more.
-    if (session.gone.aborted && error === session.gone.reason) return;
-    const failed = documentFailure(error);
-    answer((reply) => writeError(reply, failed));
+    throw errorOf(documentFailure(error));
   }
 }
 
@@ -105,19 +89,11 @@ const watch: PlainCommand = {
   help: "Pushes a document as it changes: `>3 truba.document id event`, a snapshot first, and again when the client was too slow for what changed; at the end `>4 truba.ended id code text`. SUBSCRIPTION.CLOSE ends it. RESP3 only.",
   answer: "the id of the subscription on this connection, a number",
   keys: [0, 0, 0],
-  run(call, session, reply) {
-    try {
-      if (!reply.resp3)
-        throw new TrubaError(
-          "NOTSUPPORTED",
-          "DOC.WATCH pushes, which takes RESP3: HELLO 3 comes first",
-        );
-      const document = textIn(watchParser.parse(call), "document");
-      const { documents } = session.context.node;
-      reply.integer(session.subscriptions.watch((listener) => documents.watch(document, listener)));
-    } catch (error) {
-      writeError(reply, outcomeOf(error));
-    }
+  run(call, client, reply) {
+    checkResp3("DOC.WATCH", reply);
+    const document = textIn(watchParser.parse(call), "document");
+    const { documents } = client.context.node;
+    reply.integer(client.subscriptions.watch((listener) => documents.watch(document, listener)));
   },
 };
 

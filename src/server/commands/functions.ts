@@ -1,7 +1,6 @@
 /** FCALL record.set 1 key …: the dotted commands by a name whose key every cluster client finds. */
-import { type ErrorOutcome, errorOutcome } from "../../machines/outcome.ts";
-import { CallView, quoted, textOf } from "../call.ts";
-import type { Call } from "../call.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { type Call, CallView, quoted, textOf } from "../call.ts";
 import type { Command, ControlCommand } from "../command.ts";
 
 const facts = {
@@ -16,32 +15,29 @@ const facts = {
 /** `functions`: the commands that can be called so. */
 export function functionCommands(functions: readonly Command[]): readonly Command[] {
   const byName = new Map(functions.map((command) => [command.name, command]));
-  const checked = (call: Call): Command | ErrorOutcome => {
+  const checked = (call: Call): Command => {
     const found = byName.get(textOf(call, 1).toUpperCase());
     if (found === undefined)
-      return errorOutcome(
+      throw new TrubaError(
         "ERR",
         `Function not found: ${quoted(call, 1)}; COMMAND LIST has those with a dot`,
       );
     const keys = found.keys[0] === 0 ? 0 : 1;
     if (textOf(call, 2) === String(keys)) return found;
-    return errorOutcome(
+    throw new TrubaError(
       "ERR",
       `${found.name.toLowerCase()} takes ${keys === 0 ? "no" : "one"} key; the number of keys is ${quoted(call, 2)} and must be ${keys}`,
     );
   };
   const calls = (mayWrite: boolean): ControlCommand["control"] => {
-    return (call, session) => {
+    return (call, client) => {
       const found = checked(call);
-      if ("text" in found) session.reject(found);
-      else if (!mayWrite && found.role !== "read")
-        session.reject(
-          errorOutcome(
-            "ERR",
-            `Can not execute a script with write flag using *_ro command: ${found.name.toLowerCase()} writes`,
-          ),
+      if (!mayWrite && found.role !== "read")
+        throw new TrubaError(
+          "ERR",
+          `Can not execute a script with write flag using *_ro command: ${found.name.toLowerCase()} writes`,
         );
-      else session.dispatch(new CallView(call, { nameIndex: 1, firstIndex: 3, end: call.count }));
+      client.dispatch(new CallView(call, { nameIndex: 1, firstIndex: 3, end: call.count }));
     };
   };
   return [

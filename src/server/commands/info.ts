@@ -1,14 +1,14 @@
 /** INFO: the sections that Redis tools read, plus our own. No value is made up. */
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { type Call, textOf } from "../call.ts";
-import { clusterIdText } from "../cluster-id.ts";
 import { type PlainCommand, redisVersion } from "../command.ts";
 import { databaseInfo } from "../database-state.ts";
 import { kindStatuses } from "../kind-status.ts";
+import type { RespClient } from "../resp/resp-client.ts";
 import type { ServerContext } from "../server-context.ts";
-import type { CommandSession } from "../resp/session.ts";
+import { clusterIdText } from "./cluster.ts";
 
-type Line = readonly [name: string, value: string | number];
+type InfoLine = readonly [name: string, value: string | number];
 
 function server({
   node,
@@ -16,7 +16,7 @@ function server({
   version,
   advertised,
   processFacts,
-}: ServerContext): readonly Line[] {
+}: ServerContext): readonly InfoLine[] {
   const uptimeSeconds = Math.max(0, Math.floor((clock.wallMs() - node.startedMs) / 1_000));
   return [
     ["redis_version", redisVersion],
@@ -36,7 +36,7 @@ function server({
   ];
 }
 
-function clients({ node, sessions, connectionsMaxCount }: ServerContext): readonly Line[] {
+function clients({ node, sessions, connectionsMaxCount }: ServerContext): readonly InfoLine[] {
   return [
     ["connected_clients", sessions.size],
     ["blocked_clients", node.requests.takes.waiting],
@@ -44,8 +44,8 @@ function clients({ node, sessions, connectionsMaxCount }: ServerContext): readon
   ];
 }
 
-function memory({ processFacts }: ServerContext): readonly Line[] {
-  const limit: readonly Line[] = [
+function memory({ processFacts }: ServerContext): readonly InfoLine[] {
+  const limit: readonly InfoLine[] = [
     ["maxmemory", 0],
     ["maxmemory_policy", "noeviction"],
   ];
@@ -63,7 +63,7 @@ function memory({ processFacts }: ServerContext): readonly Line[] {
   ];
 }
 
-function persistence({ node }: ServerContext): readonly Line[] {
+function persistence({ node }: ServerContext): readonly InfoLine[] {
   let changed = 0;
   for (const { state } of node.partitions) changed += state.changedRows;
   return [
@@ -78,7 +78,7 @@ function persistence({ node }: ServerContext): readonly Line[] {
   ];
 }
 
-function stats({ counters }: ServerContext): readonly Line[] {
+function stats({ counters }: ServerContext): readonly InfoLine[] {
   return [
     ["total_connections_received", counters.connectionsReceived],
     ["total_commands_processed", counters.commandsProcessed],
@@ -92,7 +92,7 @@ function stats({ counters }: ServerContext): readonly Line[] {
 }
 
 /** Every node takes writes, so to clients of Redis each is a master. */
-function replication({ node }: ServerContext): readonly Line[] {
+function replication({ node }: ServerContext): readonly InfoLine[] {
   return [
     ["role", "master"],
     ["connected_slaves", node.cluster.nodes().filter(({ isUp, isSelf }) => isUp && !isSelf).length],
@@ -100,7 +100,7 @@ function replication({ node }: ServerContext): readonly Line[] {
   ];
 }
 
-function cpu({ processFacts }: ServerContext): readonly Line[] {
+function cpu({ processFacts }: ServerContext): readonly InfoLine[] {
   if (processFacts === undefined) return [];
   const { userSeconds, systemSeconds } = processFacts.cpu();
   return [
@@ -109,7 +109,7 @@ function cpu({ processFacts }: ServerContext): readonly Line[] {
   ];
 }
 
-function keyspace({ node }: ServerContext): readonly Line[] {
+function keyspace({ node }: ServerContext): readonly InfoLine[] {
   let keys = 0;
   let expires = 0;
   for (const { stack } of node.partitions) {
@@ -119,7 +119,7 @@ function keyspace({ node }: ServerContext): readonly Line[] {
   return keys === 0 ? [] : [["db0", `keys=${keys},expires=${expires},avg_ttl=0`]];
 }
 
-function truba(context: ServerContext): readonly Line[] {
+function truba(context: ServerContext): readonly InfoLine[] {
   const { node, eventLoopDelay, heldBytes } = context;
   const { identity, partitions, load } = node;
   const log = node.wal.statistics;
@@ -173,21 +173,21 @@ function truba(context: ServerContext): readonly Line[] {
 }
 
 /** A line per kind with due sessions, and per handler. Names come last: they may hold commas. */
-function delivery({ node, deliveries }: ServerContext): readonly Line[] {
+function delivery({ node, deliveries }: ServerContext): readonly InfoLine[] {
   const kinds = kindStatuses(node).filter(({ due }) => due > 0);
   return [
-    ...kinds.map(({ kind, due, overdueMs }, i): Line => [
+    ...kinds.map(({ kind, due, overdueMs }, i): InfoLine => [
       `truba_due${i}`,
       `sessions=${due},overdue_ms=${overdueMs},kind=${kind}`,
     ]),
-    ...(deliveries?.status() ?? []).map(({ source, name, up, requests, failures }, i): Line => [
+    ...(deliveries?.status() ?? []).map(({ source, name, up, requests, failures }, i): InfoLine => [
       `truba_handler${i}`,
       `state=${up ? "up" : "down"},requests=${requests},failures=${failures},${source}=${name}`,
     ]),
   ];
 }
 
-const sections: ReadonlyMap<string, (context: ServerContext) => readonly Line[]> = new Map([
+const sections: ReadonlyMap<string, (context: ServerContext) => readonly InfoLine[]> = new Map([
   ["Server", server],
   ["Clients", clients],
   ["Memory", memory],
@@ -202,13 +202,13 @@ const sections: ReadonlyMap<string, (context: ServerContext) => readonly Line[]>
 
 const wholeNames: readonly string[] = ["default", "all", "everything"];
 
-function run(call: Call, session: CommandSession, reply: RespWriter): void {
+function run(call: Call, client: RespClient, reply: RespWriter): void {
   const asked = Array.from({ length: call.count - 1 }, (_, i) => textOf(call, i + 1).toLowerCase());
   const all = asked.length === 0 || asked.some((name) => wholeNames.includes(name));
   const texts: string[] = [];
   for (const [title, lines] of sections) {
     if (!all && !asked.includes(title.toLowerCase())) continue;
-    const body = lines(session.context).map(([name, value]) => `${name}:${value}\r\n`);
+    const body = lines(client.context).map(([name, value]) => `${name}:${value}\r\n`);
     texts.push(`# ${title}\r\n${body.join("")}`);
   }
   reply.verbatim("txt", texts.join("\r\n"));

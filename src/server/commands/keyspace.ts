@@ -6,12 +6,11 @@ import { must } from "../../base/assert.ts";
 import { nextTurn } from "../../base/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { type Operation, operationCodes } from "../../machines/operation.ts";
+import type { Operation } from "../../machines/operation.ts";
 import { type Outcome, errorOf } from "../../machines/outcome.ts";
-import { encodeRecordDelete } from "../../machines/records/record-encoding.ts";
-import { recordKey } from "../../machines/records/record-request.ts";
+import { RecordOperation } from "../../machines/records/record-request.ts";
 import type { Partition } from "../../partition/partition.ts";
-import { isWord, syntaxError } from "../call.ts";
+import { checkSyntax, isWord } from "../call.ts";
 import type { ControlCommand } from "../command.ts";
 import { globMatches } from "../glob.ts";
 import { writeResponse } from "../resp/response-writer.ts";
@@ -27,14 +26,14 @@ const keysCommand: ControlCommand = {
   role: "read",
   usage: "pattern",
   help: "All keys of records that match a glob pattern, in no order.",
-  control(call, session) {
+  control(call, client) {
     const pattern = call.buffer.toString("latin1", call.start(1), call.end(1));
-    session.answerAlone(async () => {
-      if (!session.readsLocally) await session.context.node.requests.barrier("all");
+    client.answerAlone(async () => {
+      if (!client.readsLocally) await client.context.node.requests.barrier("all");
       const found: Buffer[] = [];
       let bytes = 0;
-      for await (const { keys } of slices(session.context)) {
-        if (session.gone.aborted) break;
+      for await (const { keys } of slices(client.context)) {
+        if (client.gone.aborted) break;
         for (const key of keys.filter((each) => globMatches(pattern, each))) {
           found.push(Buffer.from(key, "latin1"));
           bytes += key.length;
@@ -56,12 +55,12 @@ const flushAll: ControlCommand = {
   role: "admin",
   usage: "[ASYNC | SYNC]",
   help: "Deletes all records, slice by slice. Queues, sessions, schedules and documents stay.",
-  control(call, session) {
+  control(call, client) {
     const hasMode = call.count === 2 && (isWord(call, 1, "ASYNC") || isWord(call, 1, "SYNC"));
-    if (call.count > 1 && !hasMode) return session.refuse(syntaxError);
-    session.answerAlone(async () => {
-      await session.context.node.requests.barrier("all");
-      await deleteAll(session.context);
+    checkSyntax(call.count === 1 || hasMode);
+    client.answerAlone(async () => {
+      await client.context.node.requests.barrier("all");
+      await deleteAll(client.context);
       return (reply) => reply.ok();
     });
   },
@@ -89,12 +88,7 @@ async function deleteAll(context: ServerContext): Promise<void> {
 }
 
 function deletion(name: string): Operation {
-  const key = recordKey(Buffer.from(name, "latin1"));
-  return {
-    code: operationCodes.recordDelete,
-    slot: key.slot,
-    encode: (writer) => encodeRecordDelete(writer, key, undefined),
-  };
+  return new RecordOperation().at(Buffer.from(name, "latin1")).delete();
 }
 
 /** The keys of all records, a character for each byte; one slice in each turn. */

@@ -1,11 +1,13 @@
 /** Commands about the nodes of the cluster. None of them needs a majority. */
-import { errorOutcome } from "../../machines/outcome.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { errorOf } from "../../machines/outcome.ts";
 import { placeOfSlot } from "../../node/key-place.ts";
-import { type Call, integerOf } from "../call.ts";
+import { type Call, integerOf, notInteger } from "../call.ts";
 import type { Command } from "../command.ts";
 import { heartbeatOf, membersOf } from "../heartbeat.ts";
+import { keyAt } from "../record-read.ts";
 import { writeResponse } from "../resp/response-writer.ts";
-import { type CommandSession, writeError } from "../resp/session.ts";
+import type { RespClient } from "../resp/resp-client.ts";
 
 const facts = {
   kind: "plain",
@@ -21,23 +23,20 @@ const facts = {
 /** How often WAIT checks that its client and the awaited nodes are still there. */
 const waitSliceMs = 500;
 
-function wait(call: Call, session: CommandSession): void {
+function wait(call: Call, client: RespClient): void {
   const replicas = integerOf(call, 1);
   const timeoutMs = integerOf(call, 2);
-  if (replicas === undefined || timeoutMs === undefined)
-    session.refuse(errorOutcome("ERR", "value is not an integer or out of range"));
-  else if (timeoutMs < 0) session.refuse(errorOutcome("ERR", "timeout is negative"));
-  else
-    session.answerInTurn((answer) => {
-      const wanted = { count: replicas + 1, timeoutMs: timeoutMs || Infinity };
-      void holdersCount(session, wanted).then((count) =>
-        answer((reply) => reply.integer(count - 1)),
-      );
-    });
+  if (replicas === undefined || timeoutMs === undefined) throw errorOf(notInteger);
+  if (timeoutMs < 0) throw new TrubaError("ERR", "timeout is negative");
+  const wanted = { count: replicas + 1, timeoutMs: timeoutMs || Infinity };
+  client.answerInTurn(async () => {
+    const count = await holdersCount(client, wanted);
+    return (reply) => reply.integer(count - 1);
+  });
 }
 
 async function holdersCount(
-  { context, gone }: CommandSession,
+  { context, gone }: RespClient,
   wanted: { count: number; timeoutMs: number },
 ): Promise<number> {
   const { cluster } = context.node;
@@ -57,14 +56,13 @@ export const nodeCommands: readonly Command[] = [
     name: "HEARTBEAT",
     since: "0.1.0",
     help: "The nodes that are up with their roles, the replication factor, log time, a warning if there is one, and whether this node is ready.",
-    run: (_call, session, reply) =>
-      writeResponse(heartbeatOf(session.context, session.local), reply),
+    run: (_call, client, reply) => writeResponse(heartbeatOf(client.context, client.local), reply),
   },
   {
     ...facts,
     name: "TRUBA.NODES",
     help: "All members in the order of joining, dead ones included: addresses, role, vote, term and lag.",
-    run: (_call, session, reply) => writeResponse(membersOf(session.context, session.local), reply),
+    run: (_call, client, reply) => writeResponse(membersOf(client.context, client.local), reply),
   },
   {
     ...facts,
@@ -72,19 +70,15 @@ export const nodeCommands: readonly Command[] = [
     arity: 2,
     usage: "key",
     help: "Slot, partition and nodes of a key or a queue's name, the leader first.",
-    run(call, session, reply) {
-      const { key, node } = session.context;
-      const failed = key.parse(call.buffer, call.start(1), call.end(1));
-      if (failed === undefined) writeResponse(placeOfSlot(node, key.slot, session.local), reply);
-      else writeError(reply, failed);
-    },
+    run: (call, { context, local }, reply) =>
+      writeResponse(placeOfSlot(context.node, keyAt(call, 1, context).slot, local), reply),
   },
   {
     ...facts,
     name: "ROLE",
     help: "master, as every node takes writes; the entries applied here; host, port and entries of each other node that is up.",
-    run(_call, session, reply) {
-      const { cluster, partitions } = session.context.node;
+    run(_call, client, reply) {
+      const { cluster, partitions } = client.context.node;
       const applied = partitions.reduce((sum, { position }) => sum + position, 0);
       const others = cluster
         .nodes()

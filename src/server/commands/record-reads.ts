@@ -2,11 +2,11 @@
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { type ValueOutcome, errorOutcome } from "../../machines/outcome.ts";
-import { type Call, integerOf } from "../call.ts";
+import { type Call, integerOf, notInteger } from "../call.ts";
 import { type CommandFacts, type ReadCommand, keysCount } from "../command.ts";
-import { findRecord } from "../record-read.ts";
+import { findRecord, keyAt, viewRecord } from "../record-read.ts";
 import { writeResponse } from "../resp/response-writer.ts";
-import { type CommandSession, writeError } from "../resp/session.ts";
+import type { RespClient } from "../resp/resp-client.ts";
 import { renderOld } from "./record-writes.ts";
 
 type Facts = Pick<CommandFacts, "name" | "help"> & Partial<CommandFacts>;
@@ -25,33 +25,30 @@ function read(facts: Facts, render: ReadCommand["render"]): ReadCommand {
     usage: "key",
     keys: [1, 1, 1],
     ...facts,
-    render(records, call, session) {
-      for (const { version } of records) countRead(session, version > 0);
-      render(records, call, session);
+    render(records, call, client) {
+      for (const { version } of records) countRead(client, version > 0);
+      render(records, call, client);
     },
-    run(call, session, reply) {
+    run(call, client) {
       const records: ValueOutcome[] = [];
-      for (let i = 1; i <= keysCount(command, call); i++) {
-        const found = findRecord(call, i, session.context);
-        if (found.failure !== undefined) return writeError(reply, found.failure);
-        records.push(found.records.view(found.address));
-      }
-      command.render(records, call, session);
+      for (let i = 1; i <= keysCount(command, call); i++)
+        records.push(viewRecord(keyAt(call, i, client.context), client.context.node));
+      command.render(records, call, client);
     },
   };
   return command;
 }
 
-function countRead({ context: { counters } }: CommandSession, isHit: boolean): void {
+function countRead({ context: { counters } }: RespClient, isHit: boolean): void {
   if (isHit) counters.keyHits++;
   else counters.keyMisses++;
 }
 
 function readOne(
   facts: Facts,
-  render: (record: ValueOutcome, session: CommandSession, call: Call) => void,
+  render: (record: ValueOutcome, client: RespClient, call: Call) => void,
 ): ReadCommand {
-  return read(facts, ([record], call, session) => render(must(record), session, call));
+  return read(facts, ([record], call, client) => render(must(record), client, call));
 }
 
 function readExpiry(facts: Facts, unitMs: number, from: "now" | "1970"): ReadCommand {
@@ -68,42 +65,36 @@ const get: ReadCommand = {
     renderOld(record, reply),
   ),
   // The most frequent read answers straight from the row.
-  run(call, session, reply) {
-    const found = findRecord(call, 1, session.context);
-    if (found.failure !== undefined) return writeError(reply, found.failure);
-    countRead(session, found.address !== 0);
-    if (found.address === 0) reply.nullBulk();
-    else {
-      const { records, address } = found;
+  run(call, client, reply) {
+    const { records, address } = findRecord(keyAt(call, 1, client.context), client.context.node);
+    countRead(client, address !== 0);
+    if (address === 0) reply.nullBulk();
+    else
       reply.bulk(records.buffer(address), records.valueStart(address), records.valueEnd(address));
-    }
   },
 };
 
-function renderValues(
-  records: readonly ValueOutcome[],
-  _call: Call,
-  { reply }: CommandSession,
-): void {
+function renderValues(records: readonly ValueOutcome[], _call: Call, client: RespClient): void {
+  const { reply } = client;
   const bytes = records.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
   if (bytes > limits.answerMaxBytes) {
     const text = `the values are ${bytes} bytes; one answer may have ${limits.answerMaxBytes}`;
-    return writeError(reply, errorOutcome("TOOLARGE", text));
+    return client.writeError(errorOutcome("TOOLARGE", text));
   }
   reply.array(records.length);
   for (const record of records) renderOld(record, reply);
 }
 
-function renderRange({ value }: ValueOutcome, { reply }: CommandSession, call: Call): void {
+function renderRange({ value }: ValueOutcome, client: RespClient, call: Call): void {
+  const { reply } = client;
   const [first, last] = [integerOf(call, 2), integerOf(call, 3)];
-  if (first === undefined || last === undefined)
-    return writeError(reply, errorOutcome("ERR", "value is not an integer or out of range"));
+  if (first === undefined || last === undefined) return client.writeError(notInteger);
   if (value === undefined || (first < 0 && first > last)) return reply.bulkText("");
   const part = value.subarray(first, (last < 0 ? Math.max(0, value.length + last) : last) + 1);
   reply.bulk(part, 0, part.length);
 }
 
-function renderRecord({ version, value }: ValueOutcome, { reply, context }: CommandSession): void {
+function renderRecord({ version, value }: ValueOutcome, { reply, context }: RespClient): void {
   const status = value === undefined ? "missing" : "found";
   const copies = value === undefined ? 0 : context.node.cluster.replicas;
   writeResponse({ status, copies, version, value: value ?? null }, reply);

@@ -1,18 +1,25 @@
-/** Redis' other record writes: with an expiry, returning the old value, or comparing the value. */
-import { operationCodes } from "../../machines/operation.ts";
-import type { Outcome } from "../../machines/outcome.ts";
+/** Writes of records: Redis' own, with its replies, and RECORD.*, with status, copies and version. */
+import { type Outcome, outcomeOf } from "../../machines/outcome.ts";
+import { type Expiry, flagOld, flagXx, plainSet } from "../../machines/records/record-encoding.ts";
 import {
-  flagLater,
-  flagNx,
-  flagOld,
-  flagSooner,
-  flagXx,
-  plainSet,
-} from "../../machines/records/record-encoding.ts";
+  type RecordOperation,
+  isWritten,
+  recordResponse,
+} from "../../machines/records/record-request.ts";
+import type { VerbOf } from "../../protocol/requests.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
-import { type Call, isWord, syntaxError } from "../call.ts";
-import type { WriteCommand } from "../command.ts";
-import { type ExpiryUnit, expiryMsAt, expiryUnits, persistent } from "../record-operation.ts";
+import { type Call, bytesOf, checkSyntax, isWord } from "../call.ts";
+import { type ManyCommand, type WriteCommand, wrongArity } from "../command.ts";
+import { writeResponse } from "../resp/response-writer.ts";
+import type { RespClient } from "../resp/resp-client.ts";
+import {
+  type ExpiryUnit,
+  expiryFlagsOf,
+  expiryMsAt,
+  expiryUnitAt,
+  ifVersionOf,
+  setOptionsOf,
+} from "./record-options.ts";
 
 const facts = {
   kind: "write",
@@ -22,6 +29,17 @@ const facts = {
   since: "0.4.0",
   keys: [1, 1, 1],
 } as const;
+const setting = { ...facts, arity: -3, flags: ["write", "denyoom"] };
+const persistent: Expiry = { ms: undefined, isMoment: false, flags: flagXx };
+
+/** Begins an operation on the key at argument `key`. It is good until the next one begins. */
+export function recordAt(call: Call, { context }: RespClient, key = 1): RecordOperation {
+  return context.operation.at(call.buffer, call.start(key), call.end(key));
+}
+
+function setAt(call: Call, client: RespClient, key = 1, value = key + 1): RecordOperation {
+  return recordAt(call, client, key).set(call.buffer, call.start(value), call.end(value));
+}
 
 /** The old value, or nil. */
 export function renderOld(outcome: Outcome, reply: RespWriter): void {
@@ -29,168 +47,223 @@ export function renderOld(outcome: Outcome, reply: RespWriter): void {
   else reply.bulk(outcome.value, 0, outcome.value.length);
 }
 
-/** 1 if something was done. */
 function renderDone(outcome: Outcome, reply: RespWriter): void {
-  const done = outcome.kind === "record" && /^(?:created|updated|deleted)$/.test(outcome.status);
-  reply.integer(done ? 1 : 0);
+  reply.integer(isWritten(outcome) ? 1 : 0);
 }
 
-function setWithExpiry(name: string, unit: ExpiryUnit, words: string): WriteCommand {
-  return {
-    ...facts,
-    name,
-    arity: -4,
-    flags: ["write", "denyoom"],
-    usage: `key ${words} value [REQUEST id]`,
-    help: `Sets a record that expires: SET key value ${unit.name} ${words}.`,
-    parse(call, session) {
-      const { operation } = session.context;
-      if (call.count !== 4) return syntaxError;
-      const expiryMs = expiryMsAt(call, 2, unit);
-      if (typeof expiryMs !== "number") return expiryMs;
-      return operation.parseSetWith(call, 3, { ...plainSet, expiryMs }) ?? operation;
-    },
-    render: (_outcome, reply) => reply.ok(),
+/** The response of a verb. Clients of RESP2 rely on this order of its fields. */
+function renderResponse(verb: VerbOf<"record">): WriteCommand["render"] {
+  return (outcome, reply, client) => {
+    try {
+      const { version, ...rest } = recordResponse(
+        verb,
+        outcome,
+        client.context.node.cluster.replicas,
+      );
+      writeResponse({ ...rest, version }, reply);
+    } catch (error) {
+      client.writeError(outcomeOf(error));
+    }
   };
 }
 
-function expire(name: string, unit: ExpiryUnit, words: string): WriteCommand {
+export const setCommand: WriteCommand = {
+  ...setting,
+  name: "SET",
+  since: "0.1.0",
+  usage:
+    "key value [NX | XX | IFVERSION version | IFEQ old-value] [GET] [EX seconds | PX milliseconds | EXAT seconds-since-1970 | PXAT milliseconds-since-1970 | KEEPTTL] [REQUEST id]",
+  help: "Sets a record. Nil if the condition does not hold. GET: answers the value that was there, or nil.",
+  parse(call, { context: { operation } }) {
+    operation.at(call.buffer, call.start(1), call.end(1));
+    operation.set(call.buffer, call.start(2), call.end(2));
+    return call.count === 3 ? operation : operation.with(setOptionsOf(call));
+  },
+  render: (outcome, reply) => (isWritten(outcome) ? reply.ok() : renderOld(outcome, reply)),
+};
+
+const deleteMany: ManyCommand = {
+  ...facts,
+  kind: "many",
+  name: "DEL",
+  arity: -2,
+  since: "0.1.0",
+  usage: "key [key ...] [REQUEST id]",
+  help: "Deletes records; says how many there were. Several keys are deleted one by one, not as a group.",
+  keys: [1, -1, 1],
+  isAtomic: false,
+  parse: (call, index, client) => recordAt(call, client, index).delete(),
+  render: (outcomes, reply) => reply.integer(outcomes.filter(isWritten).length),
+};
+
+const setMany: ManyCommand = {
+  ...setting,
+  kind: "many",
+  name: "MSET",
+  usage: "key value [key value ...] [REQUEST id]",
+  help: "Sets records as one group. All keys must be on one partition.",
+  keys: [1, -1, 2],
+  isAtomic: true,
+  parse(call, index, client) {
+    if (call.count % 2 === 0) throw wrongArity("MSET");
+    return setAt(call, client, index);
+  },
+  render: (_outcomes, reply) => reply.ok(),
+};
+
+export const manyKeyWrites = [setMany, deleteMany, { ...deleteMany, name: "UNLINK" }];
+
+/** A write without options: it takes exactly the words of `usage`, and a request id. */
+function exact(command: Omit<WriteCommand, "arity">): WriteCommand {
+  const count = 1 + command.usage.split(" ").length;
+  return {
+    ...command,
+    arity: -count,
+    usage: `${command.usage} [REQUEST id]`,
+    parse(call, client) {
+      checkSyntax(call.count === count);
+      return command.parse(call, client);
+    },
+  };
+}
+
+function setWithExpiry(name: string, unit: ExpiryUnit, words: string): WriteCommand {
+  return exact({
+    ...setting,
+    name,
+    usage: `key ${words} value`,
+    help: `Sets a record that expires: SET key value ${unit.name} ${words}.`,
+    parse(call, client) {
+      const expiryMs = expiryMsAt(call, 2, unit);
+      return setAt(call, client, 1, 3).with({ ...plainSet, expiryMs });
+    },
+    render: (_outcome, reply) => reply.ok(),
+  });
+}
+
+function expire(name: string, unit: ExpiryUnit): WriteCommand {
   return {
     ...facts,
     name,
     arity: -3,
-    usage: `key ${words} [NX | XX | GT | LT] [REQUEST id]`,
+    usage: `key ${unit.name}${unit.isMoment ? "-since-1970" : ""} [NX | XX | GT | LT] [REQUEST id]`,
     help: "Sets a record's expiry; 1 if so. NX: if it had none, XX: if it had one, GT: if later, LT: if sooner. A past time deletes it.",
-    parse(call, session) {
-      const { operation } = session.context;
-      const flags = conditionsOf(call);
-      if (flags === undefined) return syntaxError;
+    parse(call, client) {
+      const flags = expiryFlagsOf(call);
       const ms = expiryMsAt(call, 2, unit, -1_000_000_000);
-      if (typeof ms !== "number") return ms;
-      return operation.parseExpire(call, { ms, isMoment: unit.isMoment, flags }) ?? operation;
+      return recordAt(call, client).expire({ ms, isMoment: unit.isMoment, flags });
     },
     render: renderDone,
   };
 }
-
-const expiryConditions = Object.entries({ NX: flagNx, XX: flagXx, GT: flagLater, LT: flagSooner });
-
-/** The flags of an EXPIRE; `undefined` for words that are unknown or exclude each other. */
-function conditionsOf(call: Call): number | undefined {
-  let flags = 0;
-  for (let i = 3; i < call.count; i++) {
-    const found = expiryConditions.find(([word]) => isWord(call, i, word));
-    if (found === undefined) return undefined;
-    flags |= found[1];
-  }
-  return flags === flagNx || [0, flagLater, flagSooner].includes(flags & ~flagXx)
-    ? flags
-    : undefined;
-}
-
-const getWithExpiry: WriteCommand = {
-  ...facts,
-  name: "GETEX",
-  arity: -2,
-  usage:
-    "key [EX seconds | PX milliseconds | EXAT seconds-since-1970 | PXAT milliseconds-since-1970 | PERSIST] [REQUEST id]",
-  help: "The value of a record, or nil; changes its expiry.",
-  parse(call, { context: { operation } }) {
-    if (call.count === 2) return operation.parseKey(call, 1, operationCodes.recordGet) ?? operation;
-    if (call.count === 3 && isWord(call, 2, "PERSIST"))
-      return operation.parseExpire(call, { ...persistent, flags: flagXx | flagOld }) ?? operation;
-    const unit = expiryUnits.find(({ name }) => isWord(call, 2, name));
-    if (unit === undefined || call.count !== 4) return syntaxError;
-    const ms = expiryMsAt(call, 3, unit);
-    if (typeof ms !== "number") return ms;
-    return (
-      operation.parseExpire(call, { ms, isMoment: unit.isMoment, flags: flagOld }) ?? operation
-    );
-  },
-  render: renderOld,
-};
 
 /** Only a client that knows a lock's value can release it. */
-function deleteIfEqual(name: string, word: "IFEQ" | undefined): WriteCommand {
-  const at = word === undefined ? 2 : 3;
-  return {
+function deleteIfEqual(name: string, usage: string): WriteCommand {
+  return exact({
     ...facts,
     name,
-    arity: -(at + 1),
-    usage: `key ${word === undefined ? "" : `${word} `}value [REQUEST id]`,
+    usage,
     help: "Deletes a record if it has this value; 1 if so. A lock that SET key value NX PX took is given back so.",
-    parse(call, session) {
-      const { operation } = session.context;
-      if (call.count !== at + 1 || (word !== undefined && !isWord(call, 2, word)))
-        return syntaxError;
-      const value = call.buffer.subarray(call.start(at), call.end(at));
-      return operation.parseDeleteWith(call, { value }) ?? operation;
+    parse(call, client) {
+      checkSyntax(call.count === 3 || isWord(call, 2, "IFEQ"));
+      return recordAt(call, client).delete(undefined, { value: bytesOf(call, call.count - 1) });
     },
     render: renderDone,
-  };
+  });
 }
 
 export const recordWrites: readonly WriteCommand[] = [
   setWithExpiry("SETEX", { name: "EX", ms: 1_000, isMoment: false }, "seconds"),
   setWithExpiry("PSETEX", { name: "PX", ms: 1, isMoment: false }, "milliseconds"),
-  {
-    ...facts,
+  exact({
+    ...setting,
     name: "GETSET",
-    arity: -3,
-    flags: ["write", "denyoom"],
-    usage: "key value [REQUEST id]",
+    usage: "key value",
     help: "Sets a record; answers the value that was there, or nil: SET key value GET.",
-    parse(call, session) {
-      const { operation } = session.context;
-      if (call.count !== 3) return syntaxError;
-      return operation.parseSetWith(call, 2, { ...plainSet, answersOld: true }) ?? operation;
-    },
+    parse: (call, client) => setAt(call, client).with({ ...plainSet, answersOld: true }),
     render: renderOld,
-  },
-  {
+  }),
+  exact({
     ...facts,
     name: "GETDEL",
-    arity: -2,
-    usage: "key [REQUEST id]",
+    usage: "key",
     help: "Deletes a record; answers the value that was there, or nil.",
-    parse(call, session) {
-      const { operation } = session.context;
-      if (call.count !== 2) return syntaxError;
-      return operation.parseDeleteWith(call, { answersOld: true }) ?? operation;
+    parse: (call, client) => recordAt(call, client).delete(undefined, { answersOld: true }),
+    render: renderOld,
+  }),
+  {
+    ...facts,
+    name: "GETEX",
+    arity: -2,
+    usage:
+      "key [EX seconds | PX milliseconds | EXAT seconds-since-1970 | PXAT milliseconds-since-1970 | PERSIST] [REQUEST id]",
+    help: "The value of a record, or nil; changes its expiry.",
+    parse(call, client) {
+      if (call.count === 2) return recordAt(call, client);
+      if (call.count === 3 && isWord(call, 2, "PERSIST"))
+        return recordAt(call, client).expire({ ...persistent, flags: flagXx | flagOld });
+      checkSyntax(call.count === 4);
+      const unit = expiryUnitAt(call, 2);
+      const ms = expiryMsAt(call, 3, unit);
+      return recordAt(call, client).expire({ ms, isMoment: unit.isMoment, flags: flagOld });
     },
     render: renderOld,
   },
-  getWithExpiry,
-  {
-    ...facts,
+  exact({
+    ...setting,
     name: "SETNX",
-    arity: -3,
-    flags: ["write", "denyoom"],
-    usage: "key value [REQUEST id]",
+    usage: "key value",
     help: "Sets a record if there is none; 1 if so.",
-    parse(call, { context: { operation } }) {
-      if (call.count !== 3) return syntaxError;
-      return operation.parseSetWith(call, 2, { ...plainSet, condition: "nx" }) ?? operation;
-    },
+    parse: (call, client) => setAt(call, client).with({ ...plainSet, condition: "nx" }),
     render: renderDone,
-  },
-  deleteIfEqual("DELEX", "IFEQ"),
-  deleteIfEqual("DELIFEQ", undefined),
-  expire("EXPIRE", { name: "seconds", ms: 1_000, isMoment: false }, "seconds"),
-  expire("PEXPIRE", { name: "milliseconds", ms: 1, isMoment: false }, "milliseconds"),
-  expire("EXPIREAT", { name: "seconds", ms: 1_000, isMoment: true }, "seconds-since-1970"),
-  expire("PEXPIREAT", { name: "milliseconds", ms: 1, isMoment: true }, "milliseconds-since-1970"),
-  {
+  }),
+  deleteIfEqual("DELEX", "key IFEQ value"),
+  deleteIfEqual("DELIFEQ", "key value"),
+  expire("EXPIRE", { name: "seconds", ms: 1_000, isMoment: false }),
+  expire("PEXPIRE", { name: "milliseconds", ms: 1, isMoment: false }),
+  expire("EXPIREAT", { name: "seconds", ms: 1_000, isMoment: true }),
+  expire("PEXPIREAT", { name: "milliseconds", ms: 1, isMoment: true }),
+  exact({
     ...facts,
     name: "PERSIST",
-    arity: -2,
-    usage: "key [REQUEST id]",
+    usage: "key",
     help: "Takes a record's expiry away; 1 if it had one.",
-    parse(call, session) {
-      const { operation } = session.context;
-      if (call.count !== 2) return syntaxError;
-      return operation.parseExpire(call) ?? operation;
-    },
+    parse: (call, client) => recordAt(call, client).expire(persistent),
     render: renderDone,
+  }),
+  {
+    ...setCommand,
+    name: "RECORD.SET",
+    usage: setCommand.usage.replace(" [GET]", ""),
+    help: "Sets a record; answers status (created, updated, exists, notfound, conflict), copies that hold it, version.",
+    parse(call, client) {
+      const operation = setAt(call, client);
+      const options = setOptionsOf(call);
+      checkSyntax(options.answersOld !== true);
+      return operation.with(options);
+    },
+    render: renderResponse("record.set"),
+  },
+  {
+    ...facts,
+    name: "RECORD.DELETE",
+    arity: -2,
+    since: "0.1.0",
+    usage: "key [IFVERSION version] [REQUEST id]",
+    help: "Deletes a record; answers status (deleted, missing, notfound, conflict), copies, version.",
+    parse: (call, client) =>
+      recordAt(call, client).delete(call.count === 2 ? undefined : ifVersionOf(call)),
+    render: renderResponse("record.delete"),
+  },
+  {
+    ...facts,
+    name: "RECORD.CHECK",
+    arity: -4,
+    since: "0.2.0",
+    usage: "key IFVERSION version [REQUEST id]",
+    help: "In MULTI: nothing is applied unless the record has this version; 0 = it must not exist.",
+    answer: "version; or the error VERSIONCONFLICT or NOTFOUND",
+    parse: (call, client) => recordAt(call, client).check(ifVersionOf(call)),
+    render: renderResponse("record.check"),
   },
 ];

@@ -1,14 +1,15 @@
 /** Commands about the node: its size, its time, its checkpoints, its digests. */
-import { rowHeaderBytes } from "../../state/row.ts";
+import { TrubaError, errorText } from "../../base/errors.ts";
 import { errorOutcome } from "../../machines/outcome.ts";
+import { rowHeaderBytes } from "../../state/row.ts";
 import { anyName } from "../access.ts";
 import type { Call } from "../call.ts";
 import type { Command, PlainCommand, Subcommand } from "../command.ts";
-import { findRecord } from "../record-read.ts";
+import { findRecord, keyAt } from "../record-read.ts";
+import { writeResponse } from "../resp/response-writer.ts";
+import type { RespClient, WriteReply } from "../resp/resp-client.ts";
 import type { ServerContext } from "../server-context.ts";
-import { type CommandSession, writeError } from "../resp/session.ts";
 import { container } from "../subcommands.ts";
-import { errorText } from "../../base/errors.ts";
 
 const facts = {
   kind: "plain",
@@ -35,45 +36,41 @@ async function saveAll(context: ServerContext): Promise<boolean> {
 }
 
 /** SAVE is answered when the checkpoint is durable; the connection waits, the node does not. */
-function save(_call: Call, session: CommandSession): void {
-  if (session.transactions.isOpen) {
-    session.refuse(errorOutcome("ERR", "SAVE is not allowed inside MULTI"));
+function save(_call: Call, client: RespClient): void {
+  if (client.transactions.isOpen) {
+    client.refuse(errorOutcome("ERR", "SAVE is not allowed inside MULTI"));
     return;
   }
-  const answer = session.answerLater();
-  void saveAll(session.context).then((durable) => {
-    answer((reply) => {
-      if (durable) reply.ok();
-      else
-        writeError(
-          reply,
-          errorOutcome("ERR", "the checkpoint could not be written; the log of the node says why"),
-        );
-    });
+  const saved = saveAll(client.context).then((durable): WriteReply => {
+    if (durable) return (reply) => reply.ok();
+    throw new TrubaError(
+      "ERR",
+      "the checkpoint could not be written; the log of the node says why",
+    );
   });
+  client.answerLater(saved);
 }
 
 const digest: PlainCommand = {
   ...facts,
   name: "TRUBA.DIGEST",
   help: "For each partition: its number, the position and the number of its last applied operation, the digest of its state.",
-  run(_call, session, reply) {
-    const { partitions } = session.context.node;
-    reply.array(partitions.length);
-    for (const { id, position, number, state } of partitions) {
-      reply.array(4);
-      reply.integer(id);
-      reply.integer(position);
-      reply.integer(number);
-      reply.integer(state.digest);
-    }
+  run(_call, client, reply) {
+    const { partitions } = client.context.node;
+    const rows = partitions.map(({ id, position, number, state }) => [
+      id,
+      position,
+      number,
+      state.digest,
+    ]);
+    writeResponse(rows, reply);
   },
 };
 
 /** A list that tools for Redis ask for and that is always empty here. */
 function emptyList(name: string, usage = ""): Subcommand {
   const arity = usage === "" ? 2 : -2;
-  return { name, arity, usage, help: "Empty.", run: (_call, _session, reply) => reply.array(0) };
+  return { name, arity, usage, help: "Empty.", run: (_call, _client, reply) => reply.array(0) };
 }
 
 function forTools(name: string, help: string, subcommands: readonly Subcommand[]): PlainCommand {
@@ -86,16 +83,12 @@ const memoryUsage: Subcommand = {
   usage: "key [SAMPLES count]",
   help: "Bytes that a record's row takes in memory, without its share of the index; nil if there is none.",
   key: 2,
-  run(call, session, reply) {
-    const found = findRecord(call, 2, session.context);
-    if (found.failure !== undefined) writeError(reply, found.failure);
-    else if (found.address === 0) reply.nullBulk();
-    else {
-      const { records, address } = found;
-      const bytes = rowHeaderBytes + records.valueEnd(address) - records.keyStart(address);
-      // Rows begin at multiples of 8.
-      reply.integer((bytes + 7) & ~7);
-    }
+  run(call, client, reply) {
+    const { records, address } = findRecord(keyAt(call, 2, client.context), client.context.node);
+    if (address === 0) return reply.nullBulk();
+    const bytes = rowHeaderBytes + records.valueEnd(address) - records.keyStart(address);
+    // Rows begin at multiples of 8.
+    reply.integer((bytes + 7) & ~7);
   },
 };
 
@@ -105,9 +98,9 @@ export const serverCommands: readonly Command[] = [
     name: "DBSIZE",
     flags: ["readonly", "fast"],
     help: "How many records there are.",
-    run(_call, session, reply) {
+    run(_call, client, reply) {
       let records = 0;
-      for (const { stack } of session.context.node.partitions) records += stack.records.count;
+      for (const { stack } of client.context.node.partitions) records += stack.records.count;
       reply.integer(records);
     },
   },
@@ -115,11 +108,9 @@ export const serverCommands: readonly Command[] = [
     ...facts,
     name: "TIME",
     help: "The node's wall clock: seconds, and microseconds within the second.",
-    run(_call, session, reply) {
-      const ms = session.context.clock.wallMs();
-      reply.array(2);
-      reply.bulkText(String(Math.floor(ms / 1_000)));
-      reply.bulkText(String((ms % 1_000) * 1_000));
+    run(_call, client, reply) {
+      const ms = client.context.clock.wallMs();
+      writeResponse([String(Math.floor(ms / 1_000)), String((ms % 1_000) * 1_000)], reply);
     },
   },
   {
@@ -139,8 +130,8 @@ export const serverCommands: readonly Command[] = [
     flags: ["admin", "noscript"],
     usage: "[SCHEDULE]",
     help: "Begins to write a checkpoint.",
-    run(_call, session, reply) {
-      void saveAll(session.context);
+    run(_call, client, reply) {
+      void saveAll(client.context);
       reply.simple("Background saving started");
     },
   },
@@ -148,8 +139,8 @@ export const serverCommands: readonly Command[] = [
     ...facts,
     name: "LASTSAVE",
     help: "When SAVE or BGSAVE last succeeded, or the node started, in seconds since 1970. The node also writes checkpoints by itself.",
-    run: (_call, session, reply) =>
-      reply.integer(Math.floor(session.context.node.checkpoints.completedMs / 1_000)),
+    run: (_call, client, reply) =>
+      reply.integer(Math.floor(client.context.node.checkpoints.completedMs / 1_000)),
   },
   digest,
   container(
@@ -157,10 +148,8 @@ export const serverCommands: readonly Command[] = [
     [
       {
         name: "WHOAMI",
-        arity: 2,
-        usage: "",
         help: "The name of the token that this connection has shown; default where none is wanted.",
-        run: (_call, session, reply) => reply.bulkText(session.admission.grant?.name ?? anyName),
+        run: (_call, client, reply) => reply.bulkText(client.admission.grant?.name ?? anyName),
       },
     ],
   ),
@@ -172,13 +161,13 @@ export const serverCommands: readonly Command[] = [
     emptyList("HISTORY", "event"),
     {
       ...emptyList("HISTOGRAM", "[command [command ...]]"),
-      run: (_call, _session, reply) => reply.map(0),
+      run: (_call, _client, reply) => reply.map(0),
     },
   ]),
   forTools("SLOWLOG", "The slow log is off, as with slowlog-log-slower-than -1.", [
     emptyList("GET", "[count]"),
-    { ...emptyList("LEN"), help: "0.", run: (_call, _session, reply) => reply.integer(0) },
-    { ...emptyList("RESET"), help: "OK.", run: (_call, _session, reply) => reply.ok() },
+    { ...emptyList("LEN"), help: "0.", run: (_call, _client, reply) => reply.integer(0) },
+    { ...emptyList("RESET"), help: "OK.", run: (_call, _client, reply) => reply.ok() },
   ]),
   forTools("MODULE", "There are no modules.", [emptyList("LIST")]),
 ];

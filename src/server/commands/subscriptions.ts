@@ -1,16 +1,16 @@
 /** Subscriptions: tasks and sessions are pushed as they come, as far as there is credit (RESP3). */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import type { TakeSubscription } from "../../node/takes.ts";
+import { errorOutcome } from "../../machines/outcome.ts";
+import type { ItemsSink, TakeSubscription } from "../../node/takes.ts";
+import type { RespWriter } from "../../protocol/resp-writer.ts";
 import type { VerbField } from "../../protocol/verb-facts.ts";
 import { verbs } from "../../protocol/verbs.ts";
-import { errorOutcome, outcomeOf } from "../../machines/outcome.ts";
 import type { Call } from "../call.ts";
 import type { Command, CommandFacts, ControlCommand } from "../command.ts";
-import { type CommandSession, writeError } from "../resp/session.ts";
-import type { PushSink } from "../resp/subscriptions.ts";
+import type { RespClient } from "../resp/resp-client.ts";
 import { type ParsedRequest, VerbParser, numberIn, textIn } from "../verb-call.ts";
-import { argumentFacts, usageLine } from "../verb-usage.ts";
+import { argumentFacts, usageLine } from "../verb-command.ts";
 
 const facts = {
   role: "write",
@@ -41,25 +41,26 @@ interface SubscribeParts {
   begin(
     parsed: ParsedRequest,
     credit: number,
-    session: CommandSession,
-    sink: PushSink,
+    client: RespClient,
+    sink: ItemsSink<object>,
   ): TakeSubscription;
+}
+
+export function checkResp3(command: string, { resp3 }: RespWriter): void {
+  if (resp3) return;
+  throw new TrubaError("NOTSUPPORTED", `${command} pushes, which takes RESP3: HELLO 3 comes first`);
 }
 
 /** Opens in its turn; so nothing is pushed before its id is answered. */
 function subscribe(parts: SubscribeParts): Command {
   const { name, fields, help, keys, pushes } = parts;
   const parser = new VerbParser(name, fields);
-  const open = (call: Call, session: CommandSession): number => {
-    if (!session.reply.resp3)
-      throw new TrubaError(
-        "NOTSUPPORTED",
-        `${name} pushes, which takes RESP3: HELLO 3 comes first`,
-      );
+  const open = (call: Call, client: RespClient): number => {
+    checkResp3(name, client.reply);
     const parsed = parser.parse(call);
     const credit = numberIn(parsed, "credit");
     if (credit === undefined) throw new TrubaError("ERR", `${name} needs its CREDIT`);
-    return session.subscriptions.open(pushes, (sink) => parts.begin(parsed, credit, session, sink));
+    return client.subscriptions.open(pushes, (sink) => parts.begin(parsed, credit, client, sink));
   };
   return {
     ...facts,
@@ -71,13 +72,7 @@ function subscribe(parts: SubscribeParts): Command {
     help,
     answer: "the id of the subscription on this connection, a number",
     keys,
-    run(call, session, reply) {
-      try {
-        reply.integer(open(call, session));
-      } catch (error) {
-        writeError(reply, outcomeOf(error));
-      }
-    },
+    run: (call, client, reply) => reply.integer(open(call, client)),
   };
 }
 
@@ -97,17 +92,12 @@ const credit: ControlCommand = {
   arguments: argumentFacts(creditFields),
   help: "A subscription may bring so many more, as soon as this has arrived.",
   keys: [0, 0, 0],
-  control(call, session) {
-    try {
-      const parsed = creditParser.parse(call);
-      const id = numberIn(parsed, "id") ?? 0;
-      if (session.subscriptions.maybeCredit(id, numberIn(parsed, "count") ?? 0))
-        session.answer((reply) => reply.ok());
-      else
-        session.refuse(errorOutcome("NOSUBSCRIPTION", `this connection has no subscription ${id}`));
-    } catch (error) {
-      session.refuse(outcomeOf(error));
-    }
+  control(call, client) {
+    const parsed = creditParser.parse(call);
+    const id = numberIn(parsed, "id") ?? 0;
+    if (client.subscriptions.maybeCredit(id, numberIn(parsed, "count") ?? 0))
+      client.answer((reply) => reply.ok());
+    else client.refuse(errorOutcome("NOSUBSCRIPTION", `this connection has no subscription ${id}`));
   },
 };
 
@@ -123,13 +113,9 @@ const close: ControlCommand = {
   help: "Ends a subscription, as soon as this has arrived; what it brought stays held.",
   answer: "1, or 0 if there is none",
   keys: [0, 0, 0],
-  control(call, session) {
-    try {
-      const closed = session.subscriptions.maybeClose(numberIn(closeParser.parse(call), "id") ?? 0);
-      session.answer((reply) => reply.integer(closed ? 1 : 0));
-    } catch (error) {
-      session.refuse(outcomeOf(error));
-    }
+  control(call, client) {
+    const closed = client.subscriptions.maybeClose(numberIn(closeParser.parse(call), "id") ?? 0);
+    client.answer((reply) => reply.integer(closed ? 1 : 0));
   },
 };
 

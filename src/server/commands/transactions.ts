@@ -19,21 +19,21 @@ export const transactionCommands: readonly Command[] = [
     kind: "control",
     name: "MULTI",
     help: "Begins an atomic group: commands are queued until EXEC. All keys must be on one partition.",
-    control: (_, session) => session.transactions.begin(),
+    control: (_, client) => client.transactions.begin(),
   },
   {
     ...facts,
     kind: "control",
     name: "EXEC",
     help: "Applies the group: all of it, or nothing with the index and the reason.",
-    control: (_, session) => session.transactions.execute(),
+    control: (_, client) => client.transactions.execute(),
   },
   {
     ...facts,
     kind: "control",
     name: "DISCARD",
     help: "Forgets the group.",
-    control: (_, session) => session.transactions.discard(),
+    control: (_, client) => client.transactions.discard(),
   },
   {
     ...facts,
@@ -42,7 +42,7 @@ export const transactionCommands: readonly Command[] = [
     arity: 2,
     usage: "id",
     help: "Inside MULTI: the group's request id. A write takes it behind its arguments.",
-    control: (call, session) => session.transactions.queueRequestId(call),
+    control: (call, client) => client.transactions.queueRequestId(call),
   },
   {
     ...facts,
@@ -53,15 +53,15 @@ export const transactionCommands: readonly Command[] = [
     usage: "key [key ...]",
     keys: [1, -1, 1],
     help: "The next EXEC does nothing and answers nil if one of these records has another version by then.",
-    control: (call, session) => session.transactions.watch(call),
+    control: (call, client) => client.transactions.watch(call),
   },
   {
     ...unwatch,
     kind: "control",
-    queued: { ...unwatch, kind: "plain", run: (_call, _session, reply) => reply.ok() },
-    control(_, session) {
-      session.transactions.unwatch();
-      session.answer((reply) => reply.ok());
+    queued: { ...unwatch, kind: "plain", run: (_call, _client, reply) => reply.ok() },
+    control(_, client) {
+      client.transactions.unwatch();
+      client.answer((reply) => reply.ok());
     },
   },
 ];

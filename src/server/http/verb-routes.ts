@@ -3,14 +3,12 @@
  * query for GET and DELETE, and from the JSON body otherwise.
  */
 import { offAbort, onAbort } from "../../base/abort.ts";
-import * as z from "zod";
-import type { ErrorCode } from "../../base/errors.ts";
-import type { TrubaError } from "../../base/errors.ts";
+import type { ErrorCode, TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { detached } from "../../machines/owner.ts";
 import type { Outcome } from "../../machines/outcome.ts";
-import type { Requests } from "../../node/requests.ts";
+import { detached } from "../../machines/owner.ts";
 import { kindOf } from "../../node/request-operation.ts";
+import type { Requests } from "../../node/requests.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../../protocol/requests.ts";
 import { verbNames, verbs } from "../../protocol/verbs.ts";
 import { consistencyOf, consistencyQuery } from "./consistency.ts";
@@ -25,6 +23,7 @@ import {
 } from "./route.ts";
 import { jsonRequestOf, verbSchemas } from "./verb-schemas.ts";
 import { fromWire } from "./wire.ts";
+import * as z from "zod";
 
 /** The resource-style route of a verb. */
 export interface VerbRoute<V extends Verb> {

@@ -10,14 +10,12 @@ import { limits } from "../../base/limits.ts";
 import { type Outcome, errorOutcome, outcomeOf } from "../../machines/outcome.ts";
 import { itemsCount } from "../../node/waiting.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
+import type { ClientConnection } from "../client-connection.ts";
 import type { PreparedRequest } from "../command.ts";
-import type { ConnectionFlow } from "../connection-flow.ts";
 import type { Render } from "../reply-queue.ts";
-import type { RequestOrder } from "../request-order.ts";
 
 export class LogRequests {
-  readonly #flow: ConnectionFlow;
-  readonly #order: RequestOrder;
+  readonly #client: ClientConnection;
   /** The largest possible size of the pending answers. */
   #answersBytes = 0;
   /** The take that waits. */
@@ -32,32 +30,31 @@ export class LogRequests {
   #inputEnded = false;
   readonly #waitingSink: OutcomeSink = {
     settle: (tag, outcome) => {
-      this.#flow.queue.settle(tag, outcome);
+      this.#client.queue.settle(tag, outcome);
       // Nothing was delivered, so the node may have no turn to flush the answer.
-      if (itemsCount(outcome) === 0) this.#flow.flush();
+      if (itemsCount(outcome) === 0) this.#client.flush();
     },
   };
 
-  constructor(flow: ConnectionFlow, order: RequestOrder) {
-    this.#flow = flow;
-    this.#order = order;
+  constructor(client: ClientConnection) {
+    this.#client = client;
   }
 
   /** Begins a request, now or as soon as it may. `render` writes its answer. */
   take(request: PreparedRequest, requestId: string | undefined, render: Render): void {
-    if (!this.#mayBegin(request)) {
-      this.#flow.hold({
-        ready: () => !this.#order.holds("all") && this.#hasRoom(request),
+    if (this.#client.order.holds(request.scope) || !this.#hasRoom(request)) {
+      this.#client.hold({
+        ready: () => !this.#client.order.holds("all") && this.#hasRoom(request),
         take: () => this.take(request, requestId, render),
       });
       return;
     }
-    const { queue } = this.#flow;
+    const { queue } = this.#client;
     this.#answersBytes += request.answerMaxBytes;
     const answer = (outcome: Outcome): void => {
       this.#answersBytes -= request.answerMaxBytes;
       if (request.waits) this.#waiting = undefined;
-      if (request.holdsWrites === true) this.#order.readDone(request.scope);
+      if (request.holdsWrites === true) this.#client.order.readDone(request.scope);
       render(outcome);
     };
     if (request.waits) this.#waitInTurn(request, answer);
@@ -65,7 +62,7 @@ export class LogRequests {
       const tag = queue.expect(answer);
       this.#begin(request, requestId, tag);
     }
-    this.#order.writeAnywhere();
+    this.#client.order.writeAnywhere();
   }
 
   /** Nobody waits for the answers any more. */
@@ -80,33 +77,29 @@ export class LogRequests {
     const waiting = this.#waiting;
     if (waiting === undefined || waiting.request.onlyReads === true) return;
     this.giveUp();
-    this.#flow.queue.settle(waiting.tag, clientEnded);
+    this.#client.queue.settle(waiting.tag, clientEnded);
     // The node may have no further turn to flush it.
-    this.#flow.flush();
-  }
-
-  #mayBegin(request: PreparedRequest): boolean {
-    return !this.#order.holds(request.scope) && this.#hasRoom(request);
+    this.#client.flush();
   }
 
   #hasRoom({ answerMaxBytes }: PreparedRequest): boolean {
     if (answerMaxBytes === 0) return true;
-    if (!this.#flow.admitsAnswer()) return false;
+    if (!this.#client.admitsAnswer()) return false;
     if (this.#answersBytes === 0) return true;
     return this.#answersBytes + answerMaxBytes <= limits.answerMaxBytes;
   }
 
   #waitInTurn(request: PreparedRequest, answer: Render): void {
-    this.#order.beginWaits(request.scope);
-    this.#flow.queue.expectInTurn((tag) => {
-      if (request.holdsWrites !== true) this.#order.readDone(request.scope);
+    this.#client.order.beginWaits(request.scope);
+    this.#client.queue.expectInTurn((tag) => {
+      if (request.holdsWrites !== true) this.#client.order.readDone(request.scope);
       // For a connection that is gone nothing is taken.
-      if (!this.#flow.closed) this.#begin(request, undefined, tag);
+      if (!this.#client.closed) this.#begin(request, undefined, tag);
     }, answer);
   }
 
   #begin(request: PreparedRequest, requestId: string | undefined, tag: number): void {
-    const { queue } = this.#flow;
+    const { queue } = this.#client;
     if (request.waits && this.#inputEnded && request.onlyReads !== true) {
       queue.settle(tag, clientEnded);
       return;

@@ -1,239 +1,177 @@
-/** Dispatches one RESP connection's requests: writes go to their partitions, reads run in turn. */
-import { type ErrorOutcome, type Outcome, errorOutcome } from "../../machines/outcome.ts";
+/**
+ * Dispatches one RESP connection's requests: writes go to their partitions, reads run in turn. In
+ * a cluster a read also waits for a barrier, unless the connection reads locally and finds its keys.
+ */
+import { TrubaError } from "../../base/errors.ts";
+import { checkRequestId } from "../../machines/once/request-id.ts";
+import { makesRoom } from "../../machines/operation.ts";
+import { type Outcome, outcomeOf } from "../../machines/outcome.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
-import { type Call, CopiedCall, isWord, withoutRequestId } from "../call.ts";
+import { slotOf } from "../../placement/slots.ts";
+import { type Call, CallView, CopiedCall } from "../call.ts";
 import type { CommandIndex } from "../command-index.ts";
-import type { ConnectionFlow } from "../connection-flow.ts";
 import {
   type Command,
+  type ControlCommand,
   type LogCommand,
   type ManyCommand,
+  type PlainCommand,
+  type ReadCommand,
   type WriteCommand,
-  isRefused,
+  hasArity,
   keysCount,
   neededRole,
+  requestIdOf,
+  runCommand,
+  wrongArity,
 } from "../command.ts";
+import { findRecord, keyAt } from "../record-read.ts";
+import type { Render } from "../reply-queue.ts";
+import type { ReadScope } from "../request-order.ts";
 import { LogRequests } from "./log-requests.ts";
-import { type Operation, makesRoom } from "../../machines/operation.ts";
-import { ReadRequests } from "./read-requests.ts";
-import type { Render, ReplyQueue } from "../reply-queue.ts";
-import { checkRequestId } from "../request-id.ts";
-import { RequestOrder } from "../request-order.ts";
-import type { ServerContext } from "../server-context.ts";
-import { type CommandSession, writeError } from "./session.ts";
+import type { RespClient } from "./resp-client.ts";
 import { Transactions } from "./transactions.ts";
 import { unknownCommand } from "./unknown-command.ts";
 
-interface RequestRunnerParts {
-  readonly session: CommandSession;
-  readonly commands: CommandIndex;
-  readonly flow: ConnectionFlow;
-}
-
 export class RequestRunner {
-  readonly transactions: Transactions;
-  readonly #session: CommandSession;
-  readonly #context: ServerContext;
+  readonly log: LogRequests;
+  readonly #client: RespClient;
+  readonly #transactions: Transactions;
   readonly #commands: CommandIndex;
-  readonly #queue: ReplyQueue;
-  readonly #flow: ConnectionFlow;
-  readonly #order: RequestOrder;
-  readonly #log: LogRequests;
-  readonly #reads: ReadRequests;
   #rendered: WriteCommand | LogCommand | undefined;
   #render: Render = () => {};
 
-  constructor({ session, commands, flow }: RequestRunnerParts) {
-    this.#session = session;
-    this.#context = session.context;
+  constructor(client: RespClient, transactions: Transactions, commands: CommandIndex) {
+    this.#client = client;
+    this.#transactions = transactions;
     this.#commands = commands;
-    this.#queue = flow.queue;
-    this.#flow = flow;
-    this.#order = new RequestOrder(session.context.node.partitions.length);
-    this.#log = new LogRequests(flow, this.#order);
-    this.#reads = new ReadRequests(session, flow, this.#order);
-    this.transactions = new Transactions(session, flow, this.#order);
+    this.log = new LogRequests(client);
   }
 
   dispatch(call: Call): void {
+    const client = this.#client;
     const command = this.#commands.find(call);
-    if (!this.#isAllowed(command, call)) return;
-    if (command === undefined) {
-      this.transactions.reject(unknownCommand(call));
-      return;
-    }
-    this.#session.lastCommand = command.name;
-    if (command.arity > 0 ? call.count !== command.arity : call.count < -command.arity) {
-      this.transactions.reject(
-        errorOutcome(
-          "ERR",
-          `wrong number of arguments for '${command.name.toLowerCase()}' command`,
-        ),
-      );
-      return;
-    }
-    const { idRoom } = this.#context.node.requests;
+    // The only check of a connection's permissions.
+    const failed = client.admission.refusalOf(neededRole(command, call), command?.name ?? "");
+    if (failed !== undefined) this.#transactions.reject(failed);
+    if (client.admission.exhausted) client.closeAfterAnswers();
+    if (failed !== undefined) return;
+    if (command === undefined) return this.#transactions.reject(unknownCommand(call));
+    client.lastCommand = command.name;
+    if (!hasArity(call, command.arity))
+      return this.#transactions.reject(outcomeOf(wrongArity(command.name)));
+    const { idRoom } = client.context.node.requests;
     const requestId = idRoom.isTight ? this.#idToRemember(command, call) : undefined;
-    if (requestId !== undefined && idRoom.isFull(requestId)) {
-      const copy = new CopiedCall(call);
-      this.#flow.holdUntil(idRoom.wait(), () => this.#take(command, copy));
-    } else this.#take(command, call);
+    if (requestId !== undefined && idRoom.isFull(requestId))
+      client.holdUntil(idRoom.wait(), this.#retry(command, call));
+    else this.#take(command, call);
   }
 
   #take(command: Command, call: Call): void {
-    if (command.kind !== "control") {
-      if (this.transactions.isOpen) this.transactions.queue(command, call);
-      else this.#run(command, call);
-    } else if (
-      this.transactions.isOpen &&
-      (command.queued !== undefined || command.flags.includes("no_multi"))
-    )
-      this.transactions.queue(command.queued ?? command, call);
-    else command.control(call, this.#session);
+    const { node, unread } = this.#client.context;
+    try {
+      if (command.kind === "control") this.#control(command, call);
+      else if (this.#transactions.isOpen) this.#transactions.queue(command, call);
+      else if ((node.requests.room.isTight || unread.isTight) && !this.#hasRoomFor(command))
+        this.#waitForRoom(command, call);
+      else if (command.kind === "write") this.#write(command, call);
+      else if (command.kind === "many") this.#writeMany(command, call);
+      else if (command.kind === "log") this.#logRequest(command, call);
+      else this.#read(command, call);
+    } catch (error) {
+      this.#transactions.reject(outcomeOf(error));
+    }
   }
 
-  #run(command: Exclude<Command, { kind: "control" }>, call: Call): void {
-    if (this.#flow.isTight && !this.#hasRoomFor(command)) {
-      const copy = new CopiedCall(call);
-      const ready = (): boolean => this.#hasRoomFor(command);
-      this.#flow.hold({ ready, take: () => this.#run(command, copy) });
-    } else if (command.kind === "write") this.#write(command, call);
-    else if (command.kind === "many") this.#writeMany(command, call);
-    else if (command.kind === "log") this.#logRequest(command, call);
-    else this.#reads.take(command, call);
+  /** Returns a function that takes a copy of the call. */
+  #retry(command: Command, call: Call): () => void {
+    const copy = new CopiedCall(call);
+    return () => this.#take(command, copy);
   }
 
   /** Whether the node has room for a write, or for a read's answer. */
   #hasRoomFor({ kind, flags }: Command): boolean {
-    if (kind === "write" || kind === "many" || kind === "log") return this.#flow.admits();
-    return !flags.includes("readonly") || this.#flow.admitsAnswer();
+    if (kind === "write" || kind === "many" || kind === "log") return this.#client.admits();
+    return !flags.includes("readonly") || this.#client.admitsAnswer();
   }
 
-  /** The connection is gone: cancels its wait and discards an open group. */
-  close(): void {
-    this.transactions.forget();
-    this.#log.giveUp();
-  }
-
-  /** The client will send no more. */
-  inputEnded(): void {
-    this.#log.inputEnded();
-  }
-
-  /** Records a request whose partitions are unknown. */
-  beginElsewhere(): void {
-    this.#order.writeAnywhere();
-  }
-
-  /** The only check of a connection's permissions. */
-  #isAllowed(command: Command | undefined, call: Call): boolean {
-    const { admission } = this.#session;
-    const failed = admission.refusalOf(neededRole(command, call), command?.name ?? "");
-    if (failed !== undefined) this.transactions.reject(failed);
-    if (admission.exhausted) this.#session.closeAfterAnswers();
-    return failed === undefined;
-  }
-
-  #logRequest(command: LogCommand, call: Call): void {
-    const requestId = command.takesRequestId ? this.#requestIdOf(call, command) : undefined;
-    const bare = requestId === undefined ? call : withoutRequestId(call);
-    const failed = requestId === undefined ? undefined : checkRequestId(requestId);
-    const prepared = failed ?? command.prepare(bare, this.#session);
-    if (isRefused(prepared)) this.transactions.reject(prepared);
-    else this.#log.take(prepared, requestId?.toString("latin1"), this.#renderOf(command));
-  }
-
-  /** Holds a request until the reads that it must not overtake have run. */
-  #hold(take: () => void): void {
-    this.#flow.hold({ ready: () => !this.#order.holds("all") && this.#flow.admits(), take });
-  }
-
-  #write(command: WriteCommand, call: Call): void {
-    const requestId = this.#requestIdOf(call, command);
-    const parsed =
-      requestId === undefined
-        ? command.parse(call, this.#session)
-        : this.#parseWithId(command, call, requestId);
-    if (isRefused(parsed)) this.transactions.reject(parsed);
-    else if (this.#order.holds(parsed.slot)) {
-      const copy = new CopiedCall(call);
-      this.#hold(() => this.#write(command, copy));
-    } else {
-      this.#order.write(parsed.slot, this.#queue.length);
-      const tag = this.#queue.expect(this.#renderOf(command));
-      this.#context.node.partitionOf(parsed.slot).submit(parsed, this.#queue, tag, requestId);
-    }
-  }
-
-  #parseWithId(command: WriteCommand, call: Call, requestId: Buffer): Operation | ErrorOutcome {
-    const failed = checkRequestId(requestId);
-    if (failed !== undefined) return failed;
-    const context = { requestId: requestId.toString("latin1") };
-    return command.parse(withoutRequestId(call), this.#session, context);
+  #waitForRoom(command: Command, call: Call): void {
+    this.#client.hold({
+      ready: () => this.#hasRoomFor(command),
+      take: this.#retry(command, call),
+    });
   }
 
   /** The request id of the current write. */
   #idToRemember(command: Command, call: Call): Buffer | undefined {
-    if (!this.transactions.isOpen) return this.#requestIdOf(call, command);
-    return command.name === "EXEC" ? this.transactions.requestId : undefined;
+    if (!this.#transactions.isOpen) return requestIdOf(command, call);
+    return command.name === "EXEC" ? this.#transactions.requestId : undefined;
   }
 
-  /** The id in a trailing `REQUEST id`. */
-  #requestIdOf(call: Call, command: Command): Buffer | undefined {
-    const bare = call.count - 2;
-    if (bare < Math.abs(command.arity) || !isWord(call, bare, "REQUEST")) return undefined;
-    return Buffer.from(call.buffer.subarray(call.start(bare + 1), call.end(bare + 1)));
+  #control(command: ControlCommand, call: Call): void {
+    const { queued, flags } = command;
+    if (this.#transactions.isOpen && (queued !== undefined || flags.includes("no_multi")))
+      this.#transactions.queue(queued ?? command, call);
+    else command.control(call, this.#client);
+  }
+
+  #logRequest(command: LogCommand, call: Call): void {
+    const requestId = command.takesRequestId ? requestIdOf(command, call) : undefined;
+    const prepared = command.prepare(without(requestId, call), this.#client);
+    this.log.take(prepared, requestId?.toString("latin1"), this.#renderOf(command));
+  }
+
+  #write(command: WriteCommand, call: Call): void {
+    const client = this.#client;
+    const { order, queue, context } = client;
+    const requestId = requestIdOf(command, call);
+    const operation =
+      requestId === undefined
+        ? command.parse(call, client)
+        : command.parse(without(requestId, call), client, {
+            requestId: requestId.toString("latin1"),
+          });
+    if (order.holds(operation.slot)) return client.holdWrite(this.#retry(command, call));
+    order.write(operation.slot, queue.length);
+    const tag = queue.expect(this.#renderOf(command));
+    context.node.partitionOf(operation.slot).submit(operation, queue, tag, requestId);
   }
 
   /** Each key is an operation of its own. The first error, if any, is the answer. */
   #writeMany(command: ManyCommand, call: Call): void {
-    const requestId = this.#requestIdOf(call, command);
-    const bare = requestId === undefined ? call : withoutRequestId(call);
+    const client = this.#client;
+    const { order, queue, context } = client;
+    const requestId = requestIdOf(command, call);
+    const bare = without(requestId, call);
     const count = keysCount(command, bare);
-    const failed = requestId === undefined ? undefined : checkRequestId(requestId);
-    if (failed !== undefined) return this.transactions.reject(failed);
-    if (command.isAtomic) return this.transactions.executeOne(command, bare, requestId);
+    if (command.isAtomic) return this.#transactions.executeOne(command, bare, requestId);
     if (requestId !== undefined && count > 1)
-      return this.transactions.reject(
-        errorOutcome("ERR", "a request id goes with one key; put several into MULTI"),
-      );
-    let slot = 0;
+      throw new TrubaError("ERR", "a request id goes with one key; put several into MULTI");
+    let scope: ReadScope = "all";
     for (let i = 1; i <= count; i++) {
-      const parsed = command.parse(call, i, this.#session);
-      if (isRefused(parsed)) {
-        this.transactions.reject(parsed);
-        return;
-      }
-      slot = parsed.slot;
-      const refusal = this.#context.node.partitionOf(slot).admit(makesRoom(parsed.code), requestId);
-      if (refusal !== undefined) {
-        this.#queue.inTurn(() => writeError(this.#session.reply, refusal));
-        return;
-      }
+      const { slot, code } = command.parse(call, i, client);
+      const refusal = context.node.partitionOf(slot).admit(makesRoom(code), requestId);
+      if (refusal !== undefined) return client.refuse(refusal);
+      if (count === 1) scope = slot;
     }
-    if (this.#order.holds(count === 1 ? slot : "all")) {
-      const copy = new CopiedCall(call);
-      this.#hold(() => this.#writeMany(command, copy));
-      return;
-    }
-    if (count === 1) this.#order.write(slot, this.#queue.length);
-    else this.#order.writeAnywhere();
+    if (order.holds(scope)) return client.holdWrite(this.#retry(command, call));
+    if (scope === "all") order.writeAnywhere();
+    else order.write(scope, queue.length);
     const outcomes: Outcome[] = [];
-    const tag = this.#queue.expect((outcome) => {
-      if (outcome.kind === "error") writeError(this.#session.reply, outcome);
-      else command.render(outcomes, this.#session.reply);
+    const tag = queue.expect((outcome) => {
+      if (outcome.kind === "error") client.writeError(outcome);
+      else command.render(outcomes, client.reply);
     });
     const collect: OutcomeSink = {
       settle: (_, outcome) => {
         outcomes.push(outcome);
         if (outcomes.length < count) return;
-        this.#queue.settle(tag, outcomes.find((each) => each.kind === "error") ?? outcome);
+        queue.settle(tag, outcomes.find((each) => each.kind === "error") ?? outcome);
       },
     };
     for (let i = 1; i <= count; i++) {
-      const parsed = command.parse(call, i, this.#session);
-      if (isRefused(parsed)) continue;
-      this.#context.node.partitionOf(parsed.slot).submit(parsed, collect, 0, requestId);
+      const operation = command.parse(call, i, client);
+      context.node.partitionOf(operation.slot).submit(operation, collect, 0, requestId);
     }
   }
 
@@ -242,10 +180,60 @@ export class RequestRunner {
     if (this.#rendered !== command) {
       this.#rendered = command;
       this.#render = (outcome) => {
-        if (outcome.kind === "error") writeError(this.#session.reply, outcome);
-        else command.render(outcome, this.#session.reply, this.#session);
+        if (outcome.kind === "error") this.#client.writeError(outcome);
+        else command.render(outcome, this.#client.reply, this.#client);
       };
     }
     return this.#render;
   }
+
+  #read(command: PlainCommand | ReadCommand, call: Call): void {
+    const client = this.#client;
+    const isLocal = client.context.node.requests.isAlone || this.#findsLocally(command, call);
+    if (isLocal && client.queue.length === 0) command.run(call, client, client.reply);
+    else this.#readInTurn(command, new CopiedCall(call), isLocal);
+  }
+
+  #readInTurn(command: PlainCommand | ReadCommand, call: Call, isLocal: boolean): void {
+    const client = this.#client;
+    const { requests } = client.context.node;
+    const scope = this.#scopeOf(command, call);
+    const run = (): void => runCommand(command, call, client);
+    if (scope === undefined) return client.queue.inTurn(run);
+    if (requests.isAlone) return client.readInTurn(scope, undefined, run);
+    // The key of a local read may be gone when its turn comes.
+    const ifGone = (): Promise<void> | undefined =>
+      this.#findsLocally(command, call) ? undefined : requests.barrier(scope);
+    client.readInTurn(scope, (isLocal ? undefined : requests.barrier(scope)) ?? ifGone, run);
+  }
+
+  #findsLocally(command: PlainCommand | ReadCommand, call: Call): boolean {
+    const client = this.#client;
+    if (!client.readsLocally) return false;
+    if (command.kind === "plain" && command.finds !== undefined) return command.finds(call, client);
+    const { key, node } = client.context;
+    const [first] = command.keys;
+    for (let i = first; i < first + keysCount(command, call); i++) {
+      const failed = key.parse(call.buffer, call.start(i), call.end(i));
+      if (failed === undefined && findRecord(key, node).address === 0) return false;
+    }
+    return true;
+  }
+
+  /** `undefined` if the command does not read the state. */
+  #scopeOf(command: Command, call: Call): ReadScope | undefined {
+    // A subscription looks for its queue or kinds, which another node may just have made.
+    if (!command.flags.includes("readonly") && command.group !== "subscriptions") return undefined;
+    const [first] = command.keys;
+    if (keysCount(command, call) !== 1) return "all";
+    if (command.group === "records") return keyAt(call, first, this.#client.context).slot;
+    return slotOf(call.buffer, call.start(first), call.end(first));
+  }
+}
+
+/** The call without its trailing `REQUEST id`. Throws TrubaError BADVALUE for a malformed id. */
+function without(requestId: Buffer | undefined, call: Call): Call {
+  if (requestId === undefined) return call;
+  checkRequestId(requestId);
+  return new CallView(call, { nameIndex: 0, firstIndex: 1, end: call.count - 2 });
 }

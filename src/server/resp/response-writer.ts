@@ -1,6 +1,7 @@
 /** Writes responses (protocol/requests.ts): maps in field order, bytes as bulks, null as nil. */
 import { assert } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
+import { documentJsonFields, documentListFields } from "../../protocol/document-fields.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 
 export function writeResponse(value: unknown, reply: RespWriter): void {
@@ -21,6 +22,10 @@ function writeComposite(value: unknown, reply: RespWriter): void {
   } else if (Array.isArray(value)) {
     reply.array(value.length);
     for (const each of value as readonly unknown[]) writeResponse(each, reply);
+  } else if (value instanceof Set) {
+    // As the flags in Redis' COMMAND.
+    reply.set(value.size);
+    for (const word of value as ReadonlySet<string>) reply.simple(word);
   } else {
     assert(typeof value === "object", "a response is made of what RESP has");
     writeMap(value as Readonly<Record<string, unknown>>, reply);
@@ -36,5 +41,19 @@ function writeMap(value: Readonly<Record<string, unknown>>, reply: RespWriter): 
     if (field === undefined) continue;
     reply.bulkText(name);
     writeResponse(field, reply);
+  }
+}
+
+/** Writes an answer or event of documents: see protocol/document-fields.ts. */
+export function writeDocumentAnswer(answer: object, reply: RespWriter): void {
+  const fields = Object.entries(answer).filter(([, value]) => value !== undefined);
+  reply.map(fields.length);
+  for (const [name, value] of fields as readonly [string, unknown][]) {
+    reply.bulkText(name);
+    if (documentJsonFields.has(name)) reply.bulkText(JSON.stringify(value));
+    else if (documentListFields.has(name) && Array.isArray(value)) {
+      reply.array(value.length);
+      for (const each of value as readonly object[]) writeDocumentAnswer(each, reply);
+    } else writeResponse(value, reply);
   }
 }

@@ -11,20 +11,13 @@
  *
  * A client whose unread pushes exceed the answer limits is disconnected, and its items go back.
  */
-import { errorText, TrubaError } from "../../base/errors.ts";
+import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { DocumentListener, DocumentWatch } from "../../documents/vocabulary.ts";
-import type { TakeSubscription } from "../../node/takes.ts";
+import type { ItemsSink, TakeSubscription } from "../../node/takes.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
-import type { ConnectionFlow } from "../connection-flow.ts";
-import { writeDocumentAnswer } from "./document-writer.ts";
-import { writeResponse } from "./response-writer.ts";
-
-/** Receives a subscription's items and its end. */
-export interface PushSink {
-  items(items: readonly object[]): void;
-  ended(error: TrubaError): void;
-}
+import type { ClientConnection } from "../client-connection.ts";
+import { writeDocumentAnswer, writeResponse } from "./response-writer.ts";
 
 export class Subscriptions {
   readonly #open = new Map<number, TakeSubscription>();
@@ -32,15 +25,12 @@ export class Subscriptions {
   /** A watch was told that there is no room. */
   #held = false;
   readonly #reply: RespWriter;
-  readonly #flow: ConnectionFlow;
-  readonly #flushSoon: () => void;
+  readonly #client: ClientConnection;
   #nextId = 1;
 
-  /** `flushSoon` sends pushes that were written outside a turn of the node. */
-  constructor(reply: RespWriter, flow: ConnectionFlow, flushSoon: () => void) {
+  constructor(reply: RespWriter, client: ClientConnection) {
     this.#reply = reply;
-    this.#flow = flow;
-    this.#flushSoon = flushSoon;
+    this.#client = client;
   }
 
   get count(): number {
@@ -50,7 +40,7 @@ export class Subscriptions {
   /** `kind` names the pushes. Returns the id before anything is pushed. Throws TrubaError. */
   open(
     kind: "truba.tasks" | "truba.sessions" | "truba.events",
-    begin: (sink: PushSink) => TakeSubscription,
+    begin: (sink: ItemsSink<object>) => TakeSubscription,
   ): number {
     this.#mustHaveRoom();
     const id = this.#nextId++;
@@ -58,16 +48,13 @@ export class Subscriptions {
       items: (items) => {
         this.#push(3, kind, id);
         writeResponse(items, this.#reply);
-        this.#flow.mark();
-        if (kind === "truba.events") this.#flushSoon();
+        this.#client.mark();
+        if (kind === "truba.events") this.#client.flushSoon();
       },
-      ended: ({ code, message }) => {
-        this.#open.delete(id);
-        this.#push(4, "truba.ended", id);
-        this.#reply.bulkText(code);
-        this.#reply.bulkText(message);
+      ended: (error) => {
+        this.#end(id, error);
         // The node may have no further turn to flush it.
-        this.#flow.flush();
+        this.#client.flush();
       },
     });
     this.#open.set(id, subscription);
@@ -82,20 +69,17 @@ export class Subscriptions {
       event: (event) => {
         this.#push(3, "truba.document", id);
         writeDocumentAnswer(event, this.#reply);
-        this.#flushSoon();
+        this.#client.flushSoon();
       },
       ready: () => {
-        if (!this.#flow.full) return true;
+        if (!this.#client.full) return true;
         this.#held = true;
         return false;
       },
       ended: (error) => {
         this.#watches.delete(watch);
-        this.#open.delete(id);
-        this.#push(4, "truba.ended", id);
-        this.#reply.bulkText(error instanceof TrubaError ? error.code : "STOPPED");
-        this.#reply.bulkText(errorText(error));
-        this.#flushSoon();
+        this.#end(id, error);
+        this.#client.flushSoon();
       },
     });
     this.#watches.add(watch);
@@ -111,7 +95,7 @@ export class Subscriptions {
 
   /** There is room again, perhaps. */
   resume(): void {
-    if (!this.#held || this.#flow.full) return;
+    if (!this.#held || this.#client.full) return;
     this.#held = false;
     for (const watch of this.#watches) watch.resume();
   }
@@ -143,6 +127,13 @@ export class Subscriptions {
       "TOOMANY",
       `the connection has ${this.#open.size} subscriptions; the limit is ${limits.connectionSubscriptionsMaxCount}`,
     );
+  }
+
+  #end(id: number, error: Error): void {
+    this.#open.delete(id);
+    this.#push(4, "truba.ended", id);
+    this.#reply.bulkText(error instanceof TrubaError ? error.code : "STOPPED");
+    this.#reply.bulkText(errorText(error));
   }
 
   #push(count: number, kind: string, id: number): void {

@@ -1,28 +1,27 @@
 /** The commands between MULTI and EXEC: checked as they come, encoded as one group at EXEC. */
 import { must } from "../../base/assert.ts";
+import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import {
-  type Operation,
-  type OperationGroup,
-  makesRoom,
-  operationCodes,
-} from "../../machines/operation.ts";
+import { type Operation, type OperationGroup, makesRoom } from "../../machines/operation.ts";
 import {
   type AbortedOutcome,
   type ErrorOutcome,
   type Outcome,
+  errorOf,
   errorOutcome,
 } from "../../machines/outcome.ts";
 import { partitionOfSlot, slotOf } from "../../placement/slots.ts";
 import { tagOfKey, tagOfRecordKey } from "../../placement/tags.ts";
 import { type Call, CopiedCall, textOf } from "../call.ts";
-import { type Command, type WriteContext, isRefused, keysCount } from "../command.ts";
-import { type CommandSession, writeError } from "./session.ts";
+import { type Command, type WriteContext, keysCount, runCommand } from "../command.ts";
+import { recordAt } from "../commands/record-writes.ts";
+import type { RespClient } from "./resp-client.ts";
 
 export type Queueable = Exclude<Command, { kind: "control" | "log" }>;
 
 /** A watched record: the check of its version, and a tag of its slot. */
-export interface Watch extends Operation {
+export interface Watch {
+  readonly check: Operation;
   readonly tag: string | undefined;
 }
 
@@ -47,44 +46,42 @@ export class Transaction implements OperationGroup {
   makesRoom = true;
   /** The first refusal while queueing: EXEC will not run. */
   failure: ErrorOutcome | undefined;
-  readonly #session: CommandSession;
+  readonly #client: RespClient;
   readonly #watches: readonly Watch[];
   readonly #queued: Queued[] = [];
   #slot: number | undefined;
   /** A tag of one of its keys, for operations that name no key. */
   #tag: string | undefined;
 
-  constructor(session: CommandSession, watches: readonly Watch[] = []) {
-    this.#session = session;
+  constructor(client: RespClient, watches: readonly Watch[] = []) {
+    this.#client = client;
     this.#watches = watches;
     this.count = watches.length;
-    for (const { slot, tag } of watches) this.failure ??= this.#placeAt(slot, tag);
+    for (const { check, tag } of watches) this.failure ??= this.#placeAt(check.slot, tag);
   }
 
-  /** Checks a command and keeps a copy of it. */
-  queue(command: Queueable, call: Call): ErrorOutcome | undefined {
+  /** Checks a command and keeps a copy of it. Throws TrubaError. */
+  queue(command: Queueable, call: Call): void {
     const operations = command.kind === "write" ? 1 : keysCount(command, call);
     const commands = this.#queued.length + (this.requestId === undefined ? 1 : 0);
     if (Math.max(this.count + operations, commands) > limits.groupMaxOperations) {
       const text = `the group has more than ${limits.groupMaxOperations} operations`;
-      return errorOutcome("TOOLARGE", text);
+      throw new TrubaError("TOOLARGE", text);
     }
     for (let i = 0; i < operations; i++) {
       const parsed = this.#parse(command, call, i, {});
-      if (isRefused(parsed)) return parsed;
       this.makesRoom &&= makesRoom(parsed.code);
       const tag = tagOf(command, call, i);
       if (tag === undefined && command.keys[0] === 0) continue;
       const failed = this.#placeAt(parsed.slot, tag);
-      if (failed !== undefined) return failed;
+      if (failed !== undefined) throw errorOf(failed);
     }
     const copy = new CopiedCall(call);
     this.bytes += copy.buffer.length;
     if (this.bytes > limits.multiMaxBytes)
-      return errorOutcome("TOOLARGE", `the group is more than ${limits.multiMaxBytes} bytes`);
+      throw new TrubaError("TOOLARGE", `the group is more than ${limits.multiMaxBytes} bytes`);
     this.count += operations;
     this.#queued.push({ command, call: copy, operations });
-    return undefined;
   }
 
   queueRequestId(call: Call): void {
@@ -96,30 +93,26 @@ export class Transaction implements OperationGroup {
   /** A slot of its partition. If nothing in it names a key, a new tag decides. */
   place(): number {
     const requestId = this.requestId?.toString("latin1");
-    this.#tag ??= this.#session.context.node.requests.newTag({ requestId });
+    this.#tag ??= this.#client.context.node.requests.newTag({ requestId });
     this.#slot ??= slotOf(Buffer.from(this.#tag, "utf8"));
     return this.#slot;
   }
 
   /** It must have been placed. */
   *operations(): Iterable<Operation> {
-    yield* this.#watches;
+    for (const { check } of this.#watches) yield check;
     const context = { tag: must(this.#tag) };
     for (const { command, call, operations } of this.#queued) {
-      for (let i = 0; i < operations; i++) {
-        const parsed = this.#parse(must(command), call, i, context);
-        if (isRefused(parsed)) throw new Error(`a queued command became invalid: ${parsed.text}`);
-        yield parsed;
-      }
+      for (let i = 0; i < operations; i++) yield this.#parse(must(command), call, i, context);
     }
   }
 
   /** Writes the answer of EXEC; without `asArray` that of its only command. */
   render(outcome: Outcome, asArray: boolean): void {
-    const session = this.#session;
-    const { reply } = session;
+    const client = this.#client;
+    const { reply } = client;
     if (outcome.kind === "aborted") return this.#renderAborted(outcome);
-    if (outcome.kind === "error") return writeError(reply, outcome);
+    if (outcome.kind === "error") return this.#client.writeError(outcome);
     if (outcome.kind !== "group") throw new Error(`a group has no outcome ${outcome.kind}`);
     if (asArray) reply.array(this.#queued.length);
     let at = this.#watches.length;
@@ -127,30 +120,30 @@ export class Transaction implements OperationGroup {
       const outcomes = outcome.outcomes.slice(at, at + operations);
       at += operations;
       if (command === undefined) reply.ok();
-      else if (command.kind === "plain") command.run(call, session, reply);
-      else if (command.kind === "write") command.render(must(outcomes[0]), reply, session);
+      else if (command.kind === "plain") runCommand(command, call, client);
+      else if (command.kind === "write") command.render(must(outcomes[0]), reply, client);
       else if (command.kind === "many") command.render(outcomes, reply);
       else
         command.render(
           outcomes.filter((each) => each.kind === "value"),
           call,
-          session,
+          client,
         );
     }
   }
 
   /** Nil if a watched record has changed; else the command that failed, counted from 0. */
   #renderAborted({ index, code, text }: AbortedOutcome): void {
-    const { reply } = this.#session;
+    const { reply } = this.#client;
     let end = this.#watches.length;
     if (index < end) return reply.nullArray();
     const commands = this.#queued.filter(({ command }) => command !== undefined);
     const failed = commands.findIndex(({ operations }) => (end += operations) > index);
-    writeError(reply, errorOutcome("EXECABORT", `${code} ${failed} ${text}`));
+    this.#client.writeError(errorOutcome("EXECABORT", `${code} ${failed} ${text}`));
   }
 
   #placeAt(slot: number, tag: string | undefined): ErrorOutcome | undefined {
-    const { length } = this.#session.context.node.partitions;
+    const { length } = this.#client.context.node.partitions;
     this.#tag ??= tag;
     this.#slot ??= slot;
     return partitionOfSlot(slot, length) === partitionOfSlot(this.#slot, length)
@@ -159,28 +152,21 @@ export class Transaction implements OperationGroup {
   }
 
   /** Operation `index` of a command; good until the next parse. */
-  #parse(
-    command: Queueable,
-    call: Call,
-    index: number,
-    context: WriteContext,
-  ): Operation | ErrorOutcome {
-    const session = this.#session;
-    if (command.kind === "write") return command.parse(call, session, context);
-    const at = keyAt(command, index);
-    if (command.kind === "many") return command.parse(call, at, session);
-    const { operation } = session.context;
-    return operation.parseKey(call, at, operationCodes.recordGet) ?? operation;
+  #parse(command: Queueable, call: Call, index: number, context: WriteContext): Operation {
+    const client = this.#client;
+    if (command.kind === "write") return command.parse(call, client, context);
+    const at = keyIndex(command, index);
+    return command.kind === "many" ? command.parse(call, at, client) : recordAt(call, client, at);
   }
 }
 
-function keyAt({ keys: [first, , step] }: Queueable, index: number): number {
+function keyIndex({ keys: [first, , step] }: Queueable, index: number): number {
   return first + index * step;
 }
 
 /** A tag of the slot of a command's operation `index`; `undefined` if it has none. */
 function tagOf(command: Queueable, call: Call, index: number): string | undefined {
   if (command.kind === "write" && command.tagOf !== undefined) return command.tagOf(call);
-  const key = textOf(call, keyAt(command, index));
+  const key = textOf(call, keyIndex(command, index));
   return command.group === "records" ? tagOfRecordKey(key) : tagOfKey(key);
 }

@@ -1,0 +1,102 @@
+/** Parses the options of Redis' record writes. Every function throws TrubaError ERR or BADVALUE. */
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import {
+  type SetOptions,
+  flagLater,
+  flagNx,
+  flagSooner,
+  flagXx,
+  plainSet,
+} from "../../machines/records/record-encoding.ts";
+import { type Call, bytesOf, checkSyntax, integerOf, isWord, quoted } from "../call.ts";
+
+/** How an expiry is given. */
+export interface ExpiryUnit {
+  /** For errors. */
+  readonly name: string;
+  readonly ms: number;
+  /** Since 1970, not from now on. */
+  readonly isMoment: boolean;
+}
+
+const expiryUnits: readonly ExpiryUnit[] = [
+  { name: "EX", ms: 1_000, isMoment: false },
+  { name: "PX", ms: 1, isMoment: false },
+  { name: "EXAT", ms: 1_000, isMoment: true },
+  { name: "PXAT", ms: 1, isMoment: true },
+];
+const setConditions = Object.entries({
+  NX: "nx",
+  XX: "xx",
+  IFEQ: "equal",
+  IFVERSION: "version",
+} as const);
+const expiryConditions = Object.entries({ NX: flagNx, XX: flagXx, GT: flagLater, LT: flagSooner });
+
+/** The options behind `SET key value`. */
+export function setOptionsOf(call: Call): SetOptions {
+  const options = { ...plainSet };
+  for (let i = 3; i < call.count; i++) {
+    const condition = setConditions.find(([word]) => isWord(call, i, word))?.[1];
+    if (condition !== undefined) {
+      checkSyntax(options.condition === "none");
+      options.condition = condition;
+      if (condition === "nx" || condition === "xx") continue;
+      checkSyntax(++i < call.count);
+      if (condition === "equal") options.equalTo = bytesOf(call, i);
+      else options.version = numberAt(call, i, "IFVERSION", 0, Number.MAX_SAFE_INTEGER);
+    } else if (isWord(call, i, "GET") && options.answersOld !== true) options.answersOld = true;
+    else {
+      checkSyntax(options.expiryMs === 0 && options.keepsExpiry !== true);
+      options.keepsExpiry = isWord(call, i, "KEEPTTL");
+      if (options.keepsExpiry) continue;
+      const unit = expiryUnitAt(call, i);
+      options.expiryMs = expiryMsAt(call, ++i, unit);
+      options.isMoment = unit.isMoment;
+    }
+  }
+  if (options.answersOld === true && options.condition === "version")
+    throw new TrubaError("BADVALUE", "GET does not go with IFVERSION");
+  return options;
+}
+
+/** The version in `COMMAND key IFVERSION version`. */
+export function ifVersionOf(call: Call): number {
+  checkSyntax(call.count === 4 && isWord(call, 2, "IFVERSION"));
+  return numberAt(call, 3, "IFVERSION", 0, Number.MAX_SAFE_INTEGER);
+}
+
+/** The conditions behind `EXPIRE key time`, as flags. */
+export function expiryFlagsOf(call: Call): number {
+  let flags = 0;
+  for (let i = 3; i < call.count; i++) {
+    const found = expiryConditions.find(([word]) => isWord(call, i, word));
+    checkSyntax(found !== undefined);
+    flags |= found[1];
+  }
+  checkSyntax(flags === flagNx || [0, flagLater, flagSooner].includes(flags & ~flagXx));
+  return flags;
+}
+
+/** The unit that an argument names. A number must follow it. */
+export function expiryUnitAt(call: Call, index: number): ExpiryUnit {
+  const unit = expiryUnits.find(({ name }) => isWord(call, index, name));
+  checkSyntax(unit !== undefined && index + 1 < call.count);
+  return unit;
+}
+
+/** An argument as an expiry in ms. `min`: the least number that it may be. */
+export function expiryMsAt(call: Call, index: number, unit: ExpiryUnit, min = 1): number {
+  const max = (limits.expiryMaxSeconds * (unit.isMoment ? 2 : 1) * 1_000) / unit.ms;
+  return numberAt(call, index, unit.name, min, max) * unit.ms;
+}
+
+function numberAt(call: Call, index: number, name: string, min: number, max: number): number {
+  const number = integerOf(call, index);
+  if (number !== undefined && number >= min && number <= max) return number;
+  throw new TrubaError(
+    "BADVALUE",
+    `${name} is ${quoted(call, index)}; it must be a whole number from ${min} to ${max}`,
+  );
+}

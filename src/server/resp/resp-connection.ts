@@ -1,0 +1,181 @@
+/** One RESP connection: requests in, answers out in order, with one write per turn. */
+import { unreachable } from "../../base/assert.ts";
+import { limits } from "../../base/limits.ts";
+import { type ErrorOutcome, done, errorOutcome, outcomeOf } from "../../machines/outcome.ts";
+import type { Owner } from "../../machines/owner.ts";
+import { RespDecoder } from "../../protocol/resp-decoder.ts";
+import { RespWriter } from "../../protocol/resp-writer.ts";
+import type { Call } from "../call.ts";
+import { ClientConnection, type ConnectionParts } from "../client-connection.ts";
+import type { CommandIndex } from "../command-index.ts";
+import { RequestRunner } from "./request-runner.ts";
+import type { RespClient, WriteReply } from "./resp-client.ts";
+import { Subscriptions } from "./subscriptions.ts";
+import { Transactions } from "./transactions.ts";
+
+export class RespConnection extends ClientConnection implements RespClient {
+  readonly reply = new RespWriter();
+  readonly subscriptions: Subscriptions = new Subscriptions(this.reply, this);
+  readonly transactions: Transactions = new Transactions(this);
+  readsLocally = false;
+  protected readonly decoder = new RespDecoder();
+  readonly #runner: RequestRunner;
+  #owner: Owner | undefined;
+  #gone: AbortController | undefined;
+  /** Requests that have their turn, or wait for it. */
+  #turns = 0;
+
+  constructor(parts: ConnectionParts, commands: CommandIndex) {
+    super(parts);
+    this.#runner = new RequestRunner(this, this.transactions, commands);
+  }
+
+  get owner(): Owner {
+    this.#owner ??= this.context.node.requests.openOwner(() => this.destroy());
+    return this.#owner;
+  }
+
+  get gone(): AbortSignal {
+    this.#gone ??= new AbortController();
+    return this.#gone.signal;
+  }
+
+  /** An open transaction counts as an incomplete request. */
+  override get holds(): boolean {
+    return super.holds || this.transactions.heldBytes > 0;
+  }
+
+  get respVersion(): 2 | 3 {
+    return this.reply.resp3 ? 3 : 2;
+  }
+
+  override get heldBytes(): number {
+    return this.decoder.heldBytes + this.transactions.heldBytes;
+  }
+
+  override inputEnded(): void {
+    this.subscriptions.closeAll();
+    super.inputEnded();
+    this.#runner.log.inputEnded();
+  }
+
+  override connectionClosed(): void {
+    super.connectionClosed();
+    this.transactions.forget();
+    this.#runner.log.giveUp();
+    this.subscriptions.closeAll();
+    this.#gone?.abort();
+    if (this.#owner !== undefined) this.context.node.requests.closeOwner(this.#owner);
+  }
+
+  protected override flushed(): void {
+    this.subscriptions.resume();
+  }
+
+  writeError({ code, text, retryAfterMs }: ErrorOutcome): void {
+    const hint = code === "NOQUEUE" ? "; QUEUE.CREATE makes one" : "";
+    const retry = retryAfterMs === undefined ? "" : `; retry after ${retryAfterMs} ms`;
+    this.context.counters.errorsAnswered++;
+    this.reply.error(code, text + hint + retry);
+  }
+
+  answer(write: WriteReply): void {
+    this.queue.inTurn(() => write(this.reply));
+  }
+
+  answerLater(work: Promise<WriteReply>): void {
+    this.order.writeAnywhere();
+    let write: WriteReply;
+    const tag = this.queue.expect(() => write(this.reply));
+    void this.#orRefusal(work).then((answer) => {
+      write = answer;
+      this.settleLate(tag, done);
+    });
+  }
+
+  get hasTurns(): boolean {
+    return this.#turns > 0;
+  }
+
+  answerInTurn(work: () => Promise<WriteReply>): void {
+    let write: WriteReply;
+    this.#turns++;
+    const begin = async (tag: number): Promise<void> => {
+      write = await this.#orRefusal(work());
+      this.#turns--;
+      this.settleLate(tag, done);
+    };
+    this.queue.expectInTurn(
+      (tag) => void begin(tag),
+      () => write(this.reply),
+    );
+  }
+
+  answerAlone(work: () => Promise<WriteReply>): void {
+    this.answerInTurn(work);
+    this.hold({ ready: () => !this.hasTurns, take: () => {} });
+  }
+
+  #orRefusal(work: Promise<WriteReply>): Promise<WriteReply> {
+    return work.catch((error: unknown) => {
+      // The work was given up with its client, so later requests must not begin either.
+      if (this.closed && error === this.gone.reason) return new Promise<never>(() => {});
+      const failed = outcomeOf(error);
+      return () => this.writeError(failed);
+    });
+  }
+
+  override closeAfterAnswers(): void {
+    this.subscriptions.closeAll();
+    super.closeAfterAnswers();
+  }
+
+  reset(): void {
+    this.subscriptions.closeAll();
+    this.transactions.forget();
+    this.admission.reset();
+    this.name = "";
+    this.readsLocally = false;
+    this.answer((reply) => {
+      reply.resp3 = false;
+      reply.simple("RESET");
+    });
+  }
+
+  dispatch(call: Call): void {
+    this.#runner.dispatch(call);
+  }
+
+  protected takeNext(): boolean {
+    const event = this.decoder.next();
+    switch (event) {
+      case "command":
+        this.context.counters.commandsProcessed++;
+        this.#runner.dispatch(this.decoder);
+        return true;
+      case "toolarge":
+        this.transactions.reject(tooLarge(this.decoder));
+        return true;
+      case "error":
+        this.refuse(errorOutcome("ERR", this.decoder.errorText));
+        super.closeAfterAnswers();
+        return false;
+      case "none":
+        return false;
+      default:
+        return unreachable(event);
+    }
+  }
+}
+
+function tooLarge({ tooLargeBytes, tooLargeCount, tooLargeLimitBytes }: RespDecoder): ErrorOutcome {
+  const { respArgumentsMaxCount, respCommandMaxBytes, valueMaxBytes } = limits;
+  if (tooLargeCount > respArgumentsMaxCount) {
+    const text = `the command has ${tooLargeCount} arguments; the limit is ${respArgumentsMaxCount}`;
+    return errorOutcome("TOOLARGE", text);
+  }
+  const whole =
+    tooLargeLimitBytes === respCommandMaxBytes ? `, a command ${respCommandMaxBytes}` : "";
+  const text = `the command is ${tooLargeBytes} bytes; a value may be ${valueMaxBytes}${whole}`;
+  return errorOutcome("TOOLARGE", text);
+}
