@@ -207,7 +207,13 @@ export class OperationWriter {
     this.#at = this.#buffer.writeDoubleLE(value, this.#at);
   }
 
-  bytesOf(source: Buffer, start: number, end: number): void {
+  /** Up to 255 bytes, behind their length. */
+  short(source: Buffer): void {
+    this.u8(source.length);
+    this.bytesOf(source, 0, source.length);
+  }
+
+  bytesOf(source: Buffer, start = 0, end = source.length): void {
     const bytes = end - start;
     this.#room(bytes);
     const target = this.#buffer;

@@ -4,6 +4,7 @@
  * flood of attempts more harmful.
  */
 import { createHash, timingSafeEqual } from "node:crypto";
+import { isIPv4, isIPv6 } from "node:net";
 import { assert } from "../base/assert.ts";
 
 /**
@@ -93,4 +94,13 @@ export class Access {
     if (found === undefined) this.failures++;
     return found;
   }
+}
+
+/** Whether the host is reachable only from this machine, so that a port there needs no tokens. */
+export function isLoopback(host: string): boolean {
+  if (isIPv4(host)) return host.startsWith("127.");
+  if (!isIPv6(host)) return host.toLowerCase() === "localhost";
+  // The URL parser writes every IPv6 address in its one shortest form.
+  const shortest = new URL(`http://[${host.replace(/%.*/, "")}]`).hostname;
+  return shortest === "[::1]" || /^\[::ffff:7f[0-9a-f]{2}:[0-9a-f]{1,4}\]$/.test(shortest);
 }

@@ -1,6 +1,6 @@
 /** The connection to the log's database, in the words and numbers of the surfaces. */
 import type { ClusterView } from "../cluster/cluster-view.ts";
-import type { Metric } from "./http/metrics-registry.ts";
+import { type Metric, metricsOfEach } from "./http/metrics-registry.ts";
 
 interface DatabaseStatus {
   readonly name: string;
@@ -38,23 +38,18 @@ export function databaseInfo(cluster: ClusterView): (readonly [string, string])[
   ];
 }
 
-export function databaseMetrics(cluster: ClusterView): readonly Metric[] {
+export function connectionMetrics(cluster: ClusterView): readonly Metric[] {
   const first = databaseStatus(cluster);
   if (first === undefined) return [];
-  const metric = (
-    name: string,
-    help: string,
-    read: (status: DatabaseStatus) => unknown,
-  ): Metric => ({
-    name: `truba_database_${name}`,
-    help,
-    kind: name.endsWith("_total") ? "counter" : "gauge",
-    read: () => [{ value: Number(read(databaseStatus(cluster) ?? first)) }],
-  });
+  const each = metricsOfEach(
+    "truba_database",
+    () => [databaseStatus(cluster) ?? first],
+    () => ({}),
+  );
   return [
-    metric("connected", "1 if the database answers.", (is) => is.connection !== "unavailable"),
-    metric("polling", "1 if notifications do not arrive.", (is) => is.connection === "polling"),
-    metric("losses_total", "Times that a partition's log had lost entries.", (is) => is.losses),
-    metric("lost_operations_total", "Lost operations of this node.", (is) => is.lostOperations),
+    each("connected", "1 if the database answers.", (is) => is.connection !== "unavailable"),
+    each("polling", "1 if notifications do not arrive.", (is) => is.connection === "polling"),
+    each("losses_total", "Times that a partition's log had lost entries.", (is) => is.losses),
+    each("lost_operations_total", "Lost operations of this node.", (is) => is.lostOperations),
   ];
 }

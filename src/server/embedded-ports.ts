@@ -10,13 +10,13 @@ import { NodeNetwork } from "../base/node-network.ts";
 import { shown } from "../base/shown-value.ts";
 import { SystemClock } from "../base/system-clock.ts";
 import type { Node } from "../node/node.ts";
-import { Access, roles, type TokenSettings } from "./access.ts";
+import { Access, type TokenSettings, roles } from "./access.ts";
 import { ClientPort } from "./client-port.ts";
 import { CommandIndex } from "./command-index.ts";
 import { commandTable } from "./command-table.ts";
-import { isLoopback } from "./http/admittance.ts";
+import { isLocalHost } from "./http/admittance.ts";
 import { HttpPort } from "./http/http-port.ts";
-import { MetricsRegistry } from "./http/metrics-registry.ts";
+import { registryOf } from "./http/metrics-registry.ts";
 import { databaseMetrics } from "./http/node-metrics.ts";
 import { originOf } from "./http/origin.ts";
 import { connectionBounds, openFilesMax } from "./open-files.ts";
@@ -29,7 +29,7 @@ export function metricsText({
   node,
   freeBytes,
 }: Pick<EmbeddedPortsParts, "node" | "freeBytes">): Promise<string> {
-  return new MetricsRegistry(databaseMetrics(node, freeBytes), false).text();
+  return registryOf(databaseMetrics(node, freeBytes), false).metrics();
 }
 
 /** The program's options, which are validated here. */
@@ -75,7 +75,7 @@ export class EmbeddedPorts {
     if (parts.clientPort !== undefined) checkPort("clientPort", parts.clientPort);
     const origins = checkedOrigins(parts.httpOrigins);
     const access = new Access(checkedTokens(parts.tokens));
-    if (!access.required && !parts.insecure && !isLoopback(host))
+    if (!access.required && !parts.insecure && !isLocalHost(host))
       throw new TrubaError(
         "BADCONFIG",
         `${host} can be reached from other machines, and there are no tokens: whoever reaches it may read and write everything. Give tokens, listen on 127.0.0.1, or accept that with insecure: true`,

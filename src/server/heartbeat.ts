@@ -8,8 +8,6 @@ import { type Heartbeat, type MemberStatus, sizeWarning } from "../protocol/hear
 import { databaseWarning } from "./database-state.ts";
 import type { ServerContext } from "./server-context.ts";
 
-export { addressText } from "../client/addresses.ts";
-
 export function heartbeatOf({ node, advertised }: ServerContext, own = advertised): Heartbeat {
   const { replicationFactor } = node.cluster;
   const members = node.cluster.nodes();
@@ -48,7 +46,7 @@ export function unready(node: Node): TrubaError | undefined {
       return refusal && errorOf(refusal.outcome);
     }
     case "draining":
-      return new TrubaError("SHUTTINGDOWN", "the node is stopping", { retryAfterMs: 1_000 });
+      return stopping();
     case "stopped":
       return new TrubaError("STOPPED", "the node has stopped");
     case "serving":
@@ -61,6 +59,10 @@ export function unready(node: Node): TrubaError | undefined {
     if (refusal !== undefined) return errorOf(refusal);
   }
   return undefined;
+}
+
+export function stopping(): TrubaError {
+  return new TrubaError("SHUTTINGDOWN", "the node is stopping", { retryAfterMs: 1_000 });
 }
 
 function votersWarning(members: readonly KnownNode[], factor: number): string | undefined {

@@ -11,26 +11,14 @@ import { type Call, bytesOf, isWord, quoted, textOf } from "./call.ts";
 import {
   RepeatedText,
   beginsWithDigit,
-  choiceOf,
   countOf,
   int64Of,
   millisecondsOf,
   utf8Of,
 } from "./verb-fields.ts";
 
-type FieldValue =
-  | string
-  | number
-  | bigint
-  | boolean
-  | null
-  | Uint8Array
-  | readonly string[]
-  | readonly Uint8Array[]
-  | readonly { readonly task: number; readonly lease: number }[];
-
 /** A request under construction: `RequestOf` of the parser's verb, once it is parsed. */
-export type ParsedRequest = Record<string, FieldValue>;
+export type ParsedRequest = Record<string, unknown>;
 
 interface Plan {
   readonly field: VerbField;
@@ -38,7 +26,6 @@ interface Plan {
   readonly label: string;
   readonly least: number;
   readonly choices: readonly string[];
-  readonly capitals: readonly string[];
   /** The error code for an invalid value. */
   readonly code: ErrorCode;
   readonly repeated: RepeatedText;
@@ -149,18 +136,10 @@ export function textIn(parsed: ParsedRequest, name: string): string {
 
 function planOf(field: VerbField): Plan {
   const { name, word, choices = [], code = "BADVALUE" } = field;
-  return {
-    field,
-    label: word ?? name,
-    least: 0,
-    choices,
-    code,
-    capitals: choices.map((choice) => choice.toUpperCase()),
-    repeated: new RepeatedText(),
-  };
+  return { field, label: word ?? name, least: 0, choices, code, repeated: new RepeatedText() };
 }
 
-function valueOf(plan: Plan, call: Call, index: number): FieldValue {
+function valueOf(plan: Plan, call: Call, index: number): unknown {
   const { field, label } = plan;
   if (field.nullable === true && isWord(call, index, "NONE")) return null;
   switch (field.type) {
@@ -195,4 +174,14 @@ function valueOf(plan: Plan, call: Call, index: number): FieldValue {
     default:
       return field.type satisfies never;
   }
+}
+
+/** One of the field's choices, in any case. */
+function choiceOf(call: Call, index: number, { choices, label, code }: Plan): string {
+  const found = choices.find((choice) => isWord(call, index, choice.toUpperCase()));
+  if (found !== undefined) return found;
+  throw new TrubaError(
+    code,
+    `${label} is ${quoted(call, index)}; it must be one of ${choices.join(", ")}`,
+  );
 }

@@ -3,7 +3,7 @@ import { durationExamples, meantDuration, readDuration } from "../base/duration.
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { int64Max, int64Min, parseInt64 } from "../protocol/int64.ts";
 import type { Int64 } from "../protocol/requests.ts";
-import { type Call, bytesOf, isWord, quoted, textOf } from "./call.ts";
+import { type Call, bytesOf, quoted, textOf } from "./call.ts";
 
 /** Caches the last text of an often repeated argument, to avoid decoding the same bytes again. */
 export class RepeatedText {
@@ -93,30 +93,6 @@ export function millisecondsOf(call: Call, index: number, label: string): number
   throw new TrubaError(
     "BADVALUE",
     `${label} is ${quoted(call, index)}; it must be seconds from 0 to ${secondsMax}, such as 5 or 0.25, or have its units, such as ${durationExamples}${meantDuration(text, "s")}`,
-  );
-}
-
-/** One of some words, in any case. `capitals` are the choices in capitals. */
-export function choiceOf(
-  call: Call,
-  index: number,
-  {
-    choices,
-    capitals,
-    label,
-    code,
-  }: {
-    choices: readonly string[];
-    capitals: readonly string[];
-    label: string;
-    code: ErrorCode;
-  },
-): string {
-  for (let i = 0; i < capitals.length; i++)
-    if (isWord(call, index, capitals[i] as string)) return choices[i] as string;
-  throw new TrubaError(
-    code,
-    `${label} is ${quoted(call, index)}; it must be one of ${choices.join(", ")}`,
   );
 }
 

@@ -1,22 +1,21 @@
-/** Order of a priority queue: the sorted priorities in use, each with a {@link Fifo}. */
+/** Order of a priority queue: the sorted priorities in use, each with a {@link TaskList}. */
 import { must } from "../../base/assert.ts";
 import type { Int64, QueueOrder } from "../../protocol/requests.ts";
 import { NumberSet } from "../number-set.ts";
 import { SortedRows } from "../sorted-rows.ts";
-import { Fifo } from "./fifo.ts";
-import { int64Of, lowWordOf, highWordOf } from "./int64.ts";
-import type { Order } from "./order.ts";
+import { highWordOf, int64Of, lowWordOf } from "./int64.ts";
+import { type Order, TaskList } from "./order.ts";
 
 export class PriorityOrder implements Order {
   /** Multiplies the sort keys: 1, or -1 if the highest priority goes first. */
   readonly #sign: 1 | -1;
-  readonly #fifos = new Map<Int64, Fifo>();
+  readonly #fifos = new Map<Int64, TaskList>();
   /** High and low word of each priority. */
   readonly #priorities = new SortedRows(2);
   /** Of all priorities. */
   readonly #numbers = new NumberSet();
   /** The most recently used list. */
-  #latest: Fifo | undefined;
+  #latest: TaskList | undefined;
 
   constructor(order: QueueOrder) {
     this.#sign = order === "lowest" ? 1 : -1;
@@ -48,15 +47,15 @@ export class PriorityOrder implements Order {
     return this.#numbers.first;
   }
 
-  each(visit: (fifo: Fifo) => boolean): void {
+  each(visit: (fifo: TaskList) => boolean): void {
     this.#priorities.each(-Infinity, (high, low) => visit(this.#fifoAt(high, low)));
   }
 
-  #fifoAt(high: number, low: number): Fifo {
+  #fifoAt(high: number, low: number): TaskList {
     return must(this.#find(int64Of(this.#sign * high, this.#sign * low)));
   }
 
-  #find(priority: Int64): Fifo | undefined {
+  #find(priority: Int64): TaskList | undefined {
     if (this.#latest?.priority === priority) return this.#latest;
     const fifo = this.#fifos.get(priority);
     if (fifo !== undefined) this.#latest = fifo;
@@ -64,10 +63,10 @@ export class PriorityOrder implements Order {
   }
 
   /** The list of this priority, made if there is none. */
-  #fifoFor(priority: Int64): Fifo {
+  #fifoFor(priority: Int64): TaskList {
     const known = this.#find(priority);
     if (known !== undefined) return known;
-    const fifo = new Fifo(priority);
+    const fifo = new TaskList(priority);
     this.#fifos.set(priority, fifo);
     const sign = this.#sign;
     this.#priorities.add(sign * highWordOf(priority), sign * lowWordOf(priority));

@@ -4,6 +4,7 @@ import type { Int64, RequestOf } from "../../protocol/requests.ts";
 import { checkedTraceparent } from "../../protocol/traceparent.ts";
 import { checkedMilliseconds } from "../checked-count.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
+import { checkedInt64 } from "../request-check.ts";
 import { writeInt64 } from "./int64.ts";
 import {
   pushAt,
@@ -18,7 +19,6 @@ import { Name } from "./queue-name.ts";
 import {
   checkedAt,
   checkedDelay,
-  checkedInt64,
   checkedPayload,
   checkedPayloads,
   checkedText,
@@ -89,9 +89,7 @@ function labelOf(field: string, text: string | undefined, maxBytes: number): Buf
 }
 
 function writeLabel(writer: OperationWriter, label: Buffer | undefined): void {
-  if (label === undefined) return;
-  writer.u8(label.length);
-  writer.bytesOf(label, 0, label.length);
+  if (label !== undefined) writer.short(label);
 }
 
 function writePayloads(writer: OperationWriter, payloads: readonly Buffer[]): void {

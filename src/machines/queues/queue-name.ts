@@ -1,7 +1,7 @@
 /** The name of a queue, as operations carry it. */
 import { slotOf } from "../../placement/slots.ts";
 import type { OperationWriter } from "../operation.ts";
-import { checkedQueueName } from "./queue-request-check.ts";
+import { checkedQueueName } from "../request-check.ts";
 
 /** A checked name as bytes, and the slot that it decides. */
 export class Name {
@@ -14,7 +14,6 @@ export class Name {
   }
 
   write(writer: OperationWriter): void {
-    writer.u8(this.bytes.length);
-    writer.bytesOf(this.bytes, 0, this.bytes.length);
+    writer.short(this.bytes);
   }
 }

@@ -4,9 +4,10 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { cutReason } from "../../protocol/reason.ts";
 import type { Lease, RequestOf, VerbOf } from "../../protocol/requests.ts";
-import { checkedCount, checkedMilliseconds } from "../checked-count.ts";
+import { checkedCount, checkedMilliseconds, tooLarge } from "../checked-count.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
+import { checkedInt64, checkedQueueName } from "../request-check.ts";
 import { writeInt64 } from "./int64.ts";
 import { PushOperation } from "./push-operation.ts";
 import { pushAt, pushDelay, pushPriority } from "./push.ts";
@@ -14,11 +15,9 @@ import { Name } from "./queue-name.ts";
 import {
   checkedAt,
   checkedDelay,
-  checkedInt64,
   checkedLeaseMs,
   checkedLeases,
   checkedPolicies,
-  checkedQueueName,
   checkedRules,
   checkedTask,
   checkedText,
@@ -115,13 +114,9 @@ function named(queue: string, code: number, body: (writer: OperationWriter) => v
 
 function nothing(): void {}
 
-function writeBytes(writer: OperationWriter, bytes: Buffer): void {
-  writer.bytesOf(bytes, 0, bytes.length);
-}
-
 function writeDetail(writer: OperationWriter, detail: Buffer): void {
   writer.u32(detail.length);
-  writeBytes(writer, detail);
+  writer.bytesOf(detail);
 }
 
 function createOperation(request: RequestOf<"queue.create">): Operation {
@@ -129,7 +124,7 @@ function createOperation(request: RequestOf<"queue.create">): Operation {
   const rules = encodeRules(checkedRules(name, request));
   return named(name, operationCodes.queueCreate, (writer) => {
     writer.u8(request.ifAbsent === true ? 1 : 0);
-    writeBytes(writer, rules);
+    writer.bytesOf(rules);
   });
 }
 
@@ -143,7 +138,7 @@ function alterOperation(request: RequestOf<"queue.alter">): Operation {
   return named(name, operationCodes.queueAlter, (writer) => {
     writer.u8(mask < 0x80 ? mask : 0x80 | (mask & 0x7f));
     if (mask >= 0x80) writer.u8(mask >> 7);
-    writeBytes(writer, rules);
+    writer.bytesOf(rules);
   });
 }
 
@@ -182,11 +177,7 @@ function ackOperation({ queue, leases, result }: RequestOf<"queue.ack">): Operat
   if (result === undefined) return new SettleOperation(queue, operationCodes.queueAck, leases);
   if (leases.length > 1)
     throw new TrubaError("BADVALUE", `leases are ${leases.length}; a result belongs to one task`);
-  if (result.length > limits.valueMaxBytes)
-    throw new TrubaError(
-      "TOOLARGE",
-      `result is ${result.length} bytes; the limit is ${limits.valueMaxBytes}`,
-    );
+  if (result.length > limits.valueMaxBytes) throw tooLarge("result", result.length);
   return new SettleOperation(queue, operationCodes.queueResult, leases, (writer) =>
     writeDetail(writer, asBuffer(result)),
   );

@@ -12,14 +12,10 @@ import type {
   VerbOf,
 } from "../../protocol/requests.ts";
 import { checkedCount } from "../checked-count.ts";
+import { checkRequest, checkedQueueName } from "../request-check.ts";
 import { dead, delayed, leased, taskStates, waiting } from "./delivery-row.ts";
 import { defaultName } from "./queue-admin.ts";
-import {
-  checkedQueueName,
-  checkedTask,
-  checkedTaskNumber,
-  checkedTaskState,
-} from "./queue-request-check.ts";
+import { checkedTask } from "./queue-request-check.ts";
 import { type QueueRules, defaultRules } from "./queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { Queue } from "./queue.ts";
@@ -61,9 +57,10 @@ export class QueueReader {
 
   #peek(request: RequestOf<"queue.peek">): ResponseOf<"queue.peek"> {
     const queue = this.#queue(request.queue);
-    const count = checkedCount("count", request.count ?? peekDefaultCount, 1, limits.listMaxCount);
-    const state = checkedTaskState(request.state ?? "waiting");
-    const after = checkedTaskNumber("after", request.after ?? 0);
+    const count = request.count ?? peekDefaultCount;
+    const state = request.state ?? "waiting";
+    const after = request.after ?? 0;
+    checkRequest({ verb: "queue.peek", request: { queue: request.queue, count, state, after } });
     const tasks: PeekedTask[] = [];
     if (queue === undefined) return { tasks };
     let bytes = 0;

@@ -1,61 +1,17 @@
 /** Checks of queue requests before the log. Each TrubaError names the field, value and limit. */
+import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import { slotOf } from "../../placement/slots.ts";
-import { canonicalInt64, int64Max, int64Min } from "../../protocol/int64.ts";
 import { timeMsOf } from "../../protocol/moment.ts";
-import type {
-  Int64,
-  Lease,
-  QueuePolicies,
-  QueueSettings,
-  TaskState,
-} from "../../protocol/requests.ts";
+import type { Int64, Lease, QueuePolicies, QueueSettings } from "../../protocol/requests.ts";
+import { verbs } from "../../protocol/verbs.ts";
 import { checkedCount, checkedMilliseconds } from "../checked-count.ts";
-import { taskStates } from "./delivery-row.ts";
+import { checkField, checkedInt64, queueNamePattern } from "../request-check.ts";
 import { type QueueRules, rulesOf } from "./queue-rules.ts";
 
-const namePattern = /^[\x21-\x7e]{1,255}$/;
-const implementations: readonly string[] = ["fifo", "priority", "range"];
-
-/** Throws BADQUEUENAME. */
-export function checkedQueueName(field: string, name: unknown): string {
-  if (typeof name === "string" && namePattern.test(name)) return name;
-  const bytes = typeof name === "string" ? `, ${Buffer.byteLength(name)} bytes` : "";
-  throw new TrubaError(
-    "BADQUEUENAME",
-    `${field} is ${shown(name)}${bytes}; it must be 1 to ${limits.queueNameMaxBytes} printable ASCII characters without spaces`,
-  );
-}
-
-/** 0 or the number of a task. Throws BADVALUE. */
-export function checkedTaskNumber(field: string, value: number): number {
-  return checkedCount(field, value, 0, Number.MAX_SAFE_INTEGER);
-}
-
-/** Throws BADVALUE. */
-export function checkedTaskState(state: string): TaskState {
-  const known = taskStates.find((each) => each === state);
-  if (known !== undefined) return known;
-  throw new TrubaError(
-    "BADVALUE",
-    `state is ${shown(state)}; it must be one of ${taskStates.join(", ")}`,
-  );
-}
-
-/** Throws BADVALUE. */
-export function checkedInt64(field: string, value: Int64): Int64 {
-  const fits =
-    typeof value === "bigint"
-      ? value >= int64Min && value <= int64Max
-      : Number.isSafeInteger(value);
-  if (fits) return canonicalInt64(value);
-  throw new TrubaError(
-    "BADVALUE",
-    `${field} is ${shown(value)}; it must be a whole number from ${int64Min} to ${int64Max}, a bigint beyond ±${Number.MAX_SAFE_INTEGER}`,
-  );
-}
+const policyFields = verbs["queue.alter"].fields.filter(({ name }) => name !== "queue");
 
 /** Throws BADVALUE. */
 export function checkedLeases(leases: readonly Lease[]): readonly Lease[] {
@@ -89,7 +45,7 @@ export function checkedPayload(queue: string, payload: Uint8Array): Buffer {
       "PAYLOADTOOLARGE",
       `payload is ${payload.length} bytes; queue "${queue}" cannot allow more than ${limits.valueMaxBytes}`,
     );
-  return Buffer.from(payload.buffer, payload.byteOffset, payload.length);
+  return asBuffer(payload);
 }
 
 /** Throws BADVALUE, PAYLOADTOOLARGE or TOOLARGE. */
@@ -128,22 +84,11 @@ export function checkedTask(task: number): number {
 
 /** The policies that are given. Throws BADMAXSIZE, BADMAXPAYLOAD, BADQUEUENAME, BADVALUE. */
 export function checkedPolicies(queue: string, policies: QueuePolicies): QueuePolicies {
-  const { maxSize, maxPayloadBytes, leaseMs, maxDeliveries, deadLetter, dedupMs } = policies;
-  if (maxSize !== undefined && maxSize !== null)
-    checkedCount("maxSize", maxSize, 0, limits.queueSizeMaxCount, "BADMAXSIZE");
-  if (maxPayloadBytes !== undefined && maxPayloadBytes !== null)
-    checkedCount("maxPayloadBytes", maxPayloadBytes, 0, limits.valueMaxBytes, "BADMAXPAYLOAD");
-  if (leaseMs !== undefined) checkedLeaseMs(leaseMs);
-  if (maxDeliveries !== undefined)
-    checkedCount("maxDeliveries", maxDeliveries, 0, limits.deliveriesMaxCount);
-  if (deadLetter !== undefined && deadLetter !== null) checkDeadLetter(queue, deadLetter);
-  if (dedupMs !== undefined) checkedMilliseconds("dedupMs", dedupMs, 0, limits.dedupMaxMs);
-  const { concurrency = null, rate = null, ratePeriodMs, keepMs = null } = policies;
-  if (concurrency !== null) checkedCount("concurrency", concurrency, 1, limits.queueSizeMaxCount);
-  if (rate !== null) checkedCount("rate", rate, 1, limits.rateMaxCount);
-  if (ratePeriodMs !== undefined)
-    checkedMilliseconds("ratePeriodMs", ratePeriodMs, 1, limits.keepMaxMs);
-  if (keepMs !== null) checkedMilliseconds("keepMs", keepMs, 1_000, limits.keepMaxMs);
+  for (const field of policyFields) {
+    const value = policies[field.name as keyof QueuePolicies];
+    checkField(field, value);
+    if (field.name === "deadLetter" && typeof value === "string") checkDeadLetter(queue, value);
+  }
   return policies;
 }
 
@@ -153,11 +98,8 @@ export function checkedPolicies(queue: string, policies: QueuePolicies): QueuePo
  */
 export function checkedRules(queue: string, settings: QueueSettings): QueueRules {
   const { implementation = "fifo", order = "lowest" } = settings;
-  if (!implementations.includes(implementation))
-    throw new TrubaError(
-      "BADIMPLEMENTATION",
-      `implementation is ${shown(implementation)}; it must be one of ${implementations.join(", ")}`,
-    );
+  const { facts } = verbs["queue.create"].request.implementation;
+  checkField({ ...facts, name: "implementation" }, implementation);
   if (order !== "lowest" && order !== "highest")
     throw new TrubaError("BADVALUE", `order is ${shown(order)}; it must be lowest or highest`);
   const range = checkedRange(implementation, settings);
@@ -204,13 +146,12 @@ function badRange(text: string): TrubaError {
 
 /** Dead tasks move in one operation, so both queues must share a slot, and thus a partition. */
 function checkDeadLetter(queue: string, deadLetter: string): void {
-  checkedQueueName("deadLetter", deadLetter);
   if (deadLetter === queue)
     throw new TrubaError("BADVALUE", `deadLetter is the queue "${queue}" itself`);
   if (slotOfName(deadLetter) === slotOfName(queue)) return;
   const suggestions = [`${queue}.dead`, `{${queue}}.dead`];
   const good = suggestions.find(
-    (name) => namePattern.test(name) && slotOfName(name) === slotOfName(queue),
+    (name) => queueNamePattern.test(name) && slotOfName(name) === slotOfName(queue),
   );
   const hint = good === undefined ? "" : `; ${good} would be`;
   throw new TrubaError(

@@ -6,31 +6,13 @@ import type { QueueVerb } from "./queue-operation.ts";
 
 /** `outcome` comes from an operation of this verb and is not an error. */
 export function queueResponse(verb: QueueVerb, outcome: Outcome): ResponseOf<QueueVerb> {
-  switch (outcome.kind) {
-    case "queue":
-      return changeResponse(verb, outcome.changed);
-    case "pushed":
-      return { task: outcome.task, duplicate: outcome.duplicate };
-    case "tasks":
-      return { tasks: outcome.tasks };
-    case "settled": {
-      const { settled, lost, leaseEndsAtMs } = outcome;
-      return verb === "queue.extend" ? { settled, lost, leaseEndsAtMs } : { settled, lost };
-    }
-    case "count":
-      return { count: outcome.count };
-    case "record":
-    case "value":
-    case "session":
-    case "sessions":
-    case "group":
-    case "aborted":
-    case "error":
-    case "done":
-      throw new Error(`${verb} has no outcome of kind ${outcome.kind}`);
-    default:
-      return outcome satisfies never;
-  }
+  if (outcome.kind === "queue") return changeResponse(verb, outcome.changed);
+  if (outcome.kind === "pushed") return { task: outcome.task, duplicate: outcome.duplicate };
+  if (outcome.kind === "tasks") return { tasks: outcome.tasks };
+  if (outcome.kind === "count") return { count: outcome.count };
+  if (outcome.kind !== "settled") throw new Error(`${verb} has no outcome of kind ${outcome.kind}`);
+  const { settled, lost, leaseEndsAtMs } = outcome;
+  return verb === "queue.extend" ? { settled, lost, leaseEndsAtMs } : { settled, lost };
 }
 
 function changeResponse(verb: QueueVerb, changed: boolean): ResponseOf<QueueVerb> {

@@ -1,13 +1,12 @@
 /** A queue in memory: its row, task counts and order. All can be rebuilt from the tables. */
 import type { Int64 } from "../../protocol/requests.ts";
 import { NumberSet } from "../number-set.ts";
-import { delayed, dead, leased, waiting } from "./delivery-row.ts";
-import type { Order } from "./order.ts";
+import { dead, delayed, leased, waiting } from "./delivery-row.ts";
+import { type Order, SingleOrder } from "./order.ts";
 import { PriorityOrder } from "./priority-order.ts";
 import type { QueueRow } from "./queue-row.ts";
 import type { QueueRules } from "./queue-rules.ts";
 import { RangeOrder } from "./range-order.ts";
-import { SingleOrder } from "./single-order.ts";
 import type { TaskGroups } from "./task-groups.ts";
 
 export class Queue {

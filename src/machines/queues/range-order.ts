@@ -1,14 +1,13 @@
 /**
- * Order of a range queue: an array with a {@link Fifo} for each priority, created on first use.
+ * Order of a range queue: an array with a {@link TaskList} for each priority, created on first use.
  * Finding the next takes a few steps, however wide the range is.
  */
 import { must } from "../../base/assert.ts";
 import type { Int64, QueueOrder } from "../../protocol/requests.ts";
-import { BitTree } from "./bit-tree.ts";
 import { NumberSet } from "../number-set.ts";
-import { Fifo } from "./fifo.ts";
+import { BitTree } from "./bit-tree.ts";
 import { differenceOf } from "./int64.ts";
-import type { Order } from "./order.ts";
+import { type Order, TaskList } from "./order.ts";
 
 const pageCount = 256;
 
@@ -17,7 +16,7 @@ export class RangeOrder implements Order {
   readonly #min: Int64;
   readonly #width: number;
   /** Lists by priority, from the lowest on, in pages. */
-  readonly #pages: (Fifo | undefined)[][] = [];
+  readonly #pages: (TaskList | undefined)[][] = [];
   /** Where tasks stand. */
   readonly #busy: BitTree;
   /** Of all priorities. */
@@ -53,25 +52,25 @@ export class RangeOrder implements Order {
     return this.#numbers.first;
   }
 
-  each(visit: (fifo: Fifo) => boolean): void {
+  each(visit: (fifo: TaskList) => boolean): void {
     for (let place = this.#next(-1); place >= 0; place = this.#next(place))
       if (!visit(this.#fifoAt(place))) return;
   }
 
-  #busyFifo(priority: Int64): Fifo {
+  #busyFifo(priority: Int64): TaskList {
     const place = differenceOf(priority, this.#min);
     const page = must(this.#pages[Math.floor(place / pageCount)], "a priority is out of its range");
     if (page.length === 0) for (let i = 0; i < pageCount; i++) page.push(undefined);
     let fifo = page[place % pageCount];
     if (fifo === undefined) {
-      fifo = new Fifo(priority);
+      fifo = new TaskList(priority);
       page[place % pageCount] = fifo;
     }
     if (fifo.size === 0) this.#busy.add(place);
     return fifo;
   }
 
-  #fifoAt(place: number): Fifo {
+  #fifoAt(place: number): TaskList {
     return must(this.#pages[Math.floor(place / pageCount)]?.[place % pageCount]);
   }
 

@@ -102,7 +102,7 @@ export class Records implements Machine {
   find(source: Uint8Array, keyStart: number, keyBytes: number): number {
     const address = this.#table.find(source, keyStart, keyBytes);
     if (address === 0) return 0;
-    const expiry = this.#expiry(address);
+    const expiry = this.expiresAt(address);
     return expiry !== 0 && expiry <= this.#moment.timestamp ? 0 : address;
   }
 
@@ -116,7 +116,7 @@ export class Records implements Machine {
 
   /** Log time at which the record expires, in ms; 0 = never. */
   expiresAt(address: number): number {
-    return this.#expiry(address);
+    return this.buffer(address).readDoubleLE(this.#table.bodyStart(address) + 8);
   }
 
   valueStart(address: number): number {
@@ -155,14 +155,14 @@ export class Records implements Machine {
       version: this.version(address),
       value: this.#value(address),
     } as const;
-    const expiresAtMs = this.#expiry(address);
+    const expiresAtMs = this.expiresAt(address);
     return expiresAtMs === 0 ? seen : { ...seen, expiresAtMs };
   }
 
   /** Rows from a cursor on: see `Table.scan`. */
   scan(cursor: number, count: number, visit: (address: number) => void): number {
     return this.#table.scan(cursor, count, (address) => {
-      const expiry = this.#expiry(address);
+      const expiry = this.expiresAt(address);
       if (expiry === 0 || expiry > this.#moment.timestamp) visit(address);
     });
   }
@@ -187,7 +187,7 @@ export class Records implements Machine {
       if (refused !== undefined) return old ?? refused;
     }
     const keeps = (flags & flagKeepExpiry) !== 0 && existing !== 0;
-    const expiry = keeps ? this.#expiry(existing) : expiryAt(flags, expiryMs, moment);
+    const expiry = keeps ? this.expiresAt(existing) : expiryAt(flags, expiryMs, moment);
     const valueBytes = operation.end - operation.at;
     const table = this.#table;
     const address = table.prepare(source, keyStart, keyBytes, bodyHeaderBytes + valueBytes);
@@ -213,7 +213,7 @@ export class Records implements Machine {
     const old = (flags & flagOld) !== 0 ? this.#valueAt(existing) : undefined;
     if (existing === 0) return old ?? recordOutcome("missing", 0);
     const expiry = expiryAt(flags, expiryMs, moment);
-    if (!mayExpire(flags, { from: this.#expiry(existing), to: expiry }))
+    if (!mayExpire(flags, { from: this.expiresAt(existing), to: expiry }))
       return old ?? recordOutcome("missing", this.version(existing));
     const table = this.#table;
     const from = this.buffer(existing);
@@ -288,13 +288,9 @@ export class Records implements Machine {
     return isHashedKey(this.buffer(address), this.keyStart(address), this.keyBytes(address));
   }
 
-  #expiry(address: number): number {
-    return this.buffer(address).readDoubleLE(this.#table.bodyStart(address) + 8);
-  }
-
   #trackExpiry(address: number, added: boolean): void {
     if (address === 0) return;
-    const expiry = this.#expiry(address);
+    const expiry = this.expiresAt(address);
     if (expiry === 0) return;
     if (added) this.#expiries.set(expiry, this.version(address), address);
     else this.#expiries.delete(expiry, this.version(address));

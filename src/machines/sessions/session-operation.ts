@@ -19,20 +19,21 @@
  * The owner comes first in `new`, where `once` skips it: a repeat may use another connection.
  */
 import { assert } from "../../base/assert.ts";
+import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import { slotOf } from "../../placement/slots.ts";
 import { cutReason } from "../../protocol/reason.ts";
-import type { RequestOf, SessionHandle, Verb } from "../../protocol/requests.ts";
+import type { AnyRequest, RequestOf, SessionHandle, Verb } from "../../protocol/requests.ts";
 import { checkedTraceparent } from "../../protocol/traceparent.ts";
-import { checkedCount, checkedMilliseconds } from "../checked-count.ts";
+import { checkedCount, checkedMilliseconds, tooLarge } from "../checked-count.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
 import { encodeKinds } from "./kind-rows.ts";
 import { type KindSettings, checkKinds, isKindName } from "./kinds.ts";
-import { type SessionId, checkedTag, parseSessionId } from "./session-id.ts";
 import { asKindSays, notHandled } from "./repeat-time.ts";
+import { type SessionId, checkedTag, parseSessionId } from "./session-id.ts";
 
 export type SessionVerb = Extract<Verb, `session.${string}`>;
 
@@ -51,48 +52,35 @@ export function sessionOperation<V extends SessionVerb>(
   verb: V,
   request: RequestOf<V>,
   context: { readonly owner: Owner; readonly tag: string },
-): Operation;
-export function sessionOperation(
-  verb: SessionVerb,
-  request: object,
-  context: { readonly owner: Owner; readonly tag: string },
 ): Operation {
-  switch (verb) {
+  const asked = { verb, request } as Extract<AnyRequest, { verb: SessionVerb }>;
+  switch (asked.verb) {
     case "session.new":
-      return new NewSession(request as RequestOf<"session.new">, context);
+      return new NewSession(asked.request, context);
     case "session.append":
-      return new DataOperation(
-        operationCodes.sessionAppend,
-        request as RequestOf<"session.append">,
-      );
+      return new DataOperation(operationCodes.sessionAppend, asked.request);
     case "session.replace":
-      return new DataOperation(
-        operationCodes.sessionReplace,
-        request as RequestOf<"session.replace">,
-      );
+      return new DataOperation(operationCodes.sessionReplace, asked.request);
     case "session.touch":
-      return new HeldOperation(operationCodes.sessionTouch, request as RequestOf<"session.touch">);
+      return new HeldOperation(operationCodes.sessionTouch, asked.request);
     case "session.delete":
-      return new HeldOperation(
-        operationCodes.sessionDelete,
-        request as RequestOf<"session.delete">,
-      );
+      return new HeldOperation(operationCodes.sessionDelete, asked.request);
     case "session.store":
-      return storeOperation(request as RequestOf<"session.store">);
+      return storeOperation(asked.request);
     case "session.signal":
-      return signalOperation(request as RequestOf<"session.signal">);
+      return signalOperation(asked.request);
     case "session.take":
-      return new TakeOperation(request as RequestOf<"session.take">, context.owner);
+      return new TakeOperation(asked.request, context.owner);
     case "session.revive":
-      return new ReviveOperation(request as RequestOf<"session.revive">);
+      return reviveOperation(asked.request);
     case "session.closekind":
-      return closeKindOperation(request as RequestOf<"session.closekind">);
+      return closeKindOperation(asked.request);
     case "session.get":
     case "session.list":
     case "session.kinds":
       throw new TrubaError("NOTSUPPORTED", `${verb} reads; it is no operation of the log`);
     default:
-      return verb satisfies never;
+      return asked satisfies never;
   }
 }
 
@@ -137,7 +125,7 @@ export function kindsOperation(kinds: readonly KindSettings[], node: number): Op
 /** Every partition has the kinds, so each must have the operation. */
 function closeKindOperation({ kind }: RequestOf<"session.closekind">): Operation {
   const name = checkedKind("kind", kind);
-  const encode = (writer: OperationWriter): void => encodeShort(writer, name);
+  const encode = (writer: OperationWriter): void => writer.short(name);
   return { code: operationCodes.sessionCloseKind, slot: 0, encode };
 }
 
@@ -171,15 +159,14 @@ class NewSession implements Operation {
 
   encode(writer: OperationWriter): void {
     writeOwner(writer, this.#owner);
-    if (this.code === operationCodes.sessionOpen)
-      encodeShort(writer, Buffer.from(this.#traceparent));
+    if (this.code === operationCodes.sessionOpen) writer.short(Buffer.from(this.#traceparent));
     writer.u8(
       (this.#data === undefined ? 0 : flagData) |
         (this.#detached ? flagDetached : 0) |
         (this.#afterMs === undefined ? 0 : flagStored),
     );
-    encodeShort(writer, this.#tag);
-    encodeShort(writer, this.#kind);
+    writer.short(this.#tag);
+    writer.short(this.#kind);
     if (this.#afterMs !== undefined) writer.f64(this.#afterMs);
     if (this.#data !== undefined) writer.bytesOf(this.#data, 0, this.#data.length);
   }
@@ -260,33 +247,19 @@ class TakeOperation implements Operation {
     writeOwner(writer, this.#owner);
     writer.u16(this.#count);
     writer.u16(this.#kinds.length);
-    for (const kind of this.#kinds) encodeShort(writer, kind);
+    for (const kind of this.#kinds) writer.short(kind);
   }
 }
 
-class ReviveOperation implements Operation {
-  readonly code = operationCodes.sessionRevive;
-  readonly slot: number;
-  readonly #id: SessionId;
-
-  constructor({ session }: RequestOf<"session.revive">) {
-    this.#id = parseSessionId(session);
-    this.slot = slotOf(this.#id.tag);
-  }
-
-  encode(writer: OperationWriter): void {
-    encodeId(writer, this.#id);
-  }
+function reviveOperation({ session }: RequestOf<"session.revive">): Operation {
+  const id = parseSessionId(session);
+  const encode = (writer: OperationWriter): void => encodeId(writer, id);
+  return { code: operationCodes.sessionRevive, slot: slotOf(id.tag), encode };
 }
 
 function encodeId(writer: OperationWriter, { number, tag }: SessionId): void {
-  encodeShort(writer, tag);
+  writer.short(tag);
   writer.f64(number);
-}
-
-function encodeShort(writer: OperationWriter, bytes: Buffer): void {
-  writer.u8(bytes.length);
-  writer.bytesOf(bytes, 0, bytes.length);
 }
 
 function checkedKind(field: string, kind: unknown): Buffer {
@@ -300,10 +273,6 @@ function checkedKind(field: string, kind: unknown): Buffer {
 function checkedData(data: unknown): Buffer {
   if (!(data instanceof Uint8Array))
     throw new TrubaError("BADVALUE", `data must be bytes, not ${typeof data}`);
-  if (data.length > limits.valueMaxBytes)
-    throw new TrubaError(
-      "TOOLARGE",
-      `data is ${data.length} bytes; the limit is ${limits.valueMaxBytes}`,
-    );
-  return Buffer.from(data.buffer, data.byteOffset, data.byteLength);
+  if (data.length > limits.valueMaxBytes) throw tooLarge("data", data.length);
+  return asBuffer(data);
 }

@@ -4,7 +4,7 @@ import { limits } from "../../base/limits.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { type Call, checkSyntax, integerOf, isWord, quoted, textOf } from "../call.ts";
 import type { PlainCommand, Subcommand } from "../command.ts";
-import { addressText } from "../heartbeat.ts";
+import { addressText } from "../../client/addresses.ts";
 import type { RespClient } from "../resp/resp-client.ts";
 import type { ListedClient, ServerContext } from "../server-context.ts";
 import { type SubcommandRow, container } from "../subcommands.ts";

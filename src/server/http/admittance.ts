@@ -10,7 +10,7 @@
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
-import { type Access, type Grant, allows } from "../access.ts";
+import { type Access, type Grant, allows, isLoopback } from "../access.ts";
 import { Refusal } from "./problem.ts";
 import type { RouteRole } from "./route.ts";
 
@@ -74,15 +74,13 @@ export class Admittance {
 
   /** The request's grant. Throws Refusal NOAUTH, WRONGPASS or NOPERM. */
   grant(headers: IncomingHttpHeaders, role: RouteRole): Grant {
-    const { access } = this.#parts;
-    const given = role === "public" ? publicGrant : this.#tokenGrant(headers);
-    if (role === "public" || allows(given, role)) return given;
+    if (role === "public") return publicGrant;
+    const given = this.#tokenGrant(headers);
+    if (allows(given, role)) return given;
     throw new Refusal(
       "NOPERM",
       `the token ${JSON.stringify(given.name)} has the role ${given.role}; this takes ${role}`,
-      access.required
-        ? { headers: { "www-authenticate": 'Bearer error="insufficient_scope"' } }
-        : {},
+      { headers: { "www-authenticate": 'Bearer error="insufficient_scope"' } },
     );
   }
 
@@ -138,7 +136,7 @@ const publicGrant: Grant = { name: "default", role: "read" };
 function offeredToken(headers: IncomingHttpHeaders): string | undefined {
   const offered = headers["sec-websocket-protocol"]?.split(",").map((name) => name.trim()) ?? [];
   const token = offered.find((name) => name.startsWith(tokenProtocol));
-  if (token === undefined || offered[0] !== "truba") return undefined;
+  if (token === undefined) return undefined;
   return `Bearer ${Buffer.from(token.slice(tokenProtocol.length), "base64url").toString("latin1")}`;
 }
 
@@ -154,7 +152,7 @@ function isLoopbackName(name: string): boolean {
   return name === "localhost" || name.endsWith(".localhost");
 }
 
-/** Whether only this machine reaches it. */
-export function isLoopback(host: string): boolean {
-  return isLoopbackName(host.toLowerCase()) || host === "::1" || /^(::ffff:)?127\./i.test(host);
+/** Loopback, also as `app.localhost` or in the short form `127.1`. */
+export function isLocalHost(host: string): boolean {
+  return isLoopback(host) || isLoopbackName(host.toLowerCase()) || /^127(\.\d+){1,3}$/.test(host);
 }

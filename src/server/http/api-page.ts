@@ -109,7 +109,7 @@ function quoted(word: string): string {
   return `'${word.replaceAll("'", String.raw`'\''`)}'`;
 }
 
-interface Field {
+interface FieldRow {
   readonly name: string;
   readonly place: string;
   readonly required: boolean;
@@ -117,7 +117,7 @@ interface Field {
   readonly description: string;
 }
 
-function fieldsHtml(title: string, fields: readonly Field[]): string {
+function fieldsHtml(title: string, fields: readonly FieldRow[]): string {
   const rows = fields.map(
     ({ name, place, required, kind, description }) =>
       `<tr><th scope="row"><code>${text(name)}</code></th><td>${text(place)}${required ? ", required" : ""}</td><td>${text(kind)}</td><td>${text(description)}</td></tr>`,

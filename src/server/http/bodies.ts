@@ -22,11 +22,7 @@ export const acceptPatch = { "accept-patch": patchMediaType } as const;
 
 const mediaTypeForm = /^([\w.+-]+\/[\w.+-]+)(?: *; *charset=(?:utf-8|"utf-8"))? *$/i;
 
-export function isJson(contentType: string | undefined): boolean {
-  return isMediaType(contentType, "application/json");
-}
-
-function isMediaType(contentType: string | undefined, wanted: string): boolean {
+export function isMediaType(contentType: string | undefined, wanted: string): boolean {
   return mediaTypeForm.exec(contentType ?? "")?.[1]?.toLowerCase() === wanted;
 }
 

@@ -38,7 +38,7 @@ const element = /[ \t]*(?:(W\/)?"([\x21\x23-\x7e\x80-\xff]*)"[ \t]*)?(,|$)/y;
  * The refusal for a failed condition. `tag` is the resource's current tag, `undefined` if it is
  * missing. `isWeak`: the condition names that tag, but as a weak one.
  */
-export type Refuse = (
+export type ConflictOf = (
   header: "If-Match" | "If-None-Match",
   tag: string | undefined,
   isWeak: boolean,
@@ -47,10 +47,10 @@ export type Refuse = (
 export class Conditions {
   readonly #match: Tags | undefined;
   readonly #noneMatch: Tags | undefined;
-  readonly #refuse: Refuse;
+  readonly #refuse: ConflictOf;
 
   /** Throws TrubaError BADVALUE: a malformed condition must not be ignored. */
-  constructor(headers: IncomingHttpHeaders, refuse: Refuse = hashConflict) {
+  constructor(headers: IncomingHttpHeaders, refuse: ConflictOf = hashConflict) {
     this.#match = tagsOf("If-Match", headers["if-match"]);
     this.#noneMatch = tagsOf("If-None-Match", headers["if-none-match"]);
     this.#refuse = refuse;
@@ -105,7 +105,7 @@ export function tagOf(hash: string): string {
 export const weakNeverMatches =
   "and the condition names it as a weak tag, which never matches here";
 
-function hashConflict(...[header, hash, isWeak]: Parameters<Refuse>): Refusal {
+function hashConflict(...[header, hash, isWeak]: Parameters<ConflictOf>): Refusal {
   if (hash === undefined)
     return new Refusal("HASHCONFLICT", `${header} does not hold: there is no such document`);
   const other =

@@ -25,7 +25,7 @@ const checksumLength = 16;
 const landmarksMaxCount = 64;
 const finalLookMs = 100;
 
-type Place = Pick<PlacedTransaction, "source" | "id" | "position">;
+type HistoryPlace = Pick<PlacedTransaction, "source" | "id" | "position">;
 
 interface KeyedChange extends ChangeOptions {
   readonly name: string;
@@ -37,13 +37,13 @@ export class DocumentKeys {
   readonly #documents: DocumentService;
   readonly #clock: Clock;
   /** By document and key, the oldest first. */
-  readonly #known = new Map<string, Place & { checksum: string; seenMs: number }>();
+  readonly #known = new Map<string, HistoryPlace & { checksum: string; seenMs: number }>();
   readonly #underWay = new Map<string, Promise<Changed>>();
   /**
    * Where earlier readings of a document's history ended. While such a transaction keeps its
    * position, no late one has come before it.
    */
-  readonly #landmarks = new Map<string, readonly Place[]>();
+  readonly #landmarks = new Map<string, readonly HistoryPlace[]>();
 
   constructor(documents: DocumentService, clock: Clock) {
     this.#documents = documents;
@@ -78,7 +78,7 @@ export class DocumentKeys {
   }
 
   /** It has no hash: the document may have changed since, and the caller has not seen that. */
-  async #recall({ name, untilFinal, signal }: KeyedChange, place: Place): Promise<Accepted> {
+  async #recall({ name, untilFinal, signal }: KeyedChange, place: HistoryPlace): Promise<Accepted> {
     const { source, id, position: from } = place;
     for (;;) {
       const found = (await this.#page(name, { from, source })).find((each) => each.id === id);

@@ -2,74 +2,44 @@
 import type { DocumentCounters } from "../../documents/document-counters.ts";
 import type { Documents } from "../../documents/documents.ts";
 import type { LinkStatus } from "../../documents/vocabulary.ts";
-import type { Metric, Sample } from "./metrics-registry.ts";
-import { one, sum } from "./surface-metrics.ts";
+import { type Metric, type Sample, metric, samplesBy } from "./metrics-registry.ts";
+import { sum } from "./surface-metrics.ts";
 
-type Counted = Pick<Documents, "names" | "head" | "links" | "counters" | "watchers">;
-
-export function documentMetrics(documents: Counted): readonly Metric[] {
+export function documentMetrics(documents: Documents): readonly Metric[] {
   return [...stateMetrics(documents), ...changeMetrics(documents), ...linkMetrics(documents)];
 }
 
-function stateMetrics(documents: Counted): readonly Metric[] {
+function stateMetrics(documents: Documents): readonly Metric[] {
   return [
-    {
-      name: "truba_documents",
-      help: "Documents.",
-      kind: "gauge",
-      read: () => one([...documents.names()].length),
-    },
-    {
-      name: "truba_documents_tentative",
-      help: "Documents of which something is not final.",
-      kind: "gauge",
-      read: () => one(sum(headsOf(documents).map(({ tentative }) => (tentative ? 1 : 0)))),
-    },
-    {
-      name: "truba_document_transactions_held",
-      help: "Transactions that all documents hold.",
-      kind: "gauge",
-      read: () => one(sum(headsOf(documents).map(({ vclock }) => sum(Object.values(vclock))))),
-    },
-    {
-      name: "truba_document_watchers",
-      help: "Clients that follow documents.",
-      kind: "gauge",
-      read: () => one(documents.watchers),
-    },
+    metric("truba_documents", "Documents.", () => [...documents.names()].length),
+    metric("truba_documents_tentative", "Documents of which something is not final.", () =>
+      sum(headsOf(documents).map(({ tentative }) => (tentative ? 1 : 0))),
+    ),
+    metric("truba_document_transactions_held", "Transactions that all documents hold.", () =>
+      sum(headsOf(documents).map(({ vclock }) => sum(Object.values(vclock)))),
+    ),
+    metric("truba_document_watchers", "Clients that follow documents.", () => documents.watchers),
   ];
 }
 
-function changeMetrics({ counters }: Counted): readonly Metric[] {
-  const counter = (name: string, help: string, read: (of: DocumentCounters) => number): Metric => ({
-    name: `truba_document_${name}_total`,
-    help,
-    kind: "counter",
-    read: () => one(read(counters)),
-  });
+function changeMetrics({ counters }: Documents): readonly Metric[] {
+  const counter = (name: string, help: string, read: (of: DocumentCounters) => number): Metric =>
+    metric(`truba_document_${name}_total`, help, () => read(counters));
   return [
-    {
-      name: "truba_document_transactions_total",
-      help: "Transactions whose verdict became final since the start, by verdict.",
-      kind: "counter",
-      labels: ["verdict"],
-      read: () =>
-        (["ok", "rejected"] as const).map((verdict) => ({
-          labels: { verdict },
-          value: counters[verdict],
-        })),
-    },
-    {
-      name: "truba_document_refused_total",
-      help: "What came from peers and was refused: other payloads under a known Id, Ids above the cut of an eviction, what is no transaction.",
-      kind: "counter",
-      labels: ["reason"],
-      read: () =>
+    metric(
+      "truba_document_transactions_total",
+      "Transactions whose verdict became final since the start, by verdict.",
+      () => samplesBy("verdict", { ok: counters.ok, rejected: counters.rejected }),
+    ),
+    metric(
+      "truba_document_refused_total",
+      "What came from peers and was refused: other payloads under a known Id, Ids above the cut of an eviction, what is no transaction.",
+      () =>
         (["forged", "evicted", "malformed"] as const).map((reason) => ({
           labels: { reason },
           value: counters[reason],
         })),
-    },
+    ),
     counter("redone", "Transactions that were undone and done again.", ({ redone }) => redone),
     counter(
       "late",
@@ -81,30 +51,21 @@ function changeMetrics({ counters }: Counted): readonly Metric[] {
       "Members that said another hash for the same vector clock. More than 0 is an alarm.",
       ({ divergences }) => divergences,
     ),
-    {
-      name: "truba_document_redone_longest",
-      help: "The longest run of transactions that was undone and done again at one time.",
-      kind: "gauge",
-      read: () => one(counters.redoneLongest),
-    },
+    metric(
+      "truba_document_redone_longest",
+      "The longest run of transactions that was undone and done again at one time.",
+      () => counters.redoneLongest,
+    ),
   ];
 }
 
-function linkMetrics(documents: Counted): readonly Metric[] {
-  const each = (name: string, help: string, read: (link: LinkStatus) => number): Metric => ({
-    name: `truba_document_link_${name}`,
-    help,
-    kind: "gauge",
-    read: () => one(sum(documents.links().map(read))),
-  });
+function linkMetrics(documents: Documents): readonly Metric[] {
+  const each = (name: string, help: string, read: (link: LinkStatus) => number): Metric =>
+    metric(`truba_document_link_${name}`, help, () => sum(documents.links().map(read)));
   return [
-    {
-      name: "truba_document_links",
-      help: "Links to other nodes, by state and kind.",
-      kind: "gauge",
-      labels: ["state", "kind"],
-      read: () => linksByState(documents.links()),
-    },
+    metric("truba_document_links", "Links to other nodes, by state and kind.", () =>
+      linksByState(documents.links()),
+    ),
     each("backlog", "Transactions that links have not sent yet.", ({ backlog }) => backlog),
     each("troubled", "Links with something wrong.", ({ trouble }) => (trouble === "" ? 0 : 1)),
     each(
@@ -132,6 +93,6 @@ function linksByState(links: readonly LinkStatus[]): readonly Sample[] {
   );
 }
 
-function headsOf(documents: Counted) {
+function headsOf(documents: Documents) {
   return [...documents.names()].flatMap((name) => documents.head(name) ?? []);
 }

@@ -31,7 +31,7 @@ export function documentEventUpgrade(
     exercise: false,
     role: () => "read",
     open: (call) => {
-      const name = call.parameters.get("name") ?? "";
+      const name = call.parameters["name"] ?? "";
       checkDocumentName(name);
       const link = call.accept({ maxMessageBytes: clientMessageMaxBytes, compress: false });
       if (link === undefined) return;
@@ -51,9 +51,8 @@ export class SocketEvents implements EventOutput, Reader {
   readonly #link: MessageLink;
   readonly #clock: Clock;
   readonly #unread: UnreadAnswers;
+  /** Set while the client is slow. */
   #timer: Timer | undefined;
-  /** When the client stopped reading (monotonic ms). */
-  #fullSinceMs: number | undefined;
   #over = false;
   #drained: () => void = () => {};
   #closed: () => void = () => {};
@@ -103,7 +102,8 @@ export class SocketEvents implements EventOutput, Reader {
     this.#link.send(json.startsWith(kind) ? json : `${kind},${members}`, false);
     if (!this.#isSlow) return;
     this.#unread.count(this);
-    if (this.#fullSinceMs === undefined) this.#watchStall();
+    // A client that takes nothing for long is as good as gone.
+    this.#timer ??= afterSilence(this.#clock, limits.eventStallMaxMs, () => this.destroy());
   }
 
   end(): void {
@@ -120,19 +120,10 @@ export class SocketEvents implements EventOutput, Reader {
   }
 
   #relieve(): void {
-    if (this.#fullSinceMs === undefined || this.#isSlow) return;
+    if (this.#timer === undefined || this.#isSlow) return;
     this.#unread.count(this);
-    this.#fullSinceMs = undefined;
-    this.#timer?.cancel();
+    this.#timer.cancel();
+    this.#timer = undefined;
     this.#drained();
-  }
-
-  /** A client that takes nothing for long is as good as gone. */
-  #watchStall(): void {
-    this.#fullSinceMs = this.#clock.monotonicMs();
-    this.#timer?.cancel();
-    this.#timer = afterSilence(this.#clock, limits.eventStallMaxMs, () => {
-      this.#link.close(closeCodes.refused, "the client takes nothing");
-    });
   }
 }

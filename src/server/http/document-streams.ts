@@ -15,7 +15,8 @@ import { bugProblem, problemOf } from "./problem.ts";
 
 export class DocumentStreams {
   readonly #documents: DocumentService;
-  readonly #open = new Set<DocumentStream>();
+  /** For each open stream, the function that ends it. */
+  readonly #open = new Set<(error: Error) => void>();
   /** All watchers of a document get the same event, so it is serialised once. */
   readonly #texts = new WeakMap<DocumentEvent, string>();
 
@@ -29,22 +30,34 @@ export class DocumentStreams {
 
   /** Throws TrubaError before anything is sent. */
   open(name: string, output: EventOutput): void {
-    const stream = new DocumentStream({
-      documents: this.#documents,
-      name,
-      output,
-      textOf: (event) => this.#textOf(event),
+    let isOver = false;
+    const end = (error: Error): void => {
+      if (isOver) return;
+      isOver = true;
+      output.send("ended", error instanceof TrubaError ? problemOf(error) : bugProblem);
+      output.end();
+    };
+    const watch = this.#documents.watch(name, {
+      event: (event) => {
+        if (!isOver) output.sendText(event.kind, this.#textOf(event));
+      },
+      ready: () => !output.full,
+      ended: end,
     });
-    this.#open.add(stream);
+    this.#open.add(end);
+    output.onDrained(() => {
+      if (!isOver) watch.resume();
+    });
     output.onClosed(() => {
-      this.#open.delete(stream);
-      stream.closed();
+      this.#open.delete(end);
+      isOver = true;
+      watch.close();
     });
   }
 
   /** Ends all streams. */
   end(error: TrubaError): void {
-    for (const stream of this.#open) stream.end(error);
+    for (const end of this.#open) end(error);
   }
 
   #textOf(event: DocumentEvent): string {
@@ -53,45 +66,5 @@ export class DocumentStreams {
     const text = JSON.stringify(event);
     this.#texts.set(event, text);
     return text;
-  }
-}
-
-interface StreamParts {
-  readonly documents: DocumentService;
-  readonly name: string;
-  readonly output: EventOutput;
-  readonly textOf: (event: DocumentEvent) => string;
-}
-
-class DocumentStream {
-  readonly #output: EventOutput;
-  readonly #watch: ReturnType<DocumentService["watch"]>;
-  #ended = false;
-
-  constructor({ documents, name, output, textOf }: StreamParts) {
-    this.#output = output;
-    this.#watch = documents.watch(name, {
-      event: (event) => {
-        if (!this.#ended) output.sendText(event.kind, textOf(event));
-      },
-      ready: () => !output.full,
-      ended: (error) => this.end(error),
-    });
-    output.onDrained(() => {
-      if (!this.#ended) this.#watch.resume();
-    });
-  }
-
-  end(error: Error): void {
-    if (this.#ended) return;
-    this.#ended = true;
-    this.#output.send("ended", error instanceof TrubaError ? problemOf(error) : bugProblem);
-    this.#output.end();
-  }
-
-  /** The client is gone. */
-  closed(): void {
-    this.#ended = true;
-    this.#watch.close();
   }
 }

@@ -1,20 +1,14 @@
 /** Adapts a Fastify request for the routes: reads it, validates it and watches for a disconnect. */
 import type { FastifyReply, FastifyRequest } from "fastify";
-import type * as z from "zod";
 import { TrubaError } from "../../base/errors.ts";
-import type { Grant } from "../access.ts";
 import { badRequestId } from "../../machines/once/request-id.ts";
+import type { Grant } from "../access.ts";
 import type { ServerContext } from "../server-context.ts";
-import { hasBody, isJson, parseJson, readBody } from "./bodies.ts";
+import { hasBody, isMediaType, parseJson, readBody } from "./bodies.ts";
 import { type FieldError, fieldRefusal, queryValues, takeDurations } from "./field-check.ts";
 import { jsonSchemaOf } from "./json-schema.ts";
 import type { HttpCall, Route } from "./route.ts";
-
-/** A request under way. */
-export interface RunningCall {
-  /** Aborts its wait. */
-  end(reason: TrubaError): void;
-}
+import type * as z from "zod";
 
 interface CallParts {
   readonly route: Route;
@@ -24,7 +18,7 @@ interface CallParts {
   readonly context: ServerContext;
 }
 
-export class FastifyCall implements HttpCall, RunningCall {
+export class FastifyCall implements HttpCall {
   readonly parameters: Readonly<Record<string, string>>;
   readonly headers: HttpCall["headers"];
   readonly grant: Grant;
@@ -65,6 +59,7 @@ export class FastifyCall implements HttpCall, RunningCall {
     return this.#ended.signal;
   }
 
+  /** Aborts its wait. */
   end(reason: TrubaError): void {
     this.#ended.abort(reason);
   }
@@ -90,10 +85,8 @@ export class FastifyCall implements HttpCall, RunningCall {
     const { body } = route;
     if (body === undefined) return;
     const bytes = await this.#readBody(body.maxBytes);
-    if (
-      body.json === undefined ||
-      (body.raw !== undefined && !isJson(this.headers["content-type"]))
-    ) {
+    const isJson = isMediaType(this.headers["content-type"], "application/json");
+    if (body.json === undefined || (body.raw !== undefined && !isJson)) {
       this.bytes = bytes;
       return;
     }

@@ -12,11 +12,12 @@ import { type Clock, delay } from "../../base/clock.ts";
 import { TrubaError, systemErrorCode } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { type TlsFiles, tlsOptions } from "../../base/node-tls.ts";
+import type { Grant } from "../access.ts";
 import type { ServerContext } from "../server-context.ts";
 import type { Admittance } from "./admittance.ts";
 import { acceptPatch, checkBodyHeaders, forgetMediaType } from "./bodies.ts";
 import { ResponseEvents } from "./event-output.ts";
-import { FastifyCall, type RunningCall } from "./fastify-call.ts";
+import { FastifyCall } from "./fastify-call.ts";
 import type { HttpCounters } from "./http-counters.ts";
 import { Pipelines } from "./pipelines.ts";
 import {
@@ -28,20 +29,14 @@ import {
   problemOf,
   wantsJson,
 } from "./problem.ts";
-import { type Answer, type Route, routesAt } from "./route.ts";
+import { type Answer, type Route, eventAnswers, routesAt } from "./route.ts";
 import { countAnswer, roomForAnswer } from "./unread-answer.ts";
 import { toWire } from "./wire.ts";
 
 /** How many connections there may be, and how long they may take: in ms. */
-export interface HttpBounds {
-  readonly connectionsMaxCount: number;
-  readonly headersArrivalMaxMs: number;
-  readonly requestArrivalMaxMs: number;
-  readonly keepAliveMs: number;
-  readonly slowCheckEveryMs: number;
-}
+export type HttpBounds = Readonly<Record<keyof typeof httpBounds, number>>;
 
-export const httpBounds: HttpBounds = {
+export const httpBounds = {
   connectionsMaxCount: limits.httpConnectionsMaxCount,
   headersArrivalMaxMs: limits.httpHeadersArrivalMaxMs,
   requestArrivalMaxMs: limits.requestArrivalMaxMs,
@@ -57,7 +52,7 @@ export interface FastifyParts {
   readonly tls: TlsFiles | undefined;
   readonly bounds: HttpBounds;
   /** Requests under way that something else may end. */
-  readonly running: Set<RunningCall>;
+  readonly running: Set<FastifyCall>;
 }
 
 /** Of every answer. Nothing may embed the node's pages, and they load nothing from elsewhere. */
@@ -130,7 +125,7 @@ function nodeServer(handler: RequestListener, { tls, bounds }: FastifyParts) {
 
 function addRoute(app: FastifyInstance, route: Route, parts: FastifyParts): void {
   const { context, admittance, counters, running } = parts;
-  const grants = new WeakMap<FastifyRequest, ReturnType<Admittance["grant"]>>();
+  const grants = new WeakMap<FastifyRequest, Grant>();
   app.route({
     method: route.method,
     url: route.path.replaceAll(/\{(\w+)\}/g, ":$1"),
@@ -167,8 +162,7 @@ function addRoute(app: FastifyInstance, route: Route, parts: FastifyParts): void
 
 /** A stream of events has no end, and so nothing that HEAD would tell of it. */
 function takesHead({ method, answers }: Route): boolean {
-  const streams = Object.values(answers).some(({ mediaType }) => mediaType === "text/event-stream");
-  return method === "GET" && !streams;
+  return method === "GET" && answers !== eventAnswers;
 }
 
 /** A token that is not known costs its client time, so that guessing is slow. */
@@ -177,7 +171,7 @@ async function grantOf(
   request: FastifyRequest,
   route: Route,
   clock: Clock,
-): Promise<ReturnType<Admittance["grant"]>> {
+): Promise<Grant> {
   try {
     return admittance.grant(request.headers, route.role);
   } catch (error) {

@@ -2,33 +2,33 @@
  * The HTTP port: `/v1`, event streams, health, metrics, and the page. It serves from `listen` until
  * `close`.
  */
+import type { FastifyInstance } from "fastify";
 import type { Server, ServerResponse } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
-import type { FastifyInstance } from "fastify";
-import { must } from "../../base/assert.ts";
 import { delay } from "../../base/clock.ts";
 import { TrubaError, systemErrorCode } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Address } from "../../base/network.ts";
 import type { TlsFiles } from "../../base/node-tls.ts";
+import { addressText } from "../../client/addresses.ts";
 import type { Access } from "../access.ts";
-import { addressText } from "../heartbeat.ts";
+import { stopping } from "../heartbeat.ts";
 import type { ServerContext } from "../server-context.ts";
 import { Upgrades } from "../websocket/upgrades.ts";
-import { Admittance, isLoopback } from "./admittance.ts";
+import { Admittance, isLocalHost } from "./admittance.ts";
 import { apiPage } from "./api-page.ts";
 import { documentEventUpgrade } from "./document-socket.ts";
 import { DocumentStreams } from "./document-streams.ts";
-import type { RunningCall } from "./fastify-call.ts";
+import type { FastifyCall } from "./fastify-call.ts";
 import { type HttpBounds, httpBounds, serverOf } from "./fastify-server.ts";
 import { HttpCounters } from "./http-counters.ts";
-import { MetricsRegistry } from "./metrics-registry.ts";
+import { registryOf } from "./metrics-registry.ts";
 import { nodeMetrics } from "./node-metrics.ts";
 import { openApiOf } from "./openapi.ts";
 import { type Problem, problemMediaType, problemOf } from "./problem.ts";
 import type { Route } from "./route.ts";
 import { batchRoute } from "./routes/batch-route.ts";
-import { documentEventRoutes } from "./routes/document-event-routes.ts";
+import { documentEventRoute } from "./routes/document-event-routes.ts";
 import { documentHistoryRoutes } from "./routes/document-history-routes.ts";
 import { documentRoutes } from "./routes/document-routes.ts";
 import { exerciseRoutes } from "./routes/exercise-routes.ts";
@@ -41,7 +41,7 @@ import { sharedStreamRoutes } from "./routes/shared-stream-routes.ts";
 import { subscriptionRoutes } from "./routes/subscription-routes.ts";
 import { SharedStreams } from "./shared-streams.ts";
 import { staticRoute, staticRoutes } from "./static-files.ts";
-import { Subscriptions } from "./subscriptions.ts";
+import { EventSubscriptions } from "./subscriptions.ts";
 import { plainRoutes } from "./verb-routes.ts";
 
 export type { HttpBounds } from "./fastify-server.ts";
@@ -70,11 +70,11 @@ export class HttpPort {
   readonly counters = new HttpCounters();
   readonly #parts: HttpPortParts;
   readonly #bounds: HttpBounds;
-  readonly #subscriptions: Subscriptions;
+  readonly #subscriptions: EventSubscriptions;
   readonly #documentStreams: DocumentStreams;
   readonly #sharedStreams = new SharedStreams();
   readonly #upgrades: Upgrades;
-  readonly #running = new Set<RunningCall>();
+  readonly #running = new Set<FastifyCall>();
   #app: FastifyInstance | undefined;
   #address = "";
 
@@ -82,7 +82,7 @@ export class HttpPort {
     this.#parts = parts;
     this.#bounds = { ...httpBounds, ...parts.bounds };
     const { node, clock, logger } = parts.context;
-    this.#subscriptions = new Subscriptions(node.requests);
+    this.#subscriptions = new EventSubscriptions(node.requests);
     this.#documentStreams = new DocumentStreams(node.documents);
     this.#upgrades = parts.upgrades ?? new Upgrades({ routes: [], clock, logger });
     this.#upgrades.add(documentEventUpgrade(this.#documentStreams, parts.context));
@@ -90,7 +90,7 @@ export class HttpPort {
 
   /** Listens; resolves with the address it got. Throws the system's error. */
   async listen(address: Address): Promise<Address> {
-    const app = this.#serverFor(address);
+    const app = this.injectable(address);
     await app.listen({ host: address.host, port: address.port });
     const { address: host, port } = app.server.address() as AddressInfo;
     this.#address = addressText({ host: address.host, port });
@@ -103,7 +103,7 @@ export class HttpPort {
     if (app === undefined) return;
     this.#app = undefined;
     const { clock } = this.#parts.context;
-    const reason = new TrubaError("SHUTTINGDOWN", "the node is stopping", { retryAfterMs: 1_000 });
+    const reason = stopping();
     const { server } = app;
     const closed = app.close();
     this.#subscriptions.end(reason);
@@ -118,7 +118,7 @@ export class HttpPort {
   }
 
   /** A server that does not listen yet, for `listen` and for tests that inject requests. */
-  #serverFor(address: Address): FastifyInstance {
+  injectable(address: Address): FastifyInstance {
     const { context, access, tls, origins } = this.#parts;
     const admittance = new Admittance({
       access,
@@ -129,7 +129,7 @@ export class HttpPort {
         context.advertised.host,
         ...origins.map((origin) => new URL(origin).hostname),
       ],
-      listensOnLoopback: isLoopback(address.host),
+      listensOnLoopback: isLocalHost(address.host),
     });
     const app = serverOf({
       routes: this.routes(),
@@ -146,11 +146,6 @@ export class HttpPort {
     return app;
   }
 
-  /** For tests: a server that requests are injected into, as if it listened at the address. */
-  injectable(address: Address): FastifyInstance {
-    return this.#serverFor(address);
-  }
-
   /** The whole table. */
   routes(): readonly Route[] {
     const { context, processMetrics = true } = this.#parts;
@@ -161,7 +156,7 @@ export class HttpPort {
       streams: () => this.#subscriptions.count + this.#documentStreams.count,
       freeBytes: this.#parts.freeBytes,
     };
-    const metrics = new MetricsRegistry(nodeMetrics(sources), processMetrics);
+    const metrics = registryOf(nodeMetrics(sources), processMetrics);
     const routes = [
       ...recordRoutes(requests, context.node),
       ...queueRoutes(requests),
@@ -171,7 +166,7 @@ export class HttpPort {
       ...subscriptionRoutes(requests, this.#subscriptions),
       ...documentRoutes(documents, context.clock),
       ...documentHistoryRoutes(documents),
-      ...documentEventRoutes(this.#documentStreams),
+      documentEventRoute(this.#documentStreams),
       ...exerciseRoutes(documents),
       ...plainRoutes(requests),
       ...nodeRoutes({
@@ -225,19 +220,10 @@ function descriptionRoutes(routes: readonly Route[], version: string): readonly 
   const described = routes.filter(({ path }) => !unlisted.has(path));
   const document = openApiOf(described, version);
   const bytes = Buffer.from(JSON.stringify(document), "utf8");
+  const page = Buffer.from(apiPage(document), "utf8");
   return [
-    staticRoute({
-      path: "/openapi.json",
-      type: "application/json",
-      summary: "This surface in OpenAPI 3.1",
-      bytes,
-    }),
-    staticRoute({
-      path: "/api",
-      type: "text/html; charset=utf-8",
-      summary: "The same for people",
-      bytes: Buffer.from(apiPage(document), "utf8"),
-    }),
+    staticRoute("/openapi.json", "This surface in OpenAPI 3.1", bytes, "application/json"),
+    staticRoute("/api", "The same for people", page, "text/html; charset=utf-8"),
   ];
 }
 
@@ -264,7 +250,7 @@ function refuseSocket(socket: Socket, error: TrubaError): void {
   const body = JSON.stringify({ ...problem, status });
   const { retryAfterMs } = error;
   const lines = [
-    `HTTP/1.1 ${status} ${must(error.code)}`,
+    `HTTP/1.1 ${status} ${error.code}`,
     `content-type: ${problemMediaType}`,
     `content-length: ${Buffer.byteLength(body)}`,
     ...(retryAfterMs === undefined ? [] : [`retry-after: ${Math.ceil(retryAfterMs / 1_000)}`]),

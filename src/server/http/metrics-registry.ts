@@ -2,27 +2,44 @@
  * Prometheus' text format. Only this file uses prom-client. It counts nothing itself and reads the
  * values at each scrape.
  */
-import { Counter, Gauge, Registry, collectDefaultMetrics } from "prom-client";
+import { Registry, collectDefaultMetrics } from "prom-client";
 import { must } from "../../base/assert.ts";
 import type { Histogram } from "../../base/histogram.ts";
 
+type Labels = Readonly<Record<string, string | number>>;
+
 export interface Sample {
-  readonly labels?: Readonly<Record<string, string | number>>;
+  readonly labels: Labels;
   readonly value: number;
 }
 
-/** A metric as data. Names follow Prometheus' conventions: base units, `_total` for counters. */
-export type Metric = {
+export interface Metric {
   readonly name: string;
   readonly help: string;
-} & (
-  | {
-      readonly kind: "counter" | "gauge";
-      readonly labels?: readonly string[];
-      read(): readonly Sample[];
-    }
-  | { readonly kind: "histogram"; read(): Histogram }
-);
+  readonly read: () => number | readonly Sample[] | Histogram;
+}
+
+/** Names follow Prometheus' conventions: base units, and `_total` makes a counter. */
+export function metric(name: string, help: string, read: Metric["read"]): Metric {
+  return { name, help, read };
+}
+
+/** Makes metrics that have one sample for each item. */
+export function metricsOfEach<Item>(
+  prefix: string,
+  items: () => readonly Item[],
+  labelsOf: (item: Item) => Labels,
+) {
+  return (name: string, help: string, read: (item: Item) => number | boolean): Metric =>
+    metric(`${prefix}_${name}`, help, () =>
+      items().map((item) => ({ labels: labelsOf(item), value: Number(read(item)) })),
+    );
+}
+
+/** A sample for each value of one label. */
+export function samplesBy(label: string, values: Readonly<Record<string, number>>): Sample[] {
+  return Object.entries(values).map(([name, value]) => ({ labels: { [label]: name }, value }));
+}
 
 /** Default process metrics that break Prometheus' conventions: gauges named like counters. */
 const unconventional = [
@@ -31,83 +48,44 @@ const unconventional = [
   "nodejs_active_resources_total",
 ];
 
-export class MetricsRegistry {
-  readonly #registry = new Registry();
-
-  /** `ofProcess` adds process metrics. Not for tests: they watch the garbage collector for good. */
-  constructor(metrics: readonly Metric[], ofProcess: boolean) {
-    if (ofProcess) {
-      collectDefaultMetrics({ register: this.#registry });
-      for (const name of unconventional) this.#registry.removeSingleMetric(name);
-    }
-    for (const metric of metrics) this.#add(metric);
+/** `ofProcess` adds process metrics. Not for tests: they watch the garbage collector for good. */
+export function registryOf(metrics: readonly Metric[], ofProcess: boolean): MetricsRegistry {
+  const registry = new Registry();
+  if (ofProcess) {
+    collectDefaultMetrics({ register: registry });
+    for (const name of unconventional) registry.removeSingleMetric(name);
   }
-
-  get contentType(): string {
-    return this.#registry.contentType;
-  }
-
-  text(): Promise<string> {
-    return this.#registry.metrics();
-  }
-
-  #add(metric: Metric): void {
-    if (metric.kind === "histogram") {
-      this.#registry.registerMetric(
-        new CellHistogram(metric.name, metric.help, () => metric.read()) as never,
-      );
-      return;
-    }
-    const { name, help, labels = [] } = metric;
-    const configuration = { name, help, labelNames: [...labels], registers: [this.#registry] };
-    if (metric.kind === "counter") {
-      const counter: Counter = new Counter({
-        ...configuration,
-        collect: () => {
-          counter.reset();
-          for (const { labels: of = {}, value } of metric.read()) counter.inc(of, value);
-        },
-      });
-      return;
-    }
-    const gauge: Gauge = new Gauge({
-      ...configuration,
-      collect: () => {
-        gauge.reset();
-        for (const { labels: of = {}, value } of metric.read()) gauge.set(of, value);
-      },
-    });
-  }
+  // The library's own classes count for themselves, and its histogram cannot be set.
+  for (const { name, help, read } of metrics)
+    registry.registerMetric({
+      name,
+      get: () => ({ name, help, ...scraped(name, read()) }),
+    } as never);
+  return registry;
 }
 
-/** Presents our histogram in the library's form, since the library's own cannot be set. */
-class CellHistogram {
-  readonly name: string;
-  readonly help: string;
-  readonly type = "histogram";
-  readonly aggregator = "sum";
-  readonly #read: () => Histogram;
+export type MetricsRegistry = Pick<Registry, "contentType" | "metrics">;
 
-  constructor(name: string, help: string, read: () => Histogram) {
-    this.name = name;
-    this.help = help;
-    this.#read = read;
-  }
+/** A reading in the library's form. */
+function scraped(name: string, value: ReturnType<Metric["read"]>): object {
+  const type = name.endsWith("_total") ? "counter" : "gauge";
+  if (typeof value === "number") return { type, values: [{ labels: {}, value }] };
+  if ("bounds" in value) return { type: "histogram", values: bucketsOf(name, value) };
+  // Prometheus refuses two samples with the same labels.
+  const distinct = new Map(value.map((sample) => [JSON.stringify(sample.labels), sample]));
+  return { type, values: [...distinct.values()] };
+}
 
-  get(): Promise<object> {
-    const { name, help, type, aggregator } = this;
-    const { bounds, counts, count, sum } = this.#read();
-    let below = 0;
-    const buckets = bounds.map((bound, i) => {
-      below += must(counts[i]);
-      return { metricName: `${name}_bucket`, labels: { le: bound }, value: below };
-    });
-    const values = [
-      ...buckets,
-      { metricName: `${name}_bucket`, labels: { le: "+Inf" }, value: count },
-      { metricName: `${name}_sum`, labels: {}, value: sum },
-      { metricName: `${name}_count`, labels: {}, value: count },
-    ];
-    return Promise.resolve({ name, help, type, aggregator, values });
-  }
+function bucketsOf(name: string, { bounds, counts, count, sum }: Histogram): readonly object[] {
+  let below = 0;
+  const buckets = bounds.map((bound, i) => {
+    below += must(counts[i]);
+    return { metricName: `${name}_bucket`, labels: { le: bound }, value: below };
+  });
+  return [
+    ...buckets,
+    { metricName: `${name}_bucket`, labels: { le: "+Inf" }, value: count },
+    { metricName: `${name}_sum`, labels: {}, value: sum },
+    { metricName: `${name}_count`, labels: {}, value: count },
+  ];
 }

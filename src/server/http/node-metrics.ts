@@ -1,15 +1,18 @@
 /** Metrics of the node, its log, partitions and data. Each scrape reads them from their source. */
+import { must } from "../../base/assert.ts";
 import { Histogram } from "../../base/histogram.ts";
 import { limits } from "../../base/limits.ts";
-import { must } from "../../base/assert.ts";
+import { taskStates } from "../../machines/queues/delivery-row.ts";
 import type { Node } from "../../node/node.ts";
 import type { Partition } from "../../partition/partition.ts";
-import { clusterMetrics } from "./cluster-metrics.ts";
-import { dueMetrics, handlerMetrics } from "./delivery-metrics.ts";
+import { connectionMetrics } from "../database-state.ts";
+import { unready } from "../heartbeat.ts";
+import { kindStatuses } from "../kind-status.ts";
+import type { ServerContext } from "../server-context.ts";
 import { documentMetrics } from "./document-metrics.ts";
-import type { Metric, Sample } from "./metrics-registry.ts";
-import { firstQueues } from "./node-status.ts";
-import { type MetricsSources, one, sum, surfaceMetrics } from "./surface-metrics.ts";
+import { type Metric, metric, metricsOfEach, samplesBy } from "./metrics-registry.ts";
+import { firstQueues, stateTotals } from "./node-status.ts";
+import { type MetricsSources, sum, surfaceMetrics } from "./surface-metrics.ts";
 
 export function nodeMetrics(sources: MetricsSources): readonly Metric[] {
   const { context, freeBytes } = sources;
@@ -39,124 +42,98 @@ export function databaseMetrics(
 function pipelineMetrics(node: Node): readonly Metric[] {
   const { load } = node;
   return [
-    {
-      name: "truba_pipeline_operations",
-      help: "Operations that are gathered or being confirmed.",
-      kind: "gauge",
-      read: () => one(load.operations),
-    },
-    {
-      name: "truba_pipeline_bytes",
-      help: "Bytes of operations that are gathered or being confirmed.",
-      kind: "gauge",
-      read: () => one(load.bytes),
-    },
-    {
-      name: "truba_operations_accepted_total",
-      help: "Operations that were sealed into batches by this run of the node.",
-      kind: "counter",
-      read: () => one(sum(node.partitions.map(({ batches }) => batches.sum))),
-    },
-    {
-      name: "truba_operations_applied_total",
-      help: "Operations that the partitions here have applied, those of earlier runs included.",
-      kind: "counter",
-      read: () => one(sum(node.partitions.map(({ number }) => number))),
-    },
-    {
-      name: "truba_batch_operations",
-      help: "Operations in one batch.",
-      kind: "histogram",
-      read: () => merged(node.partitions.map(({ batches }) => batches)),
-    },
-    {
-      name: "truba_takers_waiting",
-      help: "Pops, takes and subscriptions that wait, on each partition where they do.",
-      kind: "gauge",
-      read: () => one(node.requests.takes.waiting),
-    },
+    metric(
+      "truba_pipeline_operations",
+      "Operations that are gathered or being confirmed.",
+      () => load.operations,
+    ),
+    metric(
+      "truba_pipeline_bytes",
+      "Bytes of operations that are gathered or being confirmed.",
+      () => load.bytes,
+    ),
+    metric(
+      "truba_operations_accepted_total",
+      "Operations that were sealed into batches by this run of the node.",
+      () => sum(node.partitions.map(({ batches }) => batches.sum)),
+    ),
+    metric(
+      "truba_operations_applied_total",
+      "Operations that the partitions here have applied, those of earlier runs included.",
+      () => sum(node.partitions.map(({ number }) => number)),
+    ),
+    metric("truba_batch_operations", "Operations in one batch.", () =>
+      merged(node.partitions.map(({ batches }) => batches)),
+    ),
+    metric(
+      "truba_takers_waiting",
+      "Pops, takes and subscriptions that wait, on each partition where they do.",
+      () => node.requests.takes.waiting,
+    ),
   ];
 }
 
 function logMetrics(node: Node, freeBytes: MetricsSources["freeBytes"]): readonly Metric[] {
   const { wal, checkpoints } = node;
-  const disk: Metric = {
-    name: "truba_disk_free_bytes",
-    help: "Free space of the disk that holds the data.",
-    kind: "gauge",
-    read: () => one(freeBytes?.() ?? 0),
-  };
+  const disk =
+    freeBytes &&
+    metric("truba_disk_free_bytes", "Free space of the disk that holds the data.", freeBytes);
   return [
-    {
-      name: "truba_log_batches_total",
-      help: "Batches that were written to the log and synced.",
-      kind: "counter",
-      read: () => one(wal.statistics.batches),
-    },
-    {
-      name: "truba_log_written_bytes_total",
-      help: "Bytes that were written to the log.",
-      kind: "counter",
-      read: () => one(wal.statistics.bytes),
-    },
-    {
-      name: "truba_log_sync_duration_seconds",
-      help: "What a write to the log and its fdatasync take.",
-      kind: "histogram",
-      read: () => wal.statistics.syncDurations,
-    },
-    {
-      name: "truba_log_segments",
-      help: "Segments that hold entries which no checkpoint holds yet.",
-      kind: "gauge",
-      read: () => one(wal.statistics.liveSegments),
-    },
-    {
-      name: "truba_log_spare_segments",
-      help: "Segments that are made ahead of need.",
-      kind: "gauge",
-      read: () => one(wal.statistics.spareSegments),
-    },
-    {
-      name: "truba_log_disk_bytes",
-      help: "Disk space of the log, spare segments included.",
-      kind: "gauge",
-      read: () => one(wal.statistics.diskBytes),
-    },
-    {
-      name: "truba_checkpoint_rounds_total",
-      help: "Rounds of checkpoints that ended with every partition durable.",
-      kind: "counter",
-      read: () => one(checkpoints.completed),
-    },
-    {
-      name: "truba_checkpoint_last_timestamp_seconds",
-      help: "When the last of them ended, in seconds since 1970; the start of the node before the first.",
-      kind: "gauge",
-      read: () => one(checkpoints.completedMs / 1_000),
-    },
-    {
-      name: "truba_checkpoint_failed",
-      help: "1 if the last round of checkpoints did not end with every partition durable.",
-      kind: "gauge",
-      read: () => one(checkpoints.durable ? 0 : 1),
-    },
-    ...(freeBytes === undefined ? [] : [disk]),
+    metric(
+      "truba_log_batches_total",
+      "Batches that were written to the log and synced.",
+      () => wal.statistics.batches,
+    ),
+    metric(
+      "truba_log_written_bytes_total",
+      "Bytes that were written to the log.",
+      () => wal.statistics.bytes,
+    ),
+    metric(
+      "truba_log_sync_duration_seconds",
+      "What a write to the log and its fdatasync take.",
+      () => wal.statistics.syncDurations,
+    ),
+    metric(
+      "truba_log_segments",
+      "Segments that hold entries which no checkpoint holds yet.",
+      () => wal.statistics.liveSegments,
+    ),
+    metric(
+      "truba_log_spare_segments",
+      "Segments that are made ahead of need.",
+      () => wal.statistics.spareSegments,
+    ),
+    metric(
+      "truba_log_disk_bytes",
+      "Disk space of the log, spare segments included.",
+      () => wal.statistics.diskBytes,
+    ),
+    metric(
+      "truba_checkpoint_rounds_total",
+      "Rounds of checkpoints that ended with every partition durable.",
+      () => checkpoints.completed,
+    ),
+    metric(
+      "truba_checkpoint_last_timestamp_seconds",
+      "When the last of them ended, in seconds since 1970; the start of the node before the first.",
+      () => checkpoints.completedMs / 1_000,
+    ),
+    metric(
+      "truba_checkpoint_failed",
+      "1 if the last round of checkpoints did not end with every partition durable.",
+      () => (checkpoints.durable ? 0 : 1),
+    ),
+    ...(disk === undefined ? [] : [disk]),
   ];
 }
 
 function partitionMetrics(node: Node): readonly Metric[] {
-  const each = (name: string, help: string, read: (partition: Partition) => number): Metric => ({
-    name: `truba_partition_${name}`,
-    help,
-    kind: "gauge",
-    labels: ["partition"],
-    read: () =>
-      node.partitions.map((partition) => ({
-        labels: { partition: partition.id },
-        value: read(partition),
-      })),
-  });
+  const each = metricsOfEach(
+    "truba_partition",
+    () => node.partitions,
+    ({ id }) => ({ partition: id }),
+  );
   return [
     each("leads", "1 where this node leads the partition.", ({ ledTerm }) => (ledTerm > 0 ? 1 : 0)),
     each("term", "Raft's term.", ({ log }) => log.status().term),
@@ -193,84 +170,46 @@ function partitionMetrics(node: Node): readonly Metric[] {
 }
 
 function machineMetrics(node: Node): readonly Metric[] {
-  const total = (read: (partition: Partition) => number): readonly Sample[] =>
-    one(sum(node.partitions.map(read)));
-  const byState = <State extends string>(
-    states: readonly State[],
-    read: (partition: Partition, state: State) => number,
-  ): readonly Sample[] =>
-    states.map((state) => ({
-      labels: { state },
-      value: sum(node.partitions.map((partition) => read(partition, state))),
-    }));
+  const total = (read: (partition: Partition) => number): number => sum(node.partitions.map(read));
   return [
-    {
-      name: "truba_records",
-      help: "Records.",
-      kind: "gauge",
-      read: () => total(({ stack }) => stack.records.count),
-    },
-    {
-      name: "truba_once_outcomes",
-      help: "Outcomes that are remembered by their request ids.",
-      kind: "gauge",
-      read: () => total(({ stack }) => stack.once.count),
-    },
-    {
-      name: "truba_request_ids_bytes",
-      help: "Memory that request ids take. When it is near its limit, writes with new ids wait.",
-      kind: "gauge",
-      read: () => total(({ stack }) => stack.once.bytes),
-    },
-    {
-      name: "truba_queues",
-      help: "Queues.",
-      kind: "gauge",
-      read: () => total(({ stack }) => stack.queues.totals.queues),
-    },
-    {
-      name: "truba_tasks",
-      help: "Tasks of all queues, by state.",
-      kind: "gauge",
-      labels: ["state"],
-      read: () => byState(taskStates, ({ stack }, state) => stack.queues.totals[state]),
-    },
-    {
-      name: "truba_queue_tasks",
-      help: `Tasks of a queue, by state; of the first ${limits.queuesShownMaxCount} queues by name.`,
-      kind: "gauge",
-      labels: ["queue", "state"],
-      read: () =>
+    metric("truba_records", "Records.", () => total(({ stack }) => stack.records.count)),
+    metric("truba_once_outcomes", "Outcomes that are remembered by their request ids.", () =>
+      total(({ stack }) => stack.once.count),
+    ),
+    metric(
+      "truba_request_ids_bytes",
+      "Memory that request ids take. When it is near its limit, writes with new ids wait.",
+      () => total(({ stack }) => stack.once.bytes),
+    ),
+    metric("truba_queues", "Queues.", () => total(({ stack }) => stack.queues.totals.queues)),
+    metric("truba_tasks", "Tasks of all queues, by state.", () =>
+      samplesBy("state", stateTotals(node).tasks),
+    ),
+    metric(
+      "truba_queue_tasks",
+      `Tasks of a queue, by state; of the first ${limits.queuesShownMaxCount} queues by name.`,
+      () =>
         firstQueues(node).flatMap((stats) =>
           taskStates.map((state) => ({
             labels: { queue: stats.queue, state },
             value: stats[state],
           })),
         ),
-    },
-    {
-      name: "truba_queue_payload_bytes",
-      help: `Payloads of a queue's tasks; of the first ${limits.queuesShownMaxCount} queues by name.`,
-      kind: "gauge",
-      labels: ["queue"],
-      read: () =>
+    ),
+    metric(
+      "truba_queue_payload_bytes",
+      `Payloads of a queue's tasks; of the first ${limits.queuesShownMaxCount} queues by name.`,
+      () =>
         firstQueues(node).map(({ queue, payloadBytes }) => ({
           labels: { queue },
           value: payloadBytes,
         })),
-    },
-    {
-      name: "truba_sessions",
-      help: "Sessions, by state.",
-      kind: "gauge",
-      labels: ["state"],
-      read: () => byState(sessionStates, ({ stack }, state) => stack.sessions.totals[state]),
-    },
+    ),
+    metric("truba_sessions", "Sessions, by state.", () =>
+      samplesBy("state", stateTotals(node).sessions),
+    ),
   ];
 }
-
-const taskStates = ["waiting", "delayed", "leased", "dead"] as const;
-const sessionStates = ["active", "stored", "dead"] as const;
 
 function merged(histograms: readonly Histogram[]): Histogram {
   const all = new Histogram(histograms[0]?.bounds ?? []);
@@ -282,4 +221,64 @@ function merged(histograms: readonly Histogram[]): Histogram {
     });
   }
   return all;
+}
+
+function clusterMetrics(node: Node): readonly Metric[] {
+  const each = metricsOfEach(
+    "truba_member",
+    () => node.cluster.nodes(),
+    ({ name }) => ({ member: name }),
+  );
+  return [
+    metric(
+      "truba_ready",
+      "1 if this node takes writes for all partitions, as leader or follower.",
+      () => (unready(node) === undefined ? 1 : 0),
+    ),
+    metric(
+      "truba_replication_factor",
+      "Copies that the cluster is to keep.",
+      () => node.cluster.replicationFactor,
+    ),
+    each("up", "1 if this node hears the member.", ({ isUp }) => isUp),
+    each("leads", "1 if the member leads a partition.", ({ role }) => role === "leader"),
+    each("votes", "1 if the member counts towards a majority.", ({ votes }) => votes),
+    each("term", "The highest term of the member's partitions.", ({ term }) => term),
+    each("lag_entries", "Committed entries that the member has not applied.", ({ lag }) => lag),
+    ...connectionMetrics(node.cluster),
+  ];
+}
+
+function dueMetrics(node: Node): readonly Metric[] {
+  const each = metricsOfEach(
+    "truba_sessions",
+    () => kindStatuses(node),
+    ({ kind }) => ({ kind }),
+  );
+  return [
+    each("due", "Due sessions that nobody has taken.", ({ due }) => due),
+    each(
+      "overdue_seconds",
+      "How long the oldest due session has waited.",
+      ({ overdueMs }) => overdueMs / 1_000,
+    ),
+  ];
+}
+
+function handlerMetrics({ deliveries }: ServerContext): readonly Metric[] {
+  const each = metricsOfEach(
+    "truba_handler",
+    () => deliveries?.status() ?? [],
+    ({ source, name }) => ({ source, name }),
+  );
+  return [
+    each("up", "0 while the breaker of a handler is open.", ({ up }) => Number(up)),
+    each("requests_total", "Requests to a handler.", ({ requests }) => requests),
+    each(
+      "request_seconds_total",
+      "Time of the requests to a handler.",
+      ({ requestsMs }) => requestsMs / 1_000,
+    ),
+    each("failures_total", "Deliveries that failed.", ({ failures }) => failures),
+  ];
 }

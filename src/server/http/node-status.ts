@@ -4,7 +4,8 @@ import { limits } from "../../base/limits.ts";
 import type { Node } from "../../node/node.ts";
 import type { QueueStats } from "../../protocol/requests.ts";
 import { databaseStatus } from "../database-state.ts";
-import { addressText, heartbeatOf, membersOf } from "../heartbeat.ts";
+import { addressText } from "../../client/addresses.ts";
+import { heartbeatOf, membersOf } from "../heartbeat.ts";
 import { kindStatuses } from "../kind-status.ts";
 import type { ServerContext } from "../server-context.ts";
 import { clusterIdSchema, membersSchema } from "./cluster-schemas.ts";
@@ -108,14 +109,8 @@ export function firstQueues(node: Node): readonly QueueStats[] {
   return queues;
 }
 
-export function statusOf(
-  context: ServerContext,
-  http: { readonly address: string; readonly connections: number },
-): object {
-  const { node, advertised, version } = context;
-  const { identity, partitions } = node;
-  const { warning, replicationFactor, clusterId, ready } = heartbeatOf(context);
-  const database = databaseStatus(node.cluster);
+/** Counts over all partitions. */
+export function stateTotals({ partitions }: Node) {
   const tasks = { waiting: 0, delayed: 0, leased: 0, dead: 0 };
   const sessions = { active: 0, stored: 0, dead: 0 };
   let records = 0;
@@ -129,13 +124,25 @@ export function statusOf(
     records += stack.records.count;
     queuesCount += queued.queues;
   }
+  return { records, tasks, sessions, queuesCount };
+}
+
+export function statusOf(
+  context: ServerContext,
+  http: { readonly address: string; readonly connections: number },
+): object {
+  const { node, advertised, version } = context;
+  const { identity, partitions } = node;
+  const { warning, replicationFactor, clusterId, ready } = heartbeatOf(context);
+  const database = databaseStatus(node.cluster);
+  const { records, tasks, sessions, queuesCount } = stateTotals(node);
   return {
     cluster: identity.clusterName,
     node: identity.name,
     version,
     condition: node.condition,
     ready,
-    ...(warning === undefined ? {} : { warning }),
+    warning,
     startedAtMs: node.startedMs,
     timeMs: node.requests.logTimeMs,
     ...(advertised.port === 0 ? {} : { clientAddress: addressText(advertised) }),
@@ -143,7 +150,7 @@ export function statusOf(
     replicationFactor,
     clusterId,
     nodes: membersOf(context),
-    ...(database && { database }),
+    database,
     connections: { client: context.sessions.size, http: http.connections },
     memoryBytes: context.processFacts?.memory().residentBytes ?? 0,
     logBytes: node.wal.statistics.diskBytes,

@@ -2,9 +2,9 @@
  * OpenAPI 3.1 from the route table. Fastify's plugin is not used: it marks every body as required,
  * drops `contentEncoding`, and repeats each problem at each route.
  */
-import { type ErrorCode, errorTable } from "../../base/errors.ts";
+import { type ErrorCode, TrubaError, errorTable } from "../../base/errors.ts";
 import { type JsonSchema, exampleOf, jsonSchemaOf } from "./json-schema.ts";
-import { problemMediaType, titleOf } from "./problem.ts";
+import { problemMediaType, problemOf } from "./problem.ts";
 import { type Route, type RouteAnswer, groups } from "./route.ts";
 
 /** Errors that any request may get. */
@@ -101,7 +101,7 @@ function operationOf(route: Route): OpenApiOperation {
   const { body, description } = route;
   const parameters = parametersOf(route);
   return {
-    operationId: route.id,
+    operationId: route.id ?? operationId(route),
     tags: [route.group],
     summary: route.summary,
     ...(description === undefined ? {} : { description }),
@@ -111,6 +111,11 @@ function operationOf(route: Route): OpenApiOperation {
     ...(route.role === "public" ? { security: [{}] } : {}),
     "x-role": route.role,
   };
+}
+
+/** `POST /v1/queues/{queue}/pop` → `post_queues_queue_pop`. */
+function operationId({ method, path }: Route): string {
+  return method.toLowerCase() + path.replaceAll(/^\/v1|[{}]/g, "").replaceAll(/\W/g, "_");
 }
 
 function parametersOf(route: Route): readonly Parameter[] {
@@ -216,7 +221,7 @@ export function errorsOf(route: Route): readonly ErrorCode[] {
     ...(path.startsWith("/v1/") ? nodeErrors : []),
     ...(role === "write" || role === "admin" ? writeErrors : []),
     ...(once === true ? onceErrors : []),
-    ...route.errors,
+    ...(route.errors ?? []),
   ];
   return [...new Set(codes)];
 }
@@ -225,7 +230,7 @@ export function errorsOf(route: Route): readonly ErrorCode[] {
 function problemsOf(route: Route): Readonly<Record<string, Response>> {
   const byStatus = new Map<number, ErrorCode[]>();
   for (const code of errorsOf(route)) {
-    const own = route.errors.includes(code) ? route.problemStatus : undefined;
+    const own = route.errors?.includes(code) === true ? route.problemStatus : undefined;
     const status = own ?? errorTable[code].status;
     const statuses = conditional.has(code) && route.headers !== undefined ? [412] : [status];
     // Deleting or reading a missing resource gives 404, regardless of conditions.
@@ -236,16 +241,7 @@ function problemsOf(route: Route): Readonly<Record<string, Response>> {
     String(status),
     {
       description: codes.join(", "),
-      ...(codes.some((code) => errorTable[code].retryable)
-        ? {
-            headers: {
-              "Retry-After": {
-                description: "seconds to wait, if known",
-                schema: { type: "integer" },
-              },
-            },
-          }
-        : {}),
+      ...(codes.some((code) => errorTable[code].retryable) && { headers: retryHeaders }),
       content: {
         ...(route.exercise === true
           ? { "text/plain": { schema: { type: "string", description: "the problem in words" } } }
@@ -262,20 +258,16 @@ function problemsOf(route: Route): Readonly<Record<string, Response>> {
   return Object.fromEntries(entries);
 }
 
+const retryHeaders = {
+  "Retry-After": { description: "seconds to wait, if known", schema: { type: "integer" } },
+};
+
 /** Answered with 412 where they come from If-Match and If-None-Match. */
 const conditional: ReadonlySet<ErrorCode> = new Set(["EXISTS", "NOTFOUND", "VERSIONCONFLICT"]);
 
 function exampleProblem(code: ErrorCode, status: number): object {
-  const { meaning } = errorTable[code];
-  const more = moreOf[code] ?? {};
-  return {
-    type: `/docs/errors.md#${code.toLowerCase()}`,
-    title: titleOf(meaning),
-    status,
-    detail: meaning,
-    code,
-    ...more,
-  };
+  const detail = errorTable[code].meaning;
+  return { ...problemOf(new TrubaError(code, detail)), status, detail, ...moreOf[code] };
 }
 
 /** Members that the problems of one code have beside those of all. */

@@ -7,14 +7,14 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { limits } from "../../base/limits.ts";
 
-interface Line {
+interface Pipeline {
   count: number;
   /** Resolves when the last one of the line is answered. */
   last: Promise<void>;
 }
 
 export class Pipelines {
-  readonly #lines = new WeakMap<Socket, Line>();
+  readonly #lines = new WeakMap<Socket, Pipeline>();
 
   /** Resolves when all earlier requests of the connection are answered; `undefined`: they are. */
   turn({ socket }: IncomingMessage, response: ServerResponse): Promise<void> | undefined {
@@ -35,7 +35,7 @@ export class Pipelines {
   }
 }
 
-function begin(socket: Socket): Line {
+function begin(socket: Socket): Pipeline {
   const line = { count: 0, last: Promise.resolve() };
   // Node goes on reading for the body of each request, also of those that are here already.
   socket.on("resume", () => {
@@ -44,6 +44,6 @@ function begin(socket: Socket): Line {
   return line;
 }
 
-function isLong({ count }: Line): boolean {
+function isLong({ count }: Pipeline): boolean {
   return count > limits.httpPipelinedMaxCount;
 }

@@ -47,7 +47,7 @@ export class Refusal extends TrubaError {
     more: {
       status?: number;
       headers?: Readonly<Record<string, string>>;
-      retryAfterMs?: number;
+      retryAfterMs?: number | undefined;
     } = {},
   ) {
     super(code, text, more.retryAfterMs === undefined ? {} : { retryAfterMs: more.retryAfterMs });
@@ -89,7 +89,7 @@ export const bugProblem: Problem = {
 };
 
 /** The first sentence. Punctuation after a blank, as in `0-9 . _`, does not end it. */
-export function titleOf(meaning: string): string {
+function titleOf(meaning: string): string {
   return /^.*?\S(?=[.;:](\s|$))/s.exec(meaning)?.[0] ?? meaning;
 }
 

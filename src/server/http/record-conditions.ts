@@ -11,7 +11,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { detached } from "../../machines/owner.ts";
 import type { Requests } from "../../node/requests.ts";
 import type { RecordStatusResponse, RequestOf } from "../../protocol/requests.ts";
-import { Conditions, type Refuse, weakNeverMatches } from "./document-conditions.ts";
+import { Conditions, type ConflictOf, weakNeverMatches } from "./document-conditions.ts";
 import { Refusal } from "./problem.ts";
 import type { HttpCall } from "./route.ts";
 
@@ -63,7 +63,7 @@ async function versionOf(requests: Requests, key: string): Promise<number> {
   return value === null ? 0 : version;
 }
 
-function recordConflict(key: string): Refuse {
+function recordConflict(key: string): ConflictOf {
   return (header, version, isWeak) => {
     if (version === undefined)
       return new Refusal("NOTFOUND", `there is no record ${key}`, { status: 412 });

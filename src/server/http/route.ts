@@ -3,10 +3,10 @@
  * the table, and `openapi.ts` describes it.
  */
 import type { IncomingHttpHeaders } from "node:http";
-import type * as z from "zod";
-import type { ErrorCode } from "../../base/errors.ts";
+import { type ErrorCode, TrubaError } from "../../base/errors.ts";
 import type { Grant, NeededRole } from "../access.ts";
 import type { EventOutput } from "./event-output.ts";
+import type * as z from "zod";
 
 export type Method = "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
 
@@ -61,7 +61,8 @@ export interface Route {
   readonly method: Method;
   /** As OpenAPI writes it: `/v1/queues/{queue}/pop`. */
   readonly path: string;
-  readonly id: string;
+  /** OpenAPI's operationId. Default: made of method and path. */
+  readonly id?: string;
   readonly group: RouteGroup;
   readonly role: RouteRole;
   readonly summary: string;
@@ -78,7 +79,7 @@ export interface Route {
   /** Of all problems, where it is not the error table's. */
   readonly problemStatus?: number;
   /** Codes beside those that any route may answer. */
-  readonly errors: readonly ErrorCode[];
+  readonly errors?: readonly ErrorCode[];
   /**
    * A route of the course exercise. Problems are text unless the client asks for JSON;
    * admittance.ts decides which pages may use it.
@@ -126,19 +127,48 @@ export function jsonAnswer(value: object, status = 200): Answer {
   return { status, body: { kind: "json", value } };
 }
 
+export function bytesAnswer(bytes: Uint8Array, contentType: string, headers = {}): Answer {
+  return { status: 200, headers, body: { kind: "bytes", bytes, contentType } };
+}
+
+export const eventAnswers = {
+  200: { description: "server-sent events", mediaType: "text/event-stream" },
+};
+
+export function eventsAnswer(open: (output: EventOutput) => void): Answer {
+  return { status: 200, body: { kind: "events", open } };
+}
+
 /** Those at a path of a request, in the order of the table. */
 export function routesAt(routes: readonly Route[], path: string): readonly Route[] {
-  const parts = path.split("/");
-  return routes.filter((route) => {
-    const names = parametersOf(route.path);
-    const pattern = route.path.split("/");
-    return (
-      pattern.length === parts.length &&
-      pattern.every(
-        (part, i) => part === parts[i] || (names.includes(part.slice(1, -1)) && parts[i] !== ""),
-      )
-    );
-  });
+  if (path !== "/" && path.split("/").includes("", 1)) return [];
+  return routes.filter((route) => isAt(route.path, path));
+}
+
+/** Whether a request's path has the form of a route's. */
+export function isAt(pattern: string, path: string): boolean {
+  const [own, given] = [pattern.split("/"), path.split("/")];
+  return (
+    own.length === given.length && own.every((part, i) => part === given[i] || part[0] === "{")
+  );
+}
+
+/** The decoded parameters of a path that {@link isAt} the pattern. Throws TrubaError BADVALUE. */
+export function parametersIn(pattern: string, path: string): Record<string, string> {
+  const [own, given] = [pattern.split("/"), path.split("/")];
+  return Object.fromEntries(
+    parametersOf(pattern).map((name) => {
+      const part = given[own.indexOf(`{${name}}`)] ?? "";
+      try {
+        return [name, decodeURIComponent(part)];
+      } catch {
+        throw new TrubaError(
+          "BADVALUE",
+          `path has ${JSON.stringify(part.slice(0, 200))} in it, which is not encoded right`,
+        );
+      }
+    }),
+  );
 }
 
 /** The parameters of a path, in order. */

@@ -5,60 +5,29 @@ import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { packageRoot } from "../package-root.ts";
 import { documentName } from "./document-schemas.ts";
-import type { Answer, HttpCall, Route } from "./route.ts";
+import { type HttpCall, type Route, bytesAnswer } from "./route.ts";
 import { text } from "./wire-fields.ts";
 
 const served = [
-  {
-    path: "/",
-    file: "web/index.html",
-    type: "text/html; charset=utf-8",
-    summary: "The node's page",
-  },
-  {
-    path: "/page.css",
-    file: "web/page.css",
-    type: "text/css; charset=utf-8",
-    summary: "Its style",
-  },
-  {
-    path: "/page.js",
-    file: "web/page.js",
-    type: "text/javascript; charset=utf-8",
-    summary: "Its script",
-  },
-  {
-    path: "/icon.svg",
-    file: "web/icon.svg",
-    type: "image/svg+xml",
-    summary: "Its icon",
-  },
-  {
-    path: "/documents",
-    file: "web/documents/documents.html",
-    type: "text/html; charset=utf-8",
-    summary: "The documents' page",
-  },
-  {
-    path: "/docs/errors.md",
-    file: "docs/errors.md",
-    type: "text/markdown; charset=utf-8",
-    summary: "All errors and what to do about them",
-  },
+  ["/", "web/index.html", "The node's page"],
+  ["/page.css", "web/page.css", "Its style"],
+  ["/page.js", "web/page.js", "Its script"],
+  ["/icon.svg", "web/icon.svg", "Its icon"],
+  ["/documents", "web/documents/documents.html", "The documents' page"],
+  ["/docs/errors.md", "docs/errors.md", "All errors and what to do about them"],
 ] as const;
 
-const documentPages = new URL("web/documents/", packageRoot);
-
 const mediaTypes: Readonly<Record<string, string>> = {
+  html: "text/html; charset=utf-8",
+  md: "text/markdown; charset=utf-8",
+  svg: "image/svg+xml",
   css: "text/css; charset=utf-8",
   js: "text/javascript; charset=utf-8",
 };
 
 export function staticRoutes(): readonly Route[] {
   return [
-    ...served.map(({ path, file, type, summary }) =>
-      staticRoute({ path, type, summary, bytes: readFileSync(new URL(file, packageRoot)) }),
-    ),
+    ...served.map(([path, file, summary]) => fileRoute(path, file, summary)),
     testPage("/test"),
     { ...testPage("/d/{name}/test"), parameters: { name: documentName } },
     documentFiles(),
@@ -67,12 +36,7 @@ export function staticRoutes(): readonly Route[] {
 
 /** The page finds its document by a relative URL. */
 function testPage(path: string): Route {
-  const route = staticRoute({
-    path,
-    type: "text/html; charset=utf-8",
-    summary: "The test page of the exercise",
-    bytes: readFileSync(new URL("test.html", documentPages)),
-  });
+  const route = fileRoute(path, "web/documents/test.html", "The test page of the exercise");
   return { ...route, group: "exercise" };
 }
 
@@ -81,15 +45,12 @@ function documentFiles(): Route {
   const path = "/documents/{file}";
   const summary = "Styles and scripts of the documents' pages";
   const routes = new Map(
-    readdirSync(documentPages).flatMap((name) => {
-      const type = mediaTypes[name.slice(name.lastIndexOf(".") + 1)];
-      if (type === undefined) return [];
-      const bytes = readFileSync(new URL(name, documentPages));
-      return [[name, staticRoute({ path, type, summary, bytes })]];
-    }),
+    readdirSync(new URL("web/documents/", packageRoot))
+      .filter((name) => /\.(css|js)$/.test(name))
+      .map((name) => [name, fileRoute(path, `web/documents/${name}`, summary)]),
   );
   return {
-    ...staticRoute({ path, type: "text/javascript", summary, bytes: Buffer.alloc(0) }),
+    ...staticRoute(path, summary, Buffer.alloc(0), "text/javascript"),
     parameters: { file: text({ description: "name of the file", example: "page.js" }) },
     errors: ["NOROUTE"],
     handle: (call) => {
@@ -102,14 +63,13 @@ function documentFiles(): Route {
   };
 }
 
+function fileRoute(path: string, file: string, summary: string): Route {
+  const type = must(mediaTypes[file.slice(file.lastIndexOf(".") + 1)]);
+  return staticRoute(path, summary, readFileSync(new URL(file, packageRoot)), type);
+}
+
 /** An address whose answer is always the same. */
-export function staticRoute(parts: {
-  readonly path: string;
-  readonly type: string;
-  readonly summary: string;
-  readonly bytes: Buffer;
-}): Route {
-  const { path, type, summary, bytes } = parts;
+export function staticRoute(path: string, summary: string, bytes: Buffer, type: string): Route {
   const etag = `"${createHash("sha256").update(bytes).digest("base64url").slice(0, 22)}"`;
   const headers = { etag, "cache-control": "no-cache" };
   return {
@@ -127,15 +87,10 @@ export function staticRoute(parts: {
       },
       304: { description: "the bytes are those of If-None-Match" },
     },
-    errors: [],
     handle: (call) =>
       isKnown(call, etag)
         ? { status: 304, headers, body: { kind: "none" } }
-        : {
-            status: 200,
-            headers,
-            body: { kind: "bytes", bytes, contentType: type } satisfies Answer["body"],
-          },
+        : bytesAnswer(bytes, type, headers),
   };
 }
 

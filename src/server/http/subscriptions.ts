@@ -23,7 +23,7 @@ export interface Subscribed {
   begin(owner: Owner, credit: number, sink: ItemsSink<object>): TakeSubscription;
 }
 
-export class Subscriptions {
+export class EventSubscriptions {
   readonly #requests: Requests;
   readonly #open = new Map<string, EventSubscription>();
 

@@ -1,7 +1,7 @@
 /** Metrics of the surfaces: connections, requests, answers. */
 import type { ServerContext } from "../server-context.ts";
 import type { HttpCounters } from "./http-counters.ts";
-import type { Metric, Sample } from "./metrics-registry.ts";
+import { type Metric, type Sample, metric, samplesBy } from "./metrics-registry.ts";
 
 export interface MetricsSources {
   readonly context: ServerContext;
@@ -12,10 +12,8 @@ export interface MetricsSources {
   readonly freeBytes: (() => number) | undefined;
 }
 
-const bySurface = (client: number, ofHttp: number): readonly Sample[] => [
-  { labels: { surface: "client" }, value: client },
-  { labels: { surface: "http" }, value: ofHttp },
-];
+const bySurface = (client: number, ofHttp: number): readonly Sample[] =>
+  samplesBy("surface", { client, http: ofHttp });
 
 const pairs = (cells: ReadonlyMap<string, number>, first: string): readonly Sample[] =>
   [...cells].map(([key, value]) => {
@@ -29,145 +27,93 @@ export function surfaceMetrics(sources: MetricsSources): readonly Metric[] {
 function nodeFacts({ node, version }: ServerContext): readonly Metric[] {
   const { identity } = node;
   return [
-    {
-      name: "truba_node_info",
-      help: "The node: its version, its name and its cluster.",
-      kind: "gauge",
-      labels: ["version", "node", "cluster"],
-      read: () => [
-        {
-          labels: { version, node: identity.name, cluster: identity.clusterName },
-          value: 1,
-        },
-      ],
-    },
-    {
-      name: "truba_node_serving",
-      help: "1 while the node takes requests of all kinds.",
-      kind: "gauge",
-      read: () => one(node.condition === "serving" ? 1 : 0),
-    },
-    {
-      name: "truba_node_start_time_seconds",
-      help: "When the node started, in seconds since 1970.",
-      kind: "gauge",
-      read: () => one(node.startedMs / 1_000),
-    },
+    metric("truba_node_info", "The node: its version, its name and its cluster.", () => [
+      {
+        labels: { version, node: identity.name, cluster: identity.clusterName },
+        value: 1,
+      },
+    ]),
+    metric("truba_node_serving", "1 while the node takes requests of all kinds.", () =>
+      node.condition === "serving" ? 1 : 0,
+    ),
+    metric(
+      "truba_node_start_time_seconds",
+      "When the node started, in seconds since 1970.",
+      () => node.startedMs / 1_000,
+    ),
   ];
 }
 
 function requestMetrics({ context, http }: MetricsSources): readonly Metric[] {
   const { counters } = context;
   return [
-    {
-      name: "truba_connections",
-      help: "Connections that are open; client is the port of RESP and the line protocol.",
-      kind: "gauge",
-      labels: ["surface"],
-      read: () => bySurface(context.sessions.size, http.connections),
-    },
-    {
-      name: "truba_connections_accepted_total",
-      help: "Connections that were made.",
-      kind: "counter",
-      labels: ["surface"],
-      read: () => bySurface(counters.connectionsReceived, http.connectionsReceived),
-    },
-    {
-      name: "truba_connections_refused_total",
-      help: "Connections over the limit.",
-      kind: "counter",
-      labels: ["surface"],
-      read: () => bySurface(counters.connectionsRefused, http.connectionsRefused),
-    },
-    {
-      name: "truba_requests_total",
-      help: "Requests that came, by surface.",
-      kind: "counter",
-      labels: ["surface"],
-      read: () => [
-        {
-          labels: { surface: "resp" },
-          value: counters.commandsProcessed - counters.lineCommandsProcessed,
-        },
-        { labels: { surface: "line" }, value: counters.lineCommandsProcessed },
-        { labels: { surface: "http" }, value: http.requests },
-      ],
-    },
-    {
-      name: "truba_errors_answered_total",
-      help: "Requests that were answered with an error.",
-      kind: "counter",
-      labels: ["surface"],
-      read: () => bySurface(counters.errorsAnswered, sum(http.refusals.values())),
-    },
+    metric(
+      "truba_connections",
+      "Connections that are open; client is the port of RESP and the line protocol.",
+      () => bySurface(context.sessions.size, http.connections),
+    ),
+    metric("truba_connections_accepted_total", "Connections that were made.", () =>
+      bySurface(counters.connectionsReceived, http.connectionsReceived),
+    ),
+    metric("truba_connections_refused_total", "Connections over the limit.", () =>
+      bySurface(counters.connectionsRefused, http.connectionsRefused),
+    ),
+    metric("truba_requests_total", "Requests that came, by surface.", () =>
+      samplesBy("surface", {
+        resp: counters.commandsProcessed - counters.lineCommandsProcessed,
+        line: counters.lineCommandsProcessed,
+        http: http.requests,
+      }),
+    ),
+    metric("truba_errors_answered_total", "Requests that were answered with an error.", () =>
+      bySurface(counters.errorsAnswered, sum(http.refusals.values())),
+    ),
   ];
 }
 
 function httpMetrics({ context, http, streams }: MetricsSources): readonly Metric[] {
   const { counters } = context;
   return [
-    {
-      name: "truba_client_received_bytes_total",
-      help: "Bytes that came to the port of RESP and the line protocol.",
-      kind: "counter",
-      read: () => one(counters.bytesReceived),
-    },
-    {
-      name: "truba_authentication_failures_total",
-      help: "Tokens that were shown and not known.",
-      kind: "counter",
-      read: () => one(context.access.failures),
-    },
-    {
-      name: "truba_http_answers_total",
-      help: "Good answers of the HTTP port.",
-      kind: "counter",
-      labels: ["group", "status"],
-      read: () => pairs(http.answers, "group"),
-    },
-    {
-      name: "truba_http_refusals_total",
-      help: "Problems that the HTTP port answered, by code.",
-      kind: "counter",
-      labels: ["code", "status"],
-      read: () => pairs(http.refusals, "code"),
-    },
-    {
-      name: "truba_http_request_duration_seconds",
-      help: "From a whole request to its answer, waiting for tasks included.",
-      kind: "histogram",
-      read: () => http.durations,
-    },
-    {
-      name: "truba_http_event_streams",
-      help: "Streams of server-sent events that are open.",
-      kind: "gauge",
-      read: () => one(streams()),
-    },
-    {
-      name: "truba_unread_answers_bytes",
-      help: "Answers and events that clients of all ports have not taken.",
-      kind: "gauge",
-      read: () => one(context.unread.bytes),
-    },
-    {
-      name: "truba_unread_answers_max_bytes",
-      help: "Over this nothing more is read for clients that do not take their answers.",
-      kind: "gauge",
-      read: () => one(context.unread.maxBytes),
-    },
-    {
-      name: "truba_requests_held_bytes",
-      help: "Parts of requests that have not arrived whole, and bodies of HTTP requests in hand.",
-      kind: "gauge",
-      read: () => one(context.heldBytes),
-    },
+    metric(
+      "truba_client_received_bytes_total",
+      "Bytes that came to the port of RESP and the line protocol.",
+      () => counters.bytesReceived,
+    ),
+    metric(
+      "truba_authentication_failures_total",
+      "Tokens that were shown and not known.",
+      () => context.access.failures,
+    ),
+    metric("truba_http_answers_total", "Good answers of the HTTP port.", () =>
+      pairs(http.answers, "group"),
+    ),
+    metric("truba_http_refusals_total", "Problems that the HTTP port answered, by code.", () =>
+      pairs(http.refusals, "code"),
+    ),
+    metric(
+      "truba_http_request_duration_seconds",
+      "From a whole request to its answer, waiting for tasks included.",
+      () => http.durations,
+    ),
+    metric("truba_http_event_streams", "Streams of server-sent events that are open.", () =>
+      streams(),
+    ),
+    metric(
+      "truba_unread_answers_bytes",
+      "Answers and events that clients of all ports have not taken.",
+      () => context.unread.bytes,
+    ),
+    metric(
+      "truba_unread_answers_max_bytes",
+      "Over this nothing more is read for clients that do not take their answers.",
+      () => context.unread.maxBytes,
+    ),
+    metric(
+      "truba_requests_held_bytes",
+      "Parts of requests that have not arrived whole, and bodies of HTTP requests in hand.",
+      () => context.heldBytes,
+    ),
   ];
-}
-
-export function one(value: number): readonly Sample[] {
-  return [{ value }];
 }
 
 export function sum(values: Iterable<number>): number {

@@ -3,6 +3,7 @@
  * query for GET and DELETE, and from the JSON body otherwise.
  */
 import { offAbort, onAbort } from "../../base/abort.ts";
+import { must } from "../../base/assert.ts";
 import type { ErrorCode, TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Outcome } from "../../machines/outcome.ts";
@@ -11,41 +12,41 @@ import { kindOf } from "../../node/request-operation.ts";
 import type { Requests } from "../../node/requests.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../../protocol/requests.ts";
 import { verbNames, verbs } from "../../protocol/verbs.ts";
-import { consistencyOf, consistencyQuery } from "./consistency.ts";
 import {
   type Answer,
   type HttpCall,
   type Method,
   type Route,
-  type RouteGroup,
   jsonAnswer,
   parametersOf,
 } from "./route.ts";
 import { jsonRequestOf, verbSchemas } from "./verb-schemas.ts";
+import { choice } from "./wire-fields.ts";
 import { fromWire } from "./wire.ts";
 import * as z from "zod";
 
-/** The resource-style route of a verb. */
-export interface VerbRoute<V extends Verb> {
-  readonly verb: V;
-  readonly method: Method;
-  readonly path: string;
-  readonly group: RouteGroup;
-  readonly summary: string;
+/** The ways in which a route differs from its verb. */
+interface RouteOptions<V extends Verb> {
   readonly description?: string;
   /** Options of the verb that this route does not have. */
   readonly without?: readonly string[];
-  /** The status of a good answer; 200 without it. */
-  readonly statusOf?: (response: ResponseOf<V>) => number;
-  /** Those that `statusOf` may give. */
+  /** Of good answers; default 200. The first is given, but 200 if `created` is false. */
   readonly statuses?: readonly number[];
   /** Turns a regular response of the verb into an HTTP error. */
   readonly refuse?: (response: ResponseOf<V>, request: RequestOf<V>) => TrubaError | undefined;
   readonly errors?: readonly ErrorCode[];
 }
 
-export function verbRoute<V extends Verb>(requests: Requests, parts: VerbRoute<V>): Route {
-  const { verb, method, path, statuses = [200], without = [], refuse } = parts;
+function verbRoute<V extends Verb>(
+  requests: Requests,
+  verb: V,
+  address: `${Method} /${string}`,
+  summary = verbs[verb].help,
+  parts: RouteOptions<V> = {},
+): Route {
+  const { statuses = [200], without = [], refuse } = parts;
+  const [method, path] = address.split(" ") as [Method, string];
+  const { group, kind } = verbs[verb];
   const { response } = verbSchemas[verb];
   const names = parametersOf(path);
   const shape = jsonRequestOf(verb).shape as Readonly<Record<string, z.ZodType>>;
@@ -60,20 +61,19 @@ export function verbRoute<V extends Verb>(requests: Requests, parts: VerbRoute<V
   return {
     method,
     path,
-    id: operationId(method, path),
-    group: parts.group,
-    role: kindOf(verb) === "read" ? "read" : "write",
-    summary: parts.summary,
+    group,
+    role: kind === "read" ? "read" : "write",
+    summary,
     ...(parts.description === undefined ? {} : { description: parts.description }),
     parameters: Object.fromEntries(names.map((name) => [name, shape[name] ?? z.string()])),
     ...(inQuery ? { query: rest } : {}),
-    ...(kindOf(verb) === "read" && {
+    ...(kind === "read" && {
       query: (inQuery ? rest : z.looseObject({})).extend(consistencyQuery),
     }),
     ...(inQuery || empty
       ? {}
       : { body: { json: rest, optional, maxBytes: limits.httpBodyMaxBytes } }),
-    once: isWrite(verb),
+    once: kind === "write" || kind === "admin",
     answers: Object.fromEntries(
       statuses.map((status) => [status, { description: verbs[verb].answer, json: response }]),
     ),
@@ -89,22 +89,27 @@ export function verbRoute<V extends Verb>(requests: Requests, parts: VerbRoute<V
         const made = answered as ResponseOf<V>;
         const refused = refuse?.(made, asked.request);
         if (refused !== undefined) throw refused;
-        return parts.statusOf?.(made) ?? statuses[0] ?? 200;
+        return "created" in answered && answered.created === false ? 200 : must(statuses[0]);
       });
     },
   };
 }
 
+/** {@link verbRoute} for one node. */
+export function routeMaker(requests: Requests) {
+  return <V extends Verb>(
+    verb: V,
+    address: `${Method} /${string}`,
+    summary?: string,
+    options?: RouteOptions<V>,
+  ): Route => verbRoute(requests, verb, address, summary, options);
+}
+
 /** `POST /v1/{verb}` for every verb. */
 export function plainRoutes(requests: Requests): readonly Route[] {
   return verbNames.map((verb) => ({
-    ...verbRoute(requests, {
-      verb,
-      method: "POST",
-      path: `/v1/${verb}`,
-      group: "verbs",
-      summary: verbs[verb].help,
-    }),
+    ...verbRoute(requests, verb, `POST /v1/${verb}`),
+    group: "verbs",
     id: verb,
   }));
 }
@@ -177,12 +182,13 @@ function giveBack(requests: Requests, asked: AnyRequest, response: object): void
   }
 }
 
-function isWrite(verb: Verb): boolean {
-  const kind = kindOf(verb);
-  return kind === "write" || kind === "admin";
-}
+/** Every read of the partitions takes it. */
+export const consistencyQuery = {
+  consistency: choice(["linearizable", "local"], {
+    description: "local: reads this node's copy, which may lag; a miss asks the leader first",
+  }).optional(),
+};
 
-/** `POST /v1/queues/{queue}/pop` → `post_queues_queue_pop`. */
-function operationId(method: Method, path: string): string {
-  return `${method.toLowerCase()}${path.replace("/v1", "").replaceAll(/[{}]/g, "").replaceAll(/[/.]/g, "_")}`;
+export function consistencyOf({ query }: HttpCall): "linearizable" | "local" {
+  return query["consistency"] === "local" ? "local" : "linearizable";
 }

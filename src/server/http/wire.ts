@@ -2,8 +2,9 @@
  * Converts between JSON and the request vocabulary. Bytes are base64, and 64-bit numbers beyond
  * 2^53 - 1 are decimal strings. A request may give textual bytes in the field `text` instead.
  */
+import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { int64Max, int64Min } from "../../protocol/int64.ts";
+import { canonicalInt64, int64Max, int64Min } from "../../protocol/int64.ts";
 import { timeMsOf } from "../../protocol/moment.ts";
 import type { AnyRequest, Verb } from "../../protocol/requests.ts";
 import type { VerbField } from "../../protocol/verb-facts.ts";
@@ -53,8 +54,7 @@ function valueFrom({ name, type }: VerbField, value: unknown): unknown {
 export function toWire(value: unknown): unknown {
   if (typeof value === "bigint") return value.toString();
   if (typeof value !== "object" || value === null) return value;
-  if (value instanceof Uint8Array)
-    return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString("base64");
+  if (value instanceof Uint8Array) return asBuffer(value).toString("base64");
   if (Array.isArray(value)) return value.map(toWire);
   return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, toWire(each)]));
 }
@@ -80,6 +80,5 @@ function int64From(name: string, text: string): number | bigint {
   const value = BigInt(text);
   if (value < int64Min || value > int64Max)
     throw new TrubaError("BADVALUE", `${name} is ${text}; it must be ${int64Min} to ${int64Max}`);
-  const near = Number(value);
-  return Number.isSafeInteger(near) ? near : value;
+  return canonicalInt64(value);
 }

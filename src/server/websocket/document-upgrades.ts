@@ -8,10 +8,11 @@
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
-import type { Links } from "../../documents/links/links.ts";
 import { defaultDocument, isDocumentName } from "../../documents/document-name.ts";
+import type { Links } from "../../documents/links/links.ts";
 import { protocolVersion, vclockOf } from "../../documents/links/wire.ts";
 import type { VectorClock } from "../../documents/vocabulary.ts";
+import { stopping } from "../heartbeat.ts";
 import type { UpgradeCall, UpgradeRoute } from "./upgrades.ts";
 import { versionHeader } from "./web-socket-dialer.ts";
 
@@ -28,8 +29,7 @@ export function documentUpgrades(links: Links): readonly UpgradeRoute[] {
 }
 
 function open(call: UpgradeCall, links: Links): void {
-  if (links.stopped)
-    throw new TrubaError("SHUTTINGDOWN", "the node is stopping", { retryAfterMs: 1_000 });
+  if (links.stopped) throw stopping();
   if (links.acceptedCount >= limits.documentLinksMaxCount)
     throw new TrubaError(
       "MAXCONNECTIONS",
@@ -38,7 +38,7 @@ function open(call: UpgradeCall, links: Links): void {
     );
   const given = call.query.get("truba");
   if (given !== null) return openTruba(call, links, given);
-  const document = call.parameters.get("name") ?? defaultDocument;
+  const document = call.parameters["name"] ?? defaultDocument;
   if (!isDocumentName(document))
     throw new TrubaError(
       "BADDOCUMENTNAME",

@@ -5,13 +5,8 @@
  * An upgrade to another protocol is ignored, and the request is served normally (RFC 9110 §7.8).
  * Java clients ask for HTTP/2 with every request.
  */
-import {
-  type IncomingHttpHeaders,
-  type IncomingMessage,
-  STATUS_CODES,
-  type Server,
-} from "node:http";
-import { type Socket } from "node:net";
+import { type IncomingMessage, STATUS_CODES, type Server } from "node:http";
+import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
 import { WebSocketServer } from "ws";
@@ -21,6 +16,7 @@ import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { MessageLink } from "../../documents/links/message-link.ts";
 import type { Grant } from "../access.ts";
+import { stopping } from "../heartbeat.ts";
 import type { Admittance } from "../http/admittance.ts";
 import {
   Refusal,
@@ -29,16 +25,14 @@ import {
   problemMediaType,
   problemOf,
 } from "../http/problem.ts";
-import { parametersOf } from "../http/route.ts";
+import { isAt, parametersIn } from "../http/route.ts";
 import { WebSocketLink, compression, socketBounds } from "./web-socket-link.ts";
 
 /** A request to become a WebSocket that has passed the checks. */
 export interface UpgradeCall {
   /** Of the path, by name; decoded. */
-  readonly parameters: ReadonlyMap<string, string>;
+  readonly parameters: Readonly<Record<string, string>>;
   readonly query: URLSearchParams;
-  readonly headers: IncomingHttpHeaders;
-  readonly grant: Grant;
   /** Takes the connection; `undefined`: the handshake was wrong, and that was answered. */
   accept(options: AcceptOptions): MessageLink | undefined;
 }
@@ -90,11 +84,6 @@ export class Upgrades {
     this.#routes.push(route);
   }
 
-  /** WebSockets that are open. */
-  get count(): number {
-    return this.#open.size;
-  }
-
   /** Handles the upgrade requests of `server`. */
   attach(server: Server, admittance: Admittance): void {
     server.on("upgrade", (request, socket, head) => {
@@ -114,17 +103,16 @@ export class Upgrades {
     for (const link of this.#open) link.terminate();
   }
 
-  async #upgrade(asked: Asked & { admittance: Admittance }): Promise<void> {
+  async #upgrade(asked: UpgradeRequest & { admittance: Admittance }): Promise<void> {
     const { request, socket, admittance } = asked;
     socket.on("error", () => socket.destroy());
     try {
-      if (this.#closing)
-        throw new TrubaError("SHUTTINGDOWN", "the node is stopping", { retryAfterMs: 1_000 });
+      if (this.#closing) throw stopping();
       admittance.checkHost(request.headers);
       const { route, parameters, query } = this.#find(request);
-      const grant = grantOf(admittance, route, request, query);
+      authorize(admittance, route, request, query);
       const accept = (options: AcceptOptions) => this.#accept(asked, options);
-      route.open({ parameters, query, headers: request.headers, grant, accept });
+      route.open({ parameters, query, accept });
     } catch (error) {
       // A token that is not known costs its client time, so that guessing is slow.
       if (error instanceof TrubaError && error.code === "WRONGPASS")
@@ -136,8 +124,16 @@ export class Upgrades {
   #find(request: IncomingMessage) {
     const url = new URL(request.url ?? "/", "http://node");
     for (const route of this.#routes) {
-      const parameters = parametersAt(route.path, url.pathname);
-      if (parameters !== undefined) return { route, parameters, query: url.searchParams };
+      if (!isAt(route.path, url.pathname)) continue;
+      try {
+        return {
+          route,
+          parameters: parametersIn(route.path, url.pathname),
+          query: url.searchParams,
+        };
+      } catch {
+        // A path that is not encoded right names no route.
+      }
     }
     throw new TrubaError(
       "NOROUTE",
@@ -145,7 +141,10 @@ export class Upgrades {
     );
   }
 
-  #accept({ request, socket, head }: Asked, options: AcceptOptions): MessageLink | undefined {
+  #accept(
+    { request, socket, head }: UpgradeRequest,
+    options: AcceptOptions,
+  ): MessageLink | undefined {
     let link: WebSocketLink | undefined;
     const { headers = {} } = options;
     const server = this.#serverFor(options);
@@ -184,7 +183,7 @@ export class Upgrades {
     return server;
   }
 
-  #refuse({ request, socket }: Asked, error: unknown): void {
+  #refuse({ request, socket }: UpgradeRequest, error: unknown): void {
     const known = error instanceof TrubaError;
     if (!known)
       this.#parts.logger.error(
@@ -207,13 +206,13 @@ export class Upgrades {
 }
 
 /** An upgrade request. */
-interface Asked {
+interface UpgradeRequest {
   readonly request: IncomingMessage;
   readonly socket: Duplex;
   readonly head: Buffer;
 }
 
-function grantOf(
+function authorize(
   admittance: Admittance,
   route: UpgradeRoute,
   request: IncomingMessage,
@@ -229,49 +228,14 @@ function grantOf(
   }
   const secure = request.socket instanceof TLSSocket;
   admittance.checkOrigin(headers, secure, route.exercise);
-  return admittance.grant({ ...headers, ...pageAuthorization(headers) }, role);
+  return admittance.grant(headers, role);
 }
 
 /** The subprotocol that a page offers beside its token, since it cannot send `Authorization`. */
 const pageProtocol = "truba";
-const pageToken = /^truba\.bearer\.([A-Za-z0-9_-]{1,2048})$/;
-
-/** Turns a page's subprotocol `truba.bearer.BASE64URL` into an `Authorization` header. */
-function pageAuthorization(headers: IncomingHttpHeaders): { readonly authorization?: string } {
-  const { authorization, "sec-websocket-protocol": offered = "" } = headers;
-  if (authorization !== undefined) return {};
-  for (const each of offered.split(",")) {
-    const coded = pageToken.exec(each.trim())?.[1];
-    if (coded === undefined) continue;
-    return { authorization: `Bearer ${Buffer.from(coded, "base64url").toString("latin1")}` };
-  }
-  return {};
-}
-
-/** Of a path, by the names in the pattern; `undefined`: it is none of these. */
-function parametersAt(pattern: string, path: string): ReadonlyMap<string, string> | undefined {
-  const names = new Set(parametersOf(pattern));
-  const [own, given] = [pattern.split("/"), path.split("/")];
-  if (own.length !== given.length) return undefined;
-  const parameters = new Map<string, string>();
-  for (const [at, part] of own.entries()) {
-    const name = part.slice(1, -1);
-    const text = given[at] ?? "";
-    if (!names.has(name)) {
-      if (part !== text) return undefined;
-      continue;
-    }
-    try {
-      parameters.set(name, decodeURIComponent(text));
-    } catch {
-      return undefined;
-    }
-  }
-  return parameters;
-}
 
 /** Gives the connection back to the server, with a request that asks for nothing else. */
-function serveAnyway(server: Server, { request, socket, head }: Asked): void {
+function serveAnyway(server: Server, { request, socket, head }: UpgradeRequest): void {
   const lines = [`${request.method ?? "GET"} ${request.url ?? "/"} HTTP/${request.httpVersion}`];
   for (let at = 0; at < request.rawHeaders.length; at += 2) {
     const [name = "", value = ""] = request.rawHeaders.slice(at, at + 2);

@@ -31,7 +31,9 @@ export class WebSocketDialer implements LinkDialer {
   constructor({ token, trust }: DialerParts = {}) {
     this.#options = {
       ...socketBounds,
-      ...tlsOptionsOf(trust ?? {}),
+      ca: trust?.authorities,
+      cert: trust?.certificate,
+      key: trust?.key,
       handshakeTimeout: limits.tlsHandshakeMaxMs,
       maxPayload: limits.documentMessageMaxBytes,
       perMessageDeflate: compression,
@@ -88,14 +90,6 @@ function versionOf({ headers }: IncomingMessage): number | null {
   if (given === undefined) return null;
   const version = Number(given);
   return Number.isSafeInteger(version) ? version : 0;
-}
-
-function tlsOptionsOf({ authorities, certificate, key }: TlsTrust): ClientOptions {
-  return {
-    ...(authorities === undefined ? {} : { ca: authorities }),
-    ...(certificate === undefined ? {} : { cert: certificate }),
-    ...(key === undefined ? {} : { key }),
-  };
 }
 
 /** Describes a peer's refusal to upgrade. */

@@ -2,6 +2,7 @@
 import type { Socket } from "node:net";
 import { WebSocket } from "ws";
 import { assert } from "../../base/assert.ts";
+import { addressText } from "../../client/addresses.ts";
 import { limits } from "../../base/limits.ts";
 import type { MessageLink, MessageLinkEvents } from "../../documents/links/message-link.ts";
 import { compressFromBytes } from "../../documents/links/link-pump.ts";
@@ -53,7 +54,7 @@ export class WebSocketLink implements MessageLink {
     this.#socket = socket;
     this.#raw = raw;
     const { remoteAddress = "?", remotePort = 0 } = raw;
-    this.remote = `${remoteAddress.includes(":") ? `[${remoteAddress}]` : remoteAddress}:${remotePort}`;
+    this.remote = addressText({ host: remoteAddress, port: remotePort });
     raw.setKeepAlive(true, keepAliveMs);
     const pings = setInterval(() => {
       // Do not add to an unread backlog.

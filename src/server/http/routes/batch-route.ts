@@ -49,7 +49,6 @@ export function batchRoute(requests: Requests): Route {
   return {
     method: "POST",
     path: "/v1/batch",
-    id: "post_batch",
     group: "groups",
     role: "write",
     summary: "Several writes on one partition: all, or none",

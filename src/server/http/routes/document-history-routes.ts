@@ -18,16 +18,14 @@ import {
 import { type Route, jsonAnswer } from "../route.ts";
 import { object } from "../wire-fields.ts";
 
+const reading = { method: "GET", group: "documents", role: "read" } as const;
 const parameters = { name: documentName };
 
 export function documentHistoryRoutes(documents: DocumentService): readonly Route[] {
   return [
     {
-      method: "GET",
+      ...reading,
       path: "/v1/documents/{name}/history",
-      id: "get_documents_name_history",
-      group: "documents",
-      role: "read",
       summary: "Transactions of a document in their order, with verdicts",
       description: "A page ends early where its patches are large; `next` says where to go on.",
       parameters,
@@ -42,11 +40,8 @@ export function documentHistoryRoutes(documents: DocumentService): readonly Rout
       },
     },
     {
-      method: "GET",
+      ...reading,
       path: "/v1/documents/{name}/conflicts",
-      id: "get_documents_name_conflicts",
-      group: "documents",
-      role: "read",
       summary: "What was overwritten or shifted by authors who did not know of each other",
       parameters,
       query: conflictsQuery,
@@ -59,11 +54,8 @@ export function documentHistoryRoutes(documents: DocumentService): readonly Rout
       },
     },
     {
-      method: "GET",
+      ...reading,
       path: "/v1/documents/{name}/status",
-      id: "get_documents_name_status",
-      group: "documents",
-      role: "read",
       summary: "How a document stands, and its members as this node knows them",
       parameters,
       answers: { 200: { description: "as it is now", json: documentStatusSchema } },
@@ -71,14 +63,10 @@ export function documentHistoryRoutes(documents: DocumentService): readonly Rout
       handle: async (call) => jsonAnswer(await documents.status(must(call.parameters["name"]))),
     },
     {
-      method: "GET",
+      ...reading,
       path: "/v1/document-links",
-      id: "get_document_links",
-      group: "documents",
-      role: "read",
       summary: "Connections to other nodes",
       answers: { 200: { description: "as they are now", json: linksSchema } },
-      errors: [],
       handle: () => jsonAnswer({ links: documents.links() }),
     },
     evictRoute(documents),
@@ -89,7 +77,6 @@ function evictRoute(documents: DocumentService): Route {
   return {
     method: "POST",
     path: "/v1/documents/{name}/evict",
-    id: "post_documents_name_evict",
     group: "documents",
     role: "admin",
     summary: "A member that is gone for good holds back finality no longer",

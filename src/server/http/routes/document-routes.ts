@@ -3,8 +3,8 @@ import { must } from "../../../base/assert.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { limits } from "../../../base/limits.ts";
 import { checkedJson, checkedPatch } from "../../../documents/document-change.ts";
-import type { DocumentExchange } from "../../../documents/exchange.ts";
-import type { Accepted, ChangeOptions, DocumentService } from "../../../documents/vocabulary.ts";
+import type { Documents } from "../../../documents/documents.ts";
+import type { Accepted, ChangeOptions } from "../../../documents/vocabulary.ts";
 import { momentOf } from "../../../protocol/moment.ts";
 import { patchMediaType, textOf } from "../bodies.ts";
 import { Conditions, ifMatch, ifNoneMatch } from "../document-conditions.ts";
@@ -27,13 +27,27 @@ import {
 } from "../document-schemas.ts";
 import { type Route, jsonAnswer } from "../route.ts";
 
-/** The services that the routes need. */
-export type Documents = DocumentService & Pick<DocumentExchange, "head">;
-
 const path = "/v1/documents/{name}";
 const parameters = { name: documentName };
 
 const etag = { ETag: "hash of the canonical JSON, in quotes" };
+
+const changing = {
+  path,
+  group: "documents",
+  role: "write",
+  parameters,
+  query: writeQuery,
+  headers: [ifMatch, ifNoneMatch],
+  once: true,
+} as const;
+const changeErrors = [
+  "BADCONTENTTYPE",
+  "PATCHFAILED",
+  "HASHCONFLICT",
+  "SOURCECONFLICT",
+  "DOCUMENTDAMAGED",
+] as const;
 
 export function documentRoutes(documents: Documents, clock: Clock): readonly Route[] {
   const keys = new DocumentKeys(documents, clock);
@@ -49,13 +63,11 @@ function listRoute(documents: Documents): Route {
   return {
     method: "GET",
     path: "/v1/documents",
-    id: "get_documents",
     group: "documents",
     role: "read",
     summary: "Documents by name, some at a time",
     query: listQuery,
     answers: { 200: { description: "some documents", json: listedSchema } },
-    errors: [],
     handle: (call) => {
       const { after, count = 100 } = call.query as { after?: string; count?: number };
       const names = documents.list(after, count);
@@ -73,7 +85,6 @@ function getRoute(documents: Documents): Route {
   return {
     method: "GET",
     path,
-    id: "get_documents_name",
     group: "documents",
     role: "read",
     summary: "A document, now or as it was",
@@ -113,17 +124,10 @@ function getRoute(documents: Documents): Route {
 
 function putRoute(documents: Documents, keys: DocumentKeys): Route {
   return {
+    ...changing,
     method: "PUT",
-    path,
-    id: "put_documents_name",
-    group: "documents",
-    role: "write",
     summary: "Makes the document this value, any JSON",
     description: "One transaction that replaces everything. To change a part of it, PATCH.",
-    parameters,
-    query: writeQuery,
-    headers: [ifMatch, ifNoneMatch],
-    once: true,
     body: {
       raw: "the value",
       mediaType: "application/json",
@@ -134,15 +138,7 @@ function putRoute(documents: Documents, keys: DocumentKeys): Route {
       200: { description: "the document is this", json: acceptedSchema, headers: etag },
       201: { description: "the document is new", json: acceptedSchema, headers: etag },
     },
-    errors: [
-      "BADDOCUMENTNAME",
-      "BADJSON",
-      "BADCONTENTTYPE",
-      "PATCHFAILED",
-      "HASHCONFLICT",
-      "SOURCECONFLICT",
-      "DOCUMENTDAMAGED",
-    ],
+    errors: ["BADDOCUMENTNAME", "BADJSON", ...changeErrors],
     handle: async (call) => {
       const name = must(call.parameters["name"]);
       const value = textOf(must(call.bytes));
@@ -179,18 +175,11 @@ async function putOrMake(put: (more: ChangeOptions) => Promise<Accepted>): Promi
 
 function patchRoute(documents: Documents, keys: DocumentKeys): Route {
   return {
+    ...changing,
     method: "PATCH",
-    path,
-    id: "patch_documents_name",
-    group: "documents",
-    role: "write",
     summary: "Applies a JSON Patch (RFC 6902), all of it or nothing",
     description:
       "A document that does not exist begins as {}. Answered when the transaction is on disk; with wait=stable when nothing can come before it any more: then its verdict, which may be rejected, stays.",
-    parameters,
-    query: writeQuery,
-    headers: [ifMatch, ifNoneMatch],
-    once: true,
     body: {
       raw: "a JSON Patch",
       mediaType: patchMediaType,
@@ -198,16 +187,7 @@ function patchRoute(documents: Documents, keys: DocumentKeys): Route {
       maxBytes: limits.documentPatchMaxBytes,
     },
     answers: { 200: { description: "accepted", json: acceptedSchema, headers: etag } },
-    errors: [
-      "BADDOCUMENTNAME",
-      "BADJSON",
-      "BADPATCH",
-      "BADCONTENTTYPE",
-      "PATCHFAILED",
-      "HASHCONFLICT",
-      "SOURCECONFLICT",
-      "DOCUMENTDAMAGED",
-    ],
+    errors: ["BADDOCUMENTNAME", "BADJSON", "BADPATCH", ...changeErrors],
     handle: async (call) => {
       const name = must(call.parameters["name"]);
       const patch = textOf(must(call.bytes));

@@ -37,7 +37,6 @@ function common(base: string, word: string, method: Method) {
   return {
     method,
     path: `${base}${word}`,
-    id: `${method.toLowerCase()}${base === "" ? "" : "_d_name"}_${word.slice(1)}`,
     group: "exercise",
     exercise: true,
     ...inPath,

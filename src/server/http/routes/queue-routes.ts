@@ -4,52 +4,25 @@ import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import { detached } from "../../../machines/owner.ts";
 import type { Requests } from "../../../node/requests.ts";
-import type { Verb } from "../../../protocol/requests.ts";
-import { type HttpCall, type Route, jsonAnswer } from "../route.ts";
 import { verbs } from "../../../protocol/verbs.ts";
-import { type VerbRoute, doRequest, verbRoute } from "../verb-routes.ts";
+import { type HttpCall, type Route, jsonAnswer } from "../route.ts";
+import { doRequest, routeMaker } from "../verb-routes.ts";
 import { jsonRequestOf, verbSchemas } from "../verb-schemas.ts";
 import { fromWire, toWire } from "../wire.ts";
 
 export function queueRoutes(requests: Requests): readonly Route[] {
-  const route = <V extends Verb>(parts: Omit<VerbRoute<V>, "group">): Route =>
-    verbRoute(requests, { ...parts, group: "queues" });
+  const route = routeMaker(requests);
+  const path = "/v1/queues/{queue}";
+  const create = route("queue.create", `PUT ${path}`, "Makes a queue", {
+    description: "If it is there with these settings, nothing is done; PATCH changes settings.",
+    statuses: [201, 200],
+  });
   return [
-    route({
-      verb: "queue.list",
-      method: "GET",
-      path: "/v1/queues",
-      summary: "Settings and counts of all queues, by name",
-    }),
-    createRoute(
-      requests,
-      route({
-        verb: "queue.create",
-        method: "PUT",
-        path: "/v1/queues/{queue}",
-        summary: "Makes a queue",
-        description: "If it is there with these settings, nothing is done; PATCH changes settings.",
-        statuses: [201, 200],
-        statusOf: ({ created }) => (created ? 201 : 200),
-      }),
-    ),
-    route({
-      verb: "queue.alter",
-      method: "PATCH",
-      path: "/v1/queues/{queue}",
-      summary: "Alters the policies of a queue; null takes one away",
-    }),
-    route({
-      verb: "queue.stats",
-      method: "GET",
-      path: "/v1/queues/{queue}",
-      summary: "Settings and counts of a queue",
-    }),
-    route({
-      verb: "queue.delete",
-      method: "DELETE",
-      path: "/v1/queues/{queue}",
-      summary: "Deletes a queue with all its tasks",
+    route("queue.list", "GET /v1/queues", "Settings and counts of all queues, by name"),
+    createRoute(requests, create),
+    route("queue.alter", `PATCH ${path}`, "Alters the policies of a queue; null takes one away"),
+    route("queue.stats", `GET ${path}`, "Settings and counts of a queue"),
+    route("queue.delete", `DELETE ${path}`, "Deletes a queue with all its tasks", {
       errors: ["NOQUEUE"],
       refuse: ({ deleted }, { queue }) =>
         deleted
@@ -57,50 +30,26 @@ export function queueRoutes(requests: Requests): readonly Route[] {
           : new TrubaError("NOQUEUE", `there is no queue ${JSON.stringify(queue)}`),
     }),
     pushRoute(requests),
-    ...taskRoutes.map(([verb, method, path]) =>
-      route({ verb, method, path: `/v1/queues/{queue}/${path}`, summary: verbs[verb].help }),
-    ),
-    route({
-      verb: "queue.pop",
-      method: "POST",
-      path: "/v1/queues/{queue}/pop",
-      summary: "Takes tasks, for the time of a lease",
+    route("queue.pushmany", `POST ${path}/pushmany`),
+    route("queue.task", `GET ${path}/task`),
+    route("queue.cancel", `POST ${path}/cancel`),
+    route("queue.move", `POST ${path}/move`),
+    route("queue.progress", `POST ${path}/progress`),
+    route("queue.events", `GET ${path}/events`),
+    route("queue.pop", `POST ${path}/pop`, "Takes tasks, for the time of a lease", {
       description:
         "With waitMs it waits for the first, without polling. A client that goes away gives up waiting, and what it did not get goes back at once.",
     }),
-    ...(["ack", "nack", "extend"] as const).map((word) =>
-      route({
-        verb: `queue.${word}`,
-        method: "POST",
-        path: `/v1/queues/{queue}/${word}`,
-        summary: settlingSummaries[word],
-      }),
-    ),
-    route({
-      verb: "queue.peek",
-      method: "GET",
-      path: "/v1/queues/{queue}/peek",
-      summary: "Looks at tasks without taking them",
-    }),
-    ...(["purge", "pause", "resume", "revive"] as const).map((word) =>
-      route({
-        verb: `queue.${word}`,
-        method: "POST",
-        path: `/v1/queues/{queue}/${word}`,
-        summary: managingSummaries[word],
-      }),
-    ),
+    route("queue.ack", `POST ${path}/ack`, "Tasks are done; they go"),
+    route("queue.nack", `POST ${path}/nack`, "Gives tasks back to their old places"),
+    route("queue.extend", `POST ${path}/extend`, "Leases begin anew"),
+    route("queue.peek", `GET ${path}/peek`, "Looks at tasks without taking them"),
+    route("queue.purge", `POST ${path}/purge`, "Drops tasks that nobody holds"),
+    route("queue.pause", `POST ${path}/pause`, "Hands out nothing more, until it is resumed"),
+    route("queue.resume", `POST ${path}/resume`, "Hands out again"),
+    route("queue.revive", `POST ${path}/revive`, "Dead tasks wait again: one, or all"),
   ];
 }
-
-const taskRoutes = [
-  ["queue.pushmany", "POST", "pushmany"],
-  ["queue.task", "GET", "task"],
-  ["queue.cancel", "POST", "cancel"],
-  ["queue.move", "POST", "move"],
-  ["queue.progress", "POST", "progress"],
-  ["queue.events", "GET", "events"],
-] as const;
 
 /** PUT is idempotent (RFC 9110 §9.2.2), so a program can create its queues at each start. */
 function createRoute(requests: Requests, route: Route): Route {
@@ -133,19 +82,6 @@ function createRoute(requests: Requests, route: Route): Route {
   };
 }
 
-const settlingSummaries = {
-  ack: "Tasks are done; they go",
-  nack: "Gives tasks back to their old places",
-  extend: "Leases begin anew",
-} as const;
-
-const managingSummaries = {
-  purge: "Drops tasks that nobody holds",
-  pause: "Hands out nothing more, until it is resumed",
-  resume: "Hands out again",
-  revive: "Dead tasks wait again: one, or all",
-} as const;
-
 const pushed = verbSchemas["queue.push"];
 
 /** All but the payload, which is the body. */
@@ -157,7 +93,6 @@ function pushRoute(requests: Requests): Route {
   return {
     method: "POST",
     path: "/v1/queues/{queue}/tasks",
-    id: "post_queues_queue_tasks",
     group: "queues",
     role: "write",
     summary: "Adds a task",

@@ -10,13 +10,13 @@ import { detached } from "../../../machines/owner.ts";
 import type { Node } from "../../../node/node.ts";
 import type { Requests } from "../../../node/requests.ts";
 import type { RecordStatusResponse } from "../../../protocol/requests.ts";
-import { consistencyOf, consistencyQuery } from "../consistency.ts";
-import { Refusal } from "../problem.ts";
-import { type Answer, type Route, type RouteHeader, jsonAnswer } from "../route.ts";
-import { isKnown } from "../static-files.ts";
-import { recordConditions, writeRecordIf } from "../record-conditions.ts";
-import { recordKeyText, verbSchemas } from "../verb-schemas.ts";
 import { isCursor, scanRecords } from "../../record-scan.ts";
+import { Refusal } from "../problem.ts";
+import { recordConditions, writeRecordIf } from "../record-conditions.ts";
+import { type Answer, type Route, type RouteHeader, bytesAnswer, jsonAnswer } from "../route.ts";
+import { isKnown } from "../static-files.ts";
+import { consistencyOf, consistencyQuery } from "../verb-routes.ts";
+import { recordKeyText, verbSchemas } from "../verb-schemas.ts";
 import { count, object } from "../wire-fields.ts";
 
 const octets = "application/octet-stream";
@@ -44,7 +44,6 @@ export function recordRoutes(requests: Requests, node: Node): readonly Route[] {
     {
       method: "DELETE",
       path,
-      id: "delete_records_key",
       group: "records",
       role: "write",
       summary: "Deletes a record",
@@ -76,7 +75,6 @@ function getRoute(requests: Requests): Route {
   return {
     method: "GET",
     path,
-    id: "get_records_key",
     group: "records",
     role: "read",
     summary: "The value of a record",
@@ -101,7 +99,7 @@ function getRoute(requests: Requests): Route {
       wanted.checkWrite(String(version));
       const headers = { etag: `"${version}"` };
       if (isKnown(call, headers.etag)) return { status: 304, headers, body: { kind: "none" } };
-      return { status: 200, headers, body: { kind: "bytes", bytes: value, contentType: octets } };
+      return bytesAnswer(value, octets, headers);
     },
   };
 }
@@ -112,7 +110,6 @@ function putRoute(requests: Requests): Route {
   return {
     method: "PUT",
     path,
-    id: "put_records_key",
     group: "records",
     role: "write",
     summary: "Writes a record",
@@ -156,13 +153,11 @@ function listRoute(node: Node): Route {
   return {
     method: "GET",
     path: "/v1/records",
-    id: "get_records",
     group: "records",
     role: "read",
     summary: "Keys of records, some at a time",
     query: listQuery,
     answers: { 200: { description: "some keys, and the cursor to go on with", json: listed } },
-    errors: [],
     handle: async (call) => {
       const { cursor = 0, count: wanted = 100 } = call.query as z.infer<typeof listQuery>;
       if (!isCursor(cursor, node.partitions))

@@ -1,39 +1,26 @@
 /** Schedules, below the queue or the kind that they belong to. */
 import { TrubaError } from "../../../base/errors.ts";
 import type { Requests } from "../../../node/requests.ts";
-import type { VerbOf } from "../../../protocol/requests.ts";
-import { verbs } from "../../../protocol/verbs.ts";
 import type { Route } from "../route.ts";
-import { type VerbRoute, verbRoute } from "../verb-routes.ts";
+import { routeMaker } from "../verb-routes.ts";
 
 const targets = [
   { base: "/v1/queues/{queue}/schedules", without: ["kind"] },
   { base: "/v1/sessions/kinds/{kind}/schedules", without: ["queue", "priority"] },
-];
+] as const;
 
 export function scheduleRoutes(requests: Requests): readonly Route[] {
-  const route = <V extends VerbOf<"schedule">>(parts: Omit<VerbRoute<V>, "group" | "summary">) =>
-    verbRoute(requests, { ...parts, group: "schedules", summary: verbs[parts.verb].help });
+  const route = routeMaker(requests);
   const ofTargets = targets.flatMap(({ base, without }) => {
-    const path = `${base}/{schedule}`;
+    const path = `${base}/{schedule}` as const;
     return [
-      route({ verb: "schedule.list", method: "GET", path: base, without }),
-      route({
-        verb: "schedule.create",
-        method: "PUT",
-        path,
-        without,
-        statuses: [201, 200],
-        statusOf: ({ created }) => (created ? 201 : 200),
-      }),
-      route({ verb: "schedule.get", method: "GET", path, without }),
-      ...(["pause", "resume", "run"] as const).map((word) =>
-        route({ verb: `schedule.${word}`, method: "POST", path: `${path}/${word}`, without }),
-      ),
-      route({
-        verb: "schedule.delete",
-        method: "DELETE",
-        path,
+      route("schedule.list", `GET ${base}`, undefined, { without }),
+      route("schedule.create", `PUT ${path}`, undefined, { without, statuses: [201, 200] }),
+      route("schedule.get", `GET ${path}`, undefined, { without }),
+      route("schedule.pause", `POST ${path}/pause`, undefined, { without }),
+      route("schedule.resume", `POST ${path}/resume`, undefined, { without }),
+      route("schedule.run", `POST ${path}/run`, undefined, { without }),
+      route("schedule.delete", `DELETE ${path}`, undefined, {
         without,
         errors: ["NOSCHEDULE"],
         refuse: ({ deleted }, { schedule }) =>
@@ -42,8 +29,5 @@ export function scheduleRoutes(requests: Requests): readonly Route[] {
     ];
   });
   const without = ["queue", "kind"];
-  return [
-    route({ verb: "schedule.list", method: "GET", path: "/v1/schedules", without }),
-    ...ofTargets,
-  ];
+  return [route("schedule.list", "GET /v1/schedules", undefined, { without }), ...ofTargets];
 }

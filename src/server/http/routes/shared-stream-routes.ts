@@ -5,13 +5,19 @@ import { limits } from "../../../base/limits.ts";
 import { allows } from "../../access.ts";
 import { queryValues } from "../field-check.ts";
 import { jsonSchemaOf } from "../json-schema.ts";
-import { type HttpCall, type Route, parametersOf, routesAt } from "../route.ts";
+import {
+  type HttpCall,
+  type Route,
+  eventAnswers,
+  eventsAnswer,
+  parametersIn,
+  routesAt,
+} from "../route.ts";
 import type { SharedStreams } from "../shared-streams.ts";
 import { count, object, text } from "../wire-fields.ts";
 import { mustAcceptEvents } from "./subscription-routes.ts";
 
 const path = "/v1/streams";
-const events = "text/event-stream";
 
 const id = text({
   description: "id of the connection",
@@ -35,30 +41,25 @@ export function sharedStreamRoutes(
   streams: SharedStreams,
   others: readonly Route[],
 ): readonly Route[] {
-  const shareable = others.filter(
-    ({ method, answers }) => method === "GET" && answers[200]?.mediaType === events,
-  );
+  const shareable = others.filter(({ answers }) => answers === eventAnswers);
   return [
     {
       method: "GET",
       path,
-      id: "get_streams",
       group: "subscriptions",
       role: "read",
       summary: "One connection for many streams of events",
       description:
         "First the event `connection` {id}. Streams are begun by POST /v1/streams/{id}; each of their events is named by their number and its own name, as `1 snapshot`, and `1 closed` is the last.",
-      answers: { 200: { description: "server-sent events", mediaType: events } },
-      errors: [],
+      answers: eventAnswers,
       handle: (call) => {
         mustAcceptEvents(call);
-        return { status: 200, body: { kind: "events", open: (output) => streams.open(output) } };
+        return eventsAnswer((output) => streams.open(output));
       },
     },
     {
       method: "POST",
       path: `${path}/{id}`,
-      id: "post_streams_id",
       group: "subscriptions",
       role: "read",
       summary: "Begins a stream on a connection",
@@ -66,7 +67,7 @@ export function sharedStreamRoutes(
       parameters: { id },
       body: { json: opened, maxBytes: limits.httpBodyMaxBytes },
       answers: { 204: { description: "it has begun" } },
-      errors: [...new Set([...ownErrors, ...shareable.flatMap(({ errors }) => errors)])],
+      errors: [...new Set([...ownErrors, ...shareable.flatMap(({ errors = [] }) => errors)])],
       handle: async (call) => {
         const connection = streams.at(must(call.parameters["id"]));
         const asked = call.json as { stream: number; path: string };
@@ -78,7 +79,6 @@ export function sharedStreamRoutes(
     {
       method: "DELETE",
       path: `${path}/{id}/{stream}`,
-      id: "delete_streams_id_stream",
       group: "subscriptions",
       role: "read",
       summary: "Ends a stream on a connection; what it brought goes back",
@@ -115,7 +115,7 @@ function answerAt(routes: readonly Route[], given: string, call: HttpCall) {
     call.check(route.query, query, "");
   }
   return route.handle({
-    parameters: parametersIn(route, url.pathname),
+    parameters: parametersIn(route.path, url.pathname),
     query,
     headers: {},
     json: undefined,
@@ -125,22 +125,4 @@ function answerAt(routes: readonly Route[], given: string, call: HttpCall) {
     signal: call.signal,
     check: (schema, value, where) => call.check(schema, value, where),
   });
-}
-
-function parametersIn(route: Route, pathname: string): Record<string, string> {
-  const parts = pathname.split("/");
-  const pattern = route.path.split("/");
-  return Object.fromEntries(
-    parametersOf(route.path).map((name) => {
-      const part = parts[pattern.indexOf(`{${name}}`)] ?? "";
-      try {
-        return [name, decodeURIComponent(part)];
-      } catch {
-        throw new TrubaError(
-          "BADVALUE",
-          `path has ${JSON.stringify(part.slice(0, 200))} in it, which is not encoded right`,
-        );
-      }
-    }),
-  );
 }

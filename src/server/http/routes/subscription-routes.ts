@@ -4,11 +4,19 @@ import { must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
 import type { Requests } from "../../../node/requests.ts";
 import { Refusal } from "../problem.ts";
-import { type Answer, type HttpCall, type Route, jsonAnswer } from "../route.ts";
-import type { Subscribed, Subscriptions } from "../subscriptions.ts";
+import {
+  type Answer,
+  type HttpCall,
+  type Route,
+  eventAnswers,
+  eventsAnswer,
+  jsonAnswer,
+} from "../route.ts";
+import type { EventSubscriptions, Subscribed } from "../subscriptions.ts";
 import { kindName, queueName, verbSchemas } from "../verb-schemas.ts";
 import { count, object } from "../wire-fields.ts";
 
+const facts = { group: "subscriptions", role: "write" } as const;
 const events = "text/event-stream";
 
 const credit = count({
@@ -43,29 +51,24 @@ const parameters = {
 
 export function subscriptionRoutes(
   requests: Requests,
-  subscriptions: Subscriptions,
+  subscriptions: EventSubscriptions,
 ): readonly Route[] {
   const open = async (call: HttpCall, subscribed: Subscribed): Promise<Answer> => {
     mustAcceptEvents(call);
     // Another node may just have made the queue or the kind.
     await requests.barrier("all");
-    return {
-      status: 200,
-      body: { kind: "events", open: (output) => subscriptions.open(subscribed, output) },
-    };
+    return eventsAnswer((output) => subscriptions.open(subscribed, output));
   };
   return [
     {
       method: "GET",
       path: "/v1/queues/{queue}/tasks",
-      id: "get_queues_queue_tasks",
-      group: "subscriptions",
-      role: "write",
+      ...facts,
       summary: "Tasks of a queue as they come",
       description: stream("tasks"),
       parameters: { queue: queueName },
       query: taskQuery,
-      answers: { 200: { description: "server-sent events", mediaType: events } },
+      answers: eventAnswers,
       errors: ["BADQUEUENAME", "NOQUEUE"],
       handle: (call) => {
         const { takes } = requests;
@@ -82,13 +85,11 @@ export function subscriptionRoutes(
     {
       method: "GET",
       path: "/v1/sessions/due",
-      id: "get_sessions_due",
-      group: "subscriptions",
-      role: "write",
+      ...facts,
       summary: "Due sessions as they come",
       description: stream("sessions"),
       query: sessionQuery,
-      answers: { 200: { description: "server-sent events", mediaType: events } },
+      answers: eventAnswers,
       errors: ["NOKIND"],
       handle: (call) => {
         const { takes } = requests;
@@ -104,14 +105,12 @@ export function subscriptionRoutes(
   ];
 }
 
-function controlRoutes(subscriptions: Subscriptions): readonly Route[] {
+function controlRoutes(subscriptions: EventSubscriptions): readonly Route[] {
   return [
     {
       method: "POST",
       path: "/v1/subscriptions/{id}/credit",
-      id: "post_subscriptions_id_credit",
-      group: "subscriptions",
-      role: "write",
+      ...facts,
       summary: "A stream may bring so many more",
       parameters,
       body: {
@@ -137,9 +136,7 @@ function controlRoutes(subscriptions: Subscriptions): readonly Route[] {
     {
       method: "DELETE",
       path: "/v1/subscriptions/{id}",
-      id: "delete_subscriptions_id",
-      group: "subscriptions",
-      role: "write",
+      ...facts,
       summary: "A stream brings nothing more; what it brought stays held while it is open",
       parameters,
       answers: { 204: { description: "done" } },
