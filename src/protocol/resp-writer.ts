@@ -44,12 +44,6 @@ export class RespWriter {
     this.#text += `:${value}\r\n`;
   }
 
-  /** A whole number of any size; in RESP2, which has none, its text. */
-  bigNumber(value: bigint): void {
-    if (this.resp3) this.#text += `(${value}\r\n`;
-    else this.#byteBulk(value.toString());
-  }
-
   /** A number with a fraction, infinite or not a number; in RESP2 its text. */
   double(value: number): void {
     const text = doubleText(value);

@@ -85,12 +85,6 @@ suite("RESP answers", () => {
       ":9223372036854775807\r\n",
       ":9223372036854775807\r\n",
     ],
-    [
-      "a big number",
-      (w) => w.bigNumber(2n ** 70n),
-      "$22\r\n1180591620717411303424\r\n",
-      "(1180591620717411303424\r\n",
-    ],
     ["a double", (w) => w.double(1.5), "$3\r\n1.5\r\n", ",1.5\r\n"],
     ["infinity", (w) => w.double(-Infinity), "$4\r\n-inf\r\n", ",-inf\r\n"],
     ["not a number", (w) => w.double(Number.NaN), "$3\r\nnan\r\n", ",nan\r\n"],

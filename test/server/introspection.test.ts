@@ -1,7 +1,6 @@
 /** What the node tells about itself is true. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { CommandIndex } from "../../src/server/command-index.ts";
 import { commandTable } from "../../src/server/command-table.ts";
 import { readUsage } from "../../src/server/command-usage.ts";
 import { TestServer, type Wire, keyOf, request } from "./test-server.ts";
@@ -114,7 +113,6 @@ suite("the command table", () => {
   const table = commandTable();
 
   test("is well formed: names, usage lines, arity and keys agree", () => {
-    assert.equal(new CommandIndex(table).byName("get")?.name, "GET");
     for (const { name, arity, usage, keys, keyCountAt, help, subcommands = [] } of table) {
       assert.match(name, /^[A-Z][A-Z0-9._]*$/);
       assert.ok(help.endsWith("."), name);

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { OperationWriter, operationCodes } from "../../src/machines/operation.ts";
+import { RecordOperation } from "../../src/machines/records/record-request.ts";
 import type { Call } from "../../src/server/call.ts";
-import { RecordOperation } from "../../src/server/record-operation.ts";
+import { ifVersionOf } from "../../src/server/commands/record-options.ts";
 
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
 
@@ -19,6 +20,10 @@ function callOf(...words: string[]): Call {
   };
 }
 
+function check(operation: RecordOperation, ...words: string[]): void {
+  operation.at(Buffer.from(words[0] ?? "")).check(ifVersionOf(callOf("CHECK", ...words)));
+}
+
 function bodyOf(operation: RecordOperation): string {
   const writer = new OperationWriter();
   writer.begin(operation.code, undefined);
@@ -31,20 +36,20 @@ suite("RecordOperation: CHECK key IFVERSION n", () => {
   test("takes key and version; the word in any case", () => {
     const operation = new RecordOperation();
     for (const word of ["IFVERSION", "ifversion"]) {
-      assert.equal(operation.parseCheck(callOf("CHECK", key, word, "7")), undefined);
+      check(operation, key, word, "7");
       assert.equal(operation.code, operationCodes.recordCheck);
       assert.equal(bodyOf(operation), `0010${key.replaceAll("-", "")}0000000000001c40`);
     }
-    assert.equal(operation.parseCheck(callOf("CHECK", key, "IFVERSION", "0")), undefined);
+    check(operation, key, "IFVERSION", "0");
     assert.equal(bodyOf(operation), `0010${key.replaceAll("-", "")}0000000000000000`);
   });
 
   test("the same object then takes a DELETE without a version, and a GET", () => {
     const operation = new RecordOperation();
-    operation.parseCheck(callOf("CHECK", key, "IFVERSION", "7"));
-    assert.equal(operation.parseDelete(callOf("DELETE", key)), undefined);
+    check(operation, key, "IFVERSION", "7");
+    operation.at(Buffer.from(key)).delete();
     assert.equal(bodyOf(operation), `0010${key.replaceAll("-", "")}`);
-    assert.equal(operation.parseKey(callOf("GET", key), 1, operationCodes.recordGet), undefined);
+    assert.equal(operation.at(Buffer.from(key)).code, operationCodes.recordGet);
     assert.equal(bodyOf(operation), `0010${key.replaceAll("-", "")}`);
   });
 
@@ -60,8 +65,7 @@ suite("RecordOperation: CHECK key IFVERSION n", () => {
       [[key, "IFVERSION", "9007199254740992"], "BADVALUE"],
     ] as const;
     for (const [words, code] of bad) {
-      const failure = new RecordOperation().parseCheck(callOf("CHECK", ...words));
-      assert.equal(failure?.code, code, words.join(" "));
+      assert.throws(() => check(new RecordOperation(), ...words), { code }, words.join(" "));
     }
   });
 });
