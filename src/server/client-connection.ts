@@ -33,7 +33,7 @@ export interface ConnectionParts {
   readonly id: number;
   readonly context: ServerContext;
   readonly connection: Connection;
-  /** Answers wait for {@link ClientConnection.flush} at the end of the turn. Told once until then. */
+  /** Answers wait for {@link ClientConnection.flush} at the end of the turn. Told once a turn. */
   readonly answered: (client: ClientConnection) => void;
 }
 
@@ -148,12 +148,12 @@ export abstract class ClientConnection implements Reader, ListedClient {
     else if (this.reply.bufferedBytes > 0) this.mark();
   }
 
-  /** Whether the node has room for a write. If not, the flow retries when it has. */
+  /** Whether the node has room for a write. If not, it tries again when it has. */
   admits(): boolean {
     return this.context.node.requests.room.admits(this.#goOn);
   }
 
-  /** Whether the node has room for an answer of any size. If not, the flow retries when it has. */
+  /** Whether the node has room for an answer of any size. If not, it tries again when it has. */
   admitsAnswer(): boolean {
     const { unread } = this.context;
     return !unread.isTight || unread.admits(this.#takes && this.unreadBytes === 0, this.#goOn);

@@ -30,7 +30,7 @@ import type { Render } from "../reply-queue.ts";
 import type { ReadScope } from "../request-order.ts";
 import { LogRequests } from "./log-requests.ts";
 import type { RespClient } from "./resp-client.ts";
-import { Transactions } from "./transactions.ts";
+import type { Transactions } from "./transactions.ts";
 import { unknownCommand } from "./unknown-command.ts";
 
 export class RequestRunner {
