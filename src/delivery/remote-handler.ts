@@ -86,7 +86,7 @@ export class RemoteHandler {
     try {
       const reply = await attempt.run(() => this.#send(post, attempt.signal));
       isUp = !downStatuses.has(reply.status);
-      if (reply.status < 200 || reply.status > 299) throw new Refusal(reply, clock.wallMs());
+      if (reply.status < 200 || reply.status > 299) throw new FailedReply(reply, clock.wallMs());
       return reply;
     } finally {
       attempt.end();
@@ -104,7 +104,7 @@ export class RemoteHandler {
     this.#counters.failures++;
     this.#lastError = errorText(error);
     this.#complaints.failed(this.#lastError, undefined, facts);
-    const askedMs = error instanceof Refusal ? error.retryAfterMs : 0;
+    const askedMs = error instanceof FailedReply ? error.retryAfterMs : 0;
     return Math.max(this.#backoff.delayMs(facts.attempt), askedMs);
   }
 
@@ -136,7 +136,7 @@ export class RemoteHandler {
 }
 
 /** An answer whose status is not 2xx. */
-class Refusal extends Error {
+class FailedReply extends Error {
   /** From Retry-After, which is seconds or a date (RFC 9110 §10.2.3); 0 without it. */
   readonly retryAfterMs: number;
 

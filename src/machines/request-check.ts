@@ -1,13 +1,12 @@
 /** Checks a request against its row in the table of verbs. Programs in JavaScript pass anything. */
 import { TrubaError } from "../base/errors.ts";
-import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
-import { canonicalInt64, int64Max, int64Min } from "../protocol/int64.ts";
 import { timeMsOf } from "../protocol/moment.ts";
 import type { AnyRequest, Int64 } from "../protocol/requests.ts";
 import type { VerbField } from "../protocol/verb-facts.ts";
 import { verbs } from "../protocol/verbs.ts";
 import { checkedCount, checkedMilliseconds, tooLarge } from "./checked-count.ts";
+import { checkedInt64, checkedQueueName } from "./queues/queue-request-check.ts";
 
 /** Types and limits of single values; lists are left to the machine. Throws TrubaError. */
 export function checkRequest({ verb, request }: AnyRequest): void {
@@ -38,29 +37,4 @@ export function checkField(field: VerbField, value: unknown): void {
     mustBe(typeof value === "string", "text");
     mustBe((value as string).length <= max, `at most ${max} characters`);
   }
-}
-
-export const queueNamePattern = /^[\x21-\x7e]{1,255}$/;
-
-/** Throws BADQUEUENAME. */
-export function checkedQueueName(field: string, name: unknown): string {
-  if (typeof name === "string" && queueNamePattern.test(name)) return name;
-  const bytes = typeof name === "string" ? `, ${Buffer.byteLength(name)} bytes` : "";
-  throw new TrubaError(
-    "BADQUEUENAME",
-    `${field} is ${shown(name)}${bytes}; it must be 1 to ${limits.queueNameMaxBytes} printable ASCII characters without spaces`,
-  );
-}
-
-/** Throws BADVALUE. */
-export function checkedInt64(field: string, value: Int64): Int64 {
-  const fits =
-    typeof value === "bigint"
-      ? value >= int64Min && value <= int64Max
-      : Number.isSafeInteger(value);
-  if (fits) return canonicalInt64(value);
-  throw new TrubaError(
-    "BADVALUE",
-    `${field} is ${shown(value)}; it must be a whole number from ${int64Min} to ${int64Max}, a bigint beyond ±${Number.MAX_SAFE_INTEGER}`,
-  );
 }

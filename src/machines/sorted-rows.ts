@@ -8,7 +8,7 @@
 import { assert, must } from "../base/assert.ts";
 
 /** Rows from `from` to `to`, which are indexes into `cells`. */
-interface Block {
+interface RowBlock {
   cells: Float64Array;
   from: number;
   to: number;
@@ -20,7 +20,7 @@ const blockMaxCells = 512;
 export class SortedRows {
   readonly #width: 1 | 2 | 3;
   /** None is empty. */
-  readonly #blocks: Block[] = [];
+  readonly #blocks: RowBlock[] = [];
   /** The first number of each block, side by side, for a search that touches little memory. */
   readonly #firsts: number[] = [];
   #size = 0;
@@ -152,7 +152,7 @@ export class SortedRows {
   }
 
   /** Where the row stands or would stand in a block. */
-  #placeIn(block: Block, a: number, b: number, c: number): number {
+  #placeIn(block: RowBlock, a: number, b: number, c: number): number {
     const width = this.#width;
     if (!this.#isBefore(block, block.from, a, b, c)) return block.from;
     let from = 1;
@@ -165,7 +165,7 @@ export class SortedRows {
     return block.from + from * width;
   }
 
-  #roomAtEnd(last: Block | undefined): { block: Block; at: number } {
+  #roomAtEnd(last: RowBlock | undefined): { block: RowBlock; at: number } {
     const width = this.#width;
     let block = last;
     if (block === undefined || block.to - block.from + width > blockMaxCells) {
@@ -177,7 +177,7 @@ export class SortedRows {
   }
 
   /** Makes room for one row at a place of a block that is not full; returns where. */
-  #roomAt(block: Block, at: number): number {
+  #roomAt(block: RowBlock, at: number): number {
     const width = this.#width;
     const { from, to } = block;
     if (to + width <= block.cells.length && (from < width || to - at <= at - from)) {
@@ -203,7 +203,7 @@ export class SortedRows {
     return at - from;
   }
 
-  #write({ cells }: Block, at: number, a: number, b: number, c: number): void {
+  #write({ cells }: RowBlock, at: number, a: number, b: number, c: number): void {
     cells[at] = a;
     if (this.#width > 1) cells[at + 1] = b;
     if (this.#width > 2) cells[at + 2] = c;
@@ -234,13 +234,13 @@ export class SortedRows {
     this.#firsts.splice(index + 1, 1);
   }
 
-  #isAt({ cells }: Block, at: number, a: number, b: number, c: number): boolean {
+  #isAt({ cells }: RowBlock, at: number, a: number, b: number, c: number): boolean {
     if (cells[at] !== a) return false;
     return this.#width === 1 || (cells[at + 1] === b && (this.#width === 2 || cells[at + 2] === c));
   }
 
   /** Whether the row at `at` goes before this one. */
-  #isBefore({ cells }: Block, at: number, a: number, b: number, c: number): boolean {
+  #isBefore({ cells }: RowBlock, at: number, a: number, b: number, c: number): boolean {
     const first = cells[at] as number;
     if (first !== a || this.#width === 1) return first < a;
     const second = cells[at + 1] as number;
@@ -250,7 +250,7 @@ export class SortedRows {
 
   /** Whether a block begins at this row or before. */
   #isUpTo(index: number, a: number, b: number, c: number): boolean {
-    const block = this.#blocks[index] as Block;
+    const block = this.#blocks[index] as RowBlock;
     return this.#isBefore(block, block.from, a, b, c) || this.#isAt(block, block.from, a, b, c);
   }
 }

@@ -27,7 +27,7 @@ import { RespSkipper } from "./resp-skipper.ts";
 export type RespEvent = "command" | "toolarge" | "none" | "error";
 
 /** The result of one read attempt. `empty`: a command without arguments, which is skipped. */
-type Step = "command" | "empty" | "toolarge" | "incomplete" | "error";
+type RequestProgress = "command" | "empty" | "toolarge" | "incomplete" | "error";
 
 const nothing = Buffer.alloc(0);
 
@@ -157,7 +157,7 @@ export class RespDecoder {
     }
   }
 
-  #step(): Step {
+  #step(): RequestProgress {
     if (this.#position === this.#chunk.length) return "incomplete";
     if (this.#skipper !== undefined) return this.#skip(this.#skipper);
     if (this.#collecting) return this.#readCollected();
@@ -165,7 +165,7 @@ export class RespDecoder {
   }
 
   /** Reads a command that starts in the chunk. An incomplete command moves to the collection. */
-  #readInPlace(): Step {
+  #readInPlace(): RequestProgress {
     this.#begin = this.#position;
     this.#at = this.#position;
     this.#expected = -1;
@@ -177,7 +177,7 @@ export class RespDecoder {
   }
 
   /** Completes the collected command from the chunk, piece by piece. */
-  #readCollected(): Step {
+  #readCollected(): RequestProgress {
     while (this.#position < this.#chunk.length) {
       this.#collect(Math.min(this.#wanted(), this.#chunk.length - this.#position));
       const step = this.#read(this.#collection.buffer, this.#collection.length);
@@ -189,7 +189,7 @@ export class RespDecoder {
     return "incomplete";
   }
 
-  #skip(skipper: RespSkipper): Step {
+  #skip(skipper: RespSkipper): RequestProgress {
     this.#position = skipper.skip(this.#chunk, this.#position);
     if (skipper.errorText !== "") return this.#fail(skipper.errorText);
     if (!skipper.done) return "incomplete";
@@ -198,7 +198,7 @@ export class RespDecoder {
   }
 
   /** Reads on in the current command, which stands in `bytes` and has arrived up to `limit`. */
-  #read(bytes: Buffer, limit: number): Step {
+  #read(bytes: Buffer, limit: number): RequestProgress {
     if (this.#expected < 0) {
       if (bytes[this.#begin] !== star) return this.#readInline(bytes, limit);
       const announced = this.#readLength(bytes, this.#begin + 1, limit);
@@ -213,7 +213,7 @@ export class RespDecoder {
     return this.#readArguments(bytes, limit);
   }
 
-  #readArguments(bytes: Buffer, limit: number): Step {
+  #readArguments(bytes: Buffer, limit: number): RequestProgress {
     const expected = this.#expected;
     const starts = this.#starts;
     const ends = this.#ends;
@@ -289,7 +289,7 @@ export class RespDecoder {
     return isNegative ? negative : value;
   }
 
-  #readInline(bytes: Buffer, limit: number): Step {
+  #readInline(bytes: Buffer, limit: number): RequestProgress {
     const newline = bytes.subarray(0, limit).indexOf(lineFeed, this.#at);
     const lineEnd = newline < 0 ? limit : newline;
     this.#workBytes += lineEnd - this.#at;
@@ -311,7 +311,7 @@ export class RespDecoder {
     return "command";
   }
 
-  #startSkipping(bytes: Buffer, bodyBytes: number, wholeBytes: number): Step {
+  #startSkipping(bytes: Buffer, bodyBytes: number, wholeBytes: number): RequestProgress {
     const start = this.#starts[0] ?? 0;
     const end = this.#ends[0] ?? 0;
     const hasName = this.count > 0 && end - start <= nameMaxBytes;
@@ -368,7 +368,7 @@ export class RespDecoder {
     }
   }
 
-  #fail(text: string): Step {
+  #fail(text: string): RequestProgress {
     this.errorText = text;
     return "error";
   }

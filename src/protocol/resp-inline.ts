@@ -33,7 +33,7 @@ export function splitInline(line: Uint8Array): InlineArguments | undefined {
   const buffer = Buffer.allocUnsafe(line.length);
   const starts: number[] = [];
   const ends: number[] = [];
-  const cursor: Cursor = { at: 0, written: 0 };
+  const cursor: InlineCursor = { at: 0, written: 0 };
   for (;;) {
     while (isBlank(line[cursor.at])) cursor.at++;
     if (cursor.at >= line.length) return { buffer, starts, ends };
@@ -44,13 +44,13 @@ export function splitInline(line: Uint8Array): InlineArguments | undefined {
 }
 
 /** Where the line is read and its arguments are written. */
-interface Cursor {
+interface InlineCursor {
   at: number;
   written: number;
 }
 
 /** Reads one argument, quoted in part perhaps; false on unbalanced quotes. */
-function readArgument(line: Uint8Array, target: Buffer, cursor: Cursor): boolean {
+function readArgument(line: Uint8Array, target: Buffer, cursor: InlineCursor): boolean {
   for (;;) {
     const byte = line[cursor.at];
     if (byte === undefined || isBlank(byte)) return true;
@@ -69,7 +69,7 @@ function readArgument(line: Uint8Array, target: Buffer, cursor: Cursor): boolean
   }
 }
 
-function readDoubleQuoted(line: Uint8Array, target: Buffer, cursor: Cursor): boolean {
+function readDoubleQuoted(line: Uint8Array, target: Buffer, cursor: InlineCursor): boolean {
   while (cursor.at < line.length) {
     const byte = line[cursor.at++] ?? 0;
     if (byte === doubleQuote) return true;
@@ -80,7 +80,7 @@ function readDoubleQuoted(line: Uint8Array, target: Buffer, cursor: Cursor): boo
 }
 
 /** Decodes an escape whose backslash has been read. */
-function readEscape(line: Uint8Array, cursor: Cursor): number {
+function readEscape(line: Uint8Array, cursor: InlineCursor): number {
   const escaped = line[cursor.at++] ?? 0;
   if (escaped === lowerX) {
     const high = hexDigit(line[cursor.at]);
@@ -93,7 +93,7 @@ function readEscape(line: Uint8Array, cursor: Cursor): number {
   return escapes.get(escaped) ?? escaped;
 }
 
-function readSingleQuoted(line: Uint8Array, target: Buffer, cursor: Cursor): boolean {
+function readSingleQuoted(line: Uint8Array, target: Buffer, cursor: InlineCursor): boolean {
   while (cursor.at < line.length) {
     let byte = line[cursor.at++] ?? 0;
     if (byte === singleQuote) return true;

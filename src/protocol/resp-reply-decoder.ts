@@ -22,7 +22,7 @@ const carriageReturn = 0x0d;
 const lineFeed = 0x0a;
 
 /** How reading one element ended. `opened`: an aggregate began, its elements follow. */
-type Step = "value" | "opened" | "incomplete" | "error";
+type ReplyProgress = "value" | "opened" | "incomplete" | "error";
 
 export class RespReplyDecoder {
   value: RespReply = null;
@@ -87,7 +87,7 @@ export class RespReplyDecoder {
     }
   }
 
-  #readElement(): Step {
+  #readElement(): ReplyProgress {
     const newline = this.#findLineEnd();
     if (newline < 0) {
       if (this.#limit - this.#at > limits.lineMaxBytes) return this.#fail("a line is too long");
@@ -122,7 +122,7 @@ export class RespReplyDecoder {
     return -1;
   }
 
-  #readBulk(type: string, line: string, bodyStart: number): Step {
+  #readBulk(type: string, line: string, bodyStart: number): ReplyProgress {
     if (type === "$" && line === "-1") {
       this.#at = bodyStart;
       return this.#give(null);
@@ -146,7 +146,7 @@ export class RespReplyDecoder {
     return this.#give(text.slice(4));
   }
 
-  #readLine(type: string, line: string): Step {
+  #readLine(type: string, line: string): ReplyProgress {
     switch (type) {
       case "+":
         return this.#give(line);
@@ -181,13 +181,13 @@ export class RespReplyDecoder {
     }
   }
 
-  #giveInteger(line: string): Step {
+  #giveInteger(line: string): ReplyProgress {
     if (!/^[+-]?\d{1,19}$/.test(line)) return this.#fail(`${shown(line)} is no integer`);
     const value = Number(line);
     return this.#give(Number.isSafeInteger(value) ? value : BigInt(line.replace(/^\+/, "")));
   }
 
-  #giveDouble(line: string): Step {
+  #giveDouble(line: string): ReplyProgress {
     if (/^[+-]?\d+(\.\d*)?(e[+-]?\d+)?$/i.test(line)) return this.#give(Number(line));
     if (line === "inf" || line === "+inf") return this.#give(Infinity);
     if (line === "-inf") return this.#give(-Infinity);
@@ -195,7 +195,7 @@ export class RespReplyDecoder {
     return this.#fail(`${shown(line)} is no double`);
   }
 
-  #openAggregate(kind: RespAggregate["kind"], line: string): Step {
+  #openAggregate(kind: RespAggregate["kind"], line: string): ReplyProgress {
     const count = parseCount(line);
     if (count < 0) return this.#fail(`${shown(line)} is no count`);
     if (this.#open.length === limits.respReplyMaxDepth) {
@@ -209,7 +209,7 @@ export class RespReplyDecoder {
     return kind === "attribute" ? "opened" : this.#give(aggregate.value());
   }
 
-  #give(value: RespReply): Step {
+  #give(value: RespReply): ReplyProgress {
     this.value = value;
     return "value";
   }
@@ -234,7 +234,7 @@ export class RespReplyDecoder {
     this.#limit += chunk.length;
   }
 
-  #fail(text: string): Step {
+  #fail(text: string): ReplyProgress {
     this.errorText = `Protocol error: ${text}`;
     this.#open = [];
     this.#release();

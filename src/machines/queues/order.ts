@@ -23,28 +23,3 @@ export class TaskList extends NumberSet {
     this.priority = priority;
   }
 }
-
-/** Order of a queue of type fifo: one priority. */
-export class SingleOrder implements Order {
-  readonly #fifo = new TaskList(0);
-
-  add(_priority: Int64, number: number): void {
-    this.#fifo.add(number);
-  }
-
-  leave(_priority: Int64, number: number): void {
-    this.#fifo.delete(number);
-  }
-
-  first(): number {
-    return this.#fifo.first;
-  }
-
-  lowest(): number {
-    return this.#fifo.first;
-  }
-
-  each(visit: (fifo: TaskList) => boolean): void {
-    if (this.#fifo.size > 0) visit(this.#fifo);
-  }
-}

@@ -4,7 +4,6 @@ import type { Int64, RequestOf } from "../../protocol/requests.ts";
 import { checkedTraceparent } from "../../protocol/traceparent.ts";
 import { checkedMilliseconds } from "../checked-count.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
-import { checkedInt64 } from "../request-check.ts";
 import { writeInt64 } from "./int64.ts";
 import {
   pushAt,
@@ -19,6 +18,7 @@ import { Name } from "./queue-name.ts";
 import {
   checkedAt,
   checkedDelay,
+  checkedInt64,
   checkedPayload,
   checkedPayloads,
   checkedText,

@@ -1,7 +1,7 @@
 /** The name of a queue, as operations carry it. */
 import { slotOf } from "../../placement/slots.ts";
 import type { OperationWriter } from "../operation.ts";
-import { checkedQueueName } from "../request-check.ts";
+import { checkedQueueName } from "./queue-request-check.ts";
 
 /** A checked name as bytes, and the slot that it decides. */
 export class Name {

@@ -7,7 +7,6 @@ import type { Lease, RequestOf, VerbOf } from "../../protocol/requests.ts";
 import { checkedCount, checkedMilliseconds, tooLarge } from "../checked-count.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
-import { checkedInt64, checkedQueueName } from "../request-check.ts";
 import { writeInt64 } from "./int64.ts";
 import { PushOperation } from "./push-operation.ts";
 import { pushAt, pushDelay, pushPriority } from "./push.ts";
@@ -15,14 +14,15 @@ import { Name } from "./queue-name.ts";
 import {
   checkedAt,
   checkedDelay,
+  checkedInt64,
   checkedLeaseMs,
   checkedLeases,
-  checkedPolicies,
-  checkedRules,
+  checkedQueueName,
   checkedTask,
   checkedText,
 } from "./queue-request-check.ts";
 import { encodeRules, policyNames, rulesOf } from "./queue-rules.ts";
+import { checkedPolicies, checkedRules } from "./queue-settings-check.ts";
 import { nackDead, nackReason, nackUncounted } from "./settle.ts";
 
 export type QueueVerb = VerbOf<"queue">;

@@ -12,10 +12,10 @@ import type {
   VerbOf,
 } from "../../protocol/requests.ts";
 import { checkedCount } from "../checked-count.ts";
-import { checkRequest, checkedQueueName } from "../request-check.ts";
+import { checkRequest } from "../request-check.ts";
 import { dead, delayed, leased, taskStates, waiting } from "./delivery-row.ts";
 import { defaultName } from "./queue-admin.ts";
-import { checkedTask } from "./queue-request-check.ts";
+import { checkedQueueName, checkedTask } from "./queue-request-check.ts";
 import { type QueueRules, defaultRules } from "./queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { Queue } from "./queue.ts";

@@ -2,11 +2,12 @@
 import type { Int64 } from "../../protocol/requests.ts";
 import { NumberSet } from "../number-set.ts";
 import { dead, delayed, leased, waiting } from "./delivery-row.ts";
-import { type Order, SingleOrder } from "./order.ts";
+import type { Order } from "./order.ts";
 import { PriorityOrder } from "./priority-order.ts";
 import type { QueueRow } from "./queue-row.ts";
 import type { QueueRules } from "./queue-rules.ts";
 import { RangeOrder } from "./range-order.ts";
+import { SingleOrder } from "./single-order.ts";
 import type { TaskGroups } from "./task-groups.ts";
 
 export class Queue {

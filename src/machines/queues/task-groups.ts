@@ -16,7 +16,7 @@ import type { TaskRows } from "./task-row.ts";
 export const absent = dead;
 
 /** The numbers of the waiting, delayed and leased tasks of one group. */
-class Group extends NumberSet {
+class TaskGroup extends NumberSet {
   readonly name: string;
   /** The leased task, or 0. */
   leased = 0;
@@ -36,12 +36,12 @@ export class TaskGroups {
   readonly #tasks: TaskRows;
   readonly #deliveries: DeliveryRows;
   readonly #line: Order;
-  readonly #byName = new Map<string, Group>();
-  readonly #byPlace = new Map<number, Group>();
+  readonly #byName = new Map<string, TaskGroup>();
+  readonly #byPlace = new Map<number, TaskGroup>();
   /** By leased task: settling a task needs no lookup by name. */
-  readonly #byLeased = new Map<number, Group>();
+  readonly #byLeased = new Map<number, TaskGroup>();
   /** The group that stood first in line last; its task is usually leased next. */
-  #front: Group | undefined;
+  #front: TaskGroup | undefined;
 
   constructor(rows: { readonly tasks: TaskRows; readonly deliveries: DeliveryRows }, line: Order) {
     this.#tasks = rows.tasks;
@@ -101,25 +101,25 @@ export class TaskGroups {
     return false;
   }
 
-  #groupOf(number: number, task: number): Group {
+  #groupOf(number: number, task: number): TaskGroup {
     if (this.#front?.first === number) return this.#front;
     const name = must(this.#tasks.groupOf(task));
     let group = this.#byName.get(name);
     if (group === undefined) {
-      group = new Group(name);
+      group = new TaskGroup(name);
       this.#byName.set(name, group);
     }
     return group;
   }
 
-  #leaveLine(group: Group): void {
+  #leaveLine(group: TaskGroup): void {
     if (group.place === 0) return;
     this.#line.leave(group.priority, group.place);
     this.#byPlace.delete(group.place);
     group.place = 0;
   }
 
-  #maybeEnterLine(group: Group): boolean {
+  #maybeEnterLine(group: TaskGroup): boolean {
     if (group.leased !== 0) return false;
     const { first } = group;
     const delivery = this.#deliveries.find(first);

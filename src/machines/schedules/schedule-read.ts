@@ -14,16 +14,19 @@ import type { ScheduleTable } from "./schedule-table.ts";
 import { noSchedule } from "./schedules.ts";
 
 type ReadVerb = VerbOf<"schedule", "read">;
-type Read = Extract<AnyRequest, { verb: ReadVerb }>;
+type ScheduleRead = Extract<AnyRequest, { verb: ReadVerb }>;
 
 /** Throws TrubaError for a bad request. */
-export function slotOfScheduleRead(asked: Read): number | "all" {
+export function slotOfScheduleRead(asked: ScheduleRead): number | "all" {
   checkRequest(asked);
   return asked.verb === "schedule.list" ? "all" : scheduleSlot(checkedName(asked.request));
 }
 
 /** `tables`: of all partitions, in order. Throws TrubaError NOSCHEDULE, or for a bad request. */
-export function readSchedules(asked: Read, tables: readonly ScheduleTable[]): ResponseOf<ReadVerb> {
+export function readSchedules(
+  asked: ScheduleRead,
+  tables: readonly ScheduleTable[],
+): ResponseOf<ReadVerb> {
   checkRequest(asked);
   if (asked.verb === "schedule.list") return { schedules: list(asked.request, tables) };
   const name = checkedName(asked.request);

@@ -1,4 +1,6 @@
-/** Writes of records: Redis' own, with its replies, and RECORD.*, with status, copies and version. */
+/**
+ * Writes of records: Redis' own, with its replies, and RECORD.*, with status, copies and version.
+ */
 import { type Outcome, outcomeOf } from "../../machines/outcome.ts";
 import { type Expiry, flagOld, flagXx, plainSet } from "../../machines/records/record-encoding.ts";
 import {

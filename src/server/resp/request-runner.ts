@@ -1,6 +1,6 @@
 /**
- * Dispatches one RESP connection's requests: writes go to their partitions, reads run in turn. In
- * a cluster a read also waits for a barrier, unless the connection reads locally and finds its keys.
+ * Dispatches one RESP connection's requests: writes go to their partitions, reads run in turn. In a
+ * cluster a read also waits for a barrier, unless the connection reads locally and finds its keys.
  */
 import { TrubaError } from "../../base/errors.ts";
 import { checkRequestId } from "../../machines/once/request-id.ts";
