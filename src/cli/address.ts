@@ -25,13 +25,4 @@ export function addressProblem(given: string): string {
   return `--address is ${shown(given)}; it must be HOST:PORT, an IPv6 address in brackets`;
 }
 
-/** Whether the host is reachable only from this machine. */
-export function isLoopback(host: string): boolean {
-  if (isIPv4(host)) return host.startsWith("127.");
-  if (!isIPv6(host)) return host.toLowerCase() === "localhost";
-  // The URL parser writes every IPv6 address in its one shortest form.
-  const shortest = new URL(`http://[${host.replace(/%.*/, "")}]`).hostname;
-  return shortest === "[::1]" || /^\[::ffff:7f[0-9a-f]{2}:[0-9a-f]{1,4}\]$/.test(shortest);
-}
-
 export { addressText } from "../client/addresses.ts";

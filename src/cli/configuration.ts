@@ -10,7 +10,7 @@ import { suggestion } from "../base/suggestion.ts";
 import { addressText } from "../client/addresses.ts";
 import { readPostgresAddress } from "../postgres/address.ts";
 import type { PostgresOptions } from "../postgres/primary.ts";
-import { isLoopback } from "./address.ts";
+import { isLoopback } from "../server/access.ts";
 import {
   type ConfigurationFiles,
   type FileNode,
@@ -20,19 +20,19 @@ import {
 } from "./configuration-file.ts";
 import { flagTexts, unplacedProblems } from "./configuration-flags.ts";
 import { type ConfigurationProblem, meantOption, problemsText } from "./configuration-problem.ts";
-import { readSections, sectionNames, type Sections, whatIs } from "./configuration-sections.ts";
+import { type Sections, readSections, sectionNames, whatIs } from "./configuration-sections.ts";
 import { type NamedFile, NamedFiles } from "./named-files.ts";
 import {
   type Configuration,
+  type OptionName,
   documentKeyOf,
   environmentNameOf,
   keyOf,
-  type OptionName,
   optionNames,
   options,
 } from "./options.ts";
 import { tokenVariable } from "./reach.ts";
-import { refusalOf, type ValueKind } from "./value-kinds.ts";
+import { type ValueKind, refusalOf } from "./value-kinds.ts";
 
 /** The exit code of a process that refuses its configuration. */
 export const badConfigurationExitCode = 2;

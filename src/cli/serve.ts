@@ -7,7 +7,7 @@
  *     70  emergency stop: writes can no longer be made durable, or a bug was found
  */
 import type { Environment } from "../base/environment.ts";
-import { errorText, systemErrorCode, TrubaError } from "../base/errors.ts";
+import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import { meantPath } from "../base/given-path.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
@@ -23,6 +23,7 @@ import type { Deliveries } from "../delivery/deliveries.ts";
 import type { Links } from "../documents/links/links.ts";
 import { Node } from "../node/node.ts";
 import { PostgresStore } from "../postgres/postgres-store.ts";
+import { isLoopback } from "../server/access.ts";
 import { ClientPort } from "../server/client-port.ts";
 import { CommandIndex } from "../server/command-index.ts";
 import { commandTable } from "../server/command-table.ts";
@@ -30,11 +31,10 @@ import { HttpPort } from "../server/http/http-port.ts";
 import { connectionBounds, openFilesMax } from "../server/open-files.ts";
 import { processFacts } from "../server/process-facts.ts";
 import { ServerContext } from "../server/server-context.ts";
-import { isLoopback } from "./address.ts";
 import { advertisedHttp, clientAccess, clusterOptions, documentLinks } from "./cluster-options.ts";
 import {
-  badConfigurationExitCode,
   type LoadedConfiguration,
+  badConfigurationExitCode,
   processConfiguration,
 } from "./configuration.ts";
 import { createLogger } from "./log.ts";

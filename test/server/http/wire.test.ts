@@ -68,10 +68,10 @@ suite("HTTP: schemas", () => {
       for (const side of ["request", "response"] as const)
         assert.deepEqual(lossesOf(verbSchemas[verb][side], `${verb} ${side}`), []);
     await using world = await HttpWorld.start();
-    for (const { id, body, query, answers } of world.routes) {
+    for (const { path, body, query, answers } of world.routes) {
       const schemas = [body?.json, query, ...Object.values(answers).map(({ json }) => json)];
       for (const schema of schemas)
-        if (schema !== undefined) assert.deepEqual(lossesOf(schema, id), []);
+        if (schema !== undefined) assert.deepEqual(lossesOf(schema, path), []);
     }
   });
 
