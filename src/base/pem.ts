@@ -3,14 +3,14 @@
  * in any order and surrounding text. The blocks are rewritten, because OpenSSL silently skips
  * unreadable parts.
  */
-import { type KeyObject, createPrivateKey, X509Certificate } from "node:crypto";
+import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { errorText } from "./errors.ts";
 import { readText } from "./given-text.ts";
 
 /** PEM that OpenSSL reads whole, or why there is none: to finish "FILE …". */
 export type PemReading = { readonly pem: string } | { readonly problem: string };
 
-interface Block {
+interface PemBlock {
   readonly label: string;
   readonly text: string;
 }
@@ -69,7 +69,7 @@ export function chainOf(certificates: string, key: string): string | undefined {
   return [...chain, ...left].map((one) => one.toString()).join("");
 }
 
-function certificatesIn(bytes: Uint8Array): readonly Block[] | { readonly problem: string } {
+function certificatesIn(bytes: Uint8Array): readonly PemBlock[] | { readonly problem: string } {
   const found = blocksIn(bytes);
   if ("problem" in found) return found;
   const certificates = found.filter(({ label }) => certificateLabels.has(label));
@@ -86,7 +86,7 @@ function certificatesIn(bytes: Uint8Array): readonly Block[] | { readonly proble
   return certificates;
 }
 
-function blocksIn(bytes: Uint8Array): readonly Block[] | { readonly problem: string } {
+function blocksIn(bytes: Uint8Array): readonly PemBlock[] | { readonly problem: string } {
   const reading = readText(bytes);
   // Comments around certificates may be in any encoding, but UTF-16 garbles the certificate too.
   if ("problem" in reading && reading.problem.includes("UTF-16")) return reading;
@@ -108,6 +108,6 @@ function blocksIn(bytes: Uint8Array): readonly Block[] | { readonly problem: str
   return { problem: "holds nothing in PEM" };
 }
 
-function labelsOf(found: readonly Block[]): string {
+function labelsOf(found: readonly PemBlock[]): string {
   return [...new Set(found.map(({ label }) => label.toLowerCase()))].join(", ");
 }

@@ -72,7 +72,7 @@ class Load {
   readonly #histogram = new LatencyHistogram();
   readonly #requests: RequestMaker;
   readonly #errors = new Map<string, number>();
-  readonly #lanes: Lane[] = [];
+  readonly #lanes: BenchConnection[] = [];
   #unsent: number;
   #answered = 0;
   #misses = 0;
@@ -107,7 +107,7 @@ class Load {
     try {
       while (this.#lanes.length < connections) {
         const count = Math.min(connectAtOnce, connections - this.#lanes.length);
-        const lanes = Array.from({ length: count }, () => new Lane(this, end));
+        const lanes = Array.from({ length: count }, () => new BenchConnection(this, end));
         this.#lanes.push(...lanes);
         await Promise.all(lanes.map((lane) => lane.connect(this.#reach, address)));
       }
@@ -178,7 +178,7 @@ class Load {
 }
 
 /** One connection. Replies come in order, so a queue of send times gives the latencies. */
-class Lane {
+class BenchConnection {
   readonly #load: Load;
   readonly #end: (reason: string) => void;
   readonly #sent = new Fifo<number>();

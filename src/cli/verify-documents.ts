@@ -8,8 +8,8 @@ import { type Logger, silentLogger } from "../base/logger.ts";
 import { SystemClock } from "../base/system-clock.ts";
 import { directoryOf, nameOfDirectory } from "../documents/document-name.ts";
 import type { DocumentStore } from "../documents/storage/document-store.ts";
-import { decodeBatch } from "../documents/storage/journal-batch.ts";
 import { documentsGroup } from "../documents/storage/journal.ts";
+import { decodeBatch } from "../documents/storage/journal-batch.ts";
 import { isGivenUp, missingCheckpoint } from "../documents/storage/missing-files.ts";
 import { openStore } from "../documents/storage/store-opening.ts";
 import type { ScannedRecord } from "../wal/batch-reader.ts";
@@ -25,7 +25,7 @@ export interface DocumentsReport {
   readonly damage: { readonly code: string; readonly text: string; readonly lost: string }[];
 }
 
-interface Found {
+interface FoundDocument {
   /** By source: how many transactions there are without a gap. */
   readonly counts: Map<string, number>;
   /** The last entry of the log that its files have. */
@@ -37,7 +37,7 @@ export class DocumentsVerification {
   readonly #data: DataDirectory;
   readonly #result: DocumentsReport;
   readonly #directory: string;
-  readonly #documents = new Map<string, Found>();
+  readonly #documents = new Map<string, FoundDocument>();
   readonly #stores = new Map<string, DocumentStore>();
   /** Errors for missing history, by document. */
   readonly #missing = new Map<string, TrubaError>();

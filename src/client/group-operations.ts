@@ -166,7 +166,7 @@ export class GroupSessions<In, Out> {
     this.#record({ verb: "session.signal", request, key: { text: session, of: "session" } });
   }
 
-  #encode(record: In | undefined): Encoding | undefined {
+  #encode(record: In | undefined): PendingBytes | undefined {
     return record === undefined ? undefined : this.#definition.values.encode(record);
   }
 }
@@ -263,12 +263,12 @@ function recordKey(key: string): { text: string; of: string } {
   return { text: placedRecordKey(nameGiven(key, "the key of a record")), of: "record" };
 }
 
-type Encoding = Uint8Array | Promise<Uint8Array>;
+type PendingBytes = Uint8Array | Promise<Uint8Array>;
 
-function withData<T>(request: T, encoded: Encoding | undefined): T | Promise<T> {
+function withData<T>(request: T, encoded: PendingBytes | undefined): T | Promise<T> {
   return encoded === undefined ? request : withBytes(encoded, (data) => ({ ...request, data }));
 }
 
-function withBytes<T>(bytes: Encoding, make: (bytes: Uint8Array) => T): T | Promise<T> {
+function withBytes<T>(bytes: PendingBytes, make: (bytes: Uint8Array) => T): T | Promise<T> {
   return bytes instanceof Promise ? bytes.then(make) : make(bytes);
 }

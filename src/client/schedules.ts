@@ -46,15 +46,15 @@ export interface SeenSchedule<Out> extends Omit<ResponseOf<"schedule.get">, "pay
   readonly value: Out;
 }
 
-type Target = { readonly queue: string } | { readonly kind: string };
+type ScheduleOwner = { readonly queue: string } | { readonly kind: string };
 
 /** Schedules push a task, or open a session for its handler, once at each due time. */
 export class Schedules<In, Out> {
-  readonly #target: Target;
+  readonly #target: ScheduleOwner;
   readonly #values: ValueCodec<In, Out>;
   readonly #caller: Caller;
 
-  constructor(target: Target, values: ValueCodec<In, Out>, caller: Caller) {
+  constructor(target: ScheduleOwner, values: ValueCodec<In, Out>, caller: Caller) {
     this.#target = target;
     this.#values = values;
     this.#caller = caller;

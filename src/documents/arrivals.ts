@@ -12,7 +12,7 @@ export const payloadMaxBytes = limits.documentPatchMaxBytes + metadataMaxBytes;
 const loneSurrogate = /\p{Surrogate}/u;
 const loneSurrogates = /\p{Surrogate}/gu;
 
-interface Caller {
+interface Arrival {
   readonly from: Sender;
   readonly transactions: readonly WireTransaction[];
   /** Larger than any may be. */
@@ -22,24 +22,24 @@ interface Caller {
 }
 
 interface Answered {
-  readonly caller: Caller;
+  readonly arrival: Arrival;
   readonly summary: ReceivedSummary;
   /** The journal entry with its transactions; Infinity until the batch is sealed. */
   index: number;
 }
 
-/** The transactions of consecutive callers of one kind: one merge. */
-interface Run {
+/** The transactions of consecutive arrivals of one kind: one merge. */
+interface ArrivalRun {
   readonly kind: Sender["kind"];
-  readonly callers: number;
+  readonly arrivals: number;
   readonly transactions: readonly WireTransaction[];
 }
 
 export class ArrivalQueue {
-  #waiting: Caller[] = [];
+  #waiting: Arrival[] = [];
   #answered: Answered[] = [];
 
-  /** Callers that have no answer. */
+  /** Arrivals that have no answer. */
   get length(): number {
     return this.#waiting.length + this.#answered.length;
   }
@@ -59,23 +59,25 @@ export class ArrivalQueue {
   }
 
   /** The oldest run. It stays queued until {@link merged}. */
-  peek(): Run | undefined {
+  peek(): ArrivalRun | undefined {
     const kind = this.#waiting[0]?.from.kind;
     if (kind === undefined) return undefined;
     const end = this.#waiting.findIndex(({ from }) => from.kind !== kind);
-    const callers = end < 0 ? this.#waiting : this.#waiting.slice(0, end);
-    const transactions = callers.flatMap((caller) => caller.transactions);
-    return { kind, callers: callers.length, transactions };
+    const arrivals = end < 0 ? this.#waiting : this.#waiting.slice(0, end);
+    const transactions = arrivals.flatMap((arrival) => arrival.transactions);
+    return { kind, arrivals: arrivals.length, transactions };
   }
 
-  /** Each caller gets its share of the result when that is committed. */
-  merged(run: Run, received: Received): void {
+  /** Each arrival gets its share of the result when that is committed. */
+  merged(run: ArrivalRun, received: Received): void {
     const unclaimed =
-      run.callers === 1 ? undefined : new Set(received.accepted.map(wireOf).map(keyOf));
-    for (const caller of this.#waiting.splice(0, run.callers)) {
+      run.arrivals === 1 ? undefined : new Set(received.accepted.map(wireOf).map(keyOf));
+    for (const arrival of this.#waiting.splice(0, run.arrivals)) {
       const summary =
-        unclaimed === undefined ? wholeOf(caller, received) : shareOf(caller, received, unclaimed);
-      this.#answered.push({ caller, summary, index: Infinity });
+        unclaimed === undefined
+          ? wholeOf(arrival, received)
+          : shareOf(arrival, received, unclaimed);
+      this.#answered.push({ arrival, summary, index: Infinity });
     }
   }
 
@@ -89,27 +91,27 @@ export class ArrivalQueue {
       const [first] = this.#answered;
       if (first === undefined || first.index > durable) return;
       this.#answered.shift();
-      first.caller.resolve(first.summary);
+      first.arrival.resolve(first.summary);
     }
   }
 
   fail(error: Error): void {
-    const callers = [...this.#answered.map(({ caller }) => caller), ...this.#waiting];
+    const arrivals = [...this.#answered.map(({ arrival }) => arrival), ...this.#waiting];
     this.#answered = [];
     this.#waiting = [];
-    for (const { reject } of callers) reject(error);
+    for (const { reject } of arrivals) reject(error);
   }
 }
 
-function wholeOf(caller: Caller, received: Received): ReceivedSummary {
+function wholeOf(arrival: Arrival, received: Received): ReceivedSummary {
   const { duplicates, missing, forged, evicted } = received;
-  const malformed = caller.malformed + received.malformed;
+  const malformed = arrival.malformed + received.malformed;
   return { accepted: received.accepted.length, duplicates, missing, forged, evicted, malformed };
 }
 
-/** A new transaction is credited to the first caller that brought it. */
-function shareOf(caller: Caller, received: Received, unclaimed: Set<string>): ReceivedSummary {
-  const { transactions, malformed } = caller;
+/** A new transaction is credited to the first arrival that brought it. */
+function shareOf(arrival: Arrival, received: Received, unclaimed: Set<string>): ReceivedSummary {
+  const { transactions, malformed } = arrival;
   const brought = new Set(transactions.map(keyOf));
   let accepted = 0;
   for (const key of brought) if (unclaimed.delete(key)) accepted++;

@@ -7,7 +7,7 @@ import type { DocumentEvent, DocumentListener, DocumentView, DocumentWatch } fro
 /** Requests the committed document. `take` is called in order with changes, at once if possible. */
 export type AskView = (take: (view: DocumentView) => void) => void;
 
-interface Watcher {
+interface DocumentWatcher {
   readonly listener: DocumentListener;
   /** `asked`: a snapshot is pending, and will include all changes until then. */
   state: "asked" | "live" | "behind" | "closed";
@@ -15,7 +15,7 @@ interface Watcher {
 
 export class DocumentWatchers {
   readonly #ask: AskView;
-  readonly #watchers = new Set<Watcher>();
+  readonly #watchers = new Set<DocumentWatcher>();
   readonly #closed: () => void;
 
   /** `closed` is told of each that goes. */
@@ -29,7 +29,7 @@ export class DocumentWatchers {
   }
 
   add(listener: DocumentListener): DocumentWatch {
-    const watcher: Watcher = { listener, state: "asked" };
+    const watcher: DocumentWatcher = { listener, state: "asked" };
     this.#watchers.add(watcher);
     this.#snapshot(watcher);
     return {
@@ -57,7 +57,7 @@ export class DocumentWatchers {
     }
   }
 
-  #snapshot(watcher: Watcher): void {
+  #snapshot(watcher: DocumentWatcher): void {
     watcher.state = "asked";
     this.#ask((view) => {
       if (watcher.state !== "asked") return;
@@ -67,7 +67,7 @@ export class DocumentWatchers {
   }
 }
 
-function send(watcher: Watcher, event: DocumentEvent): void {
+function send(watcher: DocumentWatcher, event: DocumentEvent): void {
   if (watcher.listener.ready()) watcher.listener.event(event);
   else watcher.state = "behind";
 }

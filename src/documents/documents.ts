@@ -6,8 +6,8 @@
  *     Document    one document, loaded or not; its files are in storage/
  *     Replica     the order and its fold, without I/O; in order/
  */
-import { type Clock, type Timer, nextTurn } from "../base/clock.ts";
-import { TrubaError, errorText } from "../base/errors.ts";
+import { type Clock, nextTurn, type Timer } from "../base/clock.ts";
+import { errorText, TrubaError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
@@ -36,7 +36,7 @@ import { MemberReports } from "./member-reports.ts";
 import type { Replica } from "./order/replica.ts";
 import { decodeBase } from "./order/replica-base.ts";
 import { OwnClock } from "./own-clock.ts";
-import { DocumentStore, type StoreParts, noFiles } from "./storage/document-store.ts";
+import { DocumentStore, noFiles, type StoreParts } from "./storage/document-store.ts";
 import { Journal } from "./storage/journal.ts";
 import { openStore } from "./storage/store-opening.ts";
 import type {
@@ -431,7 +431,7 @@ export class Documents implements DocumentService, DocumentExchange {
     return this.#registry.get(name)?.givenUpBase() ?? Promise.resolve(undefined);
   }
 
-  async installBase(name: string, text: string, _from: Sender): Promise<boolean> {
+  async installBase(name: string, text: string): Promise<boolean> {
     this.#mustTake();
     const base = decodeBase(text);
     const document = this.#obtain(name);

@@ -125,5 +125,5 @@ export interface DocumentExchange {
   /** The base that replaces trimmed history for a new peer; `undefined`: history is complete. */
   base(name: string): Promise<string | undefined>;
   /** Installs a peer's base in place of trimmed history. Only an empty document takes it. */
-  installBase(name: string, base: string, from: Sender): Promise<boolean>;
+  installBase(name: string, base: string): Promise<boolean>;
 }

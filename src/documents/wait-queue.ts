@@ -1,13 +1,13 @@
 /** Waiters for a condition that may take long: a final verdict, or the cut of an eviction. */
 import { offAbort, onAbort } from "../base/abort.ts";
 
-interface Waiter {
+interface ConditionWaiter {
   readonly check: () => void;
   readonly fail: (reason: unknown) => void;
 }
 
 export class WaitQueue {
-  readonly #waiters = new Set<Waiter>();
+  readonly #waiters = new Set<ConditionWaiter>();
 
   get size(): number {
     return this.#waiters.size;
@@ -21,7 +21,7 @@ export class WaitQueue {
         this.#waiters.delete(waiter);
         offAbort(signal, abort);
       };
-      const waiter: Waiter = {
+      const waiter: ConditionWaiter = {
         check() {
           const value = poll();
           if (value === undefined) return;

@@ -1,6 +1,7 @@
 /** Mutable objects and arrays. Inherited members are ignored; `__proto__` is an ordinary name. */
-import { isArray } from "./canonical.ts";
 import type { Json, JsonArray, JsonObject } from "../base/json.ts";
+import { isArray } from "./canonical.ts";
+import { arrayIndex } from "./pointer.ts";
 
 export type MutableArray = Json[];
 export type MutableObject = Record<string, Json>;
@@ -13,6 +14,13 @@ export function isContainer(value: Json | undefined): value is JsonArray | JsonO
 /** The member's value; `undefined`: there is none. */
 export function member(object: JsonObject, name: string): Json | undefined {
   return Object.hasOwn(object, name) ? object[name] : undefined;
+}
+
+/** The member or element that a token of a pointer names; `undefined`: there is none. */
+export function childOf(value: Json | undefined, token: string): Json | undefined {
+  if (!isContainer(value)) return undefined;
+  // `elements[-1]` is undefined: arrays of documents have no other members.
+  return isArray(value) ? value[arrayIndex(token)] : member(value, token);
 }
 
 export function setMember(object: MutableObject, name: string, value: Json): void {

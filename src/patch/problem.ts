@@ -1,18 +1,15 @@
 /** Messages for failed operations. Built on failure only, and bounded: transactions keep them. */
+import type { Json } from "../base/json.ts";
 import { limits } from "../base/limits.ts";
 import { isArray } from "./canonical.ts";
-import { copyOf, isContainer, member } from "./container.ts";
-import type { FailureReason } from "./failure.ts";
-import type { Json } from "../base/json.ts";
+import { childOf, copyOf, isContainer } from "./container.ts";
+import type { FailureReason, PatchFailure } from "./failure.ts";
 import { arrayIndex, pointerText } from "./pointer.ts";
 import { isLighter } from "./weight.ts";
 
-export interface PatchProblem {
+/** A failure before it is tied to its operation. */
+export interface PatchProblem extends Omit<PatchFailure, "operation" | "op" | "path"> {
   readonly path: readonly string[];
-  readonly reason: FailureReason;
-  readonly text: string;
-  readonly expected?: Json;
-  readonly actual?: Json;
 }
 
 /** Heavier values are left out of the report of a failed test. */
@@ -29,11 +26,7 @@ export function noPlace(root: Json, path: readonly string[]): PatchProblem {
   for (let at = 0; at < path.length; at++) {
     const token = path[at] as string;
     const place = at === 0 ? "the document" : quoted(path.slice(0, at));
-    const next = isContainer(value)
-      ? isArray(value)
-        ? value[arrayIndex(token)]
-        : member(value, token)
-      : undefined;
+    const next = childOf(value, token);
     if (next === undefined) return nothingAt(path, value, token, place);
     value = next;
   }
@@ -46,36 +39,21 @@ function nothingAt(
   token: string,
   place: string,
 ): PatchProblem {
-  const shown = quoted(path);
-  if (!isContainer(value))
-    return {
-      path,
-      reason: "not-container",
-      text: `${shown} does not exist: ${place} is ${kindOf(value)}`,
-    };
-  if (!isArray(value))
-    return {
-      path,
-      reason: "missing",
-      text: `${shown} does not exist: ${place} has no member ${clipped(token)}`,
-    };
-  if (token === "-")
-    return {
-      path,
-      reason: "bad-index",
-      text: `${shown} does not exist: "-" is behind the last element of ${place}`,
-    };
-  if (arrayIndex(token) < 0)
-    return {
-      path,
-      reason: "bad-index",
-      text: `${shown} does not exist: ${place} is an array, and ${clipped(token)} is no index (RFC 6901 §4)`,
-    };
-  return {
+  const absent = (reason: FailureReason, why: string): PatchProblem => ({
     path,
-    reason: "out-of-range",
-    text: `${shown} is out of range: ${place} has ${value.length} elements`,
-  };
+    reason,
+    text: `${quoted(path)} does not exist: ${why}`,
+  });
+  if (!isContainer(value)) return absent("not-container", `${place} is ${kindOf(value)}`);
+  if (!isArray(value)) return absent("missing", `${place} has no member ${clipped(token)}`);
+  if (token === "-") return absent("bad-index", `"-" is behind the last element of ${place}`);
+  if (arrayIndex(token) < 0)
+    return absent(
+      "bad-index",
+      `${place} is an array, and ${clipped(token)} is no index (RFC 6901 §4)`,
+    );
+  const text = `${quoted(path)} is out of range: ${place} has ${value.length} elements`;
+  return { path, reason: "out-of-range", text };
 }
 
 /** A test found something else, or nothing. */

@@ -10,8 +10,9 @@
 import { must } from "../base/assert.ts";
 import type { Json } from "../base/json.ts";
 import { limits } from "../base/limits.ts";
-import { isArray, jsonEqual } from "./canonical.ts";
+import { jsonEqual } from "./canonical.ts";
 import {
+  childOf,
   type Container,
   copyOf,
   isContainer,
@@ -54,6 +55,9 @@ export class Tree {
   #weight: number;
   /** Copying, scanning and shifting by the current patch. A tiny patch could ask for hours. */
   #work = 0;
+  /** The undo log and the options of the current patch. */
+  #undo: Undo | undefined;
+  #options: ApplyOptions = { upsert: false, maxWeight: 0 };
 
   /** The value belongs to the tree from now on. It nests at most `documentDepthMaxCount` levels. */
   constructor(value: Json) {
@@ -86,61 +90,50 @@ export class Tree {
     const steps = undo ?? new Undo();
     steps.begin(this.#weight);
     this.#work = 0;
-    for (let at = 0; at < patch.length; at++) {
+    this.#undo = steps;
+    this.#options = options;
+    let failure: PatchFailure | undefined;
+    for (let at = 0; at < patch.length && failure === undefined; at++) {
       const operation = must(patch[at]);
-      const problem = this.#do(operation, at, steps, options);
+      const problem = this.#do(operation, at);
       if (problem === undefined) continue;
       steps.revert(this);
       const { path, ...rest } = problem;
-      return { operation: at, op: operation.op, path: pointerText(path), ...rest };
+      failure = { operation: at, op: operation.op, path: pointerText(path), ...rest };
     }
-    return undefined;
+    // The log holds removed values, which the tree must not keep alive.
+    this.#undo = undefined;
+    return failure;
   }
 
-  #do(
-    operation: Operation,
-    at: number,
-    undo: Undo,
-    options: ApplyOptions,
-  ): PatchProblem | undefined {
+  #do(operation: Operation, at: number): PatchProblem | undefined {
     const { op, path, value } = operation;
     switch (op) {
       case "add":
-        return this.#bring(path, value as Json, undo, options);
+        return this.#bring(path, value as Json);
       case "replace":
-        return this.#replace(path, value as Json, at, undo, options);
+        return this.#replace(path, value as Json, at);
       case "remove":
-        return this.#remove(path, undo, options);
+        return this.#remove(path);
       case "test":
         return this.#test(path, value as Json);
       case "copy":
-        return this.#copy(must(operation.from), path, undo, options);
+        return this.#copy(must(operation.from), path);
       case "move":
-        return this.#move(must(operation.from), path, undo, options);
+        return this.#move(must(operation.from), path);
       default:
         return op satisfies never;
     }
   }
 
-  #bring(
-    path: readonly string[],
-    value: Json,
-    undo: Undo,
-    options: ApplyOptions,
-  ): PatchProblem | undefined {
-    if (!isContainer(value)) return this.#add(path, value, weightOf(value), undo, options);
+  #bring(path: readonly string[], value: Json): PatchProblem | undefined {
+    if (!isContainer(value)) return this.#add(path, value, weightOf(value));
     if (isTooDeep(path, value)) return tooDeep(path);
-    return this.#add(path, copyOf(value), weightOf(value), undo, options);
+    return this.#add(path, copyOf(value), weightOf(value));
   }
 
   /** Inserts an unshared value, which adds `weight` to the document. */
-  #add(
-    path: readonly string[],
-    value: Json,
-    weight: number,
-    undo: Undo,
-    options: ApplyOptions,
-  ): PatchProblem | undefined {
+  #add(path: readonly string[], value: Json, weight: number): PatchProblem | undefined {
     const container = this.#containerOf(path);
     if (container === undefined) return noPlace(this.value, path);
     const token = path.length === 0 ? rootKey : (path[path.length - 1] as string);
@@ -149,55 +142,49 @@ export class Tree {
       const at = token === "-" ? length : arrayIndex(token);
       if (at < 0 || at > length) return noPlace(this.value, path);
       const problem =
-        this.#grow(elementWeight + weight, path, options) ??
-        this.#labour((length - at) / shiftedPerByte, path, options);
+        this.#grow(elementWeight + weight, path) ??
+        this.#labour((length - at) / shiftedPerByte, path);
       if (problem !== undefined) return problem;
       insertElement(container, at, value);
-      undo.did("added", container, at, undefined, path);
+      this.#undo?.did("added", container, at, undefined, path);
       return undefined;
     }
     const old = member(container, token);
     const more = old === undefined ? nameWeight(token) + weight : weight - weightOf(old);
-    const problem = this.#grow(more, path, options);
+    const problem = this.#grow(more, path);
     if (problem !== undefined) return problem;
     setMember(container, token, value);
-    undo.did(old === undefined ? "added" : "changed", container, token, old, path);
+    this.#undo?.did(old === undefined ? "added" : "changed", container, token, old, path);
     return undefined;
   }
 
-  #replace(
-    path: readonly string[],
-    value: Json,
-    at: number,
-    undo: Undo,
-    options: ApplyOptions,
-  ): PatchProblem | undefined {
+  #replace(path: readonly string[], value: Json, at: number): PatchProblem | undefined {
     const container = this.#containerOf(path);
     if (container === undefined) return noPlace(this.value, path);
     const token = path.length === 0 ? rootKey : (path[path.length - 1] as string);
     if (!Array.isArray(container)) {
       if (!Object.hasOwn(container, token)) {
-        if (!options.upsert) return noPlace(this.value, path);
-        options.upserted?.push(at);
+        if (!this.#options.upsert) return noPlace(this.value, path);
+        this.#options.upserted?.push(at);
       }
-      return this.#bring(path, value, undo, options);
+      return this.#bring(path, value);
     }
     const index = arrayIndex(token);
     const old = index < 0 ? undefined : container[index];
     if (old === undefined) return noPlace(this.value, path);
     if (isTooDeep(path, value)) return tooDeep(path);
-    const problem = this.#grow(weightOf(value) - weightOf(old), path, options);
+    const problem = this.#grow(weightOf(value) - weightOf(old), path);
     if (problem !== undefined) return problem;
     container[index] = copyOf(value);
-    undo.did("changed", container, index, old, path);
+    this.#undo?.did("changed", container, index, old, path);
     return undefined;
   }
 
-  #remove(path: readonly string[], undo: Undo, options: ApplyOptions): PatchProblem | undefined {
+  #remove(path: readonly string[]): PatchProblem | undefined {
     const value = this.find(path);
     if (value === undefined || path.length === 0) return noPlace(this.value, path);
     this.#weight -= weightOf(value);
-    return this.#takeOut(path, value, undo, options);
+    return this.#takeOut(path, value);
   }
 
   #test(path: readonly string[], value: Json): PatchProblem | undefined {
@@ -206,82 +193,61 @@ export class Tree {
     return mismatch(this.value, path, value, found);
   }
 
-  #copy(
-    from: readonly string[],
-    path: readonly string[],
-    undo: Undo,
-    options: ApplyOptions,
-  ): PatchProblem | undefined {
+  #copy(from: readonly string[], path: readonly string[]): PatchProblem | undefined {
     const value = this.find(from);
     if (value === undefined) return noPlace(this.value, from);
     const weight = weightOf(value);
     // Before anything is copied: a few copies of a document into itself would fill the memory.
-    const problem = this.#labour(weight, path, options);
+    const problem = this.#labour(weight, path);
     if (problem !== undefined) return problem;
     if (isTooDeep(path, value)) return tooDeep(path);
-    return this.#add(path, copyOf(value), weight, undo, options);
+    return this.#add(path, copyOf(value), weight);
   }
 
   /** The value itself goes; it is not copied, and its weight stays. */
-  #move(
-    from: readonly string[],
-    path: readonly string[],
-    undo: Undo,
-    options: ApplyOptions,
-  ): PatchProblem | undefined {
+  #move(from: readonly string[], path: readonly string[]): PatchProblem | undefined {
     const value = this.find(from);
     if (value === undefined) return noPlace(this.value, from);
     if (isPrefix(from, path))
       return from.length === path.length ? undefined : intoItself(from, path);
     if (path.length > from.length && isContainer(value)) {
-      const problem = this.#labour(weightOf(value), path, options);
+      const problem = this.#labour(weightOf(value), path);
       if (problem !== undefined) return problem;
       if (isTooDeep(path, value)) return tooDeep(path);
     }
-    return this.#takeOut(from, value, undo, options) ?? this.#add(path, value, 0, undo, options);
+    return this.#takeOut(from, value) ?? this.#add(path, value, 0);
   }
 
   /** Removes an existing value other than the root. The caller accounts for the value's weight. */
-  #takeOut(
-    path: readonly string[],
-    value: Json,
-    undo: Undo,
-    options: ApplyOptions,
-  ): PatchProblem | undefined {
+  #takeOut(path: readonly string[], value: Json): PatchProblem | undefined {
     const container = must(this.#containerOf(path));
     const token = must(path[path.length - 1]);
     if (Array.isArray(container)) {
       const at = arrayIndex(token);
-      const problem = this.#labour((container.length - 1 - at) / shiftedPerByte, path, options);
+      const problem = this.#labour((container.length - 1 - at) / shiftedPerByte, path);
       if (problem !== undefined) return problem;
       this.#weight -= elementWeight;
       removeElement(container, at);
-      undo.did("removed", container, at, value, path);
+      this.#undo?.did("removed", container, at, value, path);
       return undefined;
     }
     this.#weight -= nameWeight(token);
     delete container[token];
-    undo.did("removed", container, token, value, path);
+    this.#undo?.did("removed", container, token, value, path);
     return undefined;
   }
 
   /** Adds weight, or returns a problem. A document over its limit may still shrink. */
-  #grow(
-    more: number,
-    path: readonly string[],
-    { maxWeight }: ApplyOptions,
-  ): PatchProblem | undefined {
+  #grow(more: number, path: readonly string[]): PatchProblem | undefined {
+    const { maxWeight } = this.#options;
     const weight = this.#weight + more;
     if (weight > maxWeight && more > 0) return tooLarge(path, weight, maxWeight);
     this.#weight = weight;
     return undefined;
   }
 
-  #labour(
-    more: number,
-    path: readonly string[],
-    { maxWeight }: ApplyOptions,
-  ): PatchProblem | undefined {
+  #labour(more: number, path: readonly string[]): PatchProblem | undefined {
+    const { maxWeight } = this.#options;
     this.#work += more;
     return this.#work > maxWeight ? tooMuchWork(path, maxWeight) : undefined;
   }
@@ -295,12 +261,7 @@ export class Tree {
 
   #walk(path: readonly string[], length: number): Json | undefined {
     let value: Json | undefined = this.value;
-    for (let at = 0; at < length; at++) {
-      if (!isContainer(value)) return undefined;
-      const token = path[at] as string;
-      // `elements[-1]` is undefined: arrays of documents have no other members.
-      value = isArray(value) ? value[arrayIndex(token)] : member(value, token);
-    }
+    for (let at = 0; at < length; at++) value = childOf(value, path[at] as string);
     return value;
   }
 }

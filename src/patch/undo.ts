@@ -5,9 +5,9 @@
  * A step owns the value that it removed. Only a moved value is still shared with the document.
  */
 import { assert } from "../base/assert.ts";
+import type { Json } from "../base/json.ts";
 import { isArray } from "./canonical.ts";
 import { type Container, copyOf, type MutableArray, setMember } from "./container.ts";
-import type { Json } from "../base/json.ts";
 import type { Operation } from "./patch.ts";
 
 /** The change made to the container at the key. */
@@ -19,7 +19,7 @@ export type StepKind =
   /** A value was taken out: a member, or an element, behind which the others moved up. */
   | "removed";
 
-export interface Step {
+export interface UndoStep {
   readonly kind: StepKind;
   readonly container: Container;
   readonly key: string | number;
@@ -27,7 +27,7 @@ export interface Step {
   readonly old: Json | undefined;
   /** The operation's pointer; its parent is the container. Empty: the whole document. */
   readonly path: readonly string[];
-  readonly before: Step | undefined;
+  readonly before: UndoStep | undefined;
 }
 
 /** The document that steps were done to, as its undo sees it. */
@@ -36,7 +36,7 @@ export interface Weighed {
 }
 
 export class Undo {
-  #last: Step | undefined;
+  #last: UndoStep | undefined;
   /** Of the document before. */
   #weight = 0;
   /** How many steps there are. */
@@ -72,18 +72,22 @@ export class Undo {
   inverse(): Operation[] {
     const operations: Operation[] = [];
     // Each value must be copied as of its step, so undo the steps one by one, then redo them.
-    const again: { step: Step; value: Json | undefined }[] = [];
+    const again: { step: UndoStep; value: Json | undefined }[] = [];
     for (let step = this.#last; step !== undefined; step = step.before) {
       again.push({ step, value: step.kind === "removed" ? undefined : valueAt(step) });
       operations.push(inverseOf(step));
       takeBack(step);
     }
-    for (const { step, value } of again.toReversed()) doAgain(step, value);
+    for (const { step, value } of again.toReversed())
+      takeBack({ ...step, kind: opposites[step.kind], old: value });
     return operations;
   }
 }
 
-function takeBack({ kind, container, key, old }: Step): void {
+/** Taking back the opposite of a step does that step again. */
+const opposites = { changed: "changed", added: "removed", removed: "added" } as const;
+
+function takeBack({ kind, container, key, old }: UndoStep): void {
   if (Array.isArray(container)) {
     const elements = container;
     const at = key as number;
@@ -96,24 +100,11 @@ function takeBack({ kind, container, key, old }: Step): void {
   else setMember(container, key as string, old as Json);
 }
 
-function doAgain({ kind, container, key }: Step, value: Json | undefined): void {
-  if (Array.isArray(container)) {
-    const elements = container;
-    const at = key as number;
-    if (kind === "changed") elements[at] = value as Json;
-    else if (kind === "added") insertElement(elements, at, value as Json);
-    else removeElement(elements, at);
-    return;
-  }
-  if (kind === "removed") delete container[key as string];
-  else setMember(container, key as string, value as Json);
-}
-
-function valueAt({ container, key }: Step): Json {
+function valueAt({ container, key }: UndoStep): Json {
   return isArray(container) ? (container[key as number] as Json) : (container[key] as Json);
 }
 
-function inverseOf({ kind, key, old, path }: Step): Operation {
+function inverseOf({ kind, key, old, path }: UndoStep): Operation {
   const target = path.length === 0 ? path : [...path.slice(0, -1), String(key)];
   if (kind === "added") return { op: "remove", path: target };
   return { op: kind === "changed" ? "replace" : "add", path: target, value: copyOf(old as Json) };

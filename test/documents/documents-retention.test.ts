@@ -125,11 +125,11 @@ suite("retention of history", () => {
     assert(base !== undefined);
     const b = await world.open("b");
     const sender = { source: "a", kind: "truba" } as const;
-    await assert.rejects(clock.drive(b.documents.installBase("notes", "{}", sender)), {
+    await assert.rejects(clock.drive(b.documents.installBase("notes", "{}")), {
       code: "BADVALUE",
     });
-    assert(await clock.drive(b.documents.installBase("notes", base, sender)));
-    assert.equal(await clock.drive(b.documents.installBase("notes", base, sender)), false, "once");
+    assert(await clock.drive(b.documents.installBase("notes", base)));
+    assert.equal(await clock.drive(b.documents.installBase("notes", base)), false, "once");
     await clock.drive(a.documents.patch("notes", add("/more", 1)));
     const count = b.documents.head("notes")?.vclock["a"] ?? 0;
     assert(count > 0);

@@ -7,10 +7,10 @@ import { isUtf8 } from "node:buffer";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import { placeText } from "../node-commands.ts";
 import { cellText, pairsText, tableText } from "../output.ts";
-import { type Fields, fieldsOf } from "./reply-fields.ts";
+import { fieldsOf, type ReplyFields } from "./reply-fields.ts";
 import type { TypedRequest } from "./typed-line.ts";
 
-export interface Answer {
+export interface PrintedAnswer {
   /** Without the last line break. Bytes where they must reach a pipe as they are. */
   readonly text: string | Buffer;
   /** A missing record also counts as success. */
@@ -23,12 +23,12 @@ export interface Screen {
   readonly hasColors: boolean;
 }
 
-export function errorAnswer(text: string): Answer {
+export function errorAnswer(text: string): PrintedAnswer {
   return { text: `Error: ${cellText(text)}`, succeeded: false };
 }
 
 /** Formats the node's reply to a request. */
-export function answerOf(request: TypedRequest, reply: RespReply, screen: Screen): Answer {
+export function answerOf(request: TypedRequest, reply: RespReply, screen: Screen): PrintedAnswer {
   if (reply instanceof RespError) return errorAnswer(reply.text === "" ? reply.code : reply.text);
   if (request.verb === "WHERE") return { text: placeText(reply), succeeded: true };
   const fields = fieldsOf(reply);
@@ -55,7 +55,7 @@ const recordTexts: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** `Created (2 replicas)`, in this wording for every number. */
-function recordAnswer(fields: Fields): Answer {
+function recordAnswer(fields: ReplyFields): PrintedAnswer {
   const status = plainText(fields.get("status") ?? null);
   const done = recordTexts.get(status);
   if (done === undefined) return { text: "Not found", succeeded: true };
@@ -63,7 +63,7 @@ function recordAnswer(fields: Fields): Answer {
 }
 
 /** The value as it was given; a terminal gets no control characters but tabs and line breaks. */
-function valueAnswer(fields: Fields, screen: Screen): Answer {
+function valueAnswer(fields: ReplyFields, screen: Screen): PrintedAnswer {
   const value = fields.get("value") ?? null;
   if (!Buffer.isBuffer(value)) return { text: "Not found", succeeded: true };
   if (!screen.isTerminal) return { text: value, succeeded: true };
@@ -72,7 +72,7 @@ function valueAnswer(fields: Fields, screen: Screen): Answer {
   return { text: safe.join("\n"), succeeded: true };
 }
 
-function verbText(fields: Fields, screen: Screen): string {
+function verbText(fields: ReplyFields, screen: Screen): string {
   const [first] = fields;
   if (first === undefined) return "Done";
   const [name, value] = first;
@@ -86,7 +86,7 @@ function verbText(fields: Fields, screen: Screen): string {
 }
 
 /** Single values as pairs, followed by a table for each list. */
-function detailsAndTables(fields: Fields, screen: Screen): string {
+function detailsAndTables(fields: ReplyFields, screen: Screen): string {
   const parts: string[] = [];
   const single = [...fields].filter(([, value]) => !isList(value));
   if (single.length > 0) parts.push(detailsText(new Map(single)));
@@ -118,7 +118,7 @@ const listColumns: Readonly<Partial<Record<string, readonly string[]>>> = {
 };
 
 function listText(
-  rows: readonly Fields[],
+  rows: readonly ReplyFields[],
   chosen: readonly string[] | undefined,
   screen: Screen,
 ): string {
@@ -137,7 +137,7 @@ function listText(
   return `${bold(table.slice(0, headEnd))}${table.slice(headEnd)}`;
 }
 
-function detailsText(fields: Fields): string {
+function detailsText(fields: ReplyFields): string {
   const pairs = [...fields].flatMap(([name, value]): [string, string][] => {
     if (name !== "records" || !Array.isArray(value))
       return [[titleOf(name), fieldText(name, value)]];

@@ -53,7 +53,7 @@ const retryEveryMs = 50;
 /** A request that ends its node each time is not sent for ever. */
 const lossesMaxCount = 8;
 
-type Command = Omit<TypedRequest, "kind" | "verb">;
+type SentCommand = Omit<TypedRequest, "kind" | "verb">;
 type SenderOptions = FailoverOptions & { readonly patience: SenderPatience };
 
 export class CommandSender {
@@ -93,7 +93,7 @@ export class CommandSender {
   }
 
   /** Does a command on any node that answers, one at a time. Rejects with {@link Unanswered}. */
-  async call(command: Command, signal: AbortSignal): Promise<RespReply> {
+  async call(command: SentCommand, signal: AbortSignal): Promise<RespReply> {
     const id = command.takesRequestId ? ["REQUEST", this.#ids.next()] : [];
     const hangUp = (): void => this.#hangUp();
     signal.addEventListener("abort", hangUp);
@@ -135,7 +135,7 @@ export class CommandSender {
     await Promise.all([this.#line?.close(), this.#failover.close()]);
   }
 
-  async #repeat({ words, writes, onlyOnce }: Command, signal: AbortSignal): Promise<RespReply> {
+  async #repeat({ words, writes, onlyOnce }: SentCommand, signal: AbortSignal): Promise<RespReply> {
     const { clock, patience } = this.#options;
     let sinceMs = clock.monotonicMs();
     let wasSent = false;

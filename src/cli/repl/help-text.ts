@@ -1,8 +1,9 @@
 /** The output of `help`, built from the tables of verbs. */
-import { pairsText } from "../output.ts";
 import { shown } from "../../base/shown-value.ts";
 import { suggestion } from "../../base/suggestion.ts";
-import { type Answer, bold, errorAnswer, type Screen } from "./answer-text.ts";
+import { type WordVerb, wordVerbNames } from "../../protocol/verbs.ts";
+import { pairsText } from "../output.ts";
+import { bold, errorAnswer, type PrintedAnswer, type Screen } from "./answer-text.ts";
 import { recordVerbs } from "./record-verbs.ts";
 import {
   factsOf,
@@ -13,7 +14,6 @@ import {
   verbGroups,
   wordUsage,
 } from "./verb-usage.ts";
-import { type WordVerb, wordVerbNames } from "../../protocol/verbs.ts";
 
 const own: readonly (readonly [string, string])[] = [
   ["help [command]", "this list, or all about one command"],
@@ -22,7 +22,7 @@ const own: readonly (readonly [string, string])[] = [
 ];
 
 /** All commands, those of a group, or one of them. */
-export function helpAnswer(topic: string, screen: Screen): Answer {
+export function helpAnswer(topic: string, screen: Screen): PrintedAnswer {
   const wanted = topic.trim().toLowerCase();
   if (wanted === "") return { text: overviewText(screen), succeeded: true };
   const record = recordVerbs.find(({ name }) => name.toLowerCase() === wanted);

@@ -1,14 +1,14 @@
 /** Runs one typed line and returns its answer. Shared by the terminal, the pipe and `-c`. */
 import { unreachable } from "../../base/assert.ts";
 import { RespError } from "../../protocol/resp-reply.ts";
-import { type Answer, answerOf, errorAnswer, type Screen } from "./answer-text.ts";
+import { answerOf, errorAnswer, type PrintedAnswer, type Screen } from "./answer-text.ts";
 import { type CommandSender, Unanswered } from "./command-sender.ts";
 import { helpAnswer } from "./help-text.ts";
 import { readTypedLine, type TypedRequest } from "./typed-line.ts";
 
 /** `unreachable`: no known node answered. `nothing`: an empty line. */
 export type LineResult =
-  | { readonly kind: "answered" | "unreachable"; readonly answer: Answer }
+  | { readonly kind: "answered" | "unreachable"; readonly answer: PrintedAnswer }
   | { readonly kind: "nothing" }
   | { readonly kind: "exit" };
 
@@ -55,14 +55,14 @@ export class LineRunner {
     this.#running?.abort();
   }
 
-  async #authenticate(secret: Uint8Array, signal: AbortSignal): Promise<Answer> {
+  async #authenticate(secret: Uint8Array, signal: AbortSignal): Promise<PrintedAnswer> {
     const reply = await this.#client.authenticate(Buffer.from(secret).toString(), signal);
     return reply instanceof RespError ? errorAnswer(reply.text) : { text: "OK", succeeded: true };
   }
 
   async #attempt(
     request: TypedRequest | undefined,
-    work: (signal: AbortSignal) => Promise<Answer>,
+    work: (signal: AbortSignal) => Promise<PrintedAnswer>,
   ): Promise<LineResult> {
     this.#running = new AbortController();
     try {
@@ -93,6 +93,6 @@ function noteOf({ verb, words }: TypedRequest): string | undefined {
 /** P7: an unknown outcome is told as unknown. */
 const maybeDone = ": it was sent, and whether it was done is not known";
 
-function answered(answer: Answer): LineResult {
+function answered(answer: PrintedAnswer): LineResult {
   return { kind: "answered", answer };
 }

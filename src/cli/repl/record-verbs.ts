@@ -1,6 +1,6 @@
 /** The REPL's record verbs, in Warehouse's syntax. The value of SET is the raw rest of the line. */
 
-export interface RecordVerb {
+export interface RecordCommand {
   /** As typed. */
   readonly name: "SET" | "GET" | "DELETE" | "WHERE";
   /** The command that is sent. */
@@ -11,7 +11,7 @@ export interface RecordVerb {
   readonly answer: string;
 }
 
-export const recordVerbs: readonly RecordVerb[] = [
+export const recordVerbs: readonly RecordCommand[] = [
   {
     name: "SET",
     command: "RECORD.SET",

@@ -1,10 +1,10 @@
 /** The maps of RESP3 by their names. */
 import type { RespReply } from "../../protocol/resp-reply.ts";
 
-export type Fields = ReadonlyMap<string, RespReply>;
+export type ReplyFields = ReadonlyMap<string, RespReply>;
 
 /** The fields of a map; of anything else none. */
-export function fieldsOf(reply: RespReply): Fields {
+export function fieldsOf(reply: RespReply): ReplyFields {
   if (!(reply instanceof Map)) return new Map();
   return new Map([...reply].map(([name, value]) => [textOf(name), value]));
 }

@@ -9,7 +9,7 @@ import { RecordKeyParser } from "../../machines/records/record-key.ts";
 import { LineRequest } from "../../protocol/line-request.ts";
 import type { VerbFacts } from "../../protocol/verb-facts.ts";
 import type { WordVerb } from "../../protocol/verbs.ts";
-import { type RecordVerb, recordVerbs } from "./record-verbs.ts";
+import { type RecordCommand, recordVerbs } from "./record-verbs.ts";
 import {
   changes,
   factsOf,
@@ -25,7 +25,7 @@ import { splitWords } from "./words.ts";
 /** One command for the node. */
 export interface TypedRequest {
   readonly kind: "request";
-  readonly verb: RecordVerb["name"] | WordVerb;
+  readonly verb: RecordCommand["name"] | WordVerb;
   /** The words to send, without a request id of ours. */
   readonly words: readonly (string | Uint8Array)[];
   readonly writes: boolean;
@@ -80,7 +80,7 @@ function withBlanks(line: Buffer): Buffer {
   ]);
 }
 
-function recordRequest(line: Buffer, request: LineRequest, verb: RecordVerb): TypedLine {
+function recordRequest(line: Buffer, request: LineRequest, verb: RecordCommand): TypedLine {
   const bytes = (start: number, end: number): Buffer => Buffer.from(line.subarray(start, end));
   const hasKey = request.keyEnd > request.keyStart;
   const rest = bytes(request.restStart, request.restEnd);

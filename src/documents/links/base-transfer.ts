@@ -1,7 +1,7 @@
 /** Sends and receives, in pieces, the base of a document whose history was trimmed. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import type { DocumentExchange, Sender } from "../exchange.ts";
+import type { DocumentExchange } from "../exchange.ts";
 import { baseMaxBytes } from "../order/replica-base.ts";
 import type { BasePart, Control } from "./wire.ts";
 
@@ -36,10 +36,7 @@ export class BaseTransfer {
   }
 
   /** Resolves with an error text, `""` once installed, or `undefined` while pieces are missing. */
-  async receive(
-    { document, part, parts, text }: BasePart,
-    from: Sender,
-  ): Promise<string | undefined> {
+  async receive({ document, part, parts, text }: BasePart): Promise<string | undefined> {
     const pieces = part === 1 ? [] : this.#arriving.get(document);
     this.#arriving.delete(document);
     if (pieces === undefined || pieces.length !== part - 1)
@@ -52,7 +49,7 @@ export class BaseTransfer {
       return undefined;
     }
     try {
-      const installed = await this.#parts.exchange.installBase(document, pieces.join(""), from);
+      const installed = await this.#parts.exchange.installBase(document, pieces.join(""));
       return installed ? "" : `sends a base of ${document} that cannot be used`;
     } catch (error) {
       if (!(error instanceof TrubaError)) throw error;

@@ -8,7 +8,7 @@ import { errorText } from "../../base/errors.ts";
 import type { Random } from "../../base/random.ts";
 import type { LinkStatus } from "../vocabulary.ts";
 import type { Ending, LinkHost } from "./link-host.ts";
-import { type Dialed, type LinkDialer, type PeerAddress, closeCodes } from "./message-link.ts";
+import { closeCodes, type Dialed, type LinkDialer, type PeerAddress } from "./message-link.ts";
 import { PlainSubscriber } from "./plain-subscriber.ts";
 import { Redial } from "./redial.ts";
 import { TrubaLink } from "./truba-link.ts";
@@ -23,7 +23,7 @@ export interface DialedPeerParts {
   resolved(): void;
 }
 
-type State =
+type DialState =
   | { readonly kind: "connecting"; readonly abort: AbortController }
   | { readonly kind: "truba"; readonly link: TrubaLink }
   | { readonly kind: "plain"; readonly link: PlainSubscriber }
@@ -33,7 +33,7 @@ type State =
 export class DialedPeer {
   readonly #parts: DialedPeerParts;
   readonly #redial: Redial;
-  #state: State = { kind: "stopped" };
+  #state: DialState = { kind: "stopped" };
   #kind: LinkStatus["kind"] = "unknown";
   #source: string | null = null;
   /** Why the last link ended, or the last attempt failed. */
@@ -179,7 +179,7 @@ export class DialedPeer {
     this.#enter({ kind: "waiting", timer, untilMs: nowMs + delayMs });
   }
 
-  #enter(state: State): void {
+  #enter(state: DialState): void {
     this.#state = state;
     this.#sinceMs = this.#clock.wallMs();
   }

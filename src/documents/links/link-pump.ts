@@ -2,8 +2,8 @@
  * Sends a Truba peer its missing transactions in batches, in order for each source. Nothing is
  * queued: while the connection's buffer is full, the peer's cursors wait.
  */
-import { TrubaError } from "../../base/errors.ts";
 import type { Clock } from "../../base/clock.ts";
+import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { DocumentExchange } from "../exchange.ts";
 import type { MessageLink } from "./message-link.ts";
@@ -25,7 +25,7 @@ export interface PumpParts {
 }
 
 /** A message that is being made. */
-interface Batch {
+interface OutgoingMessage {
   readonly texts: string[];
   bytes: number;
 }
@@ -114,7 +114,7 @@ export class LinkPump {
 
   /** Fills one message from the dirty documents. */
   async #sendBatch(): Promise<void> {
-    const batch: Batch = { texts: [], bytes: 0 };
+    const batch: OutgoingMessage = { texts: [], bytes: 0 };
     const { link, open } = this.#parts;
     for (const document of this.#dirty) {
       this.#dirty.delete(document);
@@ -132,7 +132,7 @@ export class LinkPump {
   }
 
   /** Returns whether that was all of the document. */
-  async #gather(document: string, batch: Batch): Promise<boolean> {
+  async #gather(document: string, batch: OutgoingMessage): Promise<boolean> {
     const { exchange, clock, cursors } = this.#parts;
     const head = exchange.head(document);
     if (head === undefined) return true;

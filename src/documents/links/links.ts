@@ -13,7 +13,7 @@ import type { DocumentExchange } from "../exchange.ts";
 import type { LinkStatus, Source, VectorClock } from "../vocabulary.ts";
 import { DialedPeer } from "./dialed-peer.ts";
 import type { Ending, LinkHost, LinkRefusal } from "./link-host.ts";
-import { type LinkDialer, type MessageLink, type PeerAddress, closeCodes } from "./message-link.ts";
+import { closeCodes, type LinkDialer, type MessageLink, type PeerAddress } from "./message-link.ts";
 import { PlainPublisher } from "./plain-publisher.ts";
 import { TrubaLink } from "./truba-link.ts";
 import type { Hello } from "./wire.ts";
@@ -36,13 +36,13 @@ export interface ClusterPeers {
 }
 
 /** A connection that was accepted. */
-interface Accepted {
+interface AcceptedLink {
   readonly sinceMs: number;
   readonly link: TrubaLink | PlainPublisher;
 }
 
 /** A link that this node refused, shown for a while. */
-interface Refused {
+interface RefusedLink {
   readonly status: LinkStatus;
   readonly untilMs: number;
 }
@@ -63,10 +63,10 @@ export class Links implements LinkHost<TrubaLink> {
   /** The peers that the cluster names, by address. */
   readonly #members = new Map<string, DialedPeer>();
   readonly #unresolved = new Set<DialedPeer>();
-  readonly #accepted = new Map<TrubaLink | PlainPublisher, Accepted>();
+  readonly #accepted = new Map<TrubaLink | PlainPublisher, AcceptedLink>();
   /** Links to Truba nodes that are up, the oldest first. */
   #up: readonly TrubaLink[] = [];
-  #refused: readonly Refused[] = [];
+  #refused: readonly RefusedLink[] = [];
   /** Documents that have changed since they were last announced. */
   #changed = new Set<string>();
   #announceTimer: Timer | undefined;
@@ -314,7 +314,7 @@ export class Links implements LinkHost<TrubaLink> {
   }
 }
 
-function acceptedStatus({ link, sinceMs }: Accepted): LinkStatus {
+function acceptedStatus({ link, sinceMs }: AcceptedLink): LinkStatus {
   const truba = link instanceof TrubaLink ? link : undefined;
   const { remote, bytesSent, bytesReceived } = link.link;
   return {

@@ -19,15 +19,15 @@ import { Haves } from "./haves.ts";
 import type { Ending, LinkHost } from "./link-host.ts";
 import { byDocument, LinkInbox, offence, refusalText, retryMsOf } from "./link-inbox.ts";
 import { LinkPump } from "./link-pump.ts";
-import { type MessageLink, type MessageLinkEvents, closeCodes } from "./message-link.ts";
+import { closeCodes, type MessageLink, type MessageLinkEvents } from "./message-link.ts";
 import { PeerCursors } from "./peer-cursors.ts";
 import {
   type Control,
+  controlText,
+  decodeMessage,
   type DocumentHeld,
   type Hello,
   type PlacedOnWire,
-  controlText,
-  decodeMessage,
   protocolVersion,
 } from "./wire.ts";
 
@@ -346,8 +346,7 @@ export class TrubaLink implements MessageLinkEvents {
   }
 
   async #installBase(part: Control & { type: "base" }): Promise<void> {
-    const from = { source: this.source, kind: "truba" } as const;
-    const told = await this.#bases.receive(part, from);
+    const told = await this.#bases.receive(part);
     if (told === undefined) return;
     if (told !== "") this.trouble = told;
     else if (this.isUp) this.#haves.tell([part.document]);

@@ -19,6 +19,7 @@
  *
  * A reader ignores unknown members and message types.
  */
+import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { defaultDocument, isDocumentName } from "../document-name.ts";
 import type { ClockOf, PeerClocks, WireTransaction } from "../exchange.ts";
@@ -46,18 +47,6 @@ export interface Hello {
   readonly via: string;
 }
 
-/** The sources to which the speaker has links itself. */
-export interface Direct {
-  readonly type: "direct";
-  readonly sources: readonly Source[];
-}
-
-/** The Truba nodes that the speaker knows: said before clocks that count without them. */
-export interface Known {
-  readonly type: "known";
-  readonly sources: readonly Source[];
-}
-
 /** How one document stands at the speaker. */
 export interface DocumentHeld {
   readonly document: string;
@@ -75,25 +64,8 @@ export interface DocumentHeld {
   readonly open: number;
 }
 
-export interface Have {
-  readonly type: "have";
-  readonly documents: readonly DocumentHeld[];
-}
-
-/** The speaker has told of all documents that it has. */
-export interface Ready {
-  readonly type: "ready";
-}
-
-/** Requests a resend of each source after the given count. */
-export interface Want {
-  readonly type: "want";
-  readonly document: string;
-  readonly from: VectorClock;
-}
-
 /** The document's transactions were refused. */
-export interface Refuse {
+export interface RefuseMessage {
   readonly type: "refuse";
   readonly document: string;
   readonly code: string;
@@ -111,28 +83,21 @@ export interface BasePart {
   readonly text: string;
 }
 
-export interface Ping {
-  readonly type: "ping";
-  readonly at: number;
-}
-
-export interface Pong {
-  readonly type: "pong";
-  readonly at: number;
-  readonly wallMs: number;
-}
-
 export type Control =
   | Hello
-  | Direct
-  | Known
-  | Have
-  | Ready
-  | Want
-  | Refuse
+  /** The sources to which the speaker has links itself. */
+  | { readonly type: "direct"; readonly sources: readonly Source[] }
+  /** The Truba nodes that the speaker knows: said before clocks that count without them. */
+  | { readonly type: "known"; readonly sources: readonly Source[] }
+  | { readonly type: "have"; readonly documents: readonly DocumentHeld[] }
+  /** The speaker has told of all documents that it has. */
+  | { readonly type: "ready" }
+  /** Requests a resend of each source after the given count. */
+  | { readonly type: "want"; readonly document: string; readonly from: VectorClock }
+  | RefuseMessage
   | BasePart
-  | Ping
-  | Pong;
+  | { readonly type: "ping"; readonly at: number }
+  | { readonly type: "pong"; readonly at: number; readonly wallMs: number };
 
 /** A message of a Truba node. `unknown` may come from a later version. */
 export type Decoded =
@@ -199,20 +164,20 @@ export function decodePlain(text: string): PlainDecoded {
 export function decodeMessage(text: string): Decoded {
   const parsed = parsedJson(text);
   if (parsed === undefined) return broken("a message is not JSON");
-  if (!Array.isArray(parsed)) return decodeControl(parsed);
+  if (!Array.isArray(parsed)) return decodeControl(membersOf(parsed));
   const transactions: PlacedOnWire[] = [];
   for (const each of parsed as unknown[]) {
     const transaction = transactionOf(each);
     if (typeof transaction === "string") return broken(transaction);
-    const document = member(each, "Document") ?? defaultDocument;
+    const document = membersOf(each)["Document"] ?? defaultDocument;
     if (!isDocumentName(document)) return broken(`Document is ${shown(document)}`);
     transactions.push({ document, transaction });
   }
   return { kind: "transactions", transactions };
 }
 
-function decodeControl(parsed: unknown): Decoded {
-  const type = member(parsed, "type");
+function decodeControl(parsed: Members): Decoded {
+  const { type } = parsed;
   if (typeof type !== "string") return broken("a message is neither an array nor has it a type");
   const read = Object.hasOwn(readers, type) ? readers[type as Control["type"]] : undefined;
   if (read === undefined) return { kind: "unknown" };
@@ -222,90 +187,58 @@ function decodeControl(parsed: unknown): Decoded {
     : { kind: "control", control };
 }
 
+type Members = Readonly<Record<string, unknown>>;
+
 /** One for each type; `undefined`: it has not the form. */
-const readers: { readonly [Type in Control["type"]]: (value: unknown) => Control | undefined } = {
-  hello: readHello,
-  direct(value) {
-    const sources = sourcesOf(member(value, "sources"));
-    return sources && { type: "direct", sources };
+const readers: { readonly [Type in Control["type"]]: (value: Members) => Control | undefined } = {
+  hello({ version, source, node, run, via }) {
+    if (!isCount(version) || !isSource(source) || !isCount(node)) return undefined;
+    if (typeof run !== "string" || typeof via !== "string") return undefined;
+    return { type: "hello", version, source, node, run, via };
   },
-  known(value) {
-    const sources = sourcesOf(member(value, "sources"));
-    return sources && { type: "known", sources };
-  },
-  have(value) {
-    const all = member(value, "documents");
+  direct: ({ sources }) => (isSources(sources) ? { type: "direct", sources } : undefined),
+  known: ({ sources }) => (isSources(sources) ? { type: "known", sources } : undefined),
+  have({ documents: all }) {
     if (!Array.isArray(all)) return undefined;
-    const documents = (all as unknown[]).map(readHeld);
+    const documents = all.map(membersOf).map(readHeld);
     return documents.every((each) => each !== undefined) ? { type: "have", documents } : undefined;
   },
   ready: () => ({ type: "ready" }),
-  want(value) {
-    const document = member(value, "document");
-    const from = vclockOf(member(value, "from"));
+  want({ document, from: given }) {
+    const from = vclockOf(given);
     return isDocumentName(document) && from ? { type: "want", document, from } : undefined;
   },
-  refuse(value) {
-    const document = member(value, "document");
-    const [code, text] = [member(value, "code"), member(value, "text")];
-    const retryMs = member(value, "retryMs");
+  refuse({ document, code, text, retryMs }) {
     if (!isDocumentName(document) || typeof code !== "string" || typeof text !== "string")
       return undefined;
     return isCount(retryMs) ? { type: "refuse", document, code, text, retryMs } : undefined;
   },
-  base(value) {
-    const document = member(value, "document");
-    const [part, parts] = [member(value, "part"), member(value, "parts")];
-    const text = member(value, "text");
+  base({ document, part, parts, text }) {
     if (!isDocumentName(document) || typeof text !== "string") return undefined;
     if (!isCount(part) || !isCount(parts) || part < 1 || part > parts) return undefined;
     return { type: "base", document, part, parts, text };
   },
-  ping(value) {
-    const at = member(value, "at");
-    return isTime(at) ? { type: "ping", at } : undefined;
-  },
-  pong(value) {
-    const [at, wallMs] = [member(value, "at"), member(value, "wallMs")];
-    return isTime(at) && isTime(wallMs) ? { type: "pong", at, wallMs } : undefined;
-  },
+  ping: ({ at }) => (isTime(at) ? { type: "ping", at } : undefined),
+  pong: ({ at, wallMs }) =>
+    isTime(at) && isTime(wallMs) ? { type: "pong", at, wallMs } : undefined,
 };
 
-function readHello(value: unknown): Hello | undefined {
-  const [version, source] = [member(value, "version"), member(value, "source")];
-  const [node, run, via] = [member(value, "node"), member(value, "run"), member(value, "via")];
-  if (!isCount(version) || !isSource(source) || !isCount(node)) return undefined;
-  if (typeof run !== "string" || typeof via !== "string") return undefined;
-  return { type: "hello", version, source, node, run, via };
-}
-
-function readHeld(value: unknown): DocumentHeld | undefined {
-  const [document, source] = [member(value, "document"), member(value, "source")];
-  const vclock = vclockOf(member(value, "vclock"));
-  const clocks = clocksOf(member(value, "clocks"));
-  const hash = member(value, "hash") ?? null;
+function readHeld(value: Members): DocumentHeld | undefined {
+  const { document, source, hash = null } = value;
+  const vclock = vclockOf(value["vclock"]);
+  const clocks = clocksOf(value["clocks"]);
   if (!isDocumentName(document) || vclock === undefined || clocks === undefined) return undefined;
   if (source !== undefined && !isSource(source)) return undefined;
   if (hash !== null && (typeof hash !== "string" || !/^[0-9a-f]{64}$/.test(hash))) return undefined;
-  const open = member(value, "open") ?? 0;
-  const alike = sourcesOf(member(value, "alike") ?? []);
-  if (!isCount(open) || alike === undefined) return undefined;
-  return {
-    document,
-    ...(source === undefined ? {} : { source }),
-    vclock,
-    clocks,
-    hash,
-    alike,
-    open,
-  };
+  const open = value["open"] ?? 0;
+  const alike = value["alike"] ?? [];
+  if (!isCount(open) || !isSources(alike)) return undefined;
+  return { document, ...present({ source }), vclock, clocks, hash, alike, open };
 }
 
 /** The transaction, or an error text. */
 function transactionOf(value: unknown): WireTransaction | string {
-  const source = member(value, "Source");
-  const id = member(value, "Id");
-  const payload = member(value, "Payload");
+  const { Source: source, Id: id, Payload: payload } = membersOf(value);
   if (!isSource(source)) return `Source is ${shown(source)}`;
   if (!isCount(id)) return `Id is ${shown(id)}`;
   if (typeof payload !== "string") return `Payload is ${shown(payload)}`;
@@ -343,8 +276,8 @@ function clocksOf(value: unknown): PeerClocks | undefined {
   return clocks;
 }
 
-function sourcesOf(value: unknown): readonly Source[] | undefined {
-  return Array.isArray(value) && value.every(isSource) ? value : undefined;
+function isSources(value: unknown): value is readonly Source[] {
+  return Array.isArray(value) && value.every(isSource);
 }
 
 function isCount(value: unknown): value is number {
@@ -359,9 +292,8 @@ function isPlainObject(value: unknown): value is object {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-function member(value: unknown, name: string): unknown {
-  if (!isPlainObject(value) || !Object.hasOwn(value, name)) return undefined;
-  return (value as Readonly<Record<string, unknown>>)[name];
+function membersOf(value: unknown): Members {
+  return isPlainObject(value) ? (value as Members) : {};
 }
 
 /** `undefined`: the text is not JSON. */

@@ -15,18 +15,18 @@ import { prefixLength } from "../bisect.ts";
 import type { Stamp } from "../vocabulary.ts";
 import type { ChangeRecorder } from "./change-recorder.ts";
 import {
+  compareKeys,
+  isFinal,
   type OrderEntry,
   type OrderKey,
   type Restamp,
-  compareKeys,
-  isFinal,
   sortByKey,
 } from "./order-entry.ts";
 import { okVerdict, rejectionOf } from "./rejection.ts";
 import type { ReplicaBase } from "./replica-base.ts";
 
 /** The plan of one merge. */
-export interface Merge {
+export interface MergePlan {
   /** The first place that changes, as index into the order. */
   readonly low: number;
   readonly fresh: readonly OrderEntry[];
@@ -121,7 +121,7 @@ export class Fold {
   }
 
   /** Plans a merge without changing the fold. `undefined`: it reaches into the settled part. */
-  plan(fresh: OrderEntry[], moved: readonly Restamp[]): Merge | undefined {
+  plan(fresh: OrderEntry[], moved: readonly Restamp[]): MergePlan | undefined {
     sortByKey(fresh);
     let low = this.#order.length;
     const first = fresh[0];
@@ -146,7 +146,7 @@ export class Fold {
   }
 
   /** Carries out a plan. */
-  merge({ low, fresh, moved }: Merge, change: ChangeRecorder): void {
+  merge({ low, fresh, moved }: MergePlan, change: ChangeRecorder): void {
     if (fresh.length === 0 && moved.length === 0) return;
     const order = this.#order;
     if (low === order.length) {
@@ -238,13 +238,12 @@ export class Fold {
   }
 
   /**
-   * Fills a fresh fold with at most `places` entries, given in any order. Undo is kept for the last
+   * Fills a fresh fold with entries, given in any order. Undo is kept for the last
    * `maxTail`, and from `keep` on, where a merge is about to insert.
    */
-  restore(entries: OrderEntry[], places: number, keep?: OrderKey): void {
+  restore(entries: OrderEntry[], keep?: OrderKey): void {
     assert(this.#order.length === 0, "only a fresh fold is restored");
     sortByKey(entries);
-    if (entries.length > places) entries.length = places;
     this.#order = entries;
     const beyond = entries.length - this.#maxTail;
     for (let at = 0; at < entries.length; at++) {

@@ -1,4 +1,5 @@
 /** Makes and compares verdicts. */
+import { present } from "../../base/present.ts";
 import { jsonEqual } from "../../patch/canonical.ts";
 import type { PatchFailure } from "../../patch/failure.ts";
 import type { Rejection, Verdict } from "../vocabulary.ts";
@@ -19,16 +20,7 @@ export function malformedVerdict(reason: string): Rejection {
 
 export function rejectionOf(failure: PatchFailure): Rejection {
   const { operation, op, path, reason, text, expected, actual } = failure;
-  return {
-    kind: "rejected",
-    operation,
-    op,
-    path,
-    reason,
-    text,
-    ...(expected === undefined ? {} : { expected }),
-    ...(actual === undefined ? {} : { actual }),
-  };
+  return { kind: "rejected", operation, op, path, reason, text, ...present({ expected, actual }) };
 }
 
 /** Says whether two verdicts say the same. */

@@ -2,7 +2,7 @@
 import type { Json } from "../../base/json.ts";
 import type { Gap } from "../exchange.ts";
 import type { StoredTransaction } from "../transaction.ts";
-import type { HistoryPoint, Rejection, Source, Stamp } from "../vocabulary.ts";
+import type { Rejection, Source, Stamp } from "../vocabulary.ts";
 import { type FoldChange, noChange } from "./change-recorder.ts";
 import type { HybridClock } from "./hybrid-clock.ts";
 import type { ReplicaBase } from "./replica-base.ts";
@@ -19,8 +19,6 @@ export interface ReplicaOptions {
   readonly frontier?: Stamp;
   /** How many transactions keep their undo. Default: `limits.documentTailMaxCount`. */
   readonly maxTail?: number;
-  /** Fold only up to there (to look at history; nothing is to be issued or received). */
-  readonly until?: HistoryPoint;
 }
 
 /** The result of `Replica.receive`. */

@@ -1,10 +1,10 @@
 /** Read-only views of a replica: vector clock, members, placed transactions and earlier states. */
 import { canonicalText } from "../../patch/canonical.ts";
 import { prefixLength } from "../bisect.ts";
-import type { HistoryPoint, PlacedTransaction, Source, Stamp, VectorClock } from "../vocabulary.ts";
+import type { PlacedTransaction, Source, Stamp, VectorClock } from "../vocabulary.ts";
 import type { Fold } from "./fold.ts";
 import type { Ledger } from "./ledger.ts";
-import { type OrderEntry, type OrderKey, isFinal } from "./order-entry.ts";
+import { isFinal, type OrderEntry } from "./order-entry.ts";
 import { visibleOperations } from "./payload.ts";
 
 /** The document as it was. */
@@ -58,19 +58,6 @@ export function memberStates(ledger: Ledger): MemberState[] {
       states.push({ source, kind: "plain", clock: null, vclock: null });
   }
   return states;
-}
-
-/**
- * The number of transactions up to a point, which may exceed the total. `order` is sorted and
- * follows `before` transactions; a time must not fall among those.
- */
-export function placesUntil(
-  moment: HistoryPoint,
-  before: number,
-  order: readonly OrderKey[],
-): number {
-  if ("position" in moment) return moment.position;
-  return before + prefixLength(order, ({ ms }) => ms <= moment.timeMs);
 }
 
 /** The document after `place` transactions; `undefined`: that is inside the settled part. */

@@ -6,10 +6,11 @@
  * finality in `membership.ts`, and this node's transactions in `author.ts`.
  */
 import { assert, must } from "../../base/assert.ts";
+import type { Json } from "../../base/json.ts";
 import { limits } from "../../base/limits.ts";
 import { sha256Hex } from "../../base/sha256.ts";
 import { canonicalText } from "../../patch/canonical.ts";
-import type { Json } from "../../base/json.ts";
+import { prefixLength } from "../bisect.ts";
 import type { Gap, WireTransaction } from "../exchange.ts";
 import type { StoredTransaction } from "../transaction.ts";
 import { countIn } from "../vector-clock.ts";
@@ -27,29 +28,28 @@ import { ChangeRecorder, type FoldChange, noChange, verdictOf } from "./change-r
 import { Fold } from "./fold.ts";
 import type { HybridClock } from "./hybrid-clock.ts";
 import { Batch, Ledger } from "./ledger.ts";
-import { type OrderEntry, type OrderKey, isFinal } from "./order-entry.ts";
+import { isFinal, type OrderEntry, type OrderKey } from "./order-entry.ts";
 import { visibleOperations } from "./payload.ts";
 import { isRejection, rejectionOf } from "./rejection.ts";
 import {
-  type IssueOptions,
   type Issued,
+  issuedNothing,
+  type IssueOptions,
   type Preview,
   type Received,
   type Reissued,
   type ReplicaOptions,
-  issuedNothing,
   voidReceived,
 } from "./replica-answers.ts";
 import type { ReplicaBase } from "./replica-base.ts";
 import {
-  type MemberState,
-  type PastView,
   isAnyBetween,
   isFinalNow,
   lookBack,
+  type MemberState,
   memberStates,
+  type PastView,
   placedTransactions,
-  placesUntil,
   vclockOf,
 } from "./replica-view.ts";
 
@@ -246,8 +246,11 @@ export class Replica {
     const fold = this.#fold;
     // Only the files can place a time among transactions that have left memory.
     if ("timeMs" in moment && (fold.lastBefore?.ms ?? -Infinity) > moment.timeMs) return undefined;
-    const place = Math.min(placesUntil(moment, fold.before, fold.order), this.transactions);
-    return lookBack(fold, this.#ledger, place);
+    const place =
+      "position" in moment
+        ? moment.position
+        : fold.before + prefixLength(fold.order, ({ ms }) => ms <= moment.timeMs);
+    return lookBack(fold, this.#ledger, Math.min(place, this.transactions));
   }
 
   // Changing
@@ -341,15 +344,10 @@ export class Replica {
       this.#void = true;
       return { belowBase: true };
     }
-    const { until } = this.#options;
-    const places =
-      until === undefined ? Infinity : placesUntil(until, this.#fold.before, batch.fresh);
-    this.#fold.restore(batch.fresh, places, this.#wanted);
+    this.#fold.restore(batch.fresh, this.#wanted);
     const { frontier } = this.#ledger.members;
     if (this.#wanted === undefined || !isFinal(this.#wanted, frontier))
       this.#fold.finalize(frontier);
-    if (until !== undefined)
-      this.#vclock = lookBack(this.#fold, this.#ledger, this.#fold.transactions)?.vclock;
     return { belowBase: false };
   }
 

@@ -16,7 +16,7 @@ import { earlierStamp } from "./stamp.ts";
 const markEvery = 1_024;
 
 /** A transaction that arrived ahead of a gap. */
-export interface Held {
+export interface EarlyTransaction {
   readonly payload: string;
   readonly plain: boolean;
 }
@@ -37,7 +37,7 @@ export class SourceLog {
   readonly seen = new Map<Source, number>();
   adoptions: PendingAdoption[] = [];
   /** By Id. */
-  readonly held = new Map<number, Held>();
+  readonly held = new Map<number, EarlyTransaction>();
   /** Settled without a gap from the first on, and settled above that. */
   settled = 0;
   readonly ahead = new Set<number>();
@@ -90,12 +90,12 @@ export class SourceLog {
   }
 
   /** Buffers a transaction that came early, if there is room. */
-  hold(id: number, held: Held): void {
+  hold(id: number, held: EarlyTransaction): void {
     if (this.held.size < limits.documentGapMaxCount) this.held.set(id, held);
   }
 
   /** The next one, if it was held back. */
-  takeHeld(): Held | undefined {
+  takeHeld(): EarlyTransaction | undefined {
     if (this.held.size === 0) return undefined;
     const held = this.held.get(this.count + 1);
     this.held.delete(this.count + 1);

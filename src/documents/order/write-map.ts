@@ -2,8 +2,9 @@
  * Tracks the last write at each path, and array shifts, during a pass over the order. Paths follow
  * the document: after an insert at /list/0, an earlier write of /list/0 is at /list/1.
  */
-import { jsonEqual } from "../../patch/canonical.ts";
 import type { Json } from "../../base/json.ts";
+import { jsonEqual } from "../../patch/canonical.ts";
+import { childOf } from "../../patch/container.ts";
 import { arrayIndex } from "../../patch/pointer.ts";
 import { prefixLength } from "../bisect.ts";
 import type { PlacedTransaction } from "../vocabulary.ts";
@@ -30,11 +31,11 @@ interface Shift {
   least: number;
 }
 
-interface Place {
+interface PathNode {
   write: Write | undefined;
   /** The last one here or below. */
   latest: Write | undefined;
-  members: Map<string, Place> | undefined;
+  members: Map<string, PathNode> | undefined;
   /** Instead of members: of an array whose elements were moved, sorted. */
   elements: Element[] | undefined;
   /** For an array: one shift per transaction. */
@@ -43,14 +44,14 @@ interface Place {
 
 interface Element {
   index: number;
-  readonly place: Place;
+  readonly place: PathNode;
 }
 
 /** Only this many elements of an array are tracked, which bounds the cost of a shift. */
 const elementsMaxCount = 4_000;
 
 export class WriteMap {
-  readonly #root: Place = newPlace();
+  readonly #root: PathNode = newPlace();
   /** The document behind all transactions; tells arrays from objects where no write does. */
   readonly #value: Json;
 
@@ -62,7 +63,7 @@ export class WriteMap {
   isElement(path: readonly string[]): boolean {
     const token = path.at(-1);
     if (token === undefined) return false;
-    let place: Place | undefined = this.#root;
+    let place: PathNode | undefined = this.#root;
     let written = place.write?.value;
     for (const name of path.slice(0, -1)) {
       place = place === undefined ? undefined : inside(place, name);
@@ -111,7 +112,7 @@ export class WriteMap {
 
   /** The last write at, below or above the path, or the last shift along it. */
   lastAt(path: readonly string[]): Write | undefined {
-    let place: Place | undefined = this.#root;
+    let place: PathNode | undefined = this.#root;
     let last: Write | undefined;
     for (const token of path) {
       last = later(last, later(place.write, place.shifts?.at(-1)?.write));
@@ -127,7 +128,7 @@ export class WriteMap {
     inserts: boolean,
     isMeant: (write: Write) => boolean,
   ): { readonly write: Write; readonly depth: number } | undefined {
-    let place: Place | undefined = this.#root;
+    let place: PathNode | undefined = this.#root;
     for (let depth = 0; depth < path.length && place !== undefined; depth++) {
       const token = path[depth] as string;
       const index = arrayIndex(token);
@@ -142,7 +143,7 @@ export class WriteMap {
     return undefined;
   }
 
-  #reach(path: readonly string[], length: number, write: Write): Place {
+  #reach(path: readonly string[], length: number, write: Write): PathNode {
     let place = this.#root;
     place.latest = write;
     for (let depth = 0; depth < length; depth++) {
@@ -171,13 +172,7 @@ export function sameOrNothing(a: Json | undefined, b: Json | undefined): boolean
   return a === undefined || b === undefined ? a === b : jsonEqual(a, b);
 }
 
-function childOf(value: Json | undefined, token: string): Json | undefined {
-  if (typeof value !== "object" || value === null) return undefined;
-  if (Array.isArray(value)) return (value as readonly Json[])[arrayIndex(token)];
-  return Object.hasOwn(value, token) ? (value as Readonly<Record<string, Json>>)[token] : undefined;
-}
-
-function newPlace(): Place {
+function newPlace(): PathNode {
   return {
     write: undefined,
     latest: undefined,
@@ -192,13 +187,13 @@ function later(a: Write | undefined, b: Write | undefined): Write | undefined {
   return b.at >= a.at ? b : a;
 }
 
-function lostIn(place: Place): LostWrite[] {
+function lostIn(place: PathNode): LostWrite[] {
   const lost: LostWrite[] = [];
   gather(place, [], lost);
   return lost;
 }
 
-function gather(place: Place, rest: readonly string[], lost: LostWrite[]): void {
+function gather(place: PathNode, rest: readonly string[], lost: LostWrite[]): void {
   if (place.write !== undefined) lost.push({ write: place.write, rest });
   for (const [token, inner] of place.members ?? []) gather(inner, [...rest, token], lost);
   for (const { index, place: inner } of place.elements ?? [])
@@ -206,7 +201,7 @@ function gather(place: Place, rest: readonly string[], lost: LostWrite[]): void 
 }
 
 /** Elements from `least` on move by `step`. */
-function shift(array: Place, least: number, step: 1 | -1, write: Write): void {
+function shift(array: PathNode, least: number, step: 1 | -1, write: Write): void {
   const shifts = (array.shifts ??= []);
   const last = shifts.at(-1);
   if (last?.write.transaction === write.transaction) last.least = Math.min(last.least, least);
@@ -218,7 +213,7 @@ function shift(array: Place, least: number, step: 1 | -1, write: Write): void {
   }
 }
 
-function inside(place: Place, token: string): Place | undefined {
+function inside(place: PathNode, token: string): PathNode | undefined {
   const { elements } = place;
   if (elements === undefined) return place.members?.get(token);
   const index = arrayIndex(token);
@@ -226,7 +221,7 @@ function inside(place: Place, token: string): Place | undefined {
   return element?.index === index ? element.place : undefined;
 }
 
-function setInside(place: Place, token: string, inner: Place): void {
+function setInside(place: PathNode, token: string, inner: PathNode): void {
   const { elements } = place;
   if (elements === undefined) {
     (place.members ??= new Map()).set(token, inner);
@@ -239,7 +234,7 @@ function setInside(place: Place, token: string, inner: Place): void {
 }
 
 /** From the first change of its elements on a place is known to be an array. */
-function elementsOf(array: Place): Element[] {
+function elementsOf(array: PathNode): Element[] {
   if (array.elements !== undefined) return array.elements;
   const elements: Element[] = [];
   for (const [token, place] of array.members ?? []) {

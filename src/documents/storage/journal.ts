@@ -12,7 +12,7 @@ import type { Clock } from "../../base/clock.ts";
 import { limits } from "../../base/limits.ts";
 import type { Wal } from "../../wal/wal.ts";
 import { prefixLength } from "../bisect.ts";
-import { JournalBatch, type JournalRecord, decodeBatch, maxBytesOf } from "./journal-batch.ts";
+import { decodeBatch, JournalBatch, type JournalRecord, maxBytesOf } from "./journal-batch.ts";
 
 /** The group of the write-ahead log that all documents share. */
 export const documentsGroup = 0xffff_ff00;
@@ -21,7 +21,7 @@ const term = 1;
 /** How much of the log is read at once. */
 const readBytes = 1_048_576;
 
-interface Waiter {
+interface CommitWaiter {
   readonly index: number;
   readonly resolve: () => void;
   readonly reject: (error: Error) => void;
@@ -37,7 +37,7 @@ export class Journal {
   readonly #free: JournalBatch[] = [];
   #staged: number;
   /** By index, none less than the one before it. */
-  readonly #waiters: Waiter[] = [];
+  readonly #waiters: CommitWaiter[] = [];
   #failed: Error | undefined;
   /** Bytes gathered or staged that are not durable. */
   #openBytes = 0;

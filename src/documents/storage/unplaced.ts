@@ -9,7 +9,7 @@ import type { Source } from "../vocabulary.ts";
 
 const pageIds = 1_024;
 
-interface Page {
+interface NumberPage {
   /** By Id; 0 = none. */
   readonly numbers: Float64Array;
   count: number;
@@ -17,7 +17,7 @@ interface Page {
 
 /** Numbers of history records by the Ids of one source; both rise together. */
 class NumbersById {
-  readonly #pages = new Map<number, Page>();
+  readonly #pages = new Map<number, NumberPage>();
 
   get(id: number): number | undefined {
     return this.#pages.get(Math.floor(id / pageIds))?.numbers[id % pageIds] || undefined;

@@ -1,8 +1,6 @@
 /** Members, finality, plain peers and restarts, as a specification (docs/documents.md). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { VirtualClock } from "../../../src/base/virtual-clock.ts";
-import { HybridClock } from "../../../src/documents/order/hybrid-clock.ts";
 import { recordText } from "../../../src/documents/order/payload.ts";
 import { Replica } from "../../../src/documents/order/replica.ts";
 import type { ReplicaBase } from "../../../src/documents/order/replica-base.ts";
@@ -318,23 +316,12 @@ suite("restarts", () => {
 
   test("the document is as it was at a moment, behind so many transactions or at a time", () => {
     const a = open("a");
-    const stored = [1, 2, 3].map((value) => issue(a, add("/x", value)));
+    for (const value of [1, 2, 3]) issue(a, add("/x", value));
     assert.equal(a.at({ position: 2 })?.text, '{"x":2}');
     assert.deepEqual(a.at({ position: 2 })?.vclock, { a: 2 });
     assert.equal(a.at({ timeMs: 999 })?.text, "{}");
     a.settle();
     assert.equal(a.at({ position: 2 }), undefined, "that cannot be undone any more");
-    const then = new Replica({
-      name: "d",
-      source: "reader",
-      lenient: false,
-      clock: new HybridClock(new VirtualClock(1_000)),
-      maxTail: 0,
-      until: { position: 2 },
-    });
-    then.restore(stored);
-    then.restored();
-    assert.deepEqual([then.text(), then.vclock, then.transactions], ['{"x":2}', { a: 2 }, 2]);
   });
 });
 
