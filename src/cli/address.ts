@@ -24,5 +24,3 @@ export function parseAddress(text: string): Address | undefined {
 export function addressProblem(given: string): string {
   return `--address is ${shown(given)}; it must be HOST:PORT, an IPv6 address in brackets`;
 }
-
-export { addressText } from "../client/addresses.ts";

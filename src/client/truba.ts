@@ -176,7 +176,7 @@ export class Truba implements AsyncDisposable {
    * not exist. Rejects with BADKEY if it cannot be one.
    */
   async where(key: string, options?: CallLimits): Promise<KeyPlace> {
-    const limited = optionsOf(options, limitNames, "where");
+    const limited = { signal: optionsOf(options, limitNames, "where").signal ?? undefined };
     nameGiven(key, "the key");
     const { channel } = this.#caller;
     return this.#caller.retried((call) => {

@@ -5,7 +5,7 @@
 import type { Address, Connection, Listener, Network } from "../../../src/base/network.ts";
 import { must } from "../../../src/base/assert.ts";
 import { NodeNetwork } from "../../../src/base/node-network.ts";
-import { addressText } from "../../../src/cli/address.ts";
+import { addressText } from "../../../src/client/addresses.ts";
 import { RespReplyDecoder } from "../../../src/protocol/resp-reply-decoder.ts";
 
 /** The state that all nodes of a cluster share. */
