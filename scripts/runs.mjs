@@ -5,7 +5,10 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { PrepareError, root } from "./prepare.mjs";
 
-/** @typedef {{ title: string, args: string[], limitMinutes: number, env?: Record<string, string> }} Run */
+/**
+ * @typedef {{ title: string, args: string[], limitMinutes: number, env?: Record<string, string> }}
+ *   Run
+ */
 
 /**
  * Reads `--only STEP,STEP` and `--list`, and gives the rest back. An unknown step, or words without

@@ -1,5 +1,6 @@
 /**
- * `npm run test:long`: the long rounds, in order, all of them also when one fails, with a summary at the end. It takes some hours.
+ * `npm run test:long`: the long rounds, in order, all of them also when one fails, with a summary
+ * at the end. It takes some hours.
  *
  *   npm run test:long                              all steps
  *   npm run test:long -- --only simulate,mutants   some steps
@@ -201,7 +202,7 @@ console.log(told.join("\n"));
 if (failed > 0) process.exitCode = 1;
 
 /**
- * Takes an option and its number out of what was given.
+ * Takes an option and its number out of the arguments.
  * @param {string} option
  * @param {number} otherwise
  * @param {number} max

@@ -1,6 +1,7 @@
 /**
- * The faults of a run, each at its own random times. None of them may make a promise void: disks are lost or damaged only where the other voters are whole
- * (`Membership.mayLose`); everything else a cluster must bear in any number.
+ * The faults of a run, each at its own random times. None of them may make a promise void: disks
+ * are lost or damaged only where the other voters are whole (`Membership.mayLose`); everything else
+ * a cluster must bear in any number.
  */
 import { must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/clock.ts";
@@ -24,7 +25,7 @@ export interface NemesisWorld {
   readonly swarm: Swarm;
   readonly hosts: readonly Host[];
   readonly network: MessageNetwork<Packet>;
-  /** Whether a disk may go without breaking what Raft promises. */
+  /** Whether a disk may go without breaking Raft's promises. */
   mayLose(host: Host): boolean;
   /** Marks the replicas on a host: their disk is gone, or may be damaged. */
   loseReplicas(host: Host): void;
@@ -68,7 +69,7 @@ export class Nemesis {
     }
   }
 
-  /** No more faults; what goes on is healed by who calls. */
+  /** No more faults; the caller heals the ongoing ones. */
   stop(): void {
     this.#stopped = true;
   }
@@ -149,8 +150,10 @@ export class Nemesis {
   }
 
   /**
-   * A machine has slept, or its clock was hours ahead and is set right; or so it is with all machines, as when a host of virtual ones is paused. Whether a machine slept or its clock was
-   * set forward makes no difference to its process: in both cases the wall clock jumps and monotonic time does not.
+   * A machine has slept, or its clock was hours ahead and is set right; or so it is with all
+   * machines, as when a host of virtual ones is paused. Whether a machine slept or its clock was
+   * set forward makes no difference to its process: in both cases the wall clock jumps and
+   * monotonic time does not.
    */
   #setClock(): boolean {
     const { random, hosts } = this.#world;
@@ -187,7 +190,7 @@ export class Nemesis {
     return this.#say(`power loss: h${host.number}, ${operations} disk operations from now`);
   }
 
-  /** All at once: nobody remembers anything but what is on the disks. */
+  /** All at once, so that only the disks remember anything. */
   #restartAll(): boolean {
     const { hosts, random } = this.#world;
     const how = chance(random, 0.5) ? "kill" : "power loss";
@@ -241,7 +244,7 @@ export class Nemesis {
     return true;
   }
 
-  /** Bits turn over in what was written long ago; the process ends soon after, and the next one must find out. */
+  /** Flips bits in old data. The process ends soon after, and its successor must notice. */
   /** Flips bits in a file of the host, unless the cluster cannot do without it. */
   rot(host: Host | undefined): boolean {
     const { random } = this.#world;
@@ -290,8 +293,9 @@ export class Nemesis {
 const isSegment = /\/wal\/[0-9a-f]{16}\.wal$/;
 
 /**
- * Of the newest segment of the log its first half, as far as it is written: at the end of the log damage and a torn write look alike. Not a header: a log without any
- * readable one is refused, and is for an operator. (A segment that is recycled has old bytes behind its end.)
+ * Of the newest segment of the log its first half, as far as it is written: at the end of the log
+ * damage and a torn write look alike. Not a header: a log without any readable one is refused, and
+ * is for an operator. (A segment that is recycled has old bytes behind its end.)
  */
 function rottingRange(host: Host, path: string): { from: number; to: number } {
   const { length } = host.files.contents(path);

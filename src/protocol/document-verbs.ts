@@ -34,9 +34,9 @@ const conditions = {
     "only if the document has this hash; * = if it exists, none = if it does not",
   ).option("IFHASH"),
   untilFinal: flag(
-    "answer when the verdict can change no more; what is behind it on the connection waits",
+    "answer when the verdict can change no more; the connection's later requests wait",
   ).option("FINAL"),
-  dryRun: flag("say what would happen; nothing is made").option("DRYRUN"),
+  dryRun: flag("show the result; nothing is made").option("DRYRUN"),
 };
 const accepted = declared<Accepted>(
   "source, id: of the transaction, if one was made; verdict, final; vclock, hash: of the document behind it; of a dry run text",
@@ -47,7 +47,7 @@ const group = { group: "documents", since: "0.3.0" } as const;
 export const documentVerbs = defineVerbs(group, {
   "doc.get": {
     kind: "read",
-    help: "A document as it is, or as it was. What is answered is durable.",
+    help: "A document as it is, or as it was. The answer shows only durable changes.",
     request: { document, at: at.option("AT") },
     response: declared<DocumentView>(
       "name, text: canonical JSON, hash: its SHA-256, vclock, transactions, final, rejected",
@@ -67,7 +67,7 @@ export const documentVerbs = defineVerbs(group, {
   },
   "doc.history": {
     kind: "read",
-    help: "Transactions in their order, with what became of them.",
+    help: "Transactions in their order, with their verdicts.",
     request: {
       document,
       from: from.option("FROM"),
@@ -81,7 +81,7 @@ export const documentVerbs = defineVerbs(group, {
   },
   "doc.conflicts": {
     kind: "read",
-    help: "What was overwritten, shifted or refused among transactions that did not know of each other.",
+    help: "Changes that a concurrent transaction overwrote, shifted or made fail.",
     request: {
       document,
       count: transactions.with({ help: "among so many last transactions (1,000)" }),

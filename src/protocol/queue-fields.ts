@@ -19,7 +19,7 @@ export const queue = name("queue", "name of the queue", {
   example: "emails",
 });
 export const task = count("number of the task", { example: 41 });
-export const payload = bytes("what the task carries");
+export const payload = bytes("the task's data");
 export const priority = int64("priority of the task", { example: 5 });
 export const state = choice(["waiting", "delayed", "leased", "dead"], "state of the task");
 export const delayMs = duration("not handed out before", { max: limits.delayMaxMs });

@@ -81,7 +81,7 @@ export const queueVerbs = defineVerbs(group, {
   },
   "queue.alter": {
     kind: "admin",
-    help: "Alters the policies of a queue; what is there already is not touched.",
+    help: "Alters the policies of a queue; its tasks stay as they are.",
     request: { queue, ...policies },
     response: { altered: flag("true") },
     errors: ["NOQUEUE"],

@@ -33,14 +33,14 @@ export function commandCommand(table: () => readonly Command[]): PlainCommand {
       name: "INFO",
       arity: -2,
       usage: "[name [name ...]]",
-      help: "Arity, flags, keys and subcommands of commands; nil for one that is unknown.",
+      help: "Arity, flags, keys and subcommands of commands; nil for an unknown name.",
       run: (call, _client, reply) => writeInfos(chosen(call), reply),
     },
     {
       name: "DOCS",
       arity: -2,
       usage: "[name [name ...]]",
-      help: "What commands do and which arguments they take.",
+      help: "Summaries and arguments of commands.",
       run(call, _client, reply) {
         const commands = chosen(call).filter((command) => command !== undefined);
         reply.map(commands.length);

@@ -126,7 +126,7 @@ export const connectionCommands: readonly Command[] = [
     name: "AUTH",
     arity: -2,
     usage: "[name] token",
-    help: "Shows a token, on which depends what this connection may do. The name is that of the token, or default.",
+    help: "Shows a token, which decides this connection's rights. The name is that of the token, or default.",
     control: auth,
   },
   {
@@ -155,7 +155,7 @@ export const connectionCommands: readonly Command[] = [
     role: "none",
     name: "QUIT",
     arity: -1,
-    help: "Answers what was asked before, then OK, then closes the connection.",
+    help: "Answers the earlier requests, then OK, then closes the connection.",
     control(_call, client) {
       client.answer((reply) => reply.ok());
       client.closeAfterAnswers();
@@ -187,7 +187,7 @@ export const connectionCommands: readonly Command[] = [
     kind: "control",
     flags: [...facts.flags, "no_multi"],
     name: "READONLY",
-    help: "This connection reads the node's own copy, which may lag. A read that finds nothing asks the leader first.",
+    help: "This connection reads the node's own replica, which may lag. A read that finds nothing asks the leader first.",
     control: (_call, client) => readLocally(client, true),
   },
   {
@@ -201,7 +201,7 @@ export const connectionCommands: readonly Command[] = [
   {
     ...facts,
     name: "ASKING",
-    help: "Accepted: what a client of Redis Cluster sends before it follows an ASK. There are none here.",
+    help: "Accepted: a client of Redis Cluster sends it before it follows an ASK. There are none here.",
     run: (_call, _client, reply) => reply.ok(),
   },
 ];

@@ -86,7 +86,7 @@ const watch: PlainCommand = {
   since: "0.3.0",
   usage: usageLine(watchFields),
   arguments: argumentFacts(watchFields),
-  help: "Pushes a document as it changes: `>3 truba.document id event`, a snapshot first, and again when the client was too slow for what changed; at the end `>4 truba.ended id code text`. SUBSCRIPTION.CLOSE ends it. RESP3 only.",
+  help: "Pushes a document as it changes: `>3 truba.document id event`, a snapshot first, and again when the client was too slow for the changes; at the end `>4 truba.ended id code text`. SUBSCRIPTION.CLOSE ends it. RESP3 only.",
   answer: "the id of the subscription on this connection, a number",
   keys: [0, 0, 0],
   run(call, client, reply) {

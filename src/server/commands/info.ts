@@ -223,7 +223,7 @@ export const infoCommand: PlainCommand = {
   group: "server",
   since: "0.1.0",
   usage: "[section [section ...]]",
-  help: "What the node is and does: server, clients, memory, persistence, stats, replication, cpu, cluster, keyspace, truba.",
+  help: "Facts about the node: server, clients, memory, persistence, stats, replication, cpu, cluster, keyspace, truba.",
   keys: [0, 0, 0],
   run,
 };

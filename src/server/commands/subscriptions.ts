@@ -29,7 +29,7 @@ const creditField: VerbField = {
 const idField: VerbField = {
   name: "id",
   type: "count",
-  help: "what the subscription was answered",
+  help: "the subscription's id",
 };
 
 interface SubscribeParts {

@@ -220,7 +220,7 @@ export const writeQuery = object({
     description:
       "stable: answer when the verdict is final; durable, which is the default: when it is on disk",
   }).optional(),
-  "dry-run": flag("say what would happen; nothing is made").optional(),
+  "dry-run": flag("show the result; nothing is made").optional(),
 });
 
 const history = documentVerbs["doc.history"].request;

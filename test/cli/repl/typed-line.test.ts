@@ -168,7 +168,7 @@ suite("a typed line", () => {
     ["queue psh emails", /^unknown command "queue psh"; help queue lists what there is$/],
     ["queue", /^unknown command "queue"; help queue /],
     ["QUEUE.NONE a", /^unknown command "QUEUE.NONE"/],
-    ["queue push emails", /what the task carries is missing; usage: queue push queue payload /],
+    ["queue push emails", /the task's data is missing; usage: queue push queue payload /],
     ["queue push emails hello COLOUR red", /^unknown word "COLOUR"; usage: /],
     ["queue push emails hello PRIORITY", /nothing follows PRIORITY/],
     ["queue peek emails REQUEST r1", /^unknown word "REQUEST"/],

@@ -89,7 +89,7 @@ function getRoute(documents: Documents): Route {
     role: "read",
     summary: "A document, now or as it was",
     description:
-      "Canonical JSON (RFC 8785): members sorted by name, no blanks. What is answered is durable.",
+      "Canonical JSON (RFC 8785): members sorted by name, no blanks. The answer shows only durable changes.",
     parameters,
     query: readQuery,
     headers: [
