@@ -68,9 +68,9 @@ export interface Target {
 
 /** Names of cells as `records.ts` makes them. */
 export const TARGETS: readonly Target[] = [
-  { cell: "SET 128 B, c=64", of: "truba", to: "bare", atLeast: 0.85 },
-  { cell: "SET 128 B, c=1", of: "truba", to: "redis", atLeast: 0.9 },
-  { cell: "SET 128 B, c=64, -P 16", of: "truba", to: "bare", atLeast: 0.55 },
+  { cell: "SET 128 B, c=64", of: "truba", to: "bare", atLeast: 0.95 },
+  { cell: "SET 128 B, c=1", of: "truba", to: "bare", atLeast: 0.95 },
+  { cell: "SET 128 B, c=64, -P 16", of: "truba", to: "redis", atLeast: 0.8 },
   { cell: "GET 128 B, c=64", of: "truba", to: "bare", atLeast: 0.9 },
 ];
 
