@@ -162,13 +162,14 @@ export const sessionVerbs = defineVerbs(group, {
       count: page.count,
     },
     response: { sessions: list(object({ ...info, records: records.optional() })) },
+    errors: ["NOKIND"],
   },
   "session.revive": {
     kind: "admin",
     help: "A dead session is due again.",
     request: { session },
     response: putOff,
-    errors: ["NOSESSION"],
+    errors: ["NOSESSION", "NOTDEAD"],
   },
   "session.closekind": {
     kind: "admin",

@@ -106,7 +106,8 @@ export function takeDurations(
   if (typeof value !== "object" || value === null) return;
   const fields = value as Record<string, unknown>;
   for (const name in properties) {
-    const field = properties[name];
+    // A nullable field has its own schema first.
+    const field = properties[name]?.anyOf?.[0] ?? properties[name];
     const given = fields[name];
     if (typeof given !== "string" || field === undefined || !isDuration(field)) continue;
     const ms = readDuration(given);

@@ -38,7 +38,7 @@ suite("HTTP: queues", () => {
 
   test("each route of a task reaches its verb", async () => {
     const queue = "/v1/queues/work";
-    await check(put(queue, { keepMs: 60_000 }), 201);
+    await check(put(queue, { keepMs: "1m" }), 201);
     await check(post(`${queue}/pushmany`, { payloads: ["", "", ""] }), 200);
     const popped = (await check(post(`${queue}/pop`, { count: 2 }), 200)).json as {
       tasks: Lease[];
