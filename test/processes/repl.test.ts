@@ -131,10 +131,14 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
     const terminal = place.terminal(server.port);
     const address = `127.0.0.1:${server.port}`;
     await terminal.prompted();
+    // The first command opens the connection for commands, which needs a node that answers.
+    await terminal.ask(`GET ${key}`, "Not found");
     const shown = terminal.screen.text;
     server.signal("SIGSTOP");
     terminal.type(`SET ${key} v\r`);
     await terminal.shows(`${shown}SET ${key} v\n`);
+    // The echo comes before the write is sent. The write is longer than all heartbeats meanwhile.
+    await eventually(() => unreadBytes(server.port) > 100);
     await server.end("SIGKILL");
     await server.start();
     await terminal.shows(
@@ -216,6 +220,13 @@ async function isAlone(node: ServerProcess): Promise<void> {
   await client.call("READONLY");
   assert.equal(textOf(await client.call("GET", key)), "kept");
   assert.equal((await fetch(`${node.url}/health/ready`)).status, 503);
+}
+
+/** The most bytes that wait unread in one connection of the server at this port (Linux). */
+function unreadBytes(port: number): number {
+  const sockets = readFileSync("/proc/net/tcp", "latin1").matchAll(/: \w+:(\w+) \S+ 01 \w+:(\w+)/g);
+  const own = [...sockets].filter(([, local]) => Number(`0x${local}`) === port);
+  return Math.max(0, ...own.map(([, , unread]) => Number(`0x${unread}`)));
 }
 
 /** The transcript of docs/repl.md, whose dialogue must be this. */
