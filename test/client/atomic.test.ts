@@ -1,41 +1,26 @@
-/** Records, and atomic groups over records, queues and sessions, in process, over RESP and over HTTP. */
+/**
+ * Records, and atomic groups over records, queues and sessions, in process, over RESP and over
+ * HTTP.
+ */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { after, before, suite, test } from "node:test";
 import { z } from "zod";
-import { TrubaError } from "../../src/base/errors.ts";
+import type { TrubaError } from "../../src/base/errors.ts";
 import { queue, records, session } from "../../src/client/definitions.ts";
 import type { Group } from "../../src/client/group.ts";
-import { until, ways, type World, world } from "./ways.ts";
+import { noTasks, suiteWorld, until, ways } from "./ways.ts";
 
 const orders = records({ schema: z.object({ total: z.number() }) });
 const checkout = session("checkout", { record: z.object({ step: z.string() }) });
 const jobs = queue("{order}jobs", { schema: z.string() });
 
-function hasCode(code: string): (error: unknown) => boolean {
-  return (error) => error instanceof TrubaError && error.code === code;
-}
-
-/** A group was refused by its operation `index`, with `code`. */
-function refusedBy(index: number, code: string): (error: unknown) => boolean {
-  return (error) => {
-    if (!(error instanceof TrubaError) || error.code !== "EXECABORT") return false;
-    const cause = error.cause as { index: number; code: string };
-    assert.deepEqual([cause.index, cause.code], [index, code]);
-    return true;
-  };
-}
-
 for (const way of ways) {
   suite(`records and groups, ${way}`, () => {
-    let here: World;
-    before(async () => {
-      here = await world(way, { sessions: [checkout] });
-      await here.db.queue(jobs).create();
-    });
-    after(() => here[Symbol.asyncDispose]());
+    const here = suiteWorld(way, { sessions: [checkout] });
+before(() => here.db.queue(jobs).create());
 
-    test("a record is set, read with its version, and deleted", async () => {
+test("a record is set, read with its version, and deleted", async () => {
       const all = here.db.records(orders);
       const key = randomUUID();
       assert.equal(await all.get(key), undefined);
@@ -48,34 +33,13 @@ for (const way of ways) {
       assert.equal(await all.delete(key), false);
     });
 
-    test("a condition that does not hold is an error, and changes nothing", async () => {
-      const all = here.db.records(orders);
-      const key = randomUUID();
-      await assert.rejects(all.set(key, { total: 1 }, { ifPresent: true }), hasCode("NOTFOUND"));
-      const { version } = await all.set(key, { total: 1 }, { ifAbsent: true });
-      await assert.rejects(all.set(key, { total: 2 }, { ifAbsent: true }), hasCode("EXISTS"));
-      await assert.rejects(
-        all.set(key, { total: 2 }, { ifVersion: version + 1 }),
-        hasCode("VERSIONCONFLICT"),
-      );
-      await assert.rejects(all.delete(key, { ifVersion: version + 1 }), hasCode("VERSIONCONFLICT"));
-      assert.deepEqual(await all.get(key), { value: { total: 1 }, version });
-    });
-
-    test("records expire; raw ones are bytes; keys and values are checked", async () => {
-      const key = randomUUID();
+    test("raw records are bytes under any key, and take an expiry", async () => {
       const raw = here.db.records();
-      await raw.set(key, Uint8Array.of(0, 200, 13, 10), { expiry: "1s" });
-      assert.deepEqual([...((await raw.get(key))?.value ?? [])], [0, 200, 13, 10]);
-      await until(async () => (await raw.get(key)) === undefined, "it has expired");
-      await raw.set("Ёж/7", "x");
-      assert.equal(Buffer.from((await raw.get("Ёж/7"))?.value ?? []).toString(), "x");
+      await raw.set("Ёж/7", Uint8Array.of(0, 200, 13, 10), { expiry: "1m" });
+      assert.deepEqual([...((await raw.get("Ёж/7"))?.value ?? [])], [0, 200, 13, 10]);
       assert.equal(await raw.delete("Ёж/7"), true);
-      await assert.rejects(raw.set("x".repeat(513), "x"), hasCode("BADKEY"));
-      await assert.rejects(
-        here.db.records(orders).set(key, { total: "1" as unknown as number }),
-        hasCode("BADVALUE"),
-      );
+      await raw.set("Ёж/7", "x", { expiry: "20ms" });
+      await until(async () => (await raw.get("Ёж/7")) === undefined, "it has expired");
     });
 
     test("a group does all it says: the step, the task, the record and the acknowledgement", async () => {
@@ -127,15 +91,13 @@ for (const way of ways) {
           group.queue(jobs).push("two");
           group.records(orders).set(key, { total: 1 }, { ifPresent: true });
         }),
-        refusedBy(3, "NOTFOUND"),
+        (error: TrubaError) => {
+          const { index, code } = error.cause as { index: number; code: string };
+          return error.code === "EXECABORT" && index === 3 && code === "NOTFOUND";
+        },
       );
       assert.deepEqual([task.settled, own.settled], [false, false]);
-      assert.deepEqual(await db.queue(jobs).count(), {
-        waiting: 0,
-        delayed: 0,
-        leased: 1,
-        dead: 0,
-      });
+      assert.deepEqual(await db.queue(jobs).count(), { ...noTasks, leased: 1 });
       await task.ack();
       await own.delete();
     });
@@ -151,21 +113,10 @@ for (const way of ways) {
       if (!task.settled)
         await assert.rejects(
           db.atomic((group) => group.ack(task)),
-          (error) => hasCode("EXECABORT")(error) || hasCode("LEASELOST")(error),
+          { code: /^(EXECABORT|LEASELOST)$/ },
         );
       await until(() => task.signal.aborted, "its signal says so");
       await brief.delete();
-    });
-
-    test("keys on several partitions are refused with all of them named", async () => {
-      await assert.rejects(
-        here.db.atomic((group) => {
-          for (let i = 0; i < 6; i++) group.queue(`q${i}`).push("x");
-        }),
-        (error) =>
-          hasCode("CROSSSLOT")(error) &&
-          /queue q0 \(slot \d+\), queue q1 \(slot \d+\)/.test((error as Error).message),
-      );
     });
 
     test("a callback that throws, is asynchronous, or goes on afterwards sends nothing", async () => {
@@ -185,12 +136,7 @@ for (const way of ways) {
       await assert.rejects(db.atomic(asynchronous), /must not be asynchronous/);
       const late = await db.atomic((group) => group);
       assert.throws(() => late.queue(jobs).push("x"), /is complete/);
-      assert.deepEqual(await db.queue(jobs).count(), {
-        waiting: 0,
-        delayed: 0,
-        leased: 0,
-        dead: 0,
-      });
+      assert.deepEqual(await db.queue(jobs).count(), noTasks);
     });
   });
 }

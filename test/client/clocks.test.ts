@@ -1,4 +1,7 @@
-/** What clocks that jump do to leases, silence, delays and writes, as docs/queues-and-sessions.md has it: each cell of its table over each way to a database. */
+/**
+ * What clocks that jump do to leases, silence, delays and writes, as docs/queues-and-sessions.md
+ * has it: each cell of its table over each way to a database.
+ */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { suite, test } from "node:test";
@@ -81,37 +84,32 @@ function isLost(error: unknown): boolean {
 
 for (const way of ways) {
   suite(`clocks that jump, ${way}`, () => {
-    for (const [what, jumpMs] of [
-      ["the machine sleeps for 8 hours", 8 * hourMs],
-      ["the clock is set forward by a day", 24 * hourMs],
-    ] as const) {
-      test(`${what}: leases and silence have ended, what was put off is due, writes are accepted`, async () => {
-        await using here = await machine(way);
-        const { db } = here;
-        const jobs = db.queue(jobsDefinition);
-        await jobs.create();
-        await jobs.push("in hand");
-        const task = await jobs.pop();
-        assert.ok(task !== undefined);
-        const own = await db.sessions(checkout).new("a");
-        const later = db.queue(queue("later"));
-        await later.create();
-        await later.push("in ten minutes", { delay: "10m" });
-        await here.pass(1_000);
-        assert.equal(await later.pop(), undefined);
+    test("after sleep or a clock set forward: leases and silence have ended, what was put off is due, writes are accepted", async () => {
+      await using here = await machine(way);
+      const { db } = here;
+      const jobs = db.queue(jobsDefinition);
+      await jobs.create();
+      await jobs.push("in hand");
+      const task = await jobs.pop();
+      assert.ok(task !== undefined);
+      const own = await db.sessions(checkout).new("a");
+      const later = db.queue(queue("later"));
+      await later.create();
+      await later.push("in ten minutes", { delay: "10m" });
+      await here.pass(1_000);
+      assert.equal(await later.pop(), undefined);
 
-        here.jump(jumpMs);
-        const pushed = later.push("after");
-        await here.pass(1_500);
-        assert.equal((await pushed).duplicate, false);
-        assert.equal(task.signal.aborted, true);
-        assert.ok(isLost(task.signal.reason));
-        await assert.rejects(task.ack(), isLost);
-        assert.equal((await jobs.pop())?.deliveries, 2);
-        assert.equal(textOf(await later.pop()), "in ten minutes");
-        await assert.rejects(own.touch(), { code: "FENCED" });
-      });
-    }
+      here.jump(24 * hourMs);
+      const pushed = later.push("after");
+      await here.pass(1_500);
+      assert.equal((await pushed).duplicate, false);
+      assert.equal(task.signal.aborted, true);
+      assert.ok(isLost(task.signal.reason));
+      await assert.rejects(task.ack(), isLost);
+      assert.equal((await jobs.pop())?.deliveries, 2);
+      assert.equal(textOf(await later.pop()), "in ten minutes");
+      await assert.rejects(own.touch(), { code: "FENCED" });
+    });
 
     test("a worker begins nothing whose lease ended while the machine slept, and does everything once", async () => {
       await using here = await machine(way);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { after, before, suite, test } from "node:test";
-import { TrubaError } from "../../src/base/errors.ts";
+import type { TrubaError } from "../../src/base/errors.ts";
 import { SystemRandom } from "../../src/base/system-random.ts";
 import { parseAddress } from "../../src/client/addresses.ts";
 import { connect as connectHttp } from "../../src/client/connect-http.ts";
@@ -12,10 +12,6 @@ import { RequestIds } from "../../src/client/request-ids.ts";
 import { Certificates, noOpenssl } from "../certificates.ts";
 import { TestNode } from "./test-node.ts";
 import { until } from "./ways.ts";
-
-function hasCode(code: string): (error: unknown) => boolean {
-  return (error) => error instanceof TrubaError && error.code === code;
-}
 
 const token = (name: string, role: "admin" | "write" | "read") => ({
   name,
@@ -36,36 +32,36 @@ suite("connect", () => {
       async (options: object) => connectHttp(await node.httpUrl(), options),
     ];
     for (const enter of ways) {
-      await assert.rejects(enter({}), hasCode("NOAUTH"));
-      await assert.rejects(enter({ token: "secret-of-eve" }), hasCode("WRONGPASS"));
+      await assert.rejects(enter({}), { code: "NOAUTH" });
+      await assert.rejects(enter({ token: "secret-of-eve" }), { code: "WRONGPASS" });
       await using ann = await enter({ token: "secret-of-ann" });
       await ann.queue("default").push("x");
       await using bob = await enter({ token: "secret-of-bob" });
       assert.equal((await bob.queue("default").count()).leased, 0);
-      await assert.rejects(bob.queue("default").push("x"), hasCode("NOPERM"));
+      await assert.rejects(bob.queue("default").push("x"), { code: "NOPERM" });
       await assert.rejects(
         bob
           .queue("default")
           .work({}, () => {})
           .finished(),
-        hasCode("NOPERM"),
+        { code: "NOPERM" },
       );
     }
   });
 
   test("nobody at the address, and nothing that is one, have their codes", async () => {
     const timeout = "50ms";
-    await assert.rejects(connect("127.0.0.1:1", { timeout }), hasCode("NOCONNECTION"));
-    await assert.rejects(connectHttp("http://127.0.0.1:1", { timeout }), hasCode("NOCONNECTION"));
-    await assert.rejects(connect([]), hasCode("BADVALUE"));
-    await assert.rejects(connect("http://x"), hasCode("BADVALUE"));
-    await assert.rejects(connectHttp("127.0.0.1:8080"), hasCode("BADVALUE"));
+    await assert.rejects(connect("127.0.0.1:1", { timeout }), { code: "NOCONNECTION" });
+    await assert.rejects(connectHttp("http://127.0.0.1:1", { timeout }), { code: "NOCONNECTION" });
+    await assert.rejects(connect([]), { code: "BADVALUE" });
+    await assert.rejects(connect("http://x"), { code: "BADVALUE" });
+    await assert.rejects(connectHttp("127.0.0.1:8080"), { code: "BADVALUE" });
   });
 
   test("what answers and is no node has its code", async () => {
     const url = new URL(await node.httpUrl());
     // Its HTTP port takes HELLO for a broken request and closes.
-    await assert.rejects(connect(`127.0.0.1:${url.port}`), hasCode("NOCONNECTION"));
+    await assert.rejects(connect(`127.0.0.1:${url.port}`), { code: "NOCONNECTION" });
     await assert.rejects(connectHttp(`${url.origin}/elsewhere`), (error) =>
       ["NOROUTE", "NOAUTH", "BADANSWER"].includes((error as TrubaError).code),
     );
@@ -78,7 +74,7 @@ suite("connect", () => {
     assert.deepEqual(parseAddress("[::1]:80"), { host: "::1", port: 80 });
     assert.deepEqual(parseAddress("[::1]"), { host: "::1", port: 8_765 });
     for (const bad of ["", ":1", "a:", "a:0", "a:65536", "a b", "::1", "a:1:2", "redis://a", "a/b"])
-      assert.throws(() => parseAddress(bad), hasCode("BADVALUE"), bad);
+      assert.throws(() => parseAddress(bad), { code: "BADVALUE" }, bad);
   });
 });
 
@@ -99,9 +95,9 @@ test(
       assert.equal((await db.queue("default").pop())?.deliveries, 1);
     }
     const strange = { tls: { authorities: stranger.certificate, ...own } };
-    await assert.rejects(connect(node.address, strange), hasCode("NOCONNECTION"));
+    await assert.rejects(connect(node.address, strange), { code: "NOCONNECTION" });
     const nameless = { tls: { authorities: authority.certificate }, timeout: "100ms" } as const;
-    await assert.rejects(connect(node.address, nameless), hasCode("NOCONNECTION"));
+    await assert.rejects(connect(node.address, nameless), { code: "NOCONNECTION" });
     await node.stop();
   },
 );

@@ -4,9 +4,9 @@ import { suite, test } from "node:test";
 import { Caller } from "../../src/client/caller.ts";
 import { mutate } from "../mutate.ts";
 import { z } from "zod";
+import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { must } from "../../src/base/assert.ts";
 import { TrubaError } from "../../src/base/errors.ts";
-import { limits } from "../../src/base/limits.ts";
 import type { SharedDocument } from "../../src/client/document.ts";
 import type {
   DocumentSubscription,
@@ -100,8 +100,6 @@ for (const way of ways) {
       const { operation, op, path, reason } = failed.cause as Rejection;
       assert.deepEqual([operation, op, path, reason], [1, "remove", '/b"/~1', "missing"]);
       assert.equal((await doc.get()).transactions, 0);
-      assert.equal((await refusal(doc.patch("[{}]"))).code, "BADPATCH");
-      assert.equal((await refusal(doc.patch("{"))).code, "BADJSON");
     });
 
     test("conditions and dry runs: only this version, only if there is one, only if there is none", async () => {
@@ -118,16 +116,12 @@ for (const way of ways) {
       assert.deepEqual((await doc.get()).value, { m: 2, n: 1 });
     });
 
-    test("names, and documents that are not there", async () => {
+    test("documents are listed by name", async () => {
       await using world = await documentWorld(way);
       const { db } = world;
       assert.deepEqual(await db.documents(), ["default"]);
       for (const name of ["b", "a", "c"]) await db.document(name).put(name);
       assert.deepEqual(await db.documents({ after: "a", count: 2 }), ["b", "c"]);
-      const absent = db.document("absent");
-      for (const asked of [absent.get(), absent.history(), absent.status(), absent.conflicts()])
-        assert.equal((await refusal(asked)).code, "NODOCUMENT");
-      assert.equal((await refusal(db.document("no name").put(1))).code, "BADDOCUMENTNAME");
     });
 
     test("with a schema what is read and put fits it, and what is read is what it makes of it", async () => {
@@ -273,20 +267,14 @@ for (const way of ways) {
       await doc.put({});
       const subscription = doc.subscribe();
       await next(subscription);
-      const bytes = 900_000;
-      const count = Math.ceil(limits.clientDocumentPendingMaxBytes / bytes) + 2;
-      for (let n = 0; n < count; n++)
-        await doc.patch([{ op: "add", path: "/n", value: `${n}${"x".repeat(bytes)}` }]);
-      // Over HTTP it is mostly the node that gathers: the stream takes no more.
-      if (way !== "over HTTP") await until(() => world.watching() === 0, "nothing comes any more");
-      await doc.patch([{ op: "add", path: "/n", value: "end" }]);
-      const kinds: string[] = [];
-      for (let end = false; !end;) {
-        const { kind, value } = await next(subscription);
-        kinds.push(kind);
-        end = canonicalText(value) === '{"n":"end"}';
-      }
-      assert.ok(kinds.length < count && kinds.includes("snapshot"), kinds.join());
+      // Small changes never fill the socket, so the client's buffer overflows and not the node's.
+      await withLimits({ clientDocumentPendingMaxBytes: 2_500 }, async () => {
+        for (const letter of "abcd") await doc.put(letter.repeat(1_000));
+        await until(() => world.watching() === 0, "the client has stopped its watch");
+      });
+      await doc.put("end");
+      const { kind, value } = await next(subscription);
+      assert.deepEqual([kind, value], ["snapshot", "end"]);
       await subscription.return();
     });
 

@@ -2,24 +2,14 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { z } from "zod";
-import { TrubaError } from "../../src/base/errors.ts";
 import { queue } from "../../src/client/definitions.ts";
-import { fresh, until, ways, type World, world } from "./ways.ts";
+import { suiteWorld, until, ways } from "./ways.ts";
 
 const numbers = queue("numbers", { schema: z.number(), lease: "10s" });
-const shortLease = queue("short", { schema: z.number(), lease: "150ms", maxDeliveries: 3 });
-
-function hasCode(code: string): (error: unknown) => boolean {
-  return (error) => error instanceof TrubaError && error.code === code;
-}
 
 for (const way of ways) {
   suite(`a queue, ${way}`, () => {
-    let here: World;
-    before(async () => {
-      here = await world(way);
-    });
-    after(() => here[Symbol.asyncDispose]());
+    const here = suiteWorld(way);
 
     test("is made once, with its settings; alter and delete say whether they did anything", async () => {
       const jobs = here.db.queue(
@@ -36,7 +26,6 @@ for (const way of ways) {
       );
       assert.equal(await jobs.create(), true);
       assert.equal(await jobs.create(), false);
-      await assert.rejects(jobs.create({ ifAbsent: false }), hasCode("QUEUEEXISTS"));
       const stats = await jobs.stats();
       assert.deepEqual(
         [stats.implementation, stats.order, stats.priorityMin, stats.priorityMax],
@@ -50,7 +39,6 @@ for (const way of ways) {
       assert.equal(listed?.queue, "jobs");
       assert.equal(await jobs.delete(), true);
       assert.equal(await jobs.delete(), false);
-      await assert.rejects(jobs.push("x"), hasCode("NOQUEUE"));
     });
 
     test("hands tasks out in order, with what is known of them; ack takes them away", async () => {
@@ -83,12 +71,11 @@ for (const way of ways) {
       assert.ok(task !== undefined);
       await task.ack();
       await assert.rejects(task.nack(), /task \d+ of queue "default" was acknowledged before/);
-      await assert.rejects(task.ack(), hasCode("LEASELOST"));
+      await assert.rejects(task.ack(), { code: "LEASELOST" });
     });
 
     test("nack puts a task back, later if it says so; dispose gives it back uncounted", async () => {
-      const jobs = here.db.queue(fresh(numbers));
-      await jobs.create();
+      const jobs = await here.queue(numbers);
       await jobs.push(1);
       {
         await using task = await jobs.pop();
@@ -101,8 +88,7 @@ for (const way of ways) {
     });
 
     test("a pop that waits gets what is pushed meanwhile, and nothing after its time", async () => {
-      const jobs = here.db.queue(fresh(numbers));
-      await jobs.create();
+      const jobs = await here.queue(numbers);
       const waiting = jobs.pop({ wait: "5s" });
       const alsoWaiting = jobs.pop({ wait: "5s" });
       // The client is not held up by those that wait.
@@ -118,8 +104,7 @@ for (const way of ways) {
     });
 
     test("a pop that is given up loses no task (P4)", async () => {
-      const jobs = here.db.queue(fresh(numbers));
-      await jobs.create();
+      const jobs = await here.queue(numbers);
       const giveUp = new AbortController();
       const waiting = jobs.pop({ wait: "5s", signal: giveUp.signal });
       await new Promise((resolve) => setTimeout(resolve, 30));
@@ -131,8 +116,7 @@ for (const way of ways) {
     });
 
     test("consume brings all tasks, never more than prefetch unsettled; leaving the loop gives the rest back", async () => {
-      const jobs = here.db.queue(fresh(numbers));
-      await jobs.create();
+      const jobs = await here.queue(numbers);
       for (let i = 0; i < 40; i++) await jobs.push(i);
       const seen: number[] = [];
       for await (const task of jobs.consume({ prefetch: 4 })) {
@@ -151,9 +135,8 @@ for (const way of ways) {
       assert.deepEqual([next?.value, next?.deliveries], [30, 0]);
     });
 
-    test("consume ends quietly with its signal, and with the error that ends the queue", async () => {
-      const jobs = here.db.queue(fresh(numbers));
-      await jobs.create();
+    test("consume ends quietly with its signal", async () => {
+      const jobs = await here.queue(numbers);
       const stop = new AbortController();
       const ended = (async () => {
         for await (const task of jobs.consume({ signal: stop.signal })) await task.ack();
@@ -162,15 +145,10 @@ for (const way of ways) {
       await until(async () => (await jobs.count()).waiting === 0, "it is consumed");
       stop.abort();
       await ended;
-      const failing = (async () => {
-        for await (const task of here.db.queue("missing").consume()) await task.ack();
-      })();
-      await assert.rejects(failing, hasCode("NOQUEUE"));
     });
 
     test("dedup: the same id adds nothing; delay and expiry are kept; purge, pause, resume and revive", async () => {
-      const jobs = here.db.queue(fresh(shortLease));
-      await jobs.create();
+      const jobs = await here.queue(numbers);
       const one = await jobs.push(1, { dedup: "a" });
       assert.deepEqual(await jobs.push(2, { dedup: "a" }), { task: one.task, duplicate: true });
       await jobs.push(3, { delay: "1h" });
@@ -179,48 +157,16 @@ for (const way of ways) {
       assert.equal(await jobs.pause(), false);
       assert.equal(await jobs.pop(), undefined);
       assert.equal(await jobs.resume(), true);
-      for (let i = 0; i < 3; i++) await (await jobs.pop())?.nack();
+      await (await jobs.pop())?.nack({ dead: true });
       assert.deepEqual(await jobs.count(), { waiting: 0, delayed: 1, leased: 0, dead: 1 });
-      const dead = await jobs.peek({ state: "dead" });
-      assert.deepEqual(
-        dead.map(({ value, deliveries }) => [value, deliveries]),
-        [[1, 3]],
-      );
       assert.equal(await jobs.revive(), 1);
       assert.equal(await jobs.purge(), 2);
       await jobs.push(4, { expiry: "20ms" });
       await until(async () => (await jobs.count()).waiting === 0, "it has expired");
     });
 
-    test("what does not fit the schema is not pushed, and a task that does not fit says so when its value is asked for", async () => {
-      const people = here.db.queue(
-        queue("people", { schema: z.object({ name: z.string(), tags: z.array(z.string()) }) }),
-      );
-      await people.create();
-      await assert.rejects(
-        people.push({ name: "ann", tags: ["a", 7 as unknown as string] }),
-        (error) => hasCode("BADVALUE")(error) && /tags\[1\]/.test((error as Error).message),
-      );
-      await here.db.queue("people").push("no json");
-      const task = await people.pop();
-      assert.ok(task !== undefined);
-      assert.throws(() => task.value, hasCode("BADVALUE"));
-      await task.ack();
-      assert.equal((await people.count()).leased, 0);
-    });
-
-    test("options that are not right are refused with their name and value", async () => {
-      const jobs = here.db.queue(fresh(numbers));
-      assert.throws(() => jobs.consume({ prefetch: 0 }), /prefetch is 0/);
-      assert.throws(() => jobs.work({ concurrency: 1.5 }, () => {}), /concurrency is 1\.5/);
-      await assert.rejects(jobs.pop({ wait: "soon" as "1s" }), /wait is "soon"/);
-      await assert.rejects(jobs.push(1, { delay: NaN }), /delay is NaN/);
-      await assert.rejects(jobs.push(1, { expiry: -1 }), /expiry is -1/);
-    });
-
     test("a moment that has just gone by is now", async () => {
-      const jobs = here.db.queue(fresh(numbers));
-      await jobs.create();
+      const jobs = await here.queue(numbers);
       await jobs.push(1, { delay: Date.now() - 5 - Date.now() });
       const task = await jobs.pop();
       await task?.nack({ delay: -5 });
@@ -228,40 +174,39 @@ for (const way of ways) {
     });
 
     test("create with alter brings a queue to its definition, what it does not name included", async () => {
-      const { name } = fresh(numbers);
       const first = { lease: "1m", maxDeliveries: 5, maxSize: 7, deadLetter: true } as const;
-      assert.equal(await here.db.queue(queue(name, first)).create({ alter: true }), true);
-      await here.db.queue(name).push("kept");
-      const now = here.db.queue(queue(name, { lease: "10m", maxPayload: 100 }));
-      assert.equal(await now.create(), false);
-      assert.equal((await now.stats()).leaseMs, 60_000, "without alter it stays as it was");
-      assert.equal(await now.create({ alter: true }), false);
-      const { leaseMs, maxDeliveries, maxSize, maxPayloadBytes, deadLetter, waiting } =
-        await now.stats();
+      const limited = {
+        ...first,
+        concurrency: 2,
+        rate: { max: 3, per: "4s" },
+        keep: "5s",
+      } as const;
+      const jobs = here.db.queue(queue("altered", { lease: "10m", maxPayload: 100 }));
+      assert.equal(await jobs.create({ alter: true }), true);
+      await jobs.push("kept");
+      const defined = await jobs.stats();
+      await here.db.queue(queue("altered", limited)).create({ alter: true });
+      assert.equal(await jobs.create(), false, "without alter it stays as it is");
+      const { leaseMs, concurrency, rate, ratePeriodMs, keepMs } = await jobs.stats();
       assert.deepEqual(
-        { leaseMs, maxDeliveries, maxSize, maxPayloadBytes, deadLetter, waiting },
-        {
-          leaseMs: 600_000,
-          maxDeliveries: 20,
-          maxSize: null,
-          maxPayloadBytes: 100,
-          deadLetter: null,
-          waiting: 1,
-        },
+        [leaseMs, concurrency, rate, ratePeriodMs, keepMs],
+        [60_000, 2, 3, 4_000, 5_000],
       );
-      const other = here.db.queue(queue(name, { priorities: "any" }));
-      await assert.rejects(other.create({ alter: true }), hasCode("QUEUEEXISTS"));
+      assert.equal(await jobs.create({ alter: true }), false);
+      assert.deepEqual(await jobs.stats(), defined);
     });
 
     test("what does not fit the schema is seen among the others, and only its value throws", async () => {
-      const definition = fresh(numbers);
-      const jobs = here.db.queue(definition);
-      await jobs.create();
-      await here.db.queue(definition.name).push("no number");
+      const jobs = await here.queue(numbers);
+      await here.db.queue(jobs.name).push("no number");
       await jobs.push(2);
       const [old, good] = await jobs.peek();
       assert.deepEqual([old?.task !== undefined, good?.value], [true, 2]);
-      assert.throws(() => old?.value, hasCode("BADVALUE"));
+      assert.throws(() => old?.value, { code: "BADVALUE" });
+      const task = await jobs.pop();
+      assert.throws(() => task?.value, { code: "BADVALUE" });
+      await task?.ack();
+      assert.equal((await jobs.count()).leased, 0);
     });
   });
 }

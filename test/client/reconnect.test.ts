@@ -1,8 +1,11 @@
-/** The client over connections that break: a whole server and its client in a simulated network, time and randomness from a seed. */
+/**
+ * The client over connections that break: a whole server and its client in a simulated network,
+ * time and randomness from a seed.
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { TrubaError } from "../../src/base/errors.ts";
+import type { TrubaError } from "../../src/base/errors.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { RespChannel } from "../../src/client/resp-channel.ts";
@@ -13,10 +16,7 @@ import { ClientPort } from "../../src/server/client-port.ts";
 import { CommandIndex } from "../../src/server/command-index.ts";
 import { commandTable } from "../../src/server/command-table.ts";
 import { TestServer } from "../server/test-server.ts";
-
-function hasCode(code: string): (error: unknown) => boolean {
-  return (error) => error instanceof TrubaError && error.code === code;
-}
+import { noTasks } from "./ways.ts";
 
 interface Pair {
   readonly server: TestServer;
@@ -92,7 +92,7 @@ suite("the client over RESP, when connections break", () => {
             await task.ack();
             acknowledged.set(task.task, (acknowledged.get(task.task) ?? 0) + 1);
           } catch (error) {
-            assert.ok(hasCode("LEASELOST")(error), String(error));
+            assert.equal((error as TrubaError).code, "LEASELOST");
           }
           if (acknowledged.size === 150) break;
         }
@@ -107,12 +107,7 @@ suite("the client over RESP, when connections break", () => {
         [...acknowledged.values()].every((count) => count === 1),
         `seed ${seed}`,
       );
-      assert.deepEqual(await clock.drive(jobs.count()), {
-        waiting: 0,
-        delayed: 0,
-        leased: 0,
-        dead: 0,
-      });
+      assert.deepEqual(await clock.drive(jobs.count()), noTasks);
       await end();
     });
   }
@@ -129,14 +124,14 @@ suite("the client over RESP, when connections break", () => {
     assert.deepEqual([popped.signal.aborted, own.signal.aborted], [false, false]);
     cut();
     await clock.advanceSettled(100);
-    assert.ok(hasCode("LEASELOST")(popped.signal.reason));
-    assert.ok(hasCode("FENCED")(own.signal.reason));
+    assert.equal((popped.signal.reason as TrubaError).code, "LEASELOST");
+    assert.equal((own.signal.reason as TrubaError).code, "FENCED");
     assert.equal(detached.signal.aborted, false);
     await clock.drive(detached.append("c"));
     const again = must(await clock.drive(jobs.pop()));
     assert.equal(again.task, popped.task);
-    await assert.rejects(popped.ack(), hasCode("LEASELOST"));
-    await assert.rejects(own.append("d"), hasCode("FENCED"));
+    await assert.rejects(popped.ack(), { code: "LEASELOST" });
+    await assert.rejects(own.append("d"), { code: "FENCED" });
     await end();
   });
 
@@ -176,7 +171,7 @@ suite("the client over RESP, when connections break", () => {
     assert.deepEqual(seen, [1]);
     cut();
     await clock.advanceSettled(5_000);
-    assert.ok(hasCode("FENCED")(fenced[0]));
+    assert.equal((fenced[0] as TrubaError).code, "FENCED");
     release?.();
     await clock.advanceSettled(5_000);
     assert.deepEqual(seen, [1, 2]);
@@ -192,11 +187,11 @@ suite("the client over RESP, when connections break", () => {
     await clock.drive(jobs.create());
     // The request arrives, the answer does not.
     network.partitionOneWay("node", "client");
-    const sent = assert.rejects(jobs.push("sent"), hasCode("UNKNOWNOUTCOME"));
+    const sent = assert.rejects(jobs.push("sent"), { code: "UNKNOWNOUTCOME" });
     await clock.advanceSettled(5);
     network.refuse("node", true);
     await clock.drive(sent, { maxMs: 120_000 });
-    const unsent = assert.rejects(jobs.push("unsent"), hasCode("NOCONNECTION"));
+    const unsent = assert.rejects(jobs.push("unsent"), { code: "NOCONNECTION" });
     await clock.drive(unsent, { maxMs: 120_000 });
     network.refuse("node", false);
     network.healAll();
@@ -250,8 +245,8 @@ suite("the client over RESP, when connections break", () => {
     await clock.advanceSettled(100);
     assert.equal(worker.inHand, 1);
     await clock.drive(db.close());
-    await assert.rejects(db.queue("default").push("y"), hasCode("CLOSED"));
-    await assert.rejects(db.queue("default").pop({ wait: "5s" }), hasCode("CLOSED"));
+    await assert.rejects(db.queue("default").push("y"), { code: "CLOSED" });
+    await assert.rejects(db.queue("default").pop({ wait: "5s" }), { code: "CLOSED" });
     await clock.advanceSettled(5_000);
     assert.ok(clock.timerCount <= before, `${clock.timerCount} timers, ${before} before`);
     await end();
@@ -277,7 +272,7 @@ suite("the client over RESP, when connections break", () => {
       numbers,
       numbers.toSorted((a, b) => a - b),
     );
-    assert.ok(hasCode("NOQUEUE")(results[51]));
+    assert.equal((results[51] as TrubaError).code, "NOQUEUE");
     assert.equal((results[52] as { waiting: number }).waiting, 50);
     assert.equal(server.context.counters.connectionsReceived, 1);
     await end();

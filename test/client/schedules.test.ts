@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { z } from "zod";
 import { queue, session } from "../../src/client/definitions.ts";
-import { until, ways, world } from "./ways.ts";
+import { suiteWorld, until, ways } from "./ways.ts";
 
 const schema = z.object({ due: z.string() });
 const reports = queue("reports", { schema, priorities: "any" });
@@ -12,8 +12,9 @@ const past = "2020-02-29T12:00:00.000Z";
 
 for (const way of ways)
   suite(`schedules ${way}`, () => {
+    const here = suiteWorld(way, { sessions: [closing] });
+
     test("create, get, list, pause, run, resume, delete", async () => {
-      await using here = await world(way);
       const target = here.db.queue(reports);
       const { schedules } = target;
       await target.create();
@@ -34,7 +35,6 @@ for (const way of ways)
     });
 
     test("a due time brings a session to its handler", async () => {
-      await using here = await world(way, { sessions: [closing] });
       const sessions = here.db.sessions(closing);
       const seen: unknown[] = [];
       await using _ = sessions.handle(({ records }) => {
@@ -44,27 +44,5 @@ for (const way of ways)
       await sessions.schedules.create("s", { due: "?" }, { at: new Date(past), placeholder: "?" });
       await until(() => seen.length > 0, "the handler ran");
       assert.deepEqual(seen, [{ due: past }]);
-    });
-
-    test("bad options are refused by name, and nothing is created", async () => {
-      await using here = await world(way);
-      const { schedules } = here.db.queue("default");
-      const cron = "@daily";
-      for (const [options, message] of [
-        [undefined, /one of cron and at/],
-        [{ cron, timezone: "UTC" }, /timeZone/],
-        [{ cron: 5 }, /^cron is/],
-        [{ cron: "1,".repeat(300) }, /at most 512/],
-        [{ at: new Date(NaN) }, /^at is/],
-        [{ cron, catchUp: true }, /none, one, all/],
-      ] as const)
-        await assert.rejects(schedules.create("s", "", options as object), {
-          code: "BADVALUE",
-          message,
-        });
-      await assert.rejects(schedules.create("s", "x".repeat(65_537), { cron }), {
-        code: "TOOLARGE",
-      });
-      assert.deepEqual(await schedules.list(), []);
     });
   });

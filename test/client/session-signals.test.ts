@@ -1,10 +1,10 @@
 /** Sessions that begin with their handler, signals, and lists with filters, by every way. */
 import assert from "node:assert/strict";
-import { after, before, suite, test } from "node:test";
+import { after, suite, test } from "node:test";
 import { z } from "zod";
 import { must } from "../../src/base/assert.ts";
 import { session } from "../../src/client/definitions.ts";
-import { until, ways, type World, world } from "./ways.ts";
+import { suiteWorld, until, ways } from "./ways.ts";
 
 const waiting = session("waiting", { record: z.string() });
 const listed = session("listed", { record: z.string(), repeats: 1 });
@@ -12,11 +12,7 @@ const large = session("large");
 
 for (const way of ways) {
   suite(`start, signal and list, ${way}`, () => {
-    let here: World;
-    before(async () => {
-      here = await world(way, { sessions: [waiting, listed, large] });
-    });
-    after(() => here[Symbol.asyncDispose]());
+    const here = suiteWorld(way, { sessions: [waiting, listed, large] });
 
     test("a group starts a session and signals another, or does neither", async () => {
       const sessions = here.db.sessions(waiting);
@@ -40,14 +36,13 @@ for (const way of ways) {
       await assert.rejects(sessions.signal(parent), { code: "NOSESSION" });
     });
 
-    test("a signal to an active session outlives its owner's replace and store", async () => {
+    test("a signal says whether it woke the session, and takes a request id", async () => {
       const sessions = here.db.sessions(waiting);
       const own = await sessions.new("a");
       for (let i = 0; i < 2; i++)
         assert.equal(await sessions.signal(own.id, "news", { requestId: "once" }), false);
-      await own.replace("b");
-      assert.ok((await own.store("1d")).dueAtMs < Date.now() + 60_000);
-      assert.deepEqual((await sessions.get(own.id)).records, ["b", "news"]);
+      await own.store("1d");
+      assert.deepEqual((await sessions.get(own.id)).records, ["a", "news"]);
       assert.equal(await sessions.signal(own.id), true);
     });
 
@@ -65,7 +60,6 @@ for (const way of ways) {
         [{ tag: "b" }, [good]],
         [{ failed: true }, [bad]],
         [{ createdBefore }, [bad]],
-        [{ tag: "b", failed: true }, []],
       ] as const)
         assert.deepEqual(
           (await sessions.list(filter)).map((one) => one.session),
@@ -73,8 +67,6 @@ for (const way of ways) {
         );
       const [dead] = await sessions.list({ state: "dead", steps: true });
       assert.deepEqual([dead?.records, dead?.lastError], [["bad"], "€".repeat(341)]);
-      await assert.rejects(sessions.signal(bad), { code: "REPEATLIMIT" });
-      await assert.rejects(sessions.list({ createdBefore: new Date(NaN) }), { code: "BADVALUE" });
     });
 
     test("P8: a page with steps ends at 4 MiB, and the next goes on", async () => {

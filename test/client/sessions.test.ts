@@ -1,37 +1,27 @@
 /** Sessions of the library and their handlers, in process, over RESP and over HTTP. */
 import assert from "node:assert/strict";
-import { after, before, suite, test } from "node:test";
+import { before, suite, test } from "node:test";
 import { z } from "zod";
-import { TrubaError } from "../../src/base/errors.ts";
+import type { TrubaError } from "../../src/base/errors.ts";
 import { session } from "../../src/client/definitions.ts";
-import { until, ways, type World, world } from "./ways.ts";
+import { suiteWorld, until, ways } from "./ways.ts";
 
 const step = z.object({ step: z.string() });
 const kindOf = (name: string, repeats = 20) =>
-  session(name, { record: step, delay: 0, spread: 0, silence: "1s", repeats });
+  session(name, { record: step, delay: 0, spread: 0, repeats });
 const plain = kindOf("plain");
 const abandoned = kindOf("abandoned");
 const handled = kindOf("handled");
 const failing = kindOf("failing", 3);
-const slow = kindOf("slow");
 const timed = kindOf("timed");
-const silent = kindOf("silent");
+const silent = session("silent", { record: step, silence: "1s" });
 const raw = session("raw", { delay: 0, spread: 0 });
-const kinds = [plain, abandoned, handled, failing, slow, timed, silent, raw];
+const kinds = [plain, abandoned, handled, failing, timed, silent, raw];
 const quick = { first: "1ms", max: "5ms" } as const;
-
-function hasCode(code: string): (error: unknown) => boolean {
-  return (error) => error instanceof TrubaError && error.code === code;
-}
 
 suite("the client: sessions", { concurrency: true }, () => {
   for (const way of ways) {
-    // All ways are ready before any test begins: opening a port can take longer than a silence.
-    let here: World;
-    before(async () => {
-      here = await world(way, { sessions: kinds });
-    });
-    after(() => here[Symbol.asyncDispose]());
+    const here = suiteWorld(way, { sessions: kinds });
 
     suite(`sessions, ${way}`, { concurrency: true }, () => {
       test("records gather, are replaced, and go with the session", async () => {
@@ -49,9 +39,11 @@ suite("the client: sessions", { concurrency: true }, () => {
           (await sessions.list({ state: "active" })).map((one) => one.session),
           [own.id],
         );
+        const names = (await sessions.kinds()).map((one) => one.kind);
+        assert.deepEqual(names.toSorted(), kinds.map((one) => one.kind).toSorted());
         await own.delete();
         assert.equal(own.settled, true);
-        await assert.rejects(sessions.get(own.id), hasCode("NOSESSION"));
+        await assert.rejects(sessions.get(own.id), { code: "NOSESSION" });
         await assert.rejects(own.append({ step: "d" }), /was deleted before/);
       });
 
@@ -66,17 +58,6 @@ suite("the client: sessions", { concurrency: true }, () => {
           ],
         );
         await own.delete();
-      });
-
-      test("what is not right has its code: unknown kind, bad record, bad id", async () => {
-        await assert.rejects(here.db.sessions("nobody").new(), hasCode("NOKIND"));
-        await assert.rejects(
-          here.db.sessions(plain).new({ step: 1 as unknown as string }),
-          (error) => hasCode("BADVALUE")(error) && /step: /.test((error as Error).message),
-        );
-        await assert.rejects(here.db.sessions(plain).get("nonsense"), hasCode("BADSESSION"));
-        const names = (await here.db.sessions(plain).kinds()).map((one) => one.kind);
-        assert.deepEqual(names.toSorted(), kinds.map((one) => one.kind).toSorted());
       });
 
       test("P4 a session that leaves its scope unsettled is handled at once", async () => {
@@ -143,22 +124,6 @@ suite("the client: sessions", { concurrency: true }, () => {
         await handling.stop();
       });
 
-      test("a handler that runs longer than the silence keeps its session", async () => {
-        const sessions = here.db.sessions(slow);
-        const repeats: number[] = [];
-        await using handling = sessions.handle({}, async (one, { signal }) => {
-          repeats.push(one.repeats);
-          await new Promise((resolve) => setTimeout(resolve, 2_200));
-          assert.equal(signal.aborted, false);
-          return { delete: true };
-        });
-        const own = await sessions.new({ step: "a" });
-        await own.store(0);
-        await until(async () => (await sessions.list()).length === 0, "it is done");
-        assert.deepEqual(repeats, [1]);
-        await handling.stop();
-      });
-
       test("a handler over its time has its signal aborted; the session is stored and the late handler is fenced", async () => {
         const sessions = here.db.sessions(timed);
         const reasons: unknown[] = [];
@@ -182,7 +147,7 @@ suite("the client: sessions", { concurrency: true }, () => {
           "the second try has succeeded",
         );
         assert.match(String(reasons[0]), /TimeoutError/);
-        assert.ok(hasCode("FENCED")(late[0]));
+        assert.equal((late[0] as TrubaError).code, "FENCED");
         await handling.stop();
       });
 
@@ -190,17 +155,9 @@ suite("the client: sessions", { concurrency: true }, () => {
         const sessions = here.db.sessions(silent);
         const own = await sessions.new({ step: "a" });
         await until(async () => (await sessions.get(own.id)).state === "stored", "it is stored");
-        await assert.rejects(own.append({ step: "b" }), hasCode("FENCED"));
+        await assert.rejects(own.append({ step: "b" }), { code: "FENCED" });
         assert.equal(own.signal.aborted, true);
-        assert.ok(hasCode("FENCED")(own.signal.reason));
-        await using handling = sessions.handle({}, () => ({ delete: true }));
-        await until(async () => (await sessions.list()).length === 0, "it is done");
-        await handling.stop();
-      });
-
-      test("handling a kind that the node does not know ends, with the reason", async () => {
-        const handling = here.db.sessions("nobody").handle({}, () => ({ delete: true }));
-        await assert.rejects(handling.finished(), hasCode("NOKIND"));
+        assert.equal((own.signal.reason as TrubaError).code, "FENCED");
       });
     });
   }

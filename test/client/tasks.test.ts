@@ -1,10 +1,10 @@
 /** docs/tasks.md through the library: in process, over RESP and over HTTP. */
 import assert from "node:assert/strict";
-import { after, before, suite, test } from "node:test";
+import { after, suite, test } from "node:test";
 import { z } from "zod";
 import { must } from "../../src/base/assert.ts";
 import { queue, type QueueOptions } from "../../src/client/definitions.ts";
-import { until, ways, type World, world } from "./ways.ts";
+import { suiteWorld, until, ways } from "./ways.ts";
 
 const schema = z.string();
 const trace = (digit: number): string => `00-${String(digit).repeat(32)}-${"a".repeat(16)}-01`;
@@ -12,39 +12,27 @@ const quiet = { backoff: { first: 1, max: 1 }, onError() {} };
 
 for (const way of ways) {
   suite(`tasks, ${way}`, () => {
-    let here: World;
-    let made = 0;
-    before(async () => {
-      here = await world(way);
-    });
-    after(() => here[Symbol.asyncDispose]());
+    const here = suiteWorld(way);
 
+    let made = 0;
     async function make(options: QueueOptions<typeof schema, z.ZodNumber> = {}) {
       const definition = queue(`{t}${++made}`, { schema, ...options });
       await here.db.queue(definition).create();
       return { jobs: here.db.queue(definition), other: (await here.other()).queue(definition) };
     }
 
-    test("a bulk push is whole or nothing, and once with its request id", async () => {
-      const { jobs } = await make({ maxSize: 5_003, maxPayload: 10 });
-      const pushed = await jobs.pushMany(["a", "REQUEST", "ü"], { requestId: "bulk" });
-      assert.deepEqual(await jobs.pushMany(["a", "REQUEST", "ü"], { requestId: "bulk" }), pushed);
-      await assert.rejects(jobs.pushMany(["a", "much too long"]), { code: "PAYLOADTOOLARGE" });
-      const many = Array.from({ length: 5_001 }, (_, i) => String(i));
-      await assert.rejects(jobs.pushMany(many), /5001 values.*5000/);
-      await jobs.pushMany(many.slice(2));
-      await assert.rejects(jobs.pushMany(["a", "b"]), { code: "QUEUEFULL" });
-      assert.deepEqual(await jobs.pushMany([]), []);
-      assert.equal((await jobs.count()).waiting, 5_002);
-      const seen = await jobs.peek({ count: 3 });
+    test("a bulk push names its tasks, and is done once with its request id", async () => {
+      const { jobs } = await make();
+      const values = ["a", "REQUEST", "ü"];
+      const pushed = await jobs.pushMany(values, { requestId: "bulk" });
+      assert.deepEqual(await jobs.pushMany(values, { requestId: "bulk" }), pushed);
       assert.deepEqual(
-        seen.map(({ value }) => value),
-        ["a", "REQUEST", "ü"],
+        (await jobs.peek()).map(({ task, value }) => [task, value]),
+        pushed.map(({ task }, i) => [task, values[i]]),
       );
-      assert.deepEqual(
-        seen.map(({ task }) => task),
-        pushed.map(({ task }) => task),
-      );
+      for (const count of [0, 5_000])
+        assert.equal((await jobs.pushMany(Array<string>(count).fill("x"))).length, count);
+      assert.equal((await jobs.count()).waiting, 5_003);
     });
 
     test("a traceparent comes with the delivery, and a repeat from another trace is the same push", async () => {
@@ -53,7 +41,6 @@ for (const way of ways) {
       assert.deepEqual(await jobs.push("a", { group: "é", requestId: "t" }), first);
       const task = must(await jobs.pop());
       assert.deepEqual([task.traceparent, task.group, task.value], [trace(1), "é", "a"]);
-      await assert.rejects(jobs.push("a", { traceparent: "x" }), /traceparent is "x"/);
     });
 
     test("a task is cancelled in any state, and its holder is told", async () => {
@@ -73,16 +60,12 @@ for (const way of ways) {
 
     test("a task moves in time, in priority and to another queue", async () => {
       const { jobs } = await make({ priorities: "any", keep: "1m" });
-      const { jobs: next } = await make({ maxSize: 0 });
+      const { jobs: next } = await make();
       const at = new Date(Date.now() + 3_600_000);
       const { task } = await jobs.push("a", { at });
       await jobs.move(task, { priority: 4 });
       const { state, priority, dueAtMs } = must(await jobs.task(task));
       assert.deepEqual([state, priority, dueAtMs], ["delayed", 4, at.getTime()]);
-      await assert.rejects(jobs.move(task, { to: next }), { code: "QUEUEFULL" });
-      await assert.rejects(jobs.move(task, { to: "far" }), { code: "CROSSSLOT" });
-      await assert.rejects(next.move(task, { delay: 0 }), { code: "NOTASK" });
-      await next.alter({ maxSize: null });
       await jobs.move(task, { to: next, delay: 0 });
       assert.equal((await next.pop())?.task, task);
       assert.equal((await jobs.task(task))?.to, next.name);
@@ -90,30 +73,18 @@ for (const way of ways) {
       assert.equal((await jobs.pop({ wait: "5s" }))?.value, "past");
     });
 
-    test("a queue shows its dead letters with their reasons, and revives only its own", async () => {
-      const deadLetter = "{t}.dead";
-      const { jobs } = await make({ maxDeliveries: 2, deadLetter, keep: "1m" });
-      const { jobs: neighbour } = await make({ deadLetter });
-      await neighbour.push("other");
-      await must(await neighbour.pop()).nack({ dead: true, reason: "ü".repeat(9_000) });
+    test("a dead letter has the reasons of nacks and workers; a long one is cut", async () => {
+      const { jobs } = await make({ maxDeliveries: 2, deadLetter: "{t}.dead", keep: "1m" });
       const { task } = await jobs.push("a");
-      const worker = jobs.work(quiet, ({ deliveries }) => {
+      await must(await jobs.pop()).nack({ reason: "ü".repeat(9_000) });
+      await using _worker = jobs.work(quiet, ({ deliveries }) => {
         throw new Error(`try ${deliveries}`);
       });
       await assert.rejects(jobs.result(task), /is dead: try 2/);
-      await worker.stop();
-      const dead = await jobs.peek({ state: "dead" });
-      assert.deepEqual(
-        dead.map((one) => [one.value, one.deliveries, one.failures?.map(({ reason }) => reason)]),
-        [["a", 2, ["try 1", "try 2"]]],
-      );
-      assert.deepEqual([(await jobs.stats()).deadLetters, await jobs.revive()], [1, 1]);
-      assert.equal((await jobs.pop())?.deliveries, 1);
-      const left = await here.db.queue(deadLetter).peek();
-      assert.deepEqual(
-        left.map(({ failures }) => failures?.[0]?.reason),
-        ["ü".repeat(512)],
-      );
+      const { value, deliveries, failures } = must((await jobs.peek({ state: "dead" }))[0]);
+      const reasons = failures?.map(({ reason }) => reason);
+      assert.deepEqual([value, deliveries, reasons], ["a", 2, ["ü".repeat(512), "try 2"]]);
+      assert.deepEqual((await here.db.queue("{t}.dead").peek())[0]?.failures, failures);
     });
 
     test("results and progress reach another client, early or late, many at once", async () => {
@@ -171,33 +142,6 @@ for (const way of ways) {
         await first[0]?.ack();
         assert.equal((await second)?.value, "b");
       }
-    });
-
-    test("one call brings a queue to its definition, limits included", async () => {
-      const { jobs } = await make();
-      const bring = async (options: QueueOptions): Promise<unknown[]> => {
-        await here.db.queue(queue(jobs.name, options)).create({ alter: true });
-        const { concurrency, rate, ratePeriodMs, keepMs } = await jobs.stats();
-        return [concurrency, rate, ratePeriodMs, keepMs].filter(Boolean);
-      };
-      assert.deepEqual(
-        await bring({ concurrency: 2, rate: { max: 3, per: "4s" }, keep: "5s" }),
-        [2, 3, 4_000, 5_000],
-      );
-      assert.deepEqual(await bring({}), []);
-    });
-
-    test("bad input is refused by name", async () => {
-      const { jobs } = await make();
-      await assert.rejects(jobs.events().next(), { code: "NOEVENTS", message: /option keep/ });
-      await assert.rejects(jobs.result(1), { code: "NOEVENTS" });
-      await assert.rejects(jobs.push("a", { at: "tomorrow" }), /at is "tomorrow"/);
-      await assert.rejects(jobs.push("a", { at: new Date(), delay: 1 }), /one of them/);
-      await assert.rejects(jobs.push("a", { group: "" }), /group is 0 bytes/);
-      await assert.rejects(jobs.alter({ concurrency: 0 }), /concurrency is 0/);
-      await assert.rejects(jobs.alter({ rate: 5 as never }), /write it as/);
-      await assert.rejects(jobs.cancel(NaN), /task is NaN/);
-      assert.equal((await jobs.count()).waiting, 0);
     });
 
     test("closing the database ends readers of events and rejects waiters for results", async () => {

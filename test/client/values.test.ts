@@ -21,42 +21,16 @@ function isBadValue(error: unknown): boolean {
   return error instanceof TrubaError && error.code === "BADVALUE";
 }
 
-suite("durations", () => {
-  const good: readonly (readonly [Duration, number])[] = [
-    [0, 0],
-    [1_500, 1_500],
-    ["250ms", 250],
-    ["30s", 30_000],
-    ["1.5s", 1_500],
-    ["5m", 300_000],
-    ["1h", 3_600_000],
-    ["7d", 604_800_000],
-    [1.4, 1],
-    ["1m30s", 90_000],
-    ["1d12h", 129_600_000],
-  ];
-  for (const [text, ms] of good)
-    test(`${JSON.stringify(text)} is ${ms} ms`, () => assert.equal(durationMs(text, "x"), ms));
-  for (const text of [
-    "",
-    "30",
-    "s",
-    "-1s",
-    "1 s",
-    "1w",
-    "1e3s",
-    "Infinitys",
-    -1,
-    Number.NaN,
-    Infinity,
-    2 ** 53,
-  ])
-    test(`${String(text) || "nothing"} is none`, () => {
-      assert.throws(
-        () => durationMs(text as Duration, "my delay"),
-        (error) => isBadValue(error) && (error as Error).message.startsWith("my delay is "),
-      );
-    });
+// The grammar of durations is tested in test/base/duration.test.ts.
+test("a duration is milliseconds, or text with units", () => {
+  const good: readonly Duration[] = [0, 1_500, 1.4, "1.5s", "1d12h"];
+  assert.deepEqual(
+    good.map((each) => durationMs(each, "x")),
+    [0, 1_500, 1, 1_500, 129_600_000],
+  );
+  const refusal = { code: "BADVALUE", message: /^my delay is / };
+  for (const bad of ["", "30", "-1s", "1w", "Infinitys", -1, NaN, Infinity, 2 ** 53])
+    assert.throws(() => durationMs(bad as Duration, "my delay"), refusal);
 });
 
 /** The same type in each library; `when` is transformed at the reader. */

@@ -1,7 +1,11 @@
-/** The three ways to a database: in this process, over a connection, over HTTP. What the client promises is tested over each, against a real node. */
+/**
+ * The three ways to a database: in this process, over a connection, over HTTP. What the client
+ * promises is tested over each, against a real node.
+ */
+import { after, before } from "node:test";
 import { connect as connectHttp } from "../../src/client/connect-http.ts";
 import { connect } from "../../src/client/connect.ts";
-import type { SessionDefinition } from "../../src/client/definitions.ts";
+import type { QueueDefinition, SessionDefinition } from "../../src/client/definitions.ts";
 import type { Truba, TrubaOptions } from "../../src/client/truba.ts";
 import { open } from "../engine.ts";
 import { TestNode } from "./test-node.ts";
@@ -56,6 +60,31 @@ export async function world(way: Way, options: WorldOptions = {}): Promise<World
   };
 }
 
+/** One database for the tests of the enclosing suite. */
+export function suiteWorld(way: Way, options?: WorldOptions) {
+  let here: World;
+  let queues = 0;
+  before(async () => {
+    here = await world(way, options);
+  });
+  after(() => here[Symbol.asyncDispose]());
+  return {
+    get db() {
+      return here.db;
+    },
+    other: () => here.other(),
+    /** Creates a queue under a name that no other test uses. */
+    async queue<In, Out>(definition: QueueDefinition<In, Out>) {
+      const made = here.db.queue({ ...definition, name: `${definition.name}-${++queues}` });
+      await made.create();
+      return made;
+    },
+  };
+}
+
+/** The counts of an empty queue. */
+export const noTasks = { waiting: 0, delayed: 0, leased: 0, dead: 0 };
+
 /** Resolves when `condition` holds; rejects after five seconds. */
 export async function until(
   condition: () => boolean | Promise<boolean>,
@@ -66,11 +95,4 @@ export async function until(
     if (Date.now() > endMs) throw new Error(`waited in vain until ${what}`);
     await new Promise((resolve) => setTimeout(resolve, 2));
   }
-}
-
-/** The same definition under a name that no other test uses. */
-export function fresh<Definition extends { readonly name: string }>(
-  definition: Definition,
-): Definition {
-  return { ...definition, name: `${definition.name}-${Math.random().toString(36).slice(2)}` };
 }

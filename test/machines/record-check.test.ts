@@ -1,10 +1,13 @@
-/** `record.check`: a condition of an atomic group that changes nothing itself (docs/api.md#atomic-groups). */
+/**
+ * `record.check`: a condition of an atomic group that changes nothing itself
+ * (docs/api.md#atomic-groups).
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { operationCodes } from "../../src/machines/operation.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
 import { recordOperation, recordResponse } from "../../src/machines/records/record-request.ts";
 import { SessionReplica, bytes } from "./sessions/session-replica.ts";
+import { write } from "./base-replica.ts";
 
 const key = "{t}0d5d3807-5fbf-4228-a657-5a091c4e497f";
 const other = "{t}1d5d3807-5fbf-4228-a657-5a091c4e497f";
@@ -29,9 +32,15 @@ function code(outcome: Outcome): string {
 }
 
 suite("record.check", () => {
-  test("its code is 19, which stands in logs", () => {
+  test("its code and bytes, which stand in logs", () => {
     assert.equal(check(1).code, 19);
-    assert.equal(check(1).code, operationCodes.recordCheck);
+    const { writer } = new SessionReplica();
+    const uuid = key.slice(3);
+    write(writer, recordOperation("record.check", { key: uuid, ifVersion: 7 }));
+    assert.equal(
+      writer.take().toString("hex", 6),
+      `0010${uuid.replaceAll("-", "")}0000000000001c40`,
+    );
     assert.equal(check(1).slot, set("a").slot);
   });
 
@@ -64,22 +73,22 @@ suite("record.check", () => {
 
   test("in a group it lets the rest be done or not, and sees what came before it in the group", () => {
     const replica = new SessionReplica();
-    const write = recordOperation("record.set", { key: other, value: bytes("b") });
+    const setOther = recordOperation("record.set", { key: other, value: bytes("b") });
     assert.equal(
-      code(replica.apply({ group: [write, check(3)] })),
+      code(replica.apply({ group: [setOther, check(3)] })),
       "1 NOTFOUND the record does not exist",
     );
     assert.equal(replica.stack.records.count, 0);
     replica.apply(set("a"));
     const version = replica.moment.number;
     assert.equal(
-      code(replica.apply({ group: [check(version - 1), write] })),
+      code(replica.apply({ group: [check(version - 1), setOther] })),
       `0 VERSIONCONFLICT the record has version ${version}`,
     );
-    assert.equal(code(replica.apply({ group: [check(version), write] })), "group");
+    assert.equal(code(replica.apply({ group: [check(version), setOther] })), "group");
     const next = replica.moment.number + 2;
-    assert.equal(code(replica.apply({ group: [set("c"), check(next), write] })), "group");
-    assert.equal(code(replica.apply({ group: [check(next), write] })), "group");
+    assert.equal(code(replica.apply({ group: [set("c"), check(next), setOther] })), "group");
+    assert.equal(code(replica.apply({ group: [check(next), setOther] })), "group");
   });
 
   test("repeated with its request id it answers as before, whatever became of the record", () => {

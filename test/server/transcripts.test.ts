@@ -1,4 +1,7 @@
-/** The golden transcripts of test/server/transcripts/, played whole and byte by byte (docs/commands.md). */
+/**
+ * The golden transcripts of test/server/transcripts/, played whole and byte by byte
+ * (docs/commands.md).
+ */
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -48,10 +51,9 @@ suite("golden transcripts", () => {
       assert.equal(text, golden);
     });
 
-    test(`${file}: the same as pipelines`, async () => {
+    test(`${file}: the same as pipelines`, { skip: rewrite }, async () => {
       const whole = await play({ pipelined: true, pieces: (bytes) => [bytes] });
-      const story = await play({ pipelined: false, pieces: (bytes) => [bytes] });
-      assert.deepEqual(whole.answers, story.answers);
+      assert.deepEqual(whole.answers, golden.match(/^[a-z]*< .*/gm));
     });
   }
 

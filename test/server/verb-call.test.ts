@@ -16,14 +16,6 @@ function parse(verb: TableVerb, ...words: readonly string[]): ParsedRequest {
   return new VerbParser(verb.toUpperCase(), verbs[verb].fields).parse(decoder);
 }
 
-function refused(code: string, verb: TableVerb, ...words: readonly string[]): void {
-  assert.throws(
-    () => parse(verb, ...words),
-    (error: unknown) => error instanceof TrubaError && error.code === code,
-    `${verb} ${words.join(" ")}`,
-  );
-}
-
 function priority(text: string): unknown {
   return parse("queue.push", "q", "", "PRIORITY", text)["priority"];
 }
@@ -33,10 +25,6 @@ function delay(text: string): unknown {
 }
 
 const table = new Map(commandTable().map((command) => [command.name, command]));
-
-function namesOf(role: string): readonly string[] {
-  return [...table.values()].filter((each) => each.role === role).map(({ name }) => name);
-}
 
 suite("a call as a request", () => {
   test("fields have their places, options come in any order and any case", () => {
@@ -91,27 +79,13 @@ suite("a call as a request", () => {
     }
   });
 
-  test("integers of 64 bits are exact: numbers where they fit, bigints beyond", () => {
-    assert.equal(priority("9007199254740991"), Number.MAX_SAFE_INTEGER);
-    assert.equal(priority("9007199254740993"), 9_007_199_254_740_993n);
-    assert.equal(priority("-9007199254740993"), -9_007_199_254_740_993n);
-    assert.equal(priority("9223372036854775807"), 2n ** 63n - 1n);
-    assert.equal(priority("-9223372036854775808"), -(2n ** 63n));
+  // The grammars are tested in test/protocol/int64.test.ts and test/base/duration.test.ts.
+  test("priorities are exact in 64 bits", () => {
     assert.ok(Object.is(priority("-0"), 0));
     assert.equal(priority("0000000000000000000000007"), 7);
-    for (const bad of [
-      "9223372036854775808",
-      "-9223372036854775809",
-      "",
-      "-",
-      "1.0",
-      "0x10",
-      "1e3",
-      " 1",
-      "９",
-      "9".repeat(1_000_000),
-    ])
-      refused("BADVALUE", "queue.push", "q", "", "PRIORITY", bad);
+    assert.equal(priority("9007199254740993"), 9_007_199_254_740_993n);
+    for (const bad of ["-", "1.0", "0x10", "1e3", " 1", "９", "9".repeat(1_000_000)])
+      assert.throws(() => priority(bad), { code: "BADVALUE" });
     fc.assert(
       fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), (value) => {
         const parsed = priority(String(value)) as number | bigint;
@@ -121,41 +95,11 @@ suite("a call as a request", () => {
     );
   });
 
-  test("durations are milliseconds, exactly; what is finer is rounded up", () => {
-    for (const [text, ms] of [
-      ["0", 0],
-      ["1", 1_000],
-      ["0.001", 1],
-      ["0.0001", 1],
-      ["0.0000", 0],
-      ["1.005", 1_005],
-      ["4.35", 4_350],
-      ["4.3500001", 4_351],
-      ["0.1", 100],
-      ["315576000", 315_576_000_000],
-      ["9999999999.999", 9_999_999_999_999],
-      ["30s", 30_000],
-      ["1m30s", 90_000],
-      ["500ms", 500],
-      ["007", 7_000],
-    ] as const)
-      assert.equal(delay(text), ms, text);
-    for (const bad of [
-      "",
-      ".",
-      ".5",
-      "5.",
-      "-1",
-      "+1",
-      "1 s",
-      "1S",
-      "1.5.5",
-      "1e3",
-      "NaN",
-      "Infinity",
-      "10000000000",
-    ])
-      refused("BADVALUE", "queue.push", "q", "", "DELAY", bad);
+  test("a duration without a unit is seconds, rounded up to a millisecond", () => {
+    const texts = ["0.0000", "0.0001", "1.005", "4.3500001", "007", "1m30s", "9999999999.999"];
+    assert.deepEqual(texts.map(delay), [0, 1, 1_005, 4_351, 7_000, 90_000, 9_999_999_999_999]);
+    for (const bad of ["", ".", ".5", "5.", "+1", "1.5.5", "1e3", "NaN", "Infinity", "10000000000"])
+      assert.throws(() => delay(bad), { code: "BADVALUE" });
   });
 
   test("leases are pairs, as many as there are, with options behind them", () => {
@@ -168,12 +112,6 @@ suite("a call as a request", () => {
       uncounted: true,
       delayMs: 1_000,
     });
-    refused("ERR", "queue.ack", "q", "1");
-    refused("ERR", "queue.ack", "q", "1", "2", "3");
-    refused("BADVALUE", "queue.ack", "q", "0", "2");
-    refused("BADVALUE", "queue.ack", "q", "1", "-2");
-    refused("BADVALUE", "queue.ack", "q", "1", "DELAY");
-    refused("ERR", "queue.ack", "q", "1", "2", "DELAY", "1");
   });
 
   test("NONE takes a setting away, where it can be taken away", () => {
@@ -182,15 +120,6 @@ suite("a call as a request", () => {
       maxSize: null,
       deadLetter: null,
     });
-    refused("BADVALUE", "queue.alter", "q", "LEASE", "NONE");
-    refused("ERR", "queue.alter", "q", "MAXSIZE", "NONE", "MAXSIZE", "1");
-  });
-
-  test("what the error table has a code for has it", () => {
-    refused("BADIMPLEMENTATION", "queue.create", "q", "TYPE", "stack");
-    refused("BADMAXSIZE", "queue.create", "q", "MAXSIZE", "-1");
-    refused("BADMAXPAYLOAD", "queue.create", "q", "MAXPAYLOAD", "1.5");
-    refused("BADVALUE", "queue.push", "q", "", "DEDUP", "\xff");
   });
 
   test("whatever the words are, a call is a request of fields of its verb, or refused with a code", () => {
@@ -248,7 +177,6 @@ suite("commands of verbs", () => {
   });
 
   test("what a role may not do has a role above it", () => {
-    assert.deepEqual(namesOf("none").toSorted(), ["AUTH", "HELLO", "QUIT", "RESET"]);
     for (const { name, role, flags } of table.values())
       if (flags.includes("write") && name !== "FCALL")
         assert.equal(

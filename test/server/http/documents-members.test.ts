@@ -1,4 +1,7 @@
-/** Documents of several nodes over HTTP: finality, eviction, conflicts, convergence. What links carry is carried by hand here. */
+/**
+ * Documents of several nodes over HTTP: finality, eviction, conflicts, convergence. What links
+ * carry is carried by hand here.
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../../src/base/limits.ts";
@@ -9,19 +12,10 @@ import type {
   HistoryPage,
 } from "../../../src/documents/vocabulary.ts";
 import { HttpWorld } from "./http-world.ts";
+import { until } from "../../client/ways.ts";
+import { patch } from "./exchanges.ts";
 
-const until = async (condition: () => boolean): Promise<void> => {
-  for (let i = 0; i < 600 && !condition(); i++)
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  assert.ok(condition(), "not in time");
-};
-
-const patching = (name: string, operations: unknown, query = "") => ({
-  method: "PATCH",
-  path: `/v1/documents/${name}${query}`,
-  headers: { "content-type": "application/json-patch+json" },
-  bytes: JSON.stringify(operations),
-});
+const patching = (name: string, operations: unknown) => patch(`/v1/documents/${name}`, operations);
 
 /** All that `from` has of its own comes to `to`. */
 async function carry(from: HttpWorld, to: HttpWorld, name: string): Promise<void> {
@@ -41,7 +35,7 @@ suite("HTTP: members of documents", () => {
     const durable = (await world.good(patching("members", waiting))).json as Accepted;
     assert.equal(durable.final, false);
     let answered = false;
-    const stable = world.good(patching("members", waiting, "?wait=stable")).then((answer) => {
+    const stable = world.good(patching("members?wait=stable", waiting)).then((answer) => {
       answered = true;
       return answer;
     });
@@ -66,19 +60,24 @@ suite("HTTP: members of documents", () => {
     await world.good(patching("members", waiting));
     world.node.documents.met("members", "b");
     const send = (signal: AbortSignal): Promise<Response> => {
-      const { method, path, headers, bytes } = patching("members", waiting, "?wait=stable");
-      return fetch(`http://${host}:${port}${path}`, { method, headers, body: bytes, signal });
+      const { method, path, headers = {}, json } = patching("members?wait=stable", waiting);
+      return fetch(`http://${host}:${port}${path}`, {
+        method,
+        headers,
+        body: JSON.stringify(json),
+        signal,
+      });
     };
     const { durations } = world.port.counters;
     const count = durations.count;
     const leaving = new AbortController();
     const left = send(leaving.signal);
-    await until(() => world.node.documents.head("members")?.vclock["test"] === 2);
+    await until(() => world.node.documents.head("members")?.vclock["test"] === 2, "it is written");
     leaving.abort();
     await assert.rejects(left);
-    await until(() => durations.count === count + 1);
+    await until(() => durations.count === count + 1, "the request has ended");
     const staying = send(new AbortController().signal);
-    await until(() => world.node.documents.head("members")?.vclock["test"] === 3);
+    await until(() => world.node.documents.head("members")?.vclock["test"] === 3, "it is written");
     const stopped = world.stop();
     const answer = await staying;
     // The change is written and may become final: it must not be sent again.

@@ -6,12 +6,8 @@ import type { Address } from "../../../src/base/network.ts";
 import type { DocumentEvent } from "../../../src/documents/vocabulary.ts";
 import { HttpWorld } from "./http-world.ts";
 import { patched } from "./independent-patch.ts";
-
-const until = async (condition: () => boolean): Promise<void> => {
-  for (let i = 0; i < 600 && !condition(); i++)
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  assert.ok(condition(), "not in time");
-};
+import { until } from "../../client/ways.ts";
+import { patch } from "./exchanges.ts";
 
 interface Told {
   readonly kind: string;
@@ -71,12 +67,7 @@ const offer = (token: string): string[] => [
   `truba.bearer.${Buffer.from(token).toString("base64url")}`,
 ];
 
-const patching = (name: string, operations: unknown) => ({
-  method: "PATCH",
-  path: `/v1/documents/${name}`,
-  headers: { "content-type": "application/json-patch+json" },
-  bytes: JSON.stringify(operations),
-});
+const patching = (name: string, operations: unknown) => patch(`/v1/documents/${name}`, operations);
 
 suite("HTTP: documents as they change, by WebSocket (D13)", () => {
   let world: HttpWorld;
@@ -92,7 +83,7 @@ suite("HTTP: documents as they change, by WebSocket (D13)", () => {
     const reader = await open(address, "/v1/documents/a/events");
     for (let n = 1; n <= 20; n++)
       await world.good(patching("a", [{ op: "add", path: "/n/0", value: n }]));
-    await until(() => reader.transactions === 21);
+    await until(() => reader.transactions === 21, "it is told");
     assert.deepEqual([reader.told[0]?.kind, reader.count("snapshot")], ["snapshot", 1]);
     const { json } = await world.good({ method: "GET", path: "/v1/documents/a" });
     assert.deepEqual(reader.document, json);
@@ -104,20 +95,20 @@ suite("HTTP: documents as they change, by WebSocket (D13)", () => {
     reader.socket.send("[]");
     reader.socket.send(Buffer.from([1, 2]));
     await world.good(patching("b", [{ op: "add", path: "/x", value: 1 }]));
-    await until(() => reader.transactions === 1);
+    await until(() => reader.transactions === 1, "it is told");
     assert.deepEqual(reader.document, { x: 1 });
     reader.socket.close();
   });
 
   test("P8 who reads slowly holds nothing back: it gets a snapshot instead of what it missed", async () => {
     const reader = await open(address, "/v1/documents/slow/events");
-    await until(() => reader.count("snapshot") === 1);
+    await until(() => reader.count("snapshot") === 1, "it is told");
     reader.socket.pause();
     const value = "x".repeat(200_000);
     for (let n = 1; n <= 90; n++)
       await world.good(patching("slow", [{ op: "add", path: "/v", value: `${n}${value}` }]));
     reader.socket.resume();
-    await until(() => reader.transactions === 90);
+    await until(() => reader.transactions === 90, "it is told");
     assert.ok(reader.count("snapshot") >= 2);
     assert.ok(reader.count("change") < 80);
     const { json } = await world.good({ method: "GET", path: "/v1/documents/slow" });
@@ -152,9 +143,12 @@ suite("HTTP: documents as they change, by WebSocket (D13)", () => {
     const left = await open(at, "/v1/documents/x/events");
     const staying = await open(at, "/v1/documents/x/events");
     left.socket.close();
-    await until(() => left.closeCode !== undefined && staying.count("snapshot") === 1);
+    await until(
+      () => left.closeCode !== undefined && staying.count("snapshot") === 1,
+      "it is closed",
+    );
     await other.stop();
-    await until(() => staying.closeCode !== undefined);
+    await until(() => staying.closeCode !== undefined, "it is closed");
     assert.deepEqual(
       [staying.told.at(-1)?.kind, staying.told.at(-1)?.code, staying.closeCode],
       ["ended", "SHUTTINGDOWN", 1001],
@@ -176,11 +170,11 @@ suite("HTTP: documents by WebSocket where tokens are wanted", () => {
     await assert.rejects(open(address, path, { authorization: "Bearer x" }), { message: "401" });
     await assert.rejects(open(address, path, { authorization: "Bearer peer" }), { message: "403" });
     const reader = await open(address, path, { authorization: "Bearer read" });
-    await until(() => reader.count("snapshot") === 1);
+    await until(() => reader.count("snapshot") === 1, "it is told");
     reader.socket.close();
     // As a page does it, which can send no such header.
     const page = await open(address, path, {}, offer("read"));
-    await until(() => page.count("snapshot") === 1);
+    await until(() => page.count("snapshot") === 1, "it is told");
     assert.equal(page.socket.protocol, "truba", "the token is not said again");
     page.socket.close();
     await assert.rejects(open(address, path, {}, offer("x")), { message: "401" });
