@@ -1,6 +1,6 @@
 /**
- * mpy6a, «труба», one of the sources of Truba: its acceptance checks and what its documents promise, through the public library. What its code got wrong is tested here where
- * the library can show it; `elsewhere.ts` says where the rest is.
+ * The acceptance checks, promises and defects of mpy6a («труба»), a source of Truba, through the
+ * public library. `elsewhere.ts` lists the rest.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";

@@ -1,6 +1,6 @@
 /**
- * TaskFlux, one of the sources of Truba: its acceptance checks, and the defects of its code that the public library and the surfaces can show. `elsewhere.ts` says where the others
- * are tested.
+ * The acceptance checks and defects of TaskFlux, a source of Truba, through the library and the
+ * surfaces. `elsewhere.ts` lists the rest.
  */
 import assert from "node:assert/strict";
 import { closeSync, openSync, readdirSync, readSync, statSync, writeSync } from "node:fs";
@@ -114,7 +114,7 @@ suite("TaskFlux: acceptance", () => {
       for (let i = 0; i < 50; i++) await db.queue("default").push(String(i));
     }
     const torn = place.killed();
-    // A write that the power cut: half of what stands last, again behind it.
+    // A torn write: garbage follows the last record.
     const { file, end } = lastBytes(torn);
     overwrite(file, end, Buffer.alloc(20, 0xa5));
     await using db = await open(torn, own);
@@ -164,7 +164,7 @@ suite("TaskFlux: acceptance", () => {
   });
 });
 
-/** §5.9 of what is known of TaskFlux: its metrics, and ours that say the same. */
+/** The metrics of TaskFlux, and our equivalents. */
 const metricNames: Readonly<Record<string, string>> = {
   "requests accepted": "truba_requests_total",
   "commands processed": "truba_operations_applied_total",
@@ -303,7 +303,7 @@ suite("TaskFlux: defects that are not ours", () => {
   });
 });
 
-/** The segment of the log that was written last: where its used part ends, and its bytes as characters. */
+/** The latest segment of the log: the end of its used part, and its bytes as text. */
 function lastBytes(data: string): { file: string; end: number; text: string } {
   let found: { file: string; end: number; text: string } | undefined;
   for (const name of readdirSync(data, { recursive: true, encoding: "utf8" })) {

@@ -1,4 +1,7 @@
-/** Warehouse 13, one of the sources of Truba: its acceptance checks as far as one node goes. `elsewhere.ts` says where the others are tested. */
+/**
+ * The acceptance checks of Warehouse 13, a source of Truba, on one node. `elsewhere.ts` lists the
+ * rest.
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { connect } from "../../src/index.ts";

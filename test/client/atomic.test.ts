@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { after, before, suite, test } from "node:test";
+import { before, suite, test } from "node:test";
 import { z } from "zod";
 import type { TrubaError } from "../../src/base/errors.ts";
 import { queue, records, session } from "../../src/client/definitions.ts";
@@ -18,9 +18,9 @@ const jobs = queue("{order}jobs", { schema: z.string() });
 for (const way of ways) {
   suite(`records and groups, ${way}`, () => {
     const here = suiteWorld(way, { sessions: [checkout] });
-before(() => here.db.queue(jobs).create());
+    before(() => here.db.queue(jobs).create());
 
-test("a record is set, read with its version, and deleted", async () => {
+    test("a record is set, read with its version, and deleted", async () => {
       const all = here.db.records(orders);
       const key = randomUUID();
       assert.equal(await all.get(key), undefined);

@@ -1,7 +1,4 @@
-/**
- * What clocks that jump do to leases, silence, delays and writes, as docs/queues-and-sessions.md
- * has it: each cell of its table over each way to a database.
- */
+/** Leases, silence, delays and writes when the clock jumps, by each way to a database. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { suite, test } from "node:test";
@@ -29,7 +26,7 @@ interface Machine extends AsyncDisposable {
   readonly db: Truba;
   /** Sets the wall clock forward or back, or lets the machine sleep. */
   jump(ms: number): void;
-  /** Lets so much time pass, and what it brings go over the wire. */
+  /** Advances the clock in steps, so that messages can cross the sockets. */
   pass(ms: number): Promise<void>;
 }
 
@@ -132,7 +129,7 @@ for (const way of ways) {
       await here.pass(1_500);
       finish?.();
       await here.pass(1_500);
-      // What was fetched ahead went back uncounted.
+      // The prefetched task went back uncounted.
       assert.deepEqual(begun.toSorted(), ["first 1", "first 2", "second 1"]);
       const counted = jobs.count();
       await here.pass(500);

@@ -1,4 +1,4 @@
-/** How a client finds its node and is let in, and what HTTP has of its own. */
+/** Addresses, tokens and TLS of the client, and its retries over HTTP. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { after, before, suite, test } from "node:test";

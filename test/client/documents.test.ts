@@ -182,7 +182,7 @@ for (const way of ways) {
     test("another node's patches come too; when one comes before ours, the verdict that changed is told", async () => {
       await using world = await documentWorld(way);
       const { documents } = world;
-      // A second node takes part and has not said what it issues: nothing is final.
+      // A second node is expected and still silent, so nothing is final.
       documents.expect(1);
       const doc = world.db.document("default");
       await doc.put({ a: 1 });

@@ -1,6 +1,6 @@
 /** Queues of the library, each promise in process, over RESP and over HTTP. */
 import assert from "node:assert/strict";
-import { after, before, suite, test } from "node:test";
+import { suite, test } from "node:test";
 import { z } from "zod";
 import { queue } from "../../src/client/definitions.ts";
 import { suiteWorld, until, ways } from "./ways.ts";

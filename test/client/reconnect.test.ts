@@ -102,7 +102,7 @@ suite("the client over RESP, when connections break", () => {
         if (chance(random, 0.05)) cut();
       }
       await clock.drive(consumed, { maxMs: 600_000 });
-      // An acknowledgement that was answered is final: nobody gets the task again.
+      // An answered acknowledgement is final: the task is never delivered again.
       assert.ok(
         [...acknowledged.values()].every((count) => count === 1),
         `seed ${seed}`,

@@ -1,6 +1,6 @@
 /** Sessions that begin with their handler, signals, and lists with filters, by every way. */
 import assert from "node:assert/strict";
-import { after, suite, test } from "node:test";
+import { suite, test } from "node:test";
 import { z } from "zod";
 import { must } from "../../src/base/assert.ts";
 import { session } from "../../src/client/definitions.ts";

@@ -1,6 +1,6 @@
 /** Sessions of the library and their handlers, in process, over RESP and over HTTP. */
 import assert from "node:assert/strict";
-import { before, suite, test } from "node:test";
+import { suite, test } from "node:test";
 import { z } from "zod";
 import type { TrubaError } from "../../src/base/errors.ts";
 import { session } from "../../src/client/definitions.ts";

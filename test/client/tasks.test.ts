@@ -1,6 +1,6 @@
 /** docs/tasks.md through the library: in process, over RESP and over HTTP. */
 import assert from "node:assert/strict";
-import { after, suite, test } from "node:test";
+import { suite, test } from "node:test";
 import { z } from "zod";
 import { must } from "../../src/base/assert.ts";
 import { queue, type QueueOptions } from "../../src/client/definitions.ts";

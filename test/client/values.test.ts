@@ -1,4 +1,4 @@
-/** What users write down: durations, definitions, schemas of three libraries. */
+/** Durations, definitions, and schemas of three libraries. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { type } from "arktype";

@@ -1,7 +1,4 @@
-/**
- * The three ways to a database: in this process, over a connection, over HTTP. What the client
- * promises is tested over each, against a real node.
- */
+/** The three ways to a real node: in this process, over RESP and over HTTP. */
 import { after, before } from "node:test";
 import { connect as connectHttp } from "../../src/client/connect-http.ts";
 import { connect } from "../../src/client/connect.ts";
@@ -24,12 +21,12 @@ export interface WorldOptions extends TrubaOptions {
   readonly sessions?: readonly SessionDefinition<never, unknown>[];
 }
 
-/** A database that nobody has used, reached in one of the ways. */
+/** An empty database, reached in one of the ways. */
 export async function world(way: Way, options: WorldOptions = {}): Promise<World> {
   const { sessions = [], ...rest } = options;
   if (way === "in process") {
     const db = await open({ memory: true, sessions, ...rest });
-    // A database in memory does not keep the process alive, and a test that waits for one of its timers would end.
+    // The timers of a database in memory do not keep the process alive.
     const alive = setInterval(() => {}, 1_000);
     return {
       db,

@@ -24,7 +24,7 @@ function record(status: string, version: number): object {
   return { kind: "record", status, version };
 }
 
-/** Why a group was not applied, or what became of it. */
+/** The reason why a group was aborted, or else the kind of the outcome. */
 function code(outcome: Outcome): string {
   return outcome.kind === "aborted"
     ? `${outcome.index} ${outcome.code} ${outcome.text}`

@@ -127,7 +127,7 @@ suite("request ids of batches of format 1, as version 0.3.0 has written them", (
   test("P8: after every operation the remembered outcomes are within their share, large outcomes of groups too", () => {
     const maxBytes = 60_000;
     const replica = newReplica(maxBytes);
-    // What rows really hold, without what each costs beside them.
+    // The bytes of the rows, without their overhead.
     const held = (): number => replica.state.liveBytes;
     for (let i = 0; i < 600; i++) {
       replica.one(start + i, withId(`small ${i}`, remove("nothing")));

@@ -152,7 +152,7 @@ export class Replica extends BaseReplica {
     return must(this.apply({ timestamp, requests: [request] })[0]);
   }
 
-  /** What a client reads outside of the log. */
+  /** Reads a record without an operation. */
   read(name: string): { value: string; version: number; expiry: number } | undefined {
     const { records } = this.stack;
     const { buffer, bytes } = keyOf(name);

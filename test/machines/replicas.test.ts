@@ -1,6 +1,6 @@
 /**
- * Replicas of one log: one that never restarts, one that restarts again and again from checkpoints on a simulated disk, and the model.
- * They must agree on every outcome, every digest and every deadline.
+ * Random requests go to a steady replica, a restarting replica and the model. All agree on
+ * outcomes, digests and deadlines.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -43,7 +43,7 @@ class Clients {
   next(timestamp: number, number: number): Request {
     const { draws } = this;
     if (this.#sent.length > 0 && draws.oneIn(3)) {
-      // Mostly a repeat of what was sent lately.
+      // Mostly a repeat of a recent request.
       const from = draws.oneIn(3) ? 0 : Math.max(0, this.#sent.length - 20);
       const sent = must(this.#sent[from + draws.below(this.#sent.length - from)]);
       // The library repeats no request that is settled or older than nine minutes.

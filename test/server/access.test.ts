@@ -1,4 +1,4 @@
-/** Tokens and roles (docs/security.md#tokens): what is kept of a secret, who may do what, and how a stranger is treated on the client port. */
+/** Tokens and roles on the client port (docs/security.md#tokens). */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { inspect } from "node:util";

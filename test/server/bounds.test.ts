@@ -1,4 +1,4 @@
-/** Bad input and greedy clients (P8): a clear error or a closed connection, nothing half done, bounded memory. */
+/** Bad input and greedy clients (P8) get an error or lose the connection. Memory stays bounded. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";

@@ -1,11 +1,11 @@
-/** More than the node has room for at once (P8): writes are taken later, not refused, and who does not read his answers stops nobody else. */
+/** Back pressure (P8): a burst of writes is delayed, and a slow reader blocks no other client. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { detached } from "../../src/machines/owner.ts";
 import { TestServer, type Wire, keyOf, request } from "./test-server.ts";
 
-/** What the server has in hand, as if so many operations less were its limit. */
+/** Adds load until the node has room for only this many operations. */
 function leaveRoomFor(server: TestServer, operations: number): void {
   server.node.load.operations += limits.pipelineMaxOperations - operations;
 }

@@ -1,4 +1,4 @@
-/** DOC.WATCH on a connection whose client does not read: nothing is kept for it, and it is told a snapshot when it does (P8). */
+/** DOC.WATCH buffers nothing for a client that does not read, and sends a snapshot later (P8). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -7,7 +7,7 @@ import { RespPush } from "../../src/protocol/resp-reply.ts";
 import { RespReplyDecoder } from "../../src/protocol/resp-reply-decoder.ts";
 import { request, TestServer } from "./test-server.ts";
 
-/** Kinds of what was pushed, and the last document of a snapshot. */
+/** The kinds of the pushed events, and the document of the last snapshot. */
 function pushed(text: string): { kinds: string[]; text: string } {
   const decoder = new RespReplyDecoder();
   decoder.push(Buffer.from(text, "latin1"));

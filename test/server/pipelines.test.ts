@@ -10,7 +10,7 @@ function bulk(found: string | undefined): string {
   return found === undefined ? "$-1\r\n" : `$${found.length}\r\n${found}\r\n`;
 }
 
-/** What Redis would answer to the requests of one connection, done one by one. */
+/** The answers of Redis to the requests of one connection, done one by one. */
 class Model {
   readonly #records = new Map<string, string>();
 

@@ -1,4 +1,4 @@
-/** Keys of records, whatever bytes they have: over RESP, after a checkpoint and a restart, and beside keys that are nearly the same. */
+/** Keys of any bytes over RESP: after a restart, and beside keys that are nearly the same. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";

@@ -52,7 +52,7 @@ async function post(url: string, idempotencyKey: string, body: unknown): Promise
   });
 }
 
-/** One line of the line protocol, and what it answers. */
+/** Sends one line of the line protocol and returns the answer. */
 async function line(port: number, text: string): Promise<string> {
   const socket = createConnection(port, "127.0.0.1");
   socket.end(`${text}\n`);

@@ -1,4 +1,4 @@
-/** Takes and subscriptions over RESP: order, owners, greedy clients (P4, P8; docs/queues-and-sessions.md#holders). */
+/** Takes and subscriptions over RESP: order, owners, greedy clients (P4, P8). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
@@ -156,7 +156,7 @@ async function comparePipeline(seed: number, how: { tag: string; waits: boolean 
 }
 
 suite("takes in a pipeline", () => {
-  // A pop that waits lets writes to other slots go before it, so that numbers differ: those are played on one slot.
+  // Writes to other slots overtake a waiting pop and change its numbers, so these use one slot.
   for (const { title, tag, waits } of [
     { title: "are answered as if they had come one by one", tag: "", waits: false },
     { title: "and those that wait too, as far as they are on one slot", tag: "{a}", waits: true },
@@ -228,7 +228,7 @@ function randomRequest(
   }
 }
 
-/** Keeps what was lent out and how many wait, to ask something sensible next. */
+/** Tracks leases and counts, so that the next request makes sense. */
 function note(
   [verb = "", queue = ""]: readonly string[],
   answer: string,

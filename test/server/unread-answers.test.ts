@@ -1,4 +1,4 @@
-/** One bound for what the clients of a node do not take. */
+/** One bound for the unread answers of all clients of a node. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";

@@ -1,4 +1,4 @@
-/** Calls as requests of verbs: what the words of RESP mean, exactly. */
+/** How the words of a RESP command become the request of a verb. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";

@@ -1,7 +1,4 @@
-/**
- * The lists under a queue: what they hold is compared with sorted arrays, whatever comes, goes and
- * comes back.
- */
+/** The ordered lists of a queue, compared with sorted arrays under random changes. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";

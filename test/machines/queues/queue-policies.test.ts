@@ -101,7 +101,7 @@ const malformed: Partial<Record<QueueVerb, readonly Refusal[]>> = {
     [{ leases: [lease, lease], result: payload }, /leases are 2; a result belongs to one task/],
   ],
   "queue.nack": [
-    [{ leases: Array(1_025).fill(lease) }, /leases are 1025/],
+    [{ leases: Array.from({ length: 1_025 }, () => lease) }, /leases are 1025/],
     [{ delayMs: NaN }, /delayMs/],
   ],
   "queue.extend": [[{ leaseMs: 5 }, /leaseMs/]],

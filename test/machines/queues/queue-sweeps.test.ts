@@ -1,7 +1,4 @@
-/**
- * What goes in slices: purges, revivals, the tasks of queues that are gone, and what comes back
- * from whoever held it.
- */
+/** Work in bounded slices: purge, revive, deletion, and the release of an owner's tasks. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";

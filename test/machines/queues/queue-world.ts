@@ -69,7 +69,7 @@ export class QueueReplica extends BaseReplica {
     return this.commit(timestamp);
   }
 
-  /** What a checkpoint of now would write; it counts as durable. */
+  /** Takes a checkpoint and returns its rows. It counts as durable. */
   async checkpoint(meanwhile: () => void = () => {}): Promise<RunRow[]> {
     const clock = new RestlessClock(1);
     const frozen = this.state.freeze();
@@ -136,7 +136,7 @@ export class QueueWorld {
     return this.step({ verb, request, owner } as unknown as AnyQueueRequest);
   }
 
-  /** Handles what is due, as a leader would: again and again while something is. */
+  /** Applies `due` until no deadline has passed, as a leader does. */
   due(): void {
     for (let turns = 0; this.replica.stack.nextDue() <= this.now; turns++) {
       assert.ok(turns < 10_000, "what is due never ends");
@@ -168,7 +168,7 @@ export class QueueWorld {
     return outcome.tasks;
   }
 
-  /** Pops one that must be there. */
+  /** Pops a task; fails if the queue has none. */
   popOne(queue: string, owner: Owner = detached): DeliveredTask {
     return must(this.pop(queue, 1, owner)[0], `nothing waits in ${queue}`);
   }
@@ -228,7 +228,7 @@ export function fail(world: QueueWorld, queue = "jobs"): void {
   world.nack(queue, world.popOne(queue));
 }
 
-/** The code of an error, or what else it is. */
+/** The code of an error, or else the kind of the outcome. */
 export function codeOf(outcome: Outcome): string {
   if (outcome.kind === "aborted") return `aborted ${outcome.index} ${outcome.code}`;
   return outcome.kind === "error" ? outcome.code : outcome.kind;

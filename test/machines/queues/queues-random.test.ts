@@ -1,6 +1,6 @@
 /**
- * Whole lives of queues, at random: one replica that never restarts, one that does so again and again from checkpoints, and the model. They must agree on every outcome, on all that
- * can be read, on the digest and on the first deadline.
+ * Random requests go to a steady replica, a restarting replica and the model. All agree on
+ * outcomes, reads, the digest and the first deadline.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -49,10 +49,10 @@ const edges: readonly Int64[] = [
 ];
 const states: readonly TaskState[] = ["waiting", "delayed", "leased", "dead"];
 
-/** What clients, leaders and operators ask for. */
+/** Draws the requests of clients, leaders and operators. */
 class Callers {
   readonly draws: Draws;
-  /** Deliveries that somebody was told of, whatever became of them. */
+  /** All leases so far, ended ones included. */
   readonly #leases: (Lease & { readonly queue: string })[] = [];
   #pushed = 0;
 
@@ -227,7 +227,7 @@ function textsApart(outcomes: readonly Outcome[]): string {
   return textOf(outcomes).replaceAll(/"text":"(?:[^"\\]|\\.)*"/g, '"text":""');
 }
 
-/** What can be read of a model, in the form of what can be read of a replica. */
+/** Compares every read of the replica with the model. */
 function compareReads(replica: QueueReplica, model: QueueModel): void {
   const { queues } = replica;
   const { queues: listed } = queues.read("queue.list", { count: 1_000 });
@@ -327,7 +327,7 @@ async function life(draws: Draws): Promise<void> {
   }
   restart();
   compareReads(other, model);
-  // A group changes nothing for good in memory either: what a new replica makes of the rows is what the old one has.
+  // Indexes rebuilt from the rows equal the live ones, also after aborted groups.
   assert.equal(textOf(pictureOf(other)), textOf(pictureOf(steady)), "what is read");
 }
 

@@ -256,7 +256,7 @@ test("P5: random requests, undone groups and restarts keep the rules, and leave 
 });
 
 test("P10: operations of version 0.4 that make a dead letter give the rows that they gave then", () => {
-  // Written and applied by that version: create with a dead-letter queue, alter, push, pop, nack, revive.
+  // Bytes of that version: create with a dead-letter queue, alter, push, pop, nack, revive.
   const bytes = Buffer.from(
     "OAAAACAAAXEAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAEzdQBQAAAAAAAAAgE8SQQR7cX1kNAAAACEA" +
       "AXEIAQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAEzdQAEAAAAAAAAAgE8SQQAGAAAAKAABcQB4JgAAACkA" +

@@ -1,4 +1,4 @@
-/** Who may write to a session: the one to whom it was given last, and only while it has it. */
+/** Only the current owner may write to a session. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
@@ -23,7 +23,7 @@ const delayMs = 5_000;
 interface Scene {
   readonly replica: SessionReplica;
   readonly session: string;
-  /** All epochs that it had so far; the last is that of alice, who has it. */
+  /** All its epochs so far. The last belongs to alice, the current owner. */
   readonly epochs: number[];
 }
 

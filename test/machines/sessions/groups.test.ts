@@ -20,7 +20,7 @@ import {
 const key = "{t}0d5d3807-5fbf-4228-a657-5a091c4e497f";
 const check = (ifVersion: number): Operation => recordOperation("record.check", { key, ifVersion });
 
-/** All that can be seen of the sessions and of what is kept beside them. */
+/** The readable state of the sessions and their indexes. */
 function view(replica: SessionReplica): unknown {
   const { sessions } = replica.stack;
   return {
@@ -135,7 +135,7 @@ suite("sessions in atomic groups", () => {
       );
       assert.deepEqual(view(replica), before);
 
-      // And what comes after is as if it had never been.
+      // Later operations behave as if the group had never run.
       assert.deepEqual(replica.takeIds(["bill"], 10, bob), [scene.stored]);
       assert.deepEqual(replica.apply(disconnected(alice)), { kind: "count", count: 2 });
       assert.deepEqual(replica.takeIds(["mail", "bill"], 10, bob), [first.session, second.session]);

@@ -1,7 +1,4 @@
-/**
- * What becomes of active sessions when the connection or the node of their owner is gone
- * (docs/queues-and-sessions.md#owners; P4).
- */
+/** Active sessions whose owner loses its connection or node (P4), and request ids of sessions. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../../src/base/limits.ts";

@@ -1,6 +1,6 @@
 /**
- * Replicas of one log of sessions: one that never restarts, one that restarts again and again from checkpoints on a simulated disk, and the model. They must agree on every
- * outcome, every digest, every deadline and every order (P5).
+ * Random requests for sessions go to a steady replica, a restarting replica and the model. All
+ * agree on outcomes, digests, deadlines and orders (P5).
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -33,7 +33,7 @@ interface Step {
 
 const names = ["mail", "bill", "post", "none"];
 
-/** Requests as clients send them: right ones mostly, with what they knew a while ago. */
+/** Draws requests: mostly valid, some with stale ids and epochs. */
 class Clients {
   readonly #draws: Draws;
   readonly #model: SessionModel;
@@ -56,7 +56,7 @@ class Clients {
     return { does: "group", asked: Array.from({ length: draws.below(5) }, () => this.#verb()) };
   }
 
-  /** What was answered is known to the clients from now on. */
+  /** Remembers the ids and epochs of an answer. */
   learn(outcome: Outcome): void {
     if (outcome.kind === "session") {
       if (outcome.status === "created") this.#ids.push(outcome.session);
@@ -233,7 +233,7 @@ function compareIndexes(replica: SessionReplica, model: SessionModel): void {
   assert.deepEqual(sum, totals, "totals of the kinds");
 }
 
-/** What a run met, so that the test can tell that it met everything. */
+/** Counts statuses and errors, to show that the runs reach them all. */
 const met = new Map<string, number>();
 
 function note(outcome: Outcome): void {

@@ -1,7 +1,7 @@
 /** Tokens and origins on the HTTP port. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { after, suite, test } from "node:test";
+import { suite, test } from "node:test";
 import type { Role } from "../../../src/server/access.ts";
 import { type Asked, HttpWorld, keyOf } from "./http-world.ts";
 import { type Headers, get, http, suiteNode } from "./exchanges.ts";

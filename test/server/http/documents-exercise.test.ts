@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { after, before, suite, test } from "node:test";
 import { type Answered, type Asked, HttpWorld } from "./http-world.ts";
-import { del, get, http, patch, post } from "./exchanges.ts";
+import { del, get, patch, post } from "./exchanges.ts";
 
+const failing = (op: string, path: string) => post("/replace", [{ op, path, value: 1 }]);
 const text = (answered: Answered): string => answered.bytes.toString();
 
 suite("HTTP: the exercise", () => {
@@ -57,7 +58,7 @@ suite("HTTP: the exercise", () => {
     assert.equal(text(await fresh.good(get("/vclock"))), '{"test":3}');
     const known = { "if-none-match": String(headers["etag"]) };
     await fresh.good({ method: "GET", path: "/get", headers: known }, 304);
-    // What travels is strict: the replace has become an add.
+    // The stored patch is strict: the replace has become an add.
     const { json } = await fresh.good(get("/v1/documents/default/history"));
     const { transactions } = json as { transactions: readonly { operations: object[] }[] };
     assert.deepEqual(transactions[0]?.operations, [{ op: "add", path: "/0", value: [] }]);
@@ -99,7 +100,6 @@ suite("HTTP: the exercise", () => {
   });
 
   test("400, 409, 404 and 413 come in plain words with their code in Truba-Error; as problems to who accepts JSON", async () => {
-    const failing = (op: string, path: string) => post("/replace", [{ op, path, value: 1 }]);
     await told(post("/replace", "Hello"), 400, "BADJSON", /JSON/);
     await told(post("/replace", [{ op: "add", path: "/x" }]), 400, "BADPATCH", /value/);
     await told(failing("test", "/x"), 409, "PATCHFAILED", /\/x/);

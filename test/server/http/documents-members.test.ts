@@ -1,6 +1,6 @@
 /**
- * Documents of several nodes over HTTP: finality, eviction, conflicts, convergence. What links
- * carry is carried by hand here.
+ * Documents of several nodes over HTTP: finality, eviction, conflicts, convergence. The tests carry
+ * transactions in place of links.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";

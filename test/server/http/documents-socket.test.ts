@@ -14,7 +14,7 @@ interface Told {
   readonly code?: string;
 }
 
-/** Keeps what it is told, and the document that follows from it. */
+/** Keeps the events and applies them to a copy of the document. */
 class Reader {
   readonly told: Told[] = [];
   document: unknown;

@@ -23,6 +23,7 @@ import { type Asked } from "./http-world.ts";
 let names = 0;
 const fresh = (): string => `/v1/documents/fresh-${++names}`;
 const add = (path: string, value: unknown) => [{ op: "add", path, value }];
+const tests = (pointer: string) => [...add("/b", 2), { op: "test", path: pointer, value: [2] }];
 const acceptPatch = { "accept-patch": patchType["content-type"] };
 const verdict = { kind: "ok" };
 const named = (...all: string[]) => all.map((name) => ({ name }));
@@ -30,6 +31,13 @@ const at = (...positions: number[]) => positions.map((position) => ({ position }
 
 suite("HTTP: /v1/documents", () => {
   const { world, check, play } = suiteNode();
+  const race = async (request: (i: number) => Asked): Promise<string> => {
+    const answers = await Promise.all([1, 2, 3, 4].map((i) => world().ask(request(i))));
+    return answers
+      .map(({ status }) => String(status))
+      .sort()
+      .join();
+  };
 
   test("documents are listed by name, in pages", async () => {
     for (const name of ["b", "c.~_-9", "Z"]) await check(put(`/v1/documents/${name}`, 1), 201);
@@ -86,13 +94,6 @@ suite("HTTP: /v1/documents", () => {
 
   test("of concurrent writers one creates a document, and one changes a given hash", async () => {
     const path = fresh();
-    const race = async (request: (i: number) => Asked): Promise<string> => {
-      const answers = await Promise.all([1, 2, 3, 4].map((i) => world().ask(request(i))));
-      return answers
-        .map(({ status }) => String(status))
-        .sort()
-        .join();
-    };
     assert.equal(await race((i) => put(path, { i })), "200,200,200,201");
     const ifMatch = { "if-match": String((await check(get(path), 200)).headers["etag"]) };
     assert.equal(await race((i) => patch(path, add("/n", i), ifMatch)), "200,412,412,412");
@@ -104,11 +105,11 @@ suite("HTTP: /v1/documents", () => {
     const path = fresh();
     const dry = `${path}?dry-run=true`;
     const unknownMembers = { from: "x", comment: { why: [] }, "~~": 1 };
-    const most = Array(limits.documentPatchMaxOperations).fill({
+    const most = Array.from({ length: limits.documentPatchMaxOperations }, () => ({
       op: "test",
       path: "/a",
       value: 1,
-    });
+    }));
     await play([
       [put(dry, [1]), 200, { text: "[1]" }],
       [get(path), "404 NODOCUMENT"],
@@ -127,7 +128,6 @@ suite("HTTP: /v1/documents", () => {
 
   test("409 names the failed operation, and the compared values unless they are long (P8)", async () => {
     const path = fresh();
-    const tests = (pointer: string) => [...add("/b", 2), { op: "test", path: pointer, value: [2] }];
     const failure = { operation: 1, op: "test", expected: [2] };
     const doubling = Array.from({ length: 40 }, (_, i) => ({
       op: "copy",

@@ -1,7 +1,6 @@
 /** The table of HTTP: request → status and code (RFC 9457). A refusal changes nothing. */
 import assert from "node:assert/strict";
 import { before, suite, test } from "node:test";
-import { must } from "../../../src/base/assert.ts";
 import { errorCodes } from "../../../src/base/errors.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { enough, short } from "../../node/disk-space.ts";
@@ -121,7 +120,7 @@ const refusals: Readonly<Record<string, readonly Exchange[]>> = {
     ...each([2 ** 53, 1.5, "1e3", "", "+1", "01", true], (priority) => [push({ priority }), bad]),
     [post(`${queue}/ack`, { leases: [lease, { ...lease, lease: "2" }] }), bad, /leases\.1\.lease/],
     [post(`${queue}/ack`, { leases: [] }), bad],
-    [post(`${queue}/ack`, { leases: Array(1_025).fill(lease) }), bad],
+    [post(`${queue}/ack`, { leases: Array.from({ length: 1_025 }, () => lease) }), bad],
   ],
   queues: [
     [del("/v1/queues/none"), "404 NOQUEUE"],
@@ -264,7 +263,13 @@ const refusals: Readonly<Record<string, readonly Exchange[]>> = {
     [put("/post", " ".repeat(limits.documentPatchMaxBytes + 1), acceptJson), tooLarge],
     [put(document, 1, { "content-length": String(limits.documentMaxBytes + 1) }), tooLarge],
     [patch(document, [{ op: "remove", path: "/a".repeat(100_000) }]), "400 BADPATCH"],
-    [patch(document, Array(10_001).fill({ op: "test", path: "/a", value: 1 })), tooLarge],
+    [
+      patch(
+        document,
+        Array.from({ length: 10_001 }, () => ({ op: "test", path: "/a", value: 1 })),
+      ),
+      tooLarge,
+    ],
     [patch(document, [{ op: "replace", path: "/none", value: 1 }]), "409 PATCHFAILED"],
     [patch(`${document}?dry-run=true`, [{ op: "remove", path: "/none" }]), "409 PATCHFAILED"],
   ],
