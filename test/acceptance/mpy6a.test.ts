@@ -73,7 +73,7 @@ suite("mpy6a: acceptance, through the library", () => {
 
   test("kill client: its session is stored, and handed out with all it had", async () => {
     const kinds = [{ ...kindDefaults, name: "theme", number: 1 }];
-    const server = await TestServer.start({ kinds });
+    await using server = await TestServer.start({ kinds });
     const client = server.connect();
     const opened = await server.exchange(client, request("SESSION.NEW", "theme", "DATA", "first"));
     const { id, epoch } = handleIn(opened);
@@ -84,7 +84,6 @@ suite("mpy6a: acceptance, through the library", () => {
     assert.match(await server.exchange(other, request("SESSION.GET", id)), /stored/);
     const taken = await server.exchange(other, request("SESSION.TAKE", "theme"));
     assert.match(taken, /first[\s\S]*second/);
-    await server.stop();
   });
 
   test("kill leader mid-session: the session reappears, with every acknowledged record", async () => {
@@ -148,7 +147,7 @@ suite("mpy6a: acceptance, through the library", () => {
 
   test("repeat limit → 2001: who had it is told so, by that code", async () => {
     const kinds = [{ ...kindDefaults, name: "theme", number: 1, maxRepeats: 1 }];
-    const server = await TestServer.start({ kinds });
+    await using server = await TestServer.start({ kinds });
     const client = server.connect();
     const opened = await server.exchange(client, request("SESSION.NEW", "theme"));
     const { id, epoch } = handleIn(opened);
@@ -160,7 +159,6 @@ suite("mpy6a: acceptance, through the library", () => {
     const late = await server.exchange(client, request("SESSION.APPEND", id, taken.epoch, "x"));
     assert.match(late, /^-REPEATLIMIT /);
     assert.equal(errorTable.REPEATLIMIT.mpy6a, 2001);
-    await server.stop();
   });
 
   test("too long → 2000: refused, nothing changed, and the exchange goes on (repeat.md: Refuse)", async () => {
@@ -293,9 +291,8 @@ suite("mpy6a: defects that are not ours", () => {
     assert.deepEqual((await db.sessions(big).get(id)).records.map(textOf), numbers);
   });
 
-  test("a lost answer makes a second session there: no idempotency key; ours is opened once, written once, and is still the caller's", async (t) => {
-    const node = await TestNode.start({ sessions });
-    t.after(() => node.stop());
+  test("a lost answer makes a second session there: no idempotency key; ours is opened once, written once, and is still the caller's", async () => {
+    await using node = await TestNode.start({ sessions });
     await using proxy = await LossyProxy.before(node.address);
     await using db = await connect(proxy.address);
     proxy.loseAnswerTo("SESSION.NEW");

@@ -54,9 +54,8 @@ suite("TaskFlux: acceptance", () => {
       assert.deepEqual(order, ["-1/1", "-1/4", "3/2", "3/5", "5/0", "5/3"]);
     });
 
-  test("dequeue without ack + disconnect → the record is back, at its place", async (t) => {
-    const node = await TestNode.start();
-    t.after(() => node.stop());
+  test("dequeue without ack + disconnect → the record is back, at its place", async () => {
+    await using node = await TestNode.start();
     await using other = await connect(node.address);
     await other.queue("default").push("first");
     await other.queue("default").push("second");
@@ -72,7 +71,7 @@ suite("TaskFlux: acceptance", () => {
   });
 
   test("an unacknowledged record survives snapshot + restart", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const client = server.connect();
     await server.exchange(client, request("QUEUE.PUSH", "default", "held"));
     await server.exchange(client, request("QUEUE.POP", "default"));
@@ -82,11 +81,10 @@ suite("TaskFlux: acceptance", () => {
     const again = server.connect();
     const both = await server.exchange(again, request("QUEUE.POP", "default", "COUNT", "5"));
     assert.match(both, /held[\s\S]*waits/);
-    await server.stop();
   });
 
   test("a bad packet does not stop the node, nor disturb others (defect 12)", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const good = server.connect();
     await server.exchange(good, request("QUEUE.PUSH", "default", "x"));
     const bad = [
@@ -104,7 +102,6 @@ suite("TaskFlux: acceptance", () => {
       wire.hangUp();
     }
     assert.match(await server.exchange(good, request("QUEUE.COUNT", "default")), /waiting\r\n:1/);
-    await server.stop();
   });
 
   test("corrupt tail: what was not acknowledged is dropped, and all that was is there (defect 16)", async () => {
@@ -138,18 +135,16 @@ suite("TaskFlux: acceptance", () => {
     assert.equal((await drain(db.queue("default"))).length, 50, "it was left as it was");
   });
 
-  test("metrics names are present: each that TaskFlux has or wished for, as far as one node has it", async (t) => {
-    const node = await TestNode.start();
-    t.after(() => node.stop());
+  test("metrics names are present: each that TaskFlux has or wished for, as far as one node has it", async () => {
+    await using node = await TestNode.start();
     const answer = await fetch(`${await node.httpUrl()}/metrics`);
     const text = await answer.text();
     for (const [wish, name] of Object.entries(metricNames))
       assert.match(text, new RegExp(`^${name}(\\{| )`, "m"), wish);
   });
 
-  test("a policy violation is an error on every surface, never `ok` (its HTTP answers ok)", async (t) => {
-    const node = await TestNode.start();
-    t.after(() => node.stop());
+  test("a policy violation is an error on every surface, never `ok` (its HTTP answers ok)", async () => {
+    await using node = await TestNode.start();
     await using db = await connect(node.address);
     const full = db.queue(queue("full", { maxSize: 1, maxPayload: 3 }));
     await full.create();
@@ -238,9 +233,8 @@ suite("TaskFlux: defects that are not ours", () => {
     assert.ok(Date.now() - started < 5_000);
   });
 
-  test("13: a task is acknowledged when the application says so, not when it is fetched", async (t) => {
-    const node = await TestNode.start();
-    t.after(() => node.stop());
+  test("13: a task is acknowledged when the application says so, not when it is fetched", async () => {
+    await using node = await TestNode.start();
     await using watch = await connect(node.address);
     await watch.queue("default").push("x");
     const db = await connect(node.address);
@@ -256,9 +250,8 @@ suite("TaskFlux: defects that are not ours", () => {
     assert.ok((again?.deliveries ?? 0) >= 2);
   });
 
-  test("13: a lost answer is asked for again and does nothing twice: push, create, delete, ack return", async (t) => {
-    const node = await TestNode.start();
-    t.after(() => node.stop());
+  test("13: a lost answer is asked for again and does nothing twice: push, create, delete, ack return", async () => {
+    await using node = await TestNode.start();
     await using proxy = await LossyProxy.before(node.address);
     await using db = await connect(proxy.address);
     const jobs = db.queue(queue("jobs"));
@@ -278,9 +271,8 @@ suite("TaskFlux: defects that are not ours", () => {
     assert.equal(proxy.lost, 4);
   });
 
-  test("13: a delivery that got lost on its way is not lost: the task comes back, and is handed out again", async (t) => {
-    const node = await TestNode.start();
-    t.after(() => node.stop());
+  test("13: a delivery that got lost on its way is not lost: the task comes back, and is handed out again", async () => {
+    await using node = await TestNode.start();
     await using proxy = await LossyProxy.before(node.address);
     await using db = await connect(proxy.address);
     await db.queue("default").push("x");

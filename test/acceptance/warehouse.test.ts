@@ -16,7 +16,7 @@ const comb = `'{"name": "Chapayev's Mustache comb"}'`;
 
 suite("Warehouse 13: acceptance, as far as one node goes", () => {
   test("§4.2 transcript: each command and answer of it, with one replica in place of two", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const client = server.connect();
     const story: readonly [string, string][] = [
       [`SET 12345 ${comb}`, "Error: Key is not a proper UUID4"],
@@ -27,11 +27,10 @@ suite("Warehouse 13: acceptance, as far as one node goes", () => {
     ];
     for (const [command, answer] of story)
       assert.equal(await server.exchange(client, `${command}\n`), `${answer}\n`, command);
-    await server.stop();
   });
 
   test("RF 3 with fewer nodes shows the warning in all clients", async () => {
-    const server = await TestServer.start({ replicationFactor: 3 });
+    await using server = await TestServer.start({ replicationFactor: 3 });
     for (const client of [server.connect(), server.connect()]) {
       const answer = await server.exchange(client, "HEARTBEAT\n");
       const { replicationFactor, nodes, warning } = JSON.parse(answer) as {
@@ -43,12 +42,10 @@ suite("Warehouse 13: acceptance, as far as one node goes", () => {
       assert.equal(nodes.length, 1);
       assert.equal(warning, "cluster size (1) is smaller than a replication factor (3)!");
     }
-    await server.stop();
   });
 
-  test("kill during SET → the client retries, and is told once that it created the record", async (t) => {
-    const node = await TestNode.start();
-    t.after(() => node.stop());
+  test("kill during SET → the client retries, and is told once that it created the record", async () => {
+    await using node = await TestNode.start();
     await using proxy = await LossyProxy.before(node.address);
     await using db = await connect(proxy.address);
     proxy.loseAnswerTo(key);
@@ -85,7 +82,7 @@ suite("Warehouse 13: acceptance, as far as one node goes", () => {
   });
 
   test("only UUIDs of version 4 are keys: other versions, braces, urn: and forms without dashes are not (§4.4)", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const client = server.connect();
     const wrong = [
       "12345",
@@ -99,6 +96,5 @@ suite("Warehouse 13: acceptance, as far as one node goes", () => {
       const answer = await server.exchange(client, `SET ${each} x\n`);
       assert.equal(answer, "Error: Key is not a proper UUID4\n", each);
     }
-    await server.stop();
   });
 });

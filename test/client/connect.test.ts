@@ -85,7 +85,7 @@ test(
     using certificates = new Certificates();
     const { authority, server, client, stranger } = certificates;
     const clientAuthorities = authority.certificate;
-    const node = await TestNode.start({ tls: { ...server, clientAuthorities } });
+    await using node = await TestNode.start({ tls: { ...server, clientAuthorities } });
     const own = { certificate: client.certificate, key: client.key };
     {
       await using db = await connect(node.address, {
@@ -98,13 +98,12 @@ test(
     await assert.rejects(connect(node.address, strange), { code: "NOCONNECTION" });
     const nameless = { tls: { authorities: authority.certificate }, timeout: "100ms" } as const;
     await assert.rejects(connect(node.address, nameless), { code: "NOCONNECTION" });
-    await node.stop();
   },
 );
 
 suite("over HTTP", () => {
   test("a consumer whose stream is lost loses what it brought, and goes on over another", async () => {
-    const node = await TestNode.start();
+    await using node = await TestNode.start();
     const streams: AbortController[] = [];
     const url = await node.httpUrl();
     const db = await connectHttp(url, {
@@ -134,12 +133,10 @@ suite("over HTTP", () => {
     await again.value.ack();
     await consumer.return();
     await db.close();
-    await node.stop();
   });
 
-  test("a group that is answered after its task was taken for lost frees one credit, not two", async (t) => {
-    const node = await TestNode.start();
-    t.after(() => node.stop());
+  test("a group that is answered after its task was taken for lost frees one credit, not two", async () => {
+    await using node = await TestNode.start();
     let breaking = new AbortController();
     await using db = await connectHttp(await node.httpUrl(), {
       async fetch(address, init) {
@@ -169,7 +166,7 @@ suite("over HTTP", () => {
   });
 
   test("what a proxy refuses for now is sent again when it says", async () => {
-    const node = await TestNode.start();
+    await using node = await TestNode.start();
     const url = await node.httpUrl();
     for (const status of [408, 425, 429, 503]) {
       const sentMs: number[] = [];
@@ -190,11 +187,10 @@ suite("over HTTP", () => {
     const web = await connectHttp(url);
     assert.equal((await web.queue("default").count()).waiting, 4);
     await web.close();
-    await node.stop();
   });
 
   test("P3 a page that goes offline keeps its patch, and sends it once, whether the request or its answer was lost", async () => {
-    const node = await TestNode.start();
+    await using node = await TestNode.start();
     for (const lost of ["request", "answer"]) {
       let sent = 0;
       let offline = false;
@@ -218,11 +214,10 @@ suite("over HTTP", () => {
       assert.equal(sent, lost === "answer" ? 1 : 2);
       await db.close();
     }
-    await node.stop();
   });
 
   test("P3 a write whose answer is lost is sent again with the same id, and takes effect once", async () => {
-    const node = await TestNode.start();
+    await using node = await TestNode.start();
     const url = await node.httpUrl();
     let broken = 0;
     const db = await connectHttp(url, {
@@ -239,7 +234,6 @@ suite("over HTTP", () => {
       [pushed.task],
     );
     await db.close();
-    await node.stop();
   });
 
   test("events are read however they are cut: HTML standard §9.2.6", () => {

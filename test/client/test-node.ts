@@ -100,6 +100,10 @@ export class TestNode {
     await port.stop();
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
   async stop(): Promise<void> {
     await this.#http?.port.close();
     await stopNode(this.node, this.#port);

@@ -11,6 +11,7 @@ import { PostgresServer, noPostgres } from "./postgres-server.ts";
 const library = [
   "atomic",
   "queues",
+  "refusals",
   "sessions",
   "session-signals",
   "tasks",

@@ -86,7 +86,7 @@ suite("a stranger on the client port", () => {
   const noAuth = "-NOAUTH Authentication required.\r\n";
 
   test("is refused every command of the table but those that stand before the door", async () => {
-    const server = await startServer();
+    await using server = await startServer();
     for (const command of commandTable()) {
       if (command.name === "QUIT") continue;
       const wire = server.connect();
@@ -103,11 +103,10 @@ suite("a stranger on the client port", () => {
     }
     const open = commandTable().filter(({ role }) => role === "none");
     assert.deepEqual(open.map(({ name }) => name).toSorted(), ["AUTH", "HELLO", "QUIT", "RESET"]);
-    await server.stop();
   });
 
   test("is let in by AUTH token, AUTH name token and HELLO AUTH, each in every form that clients send", async () => {
-    const server = await startServer();
+    await using server = await startServer();
     for (const words of [
       ["AUTH", "secret of app"],
       ["AUTH", "app", "secret of app"],
@@ -121,11 +120,10 @@ suite("a stranger on the client port", () => {
       assert.match(answer, /^(\+OK|%9|\*18)\r\n/);
       assert.ok(answer.endsWith("$3\r\napp\r\n"), answer);
     }
-    await server.stop();
   });
 
   test("is judged by the token that stands before a request in the same pipeline, whatever waits before it", async () => {
-    const server = await startServer();
+    await using server = await startServer();
     const wire = server.connect();
     const sent = [
       set("before"),
@@ -139,11 +137,10 @@ suite("a stranger on the client port", () => {
     const refused =
       "-NOPERM User reader has no permissions to run the 'set' command; its token has the role read, and write is needed\r\n";
     assert.equal(answer, `${noAuth}+OK\r\n+OK\r\n+OK\r\n${refused}$6\r\nas app\r\n`);
-    await server.stop();
   });
 
   test("is told WRONGPASS later each time, and then no more: the connection is closed", async () => {
-    const server = await startServer();
+    await using server = await startServer();
     const wire = server.connect();
     const wrong = "-WRONGPASS invalid username-password pair or user is disabled.\r\n";
     wire.send(request("AUTH", "guess 1"));
@@ -162,11 +159,10 @@ suite("a stranger on the client port", () => {
     assert.equal(wire.take(), wrong.repeat(tries - 2));
     assert.equal(wire.state, "ended");
     assert.equal(server.context.access.failures, tries);
-    await server.stop();
   });
 
   test("is not let in by the right token behind its last chance, and loses none that it had by a wrong one", async () => {
-    const server = await startServer();
+    await using server = await startServer();
     const wire = server.connect();
     await server.exchange(wire, request("AUTH", "secret of app"));
     wire.send(request("AUTH", "wrong"));
@@ -177,22 +173,20 @@ suite("a stranger on the client port", () => {
       await server.exchange(wire, request("RESET") + request("ACL", "WHOAMI")),
       `+RESET\r\n${noAuth}`,
     );
-    await server.stop();
   });
 
   test("HELLO with a wrong token changes nothing: no RESP3, no name", async () => {
-    const server = await startServer();
+    await using server = await startServer();
     const wire = server.connect();
     wire.send(request("HELLO", "3", "AUTH", "boss", "secret of app", "SETNAME", "x"));
     await server.clock.advanceSettled(limits.authenticationFailureDelayMs);
     assert.match(wire.take(), /^-WRONGPASS /);
     const [session] = server.context.sessions.values();
     assert.deepEqual([session?.name, session?.respVersion], ["", 2]);
-    await server.stop();
   });
 
   test("may send few requests, and hold little of one that does not arrive (P8)", async () => {
-    const server = await startServer();
+    await using server = await startServer();
     const wire = server.connect();
     wire.send(request("PING").repeat(limits.unauthenticatedMaxRequests + 10));
     await server.clock.settle();
@@ -207,21 +201,19 @@ suite("a stranger on the client port", () => {
       await server.clock.settle();
       assert.equal(holder.state, "destroyed");
     }
-    await server.stop();
   });
 
   test("who brings the token may send a large request in the same breath", async () => {
-    const server = await startServer();
+    await using server = await startServer();
     const wire = server.connect();
     const large = request("SET", keyOf(2), "x".repeat(1_000_000));
     wire.send(request("AUTH", "secret of app") + large.slice(0, 500_000));
     await server.clock.settle();
     assert.equal(await server.exchange(wire, large.slice(500_000)), "+OK\r\n+OK\r\n");
-    await server.stop();
   });
 
   test("who shows nothing for long is closed; who has shown a token stays", async () => {
-    const server = await startServer();
+    await using server = await startServer();
     const [silent, talker, friend] = [server.connect(), server.connect(), server.connect()];
     await server.exchange(talker, request("PING"));
     await server.exchange(friend, request("AUTH", "secret of reader"));
@@ -232,11 +224,10 @@ suite("a stranger on the client port", () => {
       [silent.state, talker.state, friend.state],
       ["destroyed", "destroyed", "open"],
     );
-    await server.stop();
   });
 
   test("on the line protocol: AUTH token, the same refusals, the same end", async () => {
-    const server = await startServer();
+    await using server = await startServer();
     const wire = server.connect();
     const key = keyOf(3);
     assert.equal(
@@ -246,11 +237,10 @@ suite("a stranger on the client port", () => {
     assert.equal(await server.exchange(wire, `AUTH secret\n`), "");
     await server.clock.advanceSettled(limits.authenticationFailureDelayMs);
     assert.match(wire.take(), /^Error: invalid username-password pair/);
-    await server.stop();
   });
 
   test("on the line protocol: a role reaches as far as elsewhere", async () => {
-    const server = await TestServer.start({
+    await using server = await TestServer.start({
       tokens: [tokenOf("reader", "read", "r"), tokenOf("app", "write", "w")],
     });
     const wire = server.connect();
@@ -264,17 +254,15 @@ suite("a stranger on the client port", () => {
       answer,
       /^OK\nx\nError: User reader has no permissions to run the 'delete' command/,
     );
-    await server.stop();
   });
 
   test("a token of a peer opens nothing here", async () => {
-    const server = await startServer();
+    await using server = await startServer();
     const wire = server.connect();
     const answer = await server.exchange(
       wire,
       request("AUTH", "secret of node-2") + request("PING"),
     );
     assert.match(answer, /^\+OK\r\n-NOPERM User node-2 .* 'ping' /);
-    await server.stop();
   });
 });

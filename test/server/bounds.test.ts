@@ -15,7 +15,7 @@ async function closed(server: TestServer, wire: Wire): Promise<boolean> {
 
 suite("bad input", () => {
   test("a value of the limit is taken; one byte more is TOOLARGE and changes nothing", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const wire = server.connect();
     const largest = "v".repeat(limits.valueMaxBytes);
     assert.equal(await server.exchange(wire, request("SET", key, largest)), "+OK\r\n");
@@ -24,11 +24,10 @@ suite("bad input", () => {
       "-TOOLARGE the value is 1048577 bytes; the limit is 1048576\r\n",
     );
     assert.equal(await server.exchange(wire, request("STRLEN", key)), ":1048576\r\n");
-    await server.stop();
   });
 
   test("a command that is far too large is skipped, refused, and the next one is answered", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const wire = server.connect();
     const bytes = limits.respArgumentMaxBytes + 1;
     wire.send(`*3\r\n$3\r\nSET\r\n$36\r\n${key}\r\n$${bytes}\r\n`);
@@ -39,11 +38,10 @@ suite("bad input", () => {
     }
     const answer = await server.exchange(wire, `\r\n${request("EXISTS", key)}`);
     assert.match(answer, /^-TOOLARGE the command is \d+ bytes; a value may be 1048576\r\n:0\r\n$/);
-    await server.stop();
   });
 
   test("a line that is too long is refused, and the next one is answered", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const wire = server.connect();
     wire.send(`SET ${key} `);
     const piece = "x".repeat(65_536);
@@ -53,11 +51,10 @@ suite("bad input", () => {
       await server.exchange(wire, `\nGET ${key}\n`),
       `Error: the line is longer than ${limits.lineMaxBytes} bytes\nNot found\n`,
     );
-    await server.stop();
   });
 
   test("a group is limited in operations and in bytes; over it nothing of it is done", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const wire = server.connect();
     const tagged = `{a}${key}`;
     const set = request("SET", tagged, "x");
@@ -79,11 +76,10 @@ suite("bad input", () => {
       answer,
       /-TOOLARGE the group is more than 4194304 bytes\r\n.*-EXECABORT .*\r\n:0\r\n$/s,
     );
-    await server.stop();
   });
 
   test("a request that is half there when the client goes is not done", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const set = request("SET", key, "x");
     for (let cut = 1; cut < set.length; cut++) {
       const wire = server.connect();
@@ -100,11 +96,10 @@ suite("bad input", () => {
     line.hangUp();
     assert.equal(await server.exchange(server.connect(), `GET ${key}\n`), "Not found\n");
     assert.equal(server.context.heldBytes, 0);
-    await server.stop();
   });
 
   test("no bytes whatever end the node", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const grammar = [
       request("SET", key, "value"),
       request("GET", key),
@@ -148,13 +143,12 @@ suite("bad input", () => {
     assert.equal(await server.exchange(server.connect(), request("PING")), "+PONG\r\n");
     assert.equal(server.context.heldBytes, 0);
     assert.equal(server.context.sessions.size, 1);
-    await server.stop();
   });
 });
 
 suite("slow and greedy clients (P8)", () => {
   test("a request must arrive whole in time; an idle connection may wait for ever", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const { clock } = server;
     const [idle, half, firstBytes, line, drip] = [1, 2, 3, 4, 5].map(() => server.connect());
     assert.ok(idle && half && firstBytes && line && drip);
@@ -173,11 +167,10 @@ suite("slow and greedy clients (P8)", () => {
     for (const wire of [half, firstBytes, line, drip]) assert.equal(wire.state, "destroyed");
     assert.equal(await server.exchange(idle, request("PING")), "+PONG\r\n");
     assert.equal(server.port.connections, 1);
-    await server.stop();
   });
 
   test("a client that does not take its answers is not read, and goes on where it was", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const wire = server.connect();
     const value = "v".repeat(100_000);
     await server.exchange(wire, request("SET", key, value));
@@ -196,11 +189,10 @@ suite("slow and greedy clients (P8)", () => {
       received += wire.take().length;
     }
     assert.equal(received, count * (value.length + 11));
-    await server.stop();
   });
 
   test("reads that wait for a write do not write all their answers at once", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     for (const mode of ["resp", "line"] as const) {
       const wire = server.connect();
       const value = "v".repeat(limits.valueMaxBytes - 100);
@@ -224,11 +216,10 @@ suite("slow and greedy clients (P8)", () => {
       assert.ok(received > 300 * value.length, mode);
       wire.hangUp();
     }
-    await server.stop();
   });
 
   test("one answer has a limit", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const wire = server.connect();
     await server.exchange(wire, request("SET", key, "v".repeat(limits.valueMaxBytes)));
     const many = (count: number): string => request("MGET", ...Array<string>(count).fill(key));
@@ -237,11 +228,10 @@ suite("slow and greedy clients (P8)", () => {
       await server.exchange(wire, many(33)),
       "-TOOLARGE the values are 34603008 bytes; one answer may have 33554432\r\n",
     );
-    await server.stop();
   });
 
   test("behind QUIT nothing is kept, and a client that does not close is closed", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     for (const quit of [request("QUIT"), "QUIT\n"]) {
       const wire = server.connect();
       await server.exchange(wire, quit);
@@ -251,11 +241,10 @@ suite("slow and greedy clients (P8)", () => {
       await server.clock.advanceSettled(limits.requestArrivalMaxMs + 6_000);
       assert.equal(wire.state, "destroyed");
     }
-    await server.stop();
   });
 
   test("over the limit of connections a new one is told so, what it sends is not done, and it is closed", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const wires = Array.from({ length: limits.connectionsMaxCount }, () => server.connect());
     const refused = server.connect();
     assert.match(refused.take(), /^-MAXCONNECTIONS .* the limit is 12000\r\n$/);
@@ -266,11 +255,10 @@ suite("slow and greedy clients (P8)", () => {
     assert.equal(refused.state, "destroyed");
     wires[1]?.hangUp();
     assert.equal(await server.exchange(server.connect(), request("PING")), "+PONG\r\n");
-    await server.stop();
   });
 
   test("what a peer or a browser sends behind its refusal is not done", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     for (const first of ["PEER 1 cluster node\n", "POST / HTTP/1.1\r\n"]) {
       const wire = server.connect();
       wire.send(first);
@@ -278,11 +266,10 @@ suite("slow and greedy clients (P8)", () => {
       await server.clock.settle();
     }
     assert.equal(await server.exchange(server.connect(), request("EXISTS", key)), ":0\r\n");
-    await server.stop();
   });
 
   test("unfinished requests of all connections together have a limit", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const argument = `$1000000\r\n${"x".repeat(1_000_000)}\r\n`;
     const unfinished = `*9\r\n${argument.repeat(7)}`;
     const wires: Wire[] = [];
@@ -297,6 +284,5 @@ suite("slow and greedy clients (P8)", () => {
     assert.ok(server.context.heldBytes <= limits.requestsHeldMaxBytes);
     for (const wire of wires) if (wire.state === "open") wire.hangUp();
     assert.equal(server.context.heldBytes, 0);
-    await server.stop();
   });
 });

@@ -57,7 +57,7 @@ suite("a burst is slowed, not refused (P8)", () => {
   ];
   for (const { name, text, answer, operations = 1 } of bursts) {
     test(`${name}: of ${connections} connections with ${each} each all are done, and no more are in hand than there is room for`, async () => {
-      const server = await TestServer.start();
+      await using server = await TestServer.start();
       leaveRoomFor(server, room);
       const idle = server.node.load.operations;
       const wires = times(connections, () => server.connect());
@@ -76,12 +76,11 @@ suite("a burst is slowed, not refused (P8)", () => {
       }
       assert.equal(server.node.load.operations, idle);
       assert.equal(server.node.requests.room.waiting, 0);
-      await server.stop();
     });
   }
 
   test("calls of HTTP and of an embedded node wait in the same line; one that is given up leaves it", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     leaveRoomFor(server, room);
     const { requests } = server.node;
     const push = { queue: "default", payload: Buffer.from("x") };
@@ -100,7 +99,6 @@ suite("a burst is slowed, not refused (P8)", () => {
       requests.call("queue.count", { queue: "default" }, { owner: detached }),
     );
     assert.equal(waiting, 1_001, "what was given up was not done");
-    await server.stop();
   });
 
   test("reads go on while writes wait, and a node that stops tells those who wait", async () => {
@@ -133,7 +131,7 @@ suite("answers that are not read (P8)", () => {
   }
 
   test("many who do not read share one bound; who reads is served meanwhile; in the end the greediest are closed", async () => {
-    const server = await start();
+    await using server = await start();
     const reader = server.connect();
     await server.exchange(reader, request("PING"));
     const sleepers = times(40, () => server.connect());
@@ -156,11 +154,10 @@ suite("answers that are not read (P8)", () => {
     );
     for (const wire of sleepers) if (wire.state === "open") wire.hangUp();
     assert.equal(server.context.unread.bytes, 0);
-    await server.stop();
   });
 
   test("a slow reader gets everything, in its order", async () => {
-    const server = await start();
+    await using server = await start();
     const slow = times(12, () => server.connect());
     for (const wire of slow) {
       wire.stalled = true;
@@ -177,6 +174,5 @@ suite("answers that are not read (P8)", () => {
     }
     const whole = `$${value.length}\r\n${value}\r\n`.repeat(3) + "+PONG\r\n";
     for (const each of received) assert.ok(each === whole, `${each.length} bytes came`);
-    await server.stop();
   });
 });

@@ -28,7 +28,7 @@ function pushed(text: string): { kinds: string[]; text: string } {
 
 suite("DOC.WATCH and a client that does not read", () => {
   test("what is sent stays bounded; when it reads again it is told a snapshot, then changes as before", async () => {
-    const server = await TestServer.start({ seed: 7 });
+    await using server = await TestServer.start({ seed: 7 });
     const { clock } = server;
     const { documents } = server.context.node;
     const put = (value: unknown): Promise<unknown> =>
@@ -55,11 +55,10 @@ suite("DOC.WATCH and a client that does not read", () => {
     assert.deepEqual(pushed(wire.take()).kinds, ["change"]);
     wire.hangUp();
     await clock.settle();
-    await server.stop();
   });
 
   test("other subscriptions of the connection, and other connections, are told as before", async () => {
-    const server = await TestServer.start({ seed: 8 });
+    await using server = await TestServer.start({ seed: 8 });
     const { clock } = server;
     const { documents } = server.context.node;
     const [slow, quick] = [server.connect(), server.connect()];
@@ -75,11 +74,10 @@ suite("DOC.WATCH and a client that does not read", () => {
       await clock.settle();
       assert.deepEqual(pushed(must(quick).take()).kinds, ["change"], `${n}`);
     }
-    await server.stop();
   });
 
   test("a connection may have so many subscriptions, of whatever kind; closing one makes room", async () => {
-    const server = await TestServer.start({ seed: 9 });
+    await using server = await TestServer.start({ seed: 9 });
     const wire = server.connect();
     wire.send(request("HELLO", "3"));
     for (let n = 0; n < limits.documentWatchersMaxCount; n++)
@@ -98,6 +96,5 @@ suite("DOC.WATCH and a client that does not read", () => {
     other.send(request("HELLO", "3") + request("DOC.WATCH", "default"));
     await server.clock.settle();
     assert.deepEqual(pushed(other.take()).kinds, ["snapshot"]);
-    await server.stop();
   });
 });

@@ -1,4 +1,4 @@
-/** What the node tells about itself is true. */
+/** INFO, TRUBA.DIGEST and the command table. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { commandTable } from "../../src/server/command-table.ts";
@@ -21,7 +21,7 @@ async function info(
 
 suite("INFO", () => {
   test("has what clients and tools for Redis look for", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const found = await info(server, server.connect());
     const wanted: Readonly<Record<string, string>> = {
       redis_version: "7.2.4",
@@ -37,11 +37,10 @@ suite("INFO", () => {
     };
     for (const [name, value] of Object.entries(wanted)) assert.equal(found.get(name), value, name);
     for (const [name, value] of found) assert.notEqual(value, "undefined", name);
-    await server.stop();
   });
 
   test("counts what happens", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const wire = server.connect();
     for (let i = 0; i < 10; i++) wire.send(request("SET", keyOf(i), "value", "REQUEST", `id-${i}`));
     await server.clock.settle();
@@ -64,11 +63,10 @@ suite("INFO", () => {
     assert.equal(found.get("truba_checkpoint_changed_rows"), "0");
     assert.ok(Number(found.get("truba_checkpoint_bytes")) > 0);
     assert.equal(found.has("redis_version"), false);
-    await server.stop();
   });
 
   test("tells how late the event loop was since it was last asked", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const wire = server.connect();
     await info(server, wire, "truba");
     await new Promise((resolve) => setTimeout(resolve, 30));
@@ -80,14 +78,13 @@ suite("INFO", () => {
       Number(found.get("truba_event_loop_delay_max_ms")) >= 40,
       String(found.get("truba_event_loop_delay_max_ms")),
     );
-    await server.stop();
   });
 });
 
 suite("TRUBA.DIGEST", () => {
   test("is the same after a restart, and another after a change (P5)", async () => {
-    const server = await TestServer.start({ partitions: 3 });
-    /** Partition, number and digest: what a restart must not change. A new leader's own entry moves the position. */
+    await using server = await TestServer.start({ partitions: 3 });
+    /** Partition, number and digest. The position is left out: a new leader's entry moves it. */
     const digests = async (): Promise<readonly string[]> => {
       const answer = await server.exchange(server.connect(), request("TRUBA.DIGEST"));
       assert.match(answer, /^\*3\r\n(\*4\r\n:[0-2]\r\n:\d+\r\n:\d+\r\n:\d+\r\n){3}$/);
@@ -105,7 +102,6 @@ suite("TRUBA.DIGEST", () => {
     assert.notDeepEqual(changed, before);
     await server.restart();
     assert.deepEqual(await digests(), changed);
-    await server.stop();
   });
 });
 
@@ -134,7 +130,7 @@ suite("the command table", () => {
   });
 
   test("every command answers something to no arguments and to too many, and none ends the node", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     for (const { name, subcommands = [] } of table) {
       const calls = [[name], [name, ...Array<string>(20).fill("x")]];
       for (const each of subcommands) calls.push([name, each.name], [name, each.name, "x", "x"]);
@@ -146,7 +142,6 @@ suite("the command table", () => {
       }
     }
     assert.equal(server.node.condition, "serving");
-    await server.stop();
   });
 
   test("a usage line becomes the argument tree of COMMAND DOCS", () => {

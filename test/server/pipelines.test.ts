@@ -78,7 +78,7 @@ suite("pipelines", () => {
   test("a connection sees its requests done in their order, on any number of partitions", async () => {
     for (let seed = 1; seed <= 60; seed++) {
       const random = new SeededRandom(seed);
-      const server = await TestServer.start({ partitions: 1 + randomBelow(random, 8), seed });
+      await using server = await TestServer.start({ partitions: 1 + randomBelow(random, 8), seed });
       const wire = server.connect();
       const model = new Model();
       const requests = Array.from({ length: 120 }, () => randomRequest(random));
@@ -87,14 +87,13 @@ suite("pipelines", () => {
       if (seed % 2 === 0) wire.send(text);
       await sendCut(server, wire, seed % 2 === 0 ? "" : text, random);
       assert.equal(wire.take(), wanted, `seed ${seed}`);
-      await server.stop();
     }
   });
 
   test("of lines, too", async () => {
     for (let seed = 1; seed <= 20; seed++) {
       const random = new SeededRandom(seed);
-      const server = await TestServer.start({ partitions: 4, seed });
+      await using server = await TestServer.start({ partitions: 4, seed });
       const wire = server.connect();
       const records = new Map<string, string>();
       let lines = "";
@@ -118,12 +117,11 @@ suite("pipelines", () => {
       wire.send(lines);
       await server.clock.settle();
       assert.equal(wire.take(), wanted, `seed ${seed}`);
-      await server.stop();
     }
   });
 
   test("a pipeline of writes is answered in one write, and so is one of reads", async () => {
-    const server = await TestServer.start({ partitions: 16 });
+    await using server = await TestServer.start({ partitions: 16 });
     const wire = server.connect();
     const keys = Array.from({ length: 500 }, (_, i) => keyOf(i));
     wire.send(keys.map((key) => request("SET", key, "value")).join(""));
@@ -136,11 +134,10 @@ suite("pipelines", () => {
     wire.send(mixed);
     await server.clock.settle();
     assert.deepEqual(wire.writes.splice(0), ["+OK\r\n$1\r\nx\r\n".repeat(500)]);
-    await server.stop();
   });
 
   test("cut in two at any byte, a pipeline is answered alike", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const pipeline = [
       request("SET", keyOf(1), "a\r\nb"),
       request("GET", keyOf(1)),
@@ -164,11 +161,10 @@ suite("pipelines", () => {
       assert.equal(wire.take(), wanted, `cut at ${cut}`);
       wire.hangUp();
     }
-    await server.stop();
   });
 
   test("more requests than may wait: the connection is paused meanwhile, and all are answered (P8)", async () => {
-    const server = await TestServer.start({ partitions: 16 });
+    await using server = await TestServer.start({ partitions: 16 });
     const wire = server.connect();
     const count = limits.connectionPendingMaxCount + 1_000;
     const one = request("SET", keyOf(1), "x");
@@ -177,11 +173,10 @@ suite("pipelines", () => {
     await server.clock.settle();
     assert.equal(wire.take(), "+OK\r\n".repeat(count));
     assert.equal(wire.paused, false);
-    await server.stop();
   });
 
   test("a client that shuts its side after its last request gets all answers, then the end", async () => {
-    const server = await TestServer.start({ partitions: 16, network: "simulated" });
+    await using server = await TestServer.start({ partitions: 16, network: "simulated" });
     const { clock, network } = server;
     const count = limits.connectionPendingMaxCount * 2 + 5;
     const connection = await clock.drive(network.connect({ host: "127.0.0.1", port: 8765 }));
@@ -204,6 +199,5 @@ suite("pipelines", () => {
     connection.end();
     await clock.drive(closed);
     assert.equal(received, "PONG\nCreated (1 replicas)\n".length + 2 * count);
-    await server.stop();
   });
 });

@@ -18,7 +18,7 @@ suite("keys of records", () => {
       .chain((length) => fc.string({ unit: bytes, minLength: length, maxLength: length }));
     await fc.assert(
       fc.asyncProperty(fc.uniqueArray(key, { minLength: 1, maxLength: 20 }), async (keys) => {
-        const server = await TestServer.start({ partitions: 3 });
+        await using server = await TestServer.start({ partitions: 3 });
         const wire = server.connect();
         const sets = keys.map((each, i) => request("SET", each, `value ${i}`)).join("");
         assert.equal(await server.exchange(wire, sets), "+OK\r\n".repeat(keys.length));
@@ -31,14 +31,13 @@ suite("keys of records", () => {
         for (const each of keys) assert.ok(scanned.includes(bulk(each)), JSON.stringify(each));
         assert.ok(scanned.startsWith(`*2\r\n$1\r\n0\r\n*${keys.length}\r\n`));
         assert.equal(await server.exchange(again, request("DEL", ...keys)), `:${keys.length}\r\n`);
-        await server.stop();
       }),
       { numRuns: 25, seed: 15 },
     );
   });
 
   test("a key of any length takes an expiry, and gives its record up by its value only", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const wire = server.connect();
     for (const length of lengths) {
       const key = "k".repeat(length);
@@ -56,22 +55,20 @@ suite("keys of records", () => {
       );
       assert.equal(answers, `+OK\r\n:1\r\n:0\r\n${bulk("mine")}:9\r\n:1\r\n$-1\r\n`, `${length}`);
     }
-    await server.stop();
   });
 
   test("an empty key and one of 513 bytes are refused with the limit", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const wire = server.connect();
     for (const key of ["", "x".repeat(limits.recordKeyMaxBytes + 1)])
       assert.equal(
         await server.exchange(wire, request("SET", key, "x")),
         `-BADKEY the key is ${key.length} bytes; it must be 1 to 512\r\n`,
       );
-    await server.stop();
   });
 
   test("what is nearly a UUID of version 4 is another key, and has another record", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const wire = server.connect();
     const uuid = keyOf(1).replace("00000000", "abcdef00");
     const others = [
@@ -88,6 +85,5 @@ suite("keys of records", () => {
       await server.exchange(wire, request("MGET", ...keys, uuid.toUpperCase())),
       `*${keys.length + 1}\r\n${values}${bulk("0")}`,
     );
-    await server.stop();
   });
 });

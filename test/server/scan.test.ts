@@ -21,7 +21,7 @@ suite("SCAN", () => {
   test("returns every record that is there all the time exactly once, while others come, go and grow", async () => {
     for (let seed = 1; seed <= 15; seed++) {
       const random = new SeededRandom(seed);
-      const server = await TestServer.start({ partitions: 1 + randomBelow(random, 5), seed });
+      await using server = await TestServer.start({ partitions: 1 + randomBelow(random, 5), seed });
       const wire = server.connect();
       const staying = Array.from({ length: 300 }, (_, i) => keyOf(i));
       const others = Array.from({ length: 300 }, (_, i) => keyOf(1_000 + i));
@@ -59,12 +59,11 @@ suite("SCAN", () => {
         [],
         `seed ${seed}`,
       );
-      await server.stop();
     }
   });
 
   test("does not return what was deleted or has expired before it began", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const wire = server.connect();
     for (let i = 0; i < 50; i++) wire.send(request("SET", keyOf(i), "x"));
     for (let i = 50; i < 100; i++) wire.send(request("SET", keyOf(i), "x", "PX", "100"));
@@ -79,17 +78,15 @@ suite("SCAN", () => {
       [...keys].sort(),
       Array.from({ length: 25 }, (_, i) => keyOf(i + 25)),
     );
-    await server.stop();
   });
 
   test("MATCH filters the text of the key, tag and all", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     const wire = server.connect();
     for (let i = 0; i < 30; i++) wire.send(request("SET", `{user-${i}}${keyOf(i)}`, "x"));
     await server.clock.settle();
     wire.take();
     const { keys } = await page(server, wire, "0", "MATCH", "{user-1[0-4]}*", "COUNT", "1000");
     assert.equal(keys.length, 5);
-    await server.stop();
   });
 });

@@ -34,18 +34,17 @@ async function pushed(
 
 suite("what a connection holds goes back when it ends (P4)", () => {
   test("also what its last requests took, whose answers it never saw", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     await pushed(server, "jobs", 3, "x");
     const wire = server.connect();
     wire.send(request("QUEUE.POP", "jobs") + request("QUEUE.POP", "jobs"));
     wire.hangUp();
     await server.clock.settle();
     assert.deepEqual(await counts(server, "jobs"), { waiting: 3, leased: 0 });
-    await server.stop();
   });
 
   test("and what it opened in a group, by itself and by FCALL", async () => {
-    const server = await TestServer.start({ kinds });
+    await using server = await TestServer.start({ kinds });
     const opened = [
       [request("MULTI"), request("SESSION.NEW", "payment", "TAG", "a"), request("EXEC")],
       [
@@ -66,11 +65,10 @@ suite("what a connection holds goes back when it ends (P4)", () => {
       const answer = await server.exchange(server.connect(), list);
       assert.equal(answer.split("stored\r\n").length - 1, index + 1, answer);
     }
-    await server.stop();
   });
 
   test("a request that had not its turn when the connection ended takes nothing", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     await pushed(server, "jobs", 2, "x");
     const wire = server.connect();
     wire.send(request("HELLO", "3") + request("SET", keyOf(1), "x"));
@@ -80,11 +78,10 @@ suite("what a connection holds goes back when it ends (P4)", () => {
     await server.clock.settle();
     assert.deepEqual(await counts(server, "jobs"), { waiting: 2, leased: 0 });
     assert.equal(server.node.requests.takes.waiting, 0);
-    await server.stop();
   });
 
   test("nobody waits any more after thousands of clients have come and gone", async () => {
-    const server = await TestServer.start({ kinds });
+    await using server = await TestServer.start({ kinds });
     await pushed(server, "jobs", 0, "");
     for (let round = 0; round < 50; round++) {
       const wires = Array.from({ length: 40 }, () => server.connect());
@@ -100,11 +97,10 @@ suite("what a connection holds goes back when it ends (P4)", () => {
       for (const wire of wires) wire.hangUp();
     }
     assert.equal(server.node.requests.takes.waiting, 0);
-    await server.stop();
   });
 
   test("at once when the client has ended its side, as a dead process does, although a take waits: it could settle nothing", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     await pushed(server, "jobs", 1, "held");
     const wire = server.connect();
     wire.send(request("QUEUE.POP", "jobs"));
@@ -121,7 +117,6 @@ suite("what a connection holds goes back when it ends (P4)", () => {
     wire.hangUp();
     await server.clock.settle();
     assert.deepEqual(await counts(server, "jobs"), { waiting: 1, leased: 0 });
-    await server.stop();
   });
 });
 
@@ -141,7 +136,7 @@ async function comparePipeline(seed: number, how: { tag: string; waits: boolean 
     note(next, answer, { leased, waiting });
   }
   await story.stop();
-  const server = await TestServer.start({ kinds });
+  await using server = await TestServer.start({ kinds });
   const piped = server.connect();
   const bytes = words.join("");
   for (let at = 0; at < bytes.length;) {
@@ -152,7 +147,6 @@ async function comparePipeline(seed: number, how: { tag: string; waits: boolean 
   }
   await server.clock.settle();
   assert.equal(piped.take(), answers.join(""), `seed ${seed}`);
-  await server.stop();
 }
 
 suite("takes in a pipeline", () => {
@@ -167,7 +161,7 @@ suite("takes in a pipeline", () => {
   }
 
   test("do not make more answers at one time than a connection may have", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     await pushed(server, "jobs", 40, mebibyte);
     const wire = server.connect();
     wire.stalled = true;
@@ -184,7 +178,6 @@ suite("takes in a pipeline", () => {
     assert.equal(wire.state, "open");
     assert.equal(answered, 12);
     assert.ok(most <= limits.answerMaxBytes + 2_000_000, `${most} bytes waited for the client`);
-    await server.stop();
   });
 });
 
@@ -257,7 +250,7 @@ async function subscribed(server: TestServer, credit: number): Promise<Wire> {
 
 suite("subscriptions (P8)", () => {
   test("a client that does not take what is pushed loses its connection, and the tasks go back", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     await pushed(server, "jobs", 80, mebibyte);
     const wire = await subscribed(server, 100);
     wire.stalled = true;
@@ -265,11 +258,10 @@ suite("subscriptions (P8)", () => {
     assert.equal(wire.state, "destroyed");
     assert.ok(wire.bufferedBytes <= limits.connectionOutputMaxBytes + 6_000_000);
     assert.deepEqual(await counts(server, "jobs"), { waiting: 80, leased: 0 });
-    await server.stop();
   });
 
   test("pushes stand between answers, never inside one, and the id comes first", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     await pushed(server, "jobs", 1, "first");
     await server.exchange(server.connect(), request("SET", keyOf(1), mebibyte));
     const wire = await subscribed(server, 1_000);
@@ -287,11 +279,10 @@ suite("subscriptions (P8)", () => {
       tasks.map(([, payload]) => payload),
       ["first", ...Array.from({ length: 30 }, (_, i) => `task-${i}`)],
     );
-    await server.stop();
   });
 
   test("one connection has so many and no more", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     await pushed(server, "jobs", 0, "");
     const wire = await subscribed(server, 0);
     const more = limits.connectionSubscriptionsMaxCount;
@@ -310,11 +301,10 @@ suite("subscriptions (P8)", () => {
     );
     assert.equal(await server.exchange(wire, request("RESET")), "+RESET\r\n");
     assert.equal(server.node.requests.takes.waiting, 0);
-    await server.stop();
   });
 
   test("credit that comes behind writes counts before they are answered", async () => {
-    const server = await TestServer.start();
+    await using server = await TestServer.start();
     await pushed(server, "jobs", 2, "x");
     const wire = await subscribed(server, 1);
     await server.clock.settle();
@@ -325,7 +315,6 @@ suite("subscriptions (P8)", () => {
     );
     assert.match(answer, /\+OK\r\n/);
     assert.equal(answer.split("truba.tasks").length - 1, 1);
-    await server.stop();
   });
 });
 

@@ -184,6 +184,10 @@ export class TestServer {
     return wire.take();
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
   async stop(): Promise<void> {
     const { port, node } = must(this.#running);
     this.#running = undefined;
