@@ -1,4 +1,5 @@
 /** The documents of a run: links, writers, the watch, and the final checks. */
+import { must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/clock.ts";
 import type { Random } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
@@ -14,6 +15,7 @@ import type { MessageNetwork } from "./message-network.ts";
 import type { SimulationError } from "../node-state.ts";
 import type { Trace } from "./trace.ts";
 import type { Packet } from "./transport.ts";
+import { Violation } from "./violation.ts";
 
 /** The drawn shape of the documents, and the source of further draws. */
 export interface DocumentDraw {
@@ -130,6 +132,42 @@ export class DocumentRun {
     }
   }
 
+  /**
+   * A checkpoint begins between two patches of one journal entry, and the node is killed after it.
+   * Chance seldom arranges that, and then peers hide the loss. Throws Violation.
+   */
+  async drill(): Promise<void> {
+    const host = must(this.#cluster.machines[0]);
+    await this.#until(() => host.node !== undefined);
+    const { documents } = must(host.node);
+    const put = (text: string) => documents.put("drill", text);
+    const acknowledged = { id: 0 };
+    void (async () => {
+      await put("1");
+      await documents.checkpoint();
+      const before = put("2");
+      await withinTurn();
+      const checkpoint = documents.checkpoint();
+      await withinTurn();
+      const [after] = await Promise.all([put("3"), before, checkpoint]);
+      acknowledged.id = must(after.id);
+    })();
+    await this.#until(() => acknowledged.id > 0);
+    for (const { number } of this.#cluster.machines) this.#cluster.network.block(number, 0);
+    host.die("kill");
+    await this.#until(() => host.node !== undefined);
+    const held = host.node?.documents.head("drill")?.vclock[documents.sourceOf("drill")];
+    if (held !== acknowledged.id)
+      throw new Violation(-1, `P1: h0 acknowledged ${acknowledged.id} patches, and has ${held}`);
+  }
+
+  async #until(holds: () => boolean): Promise<void> {
+    for (let waitedMs = 0; !holds(); waitedMs += 20) {
+      if (waitedMs > 60_000) throw new Violation(-1, "the drill of documents does not end");
+      await this.#cluster.pass(20);
+    }
+  }
+
   /** Checks from the beginning that old final transactions are unchanged. */
   async #look(host: number, name: string): Promise<void> {
     this.watch.hostDown(host);
@@ -141,4 +179,9 @@ export class DocumentRun {
     while (!state.over) await this.#cluster.pass(1);
     await look;
   }
+}
+
+/** Lets promises settle, while no turn of the node passes. */
+async function withinTurn(): Promise<void> {
+  for (let step = 0; step < 50; step++) await Promise.resolve();
 }

@@ -143,6 +143,7 @@ async function play(cluster: Cluster, workload: Workload): Promise<number> {
   await new Steadiness(cluster).require();
   const { undecided } = workload.check();
   await drills?.require();
+  await cluster.documents?.drill();
   return undecided;
 }
 
