@@ -128,6 +128,7 @@ suite("HTTP: sessions, records and groups", () => {
       [get("/v1/sessions/kinds"), 200, { kinds: [{ kind: "checkout" }] }],
       [post(`${path}/store`, { epoch, afterMs: "1h" }), 200, { status: "stored" }],
       [post(`${path}/append`, { epoch, data }), "409 FENCED"],
+      [post(`${path}/revive`), "409 NOTDEAD"],
       [post(`${path}/signal`), 200],
       [take, 200, { sessions: [{ session, records: [data] }] }],
     ]);
