@@ -12,7 +12,7 @@ import { OperationReader, OperationWriter } from "../src/machines/operation.ts";
 import { type Owner, detached } from "../src/machines/owner.ts";
 import type { Outcome } from "../src/machines/outcome.ts";
 import { queueOperation } from "../src/machines/queues/queue-operation.ts";
-import { Queues } from "../src/machines/queues/queues.ts";
+import { QueueMachine } from "../src/machines/queues/queues.ts";
 import type { Lease, QueueImplementation, RequestOf } from "../src/protocol/requests.ts";
 import { State } from "../src/state/state.ts";
 
@@ -41,14 +41,14 @@ const owner: Owner = values.held ? { node: 1, run: 2, connection: 3 } : detached
 class Machine {
   readonly moment: Moment = { timestamp: 1_700_000_000_000, position: 0, number: 0, seed: 1 };
   readonly state: State;
-  readonly queues: Queues;
+  readonly queues: QueueMachine;
   readonly #writer = new OperationWriter();
   readonly #reader = new OperationReader();
   applyMs = 0;
 
   constructor(indexSeed: number) {
     this.state = new State(indexSeed);
-    this.queues = new Queues(this.state, this.moment);
+    this.queues = new QueueMachine(this.state, this.moment);
   }
 
   write(operation: ReturnType<typeof queueOperation>): void {

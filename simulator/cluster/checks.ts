@@ -9,7 +9,7 @@ import type { Node } from "../../src/node/node.ts";
 import { AbsentLog } from "../../src/partition/absent-log.ts";
 import { RaftInvariants } from "../../src/raft/invariants.ts";
 import { roles } from "../../src/raft/vocabulary.ts";
-import type { Configuration, ReplicaId, Role, Term } from "../../src/raft/vocabulary.ts";
+import type { Configuration, ReplicaId, RaftRole, Term } from "../../src/raft/vocabulary.ts";
 import type { Host } from "./host.ts";
 import { LogTimes } from "./log-times.ts";
 import { Reigns } from "./reigns.ts";
@@ -25,7 +25,7 @@ interface StateSeen {
 
 interface RoleSeen {
   replica: ReplicaId;
-  role: Role;
+  role: RaftRole;
   term: Term;
   position: number;
   /** -1: none was seen. */
@@ -173,7 +173,7 @@ export class Checks {
   }
 }
 
-const roleNames: ReadonlyMap<Role, string> = new Map(
+const roleNames: ReadonlyMap<RaftRole, string> = new Map(
   Object.entries(roles).map(([name, role]) => [role, name]),
 );
 

@@ -4,7 +4,7 @@
  */
 import { must } from "../../src/base/assert.ts";
 import { TrubaError } from "../../src/base/errors.ts";
-import type { Queues } from "../../src/machines/queues/queues.ts";
+import type { QueueMachine } from "../../src/machines/queues/queues.ts";
 import type { DeliveredTask, QueueEvent, RequestOf } from "../../src/protocol/requests.ts";
 import { SimulationError } from "../node-state.ts";
 import { type StateCall, outcomeOf, stepsOf, textOfCall } from "./state-call.ts";
@@ -23,7 +23,11 @@ interface Delivery extends DeliveredTask {
 }
 
 /** Throws SimulationError. */
-export function checkTasks(plan: TaskPlan, calls: readonly StateCall[], queues: Queues): void {
+export function checkTasks(
+  plan: TaskPlan,
+  calls: readonly StateCall[],
+  queues: QueueMachine,
+): void {
   const { queue } = plan.settings;
   const events = eventsByTask(queues, queue);
   const deliveries: Delivery[] = [];
@@ -49,7 +53,7 @@ export function checkTasks(plan: TaskPlan, calls: readonly StateCall[], queues: 
     throw new SimulationError(`liveness: ${waiting} tasks of ${queue} wait behind nothing`);
 }
 
-function eventsByTask(queues: Queues, queue: string): Map<number, QueueEvent[]> {
+function eventsByTask(queues: QueueMachine, queue: string): Map<number, QueueEvent[]> {
   const byTask = new Map<number, QueueEvent[]>();
   for (let after = 0; ;) {
     const { events, last, missed } = queues.read("queue.events", { queue, after });
@@ -66,7 +70,7 @@ function deliveryOf(task: DeliveredTask, events: readonly QueueEvent[] = []): De
   return { ...task, fromMs, toMs: end?.atMs ?? Infinity };
 }
 
-function checkKnown(queues: Queues, queue: string, task: number): void {
+function checkKnown(queues: QueueMachine, queue: string, task: number): void {
   try {
     queues.read("queue.task", { queue, task });
   } catch (error) {

@@ -42,7 +42,7 @@ interface Owner {
   readonly run: string;
 }
 
-export interface Claim {
+export interface FolderClaim {
   readonly directory: string;
   readonly platform: NodeJS.Platform;
   readonly system: boolean;
@@ -68,7 +68,7 @@ export function ownerText(directory: string): string {
  * Writes the file and starts the heartbeat; the locks must be held. Throws TrubaError DATALOCKED if
  * another machine is using the folder.
  */
-export async function claimFolder(claim: Claim): Promise<() => void> {
+export async function claimFolder(claim: FolderClaim): Promise<() => void> {
   const { directory, platform, system, listener, paces } = claim;
   const path = ownerFile(directory);
   const refuse = (): never => {
@@ -106,7 +106,7 @@ export async function claimFolder(claim: Claim): Promise<() => void> {
 
 /** `certain`: nobody else can have taken the folder. */
 function keepAlive(
-  { directory, listener, paces }: Claim,
+  { directory, listener, paces }: FolderClaim,
   own: Owner,
   certain: boolean,
 ): () => void {

@@ -15,10 +15,10 @@ import {
 } from "./bench-options.ts";
 import { CommandFailure } from "./command-failure.ts";
 import { LatencyHistogram } from "./latency-histogram.ts";
-import { jsonLine, numberColumns, Progress, tableText } from "./output.ts";
+import { jsonLine, numberColumns, ProgressLine, tableText } from "./output.ts";
 import { networkOf, tokenOf } from "./reach.ts";
 import type { ReachFlags } from "./reach-flags.ts";
-import { RespConnection } from "./resp-connection.ts";
+import { NodeConnection } from "./resp-connection.ts";
 
 /** How the node is reached. */
 interface Reach {
@@ -88,7 +88,7 @@ class Load {
   }
 
   async run(): Promise<BenchResult> {
-    const progress = new Progress(this.#test, process.stderr);
+    const progress = new ProgressLine(this.#test, process.stderr);
     try {
       await this.#connect();
       const started = performance.now();
@@ -120,7 +120,7 @@ class Load {
     }
   }
 
-  #answers(progress: Progress): Promise<void> {
+  #answers(progress: ProgressLine): Promise<void> {
     const { address, requests } = this.#options;
     return new Promise((resolve, reject) => {
       const watch = setInterval(() => {
@@ -183,7 +183,7 @@ class BenchConnection {
   readonly #end: (reason: string) => void;
   readonly #sent = new Fifo<number>();
   #answered = 0;
-  #connection: RespConnection | undefined;
+  #connection: NodeConnection | undefined;
 
   constructor(load: Load, end: (reason: string) => void) {
     this.#load = load;
@@ -193,7 +193,7 @@ class BenchConnection {
   async connect({ network, token }: Reach, address: BenchOptions["address"]): Promise<void> {
     let nowMs = 0;
     let login: ((answer: RespReply | Error) => void) | undefined;
-    this.#connection = await RespConnection.connect(network, address, {
+    this.#connection = await NodeConnection.connect(network, address, {
       reply: (value) => {
         if (login !== undefined) {
           login(value);

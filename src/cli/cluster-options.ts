@@ -17,10 +17,10 @@ import { Upgrades } from "../server/websocket/upgrades.ts";
 import { WebSocketDialer } from "../server/websocket/web-socket-dialer.ts";
 import type { LoadedConfiguration } from "./configuration.ts";
 import { knownAuthorities } from "./known-authorities.ts";
-import type { Configuration } from "./options.ts";
+import type { OptionValues } from "./options.ts";
 
 export function clusterOptions(
-  values: Configuration,
+  values: OptionValues,
   loaded: LoadedConfiguration,
   version: string,
 ): ClusterOptions {
@@ -71,7 +71,7 @@ function allTokens({ sections, clusterSecret }: LoadedConfiguration): readonly T
 export function documentLinks(
   node: Node,
   { clock, random, logger }: Environment,
-  { documentPeers: peers = [] }: Configuration,
+  { documentPeers: peers = [] }: OptionValues,
   { peerToken: token, clusterSecret, tls }: LoadedConfiguration,
 ): { readonly links: Links; readonly upgrades: Upgrades } {
   const exposed = peers.filter((peer) => !peer.tls && !isLoopback(peer.host));

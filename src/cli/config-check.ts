@@ -7,7 +7,7 @@ import type { KindSettings } from "../machines/sessions/kinds.ts";
 import { type LoadedConfiguration, processConfiguration } from "./configuration.ts";
 import type { ConfiguredHandler } from "./handler-settings.ts";
 import { endOfCertificate } from "./named-files.ts";
-import { type Configuration, environmentNameOf, keyOf, optionNames } from "./options.ts";
+import { type OptionValues, environmentNameOf, keyOf, optionNames } from "./options.ts";
 import { jsonLine, numberColumns, tableText } from "./output.ts";
 
 export function runConfigCheck(flags: { readonly config?: string; readonly json: boolean }): void {
@@ -63,7 +63,7 @@ function handlersText({ sessions, handlers }: Pick<Effective, "sessions" | "hand
   return tableText(titles, [...posted, ...taken]);
 }
 
-function valueText(value: Configuration[keyof Configuration]): string {
+function valueText(value: OptionValues[keyof OptionValues]): string {
   if (value === undefined) return "-";
   if (typeof value !== "object") return String(value);
   if ("host" in value) return addressText(value);

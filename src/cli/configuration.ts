@@ -23,7 +23,7 @@ import { type ConfigurationProblem, meantOption, problemsText } from "./configur
 import { type Sections, readSections, sectionNames, whatIs } from "./configuration-sections.ts";
 import { type NamedFile, NamedFiles } from "./named-files.ts";
 import {
-  type Configuration,
+  type OptionValues,
   type OptionName,
   documentKeyOf,
   environmentNameOf,
@@ -63,7 +63,7 @@ export interface ConfigurationSources {
 
 export interface LoadedConfiguration {
   /** Only if there is no problem. */
-  readonly values: Configuration | undefined;
+  readonly values: OptionValues | undefined;
   /** Settings that only the file can hold. */
   readonly sections: Sections;
   /** `undefined`: no TLS. */
@@ -158,9 +158,9 @@ class Layers {
   }
 
   /** Every option of the table, as parsed by its kind. */
-  all(): Configuration {
+  all(): OptionValues {
     const values = optionNames.map((name) => [name, this.#values.get(name)]);
-    return Object.fromEntries(values) as Configuration;
+    return Object.fromEntries(values) as OptionValues;
   }
 }
 

@@ -1,6 +1,6 @@
 /** A handler's settings in truba.yaml, and the files that they name. Secrets are never shown. */
 import { limits } from "../base/limits.ts";
-import type { Route } from "../delivery/deliveries.ts";
+import type { DeliveryRoute } from "../delivery/deliveries.ts";
 import type { HandlerSettings } from "../delivery/remote-handler.ts";
 import { base64Bytes } from "../delivery/webhook.ts";
 import type { EndpointSettings } from "../server/http-endpoint.ts";
@@ -8,7 +8,7 @@ import type { FileSetting } from "./configuration-file.ts";
 import type { NamedFile, NamedFiles } from "./named-files.ts";
 import { duration, httpUrl, path, whole } from "./value-kinds.ts";
 
-export type ConfiguredHandler = Route & EndpointSettings;
+export type ConfiguredHandler = DeliveryRoute & EndpointSettings;
 
 const optionalFile = { ...path(), default: "" };
 

@@ -226,13 +226,13 @@ export const options: Readonly<Record<OptionName, Option>> = table;
 export const optionNames = Object.keys(options) as readonly OptionName[];
 
 /** The checked values of all options. Those without a default may be `undefined`. */
-export type Configuration = {
+export type OptionValues = {
   readonly [Name in OptionName]:
     | NonNullable<ReturnType<(typeof table)[Name]["parse"]>>
     | ((typeof table)[Name] extends { default: string } ? never : undefined);
 };
 
-export type LogLevel = Configuration["logLevel"];
+export type LogLevel = OptionValues["logLevel"];
 
 /** `replicationFactor` → `replication-factor`: the file key, and the flag without its dashes. */
 export function keyOf(name: OptionName): string {

@@ -91,7 +91,7 @@ function width(text: string): number {
 const progressEveryMs = 100;
 
 /** A progress line on standard error, redrawn in place. Prints only to a terminal. */
-export class Progress {
+export class ProgressLine {
   readonly #sink: TextSink;
   readonly #label: string;
   readonly #nowMs: () => number;

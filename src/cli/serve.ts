@@ -40,7 +40,7 @@ import {
 import { createLogger } from "./log.ts";
 import { endOfCertificate } from "./named-files.ts";
 import { nodeDeliveries } from "./node-deliveries.ts";
-import { type Configuration, environmentNameOf, keyOf, optionNames } from "./options.ts";
+import { type OptionValues, environmentNameOf, keyOf, optionNames } from "./options.ts";
 import { StopSignals } from "./stop-signals.ts";
 
 const startFailedExitCode = 1;
@@ -84,7 +84,7 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
     network: new NodeNetwork(),
     logger,
   };
-  const chosen = <Name extends keyof Configuration>(name: Name): Configuration[Name] | undefined =>
+  const chosen = <Name extends keyof OptionValues>(name: Name): OptionValues[Name] | undefined =>
     sources.get(name) === "default" ? undefined : values[name];
   try {
     const node = await Node.open(environment, {
@@ -119,7 +119,7 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
 async function serve(parts: {
   node: Node;
   environment: Environment;
-  values: Configuration;
+  values: OptionValues;
   loaded: LoadedConfiguration;
   version: string;
   signals: StopSignals;
@@ -261,7 +261,7 @@ function warnOfPlace(logger: Logger, data: string): void {
 /** Warns of settings that are allowed but risky. */
 function warnOfExposure(
   logger: Logger,
-  values: Configuration,
+  values: OptionValues,
   { tls, sections }: LoadedConfiguration,
 ): void {
   const exposed = [values.listen, values.http]

@@ -1,6 +1,6 @@
 /** `truba status`: a running node's status, as a short table or as JSON. */
 import { shown } from "../base/shown-value.ts";
-import type { MemberStatus } from "../protocol/heartbeat.ts";
+import type { ClusterMemberStatus } from "../protocol/heartbeat.ts";
 import { RespError, type RespReply } from "../protocol/resp-reply.ts";
 import { CommandFailure } from "./command-failure.ts";
 import { jsonLine, numberColumns, pairsText, tableText } from "./output.ts";
@@ -14,7 +14,7 @@ interface NodeReport {
   readonly address: string;
   readonly info: Readonly<Record<string, string | number>>;
   readonly heartbeat: Readonly<Record<string, unknown>>;
-  readonly nodes: readonly MemberStatus[];
+  readonly nodes: readonly ClusterMemberStatus[];
   readonly partitions: readonly PartitionStatus[];
 }
 
@@ -50,7 +50,7 @@ async function readStatus(options: NodeFlags): Promise<NodeReport> {
     address: given,
     info: infoOf(info),
     heartbeat: recordOf(heartbeat),
-    nodes: Array.isArray(nodes) ? (nodes.map(recordOf) as unknown as MemberStatus[]) : [],
+    nodes: Array.isArray(nodes) ? (nodes.map(recordOf) as unknown as ClusterMemberStatus[]) : [],
     partitions: partitionsOf(digests),
   };
   if (status.info["truba_version"] === undefined)
@@ -164,7 +164,7 @@ function roleText(led: number, all: number): string {
   return `leader of ${led} partitions${led === all ? "" : `, follower of ${all - led}`}`;
 }
 
-function nodesText(nodes: readonly MemberStatus[]): string {
+function nodesText(nodes: readonly ClusterMemberStatus[]): string {
   return tableText(
     ["node", "address", "role", "votes", ...numberColumns("term", "lag")],
     nodes.map(({ name, address, up, role, votes, term, lag }) => [

@@ -10,7 +10,7 @@ import { checkCheckpoints, type CheckpointReport } from "../state/checkpoint-che
 import { Replay } from "../wal/replay.ts";
 import { type Finding, scanWal } from "../wal/scan.ts";
 import type { DataDirectory } from "./data-directory.ts";
-import { Progress, type TextSink } from "./output.ts";
+import { ProgressLine, type TextSink } from "./output.ts";
 import { type DocumentsReport, DocumentsVerification } from "./verify-documents.ts";
 
 export interface Verification extends DocumentsReport {
@@ -50,7 +50,7 @@ export async function verifyData(
     result.damage.push({ code: identity.code, text: identity.message, lost });
   }
   const replay = new Replay();
-  const progress = new Progress("Log", watcher);
+  const progress = new ProgressLine("Log", watcher);
   const documents = new DocumentsVerification(directory, result);
   const whole = verifyLog(directory, known?.nodeId, { result, replay, progress, documents });
   progress.finish();
@@ -67,7 +67,7 @@ function verifyLog(
   to: {
     result: Verification;
     replay: Replay;
-    progress: Progress;
+    progress: ProgressLine;
     documents: DocumentsVerification;
   },
 ): boolean {
@@ -121,7 +121,7 @@ async function verifyCheckpoints(
   { checkpoints, notes, damage }: Verification,
   watcher: TextSink,
 ): Promise<ReadonlyMap<number, number>> {
-  const progress = new Progress("Checkpoints", watcher);
+  const progress = new ProgressLine("Checkpoints", watcher);
   const positions = new Map<number, number>();
   let read = 0;
   let total = 0;

@@ -21,7 +21,7 @@ export interface ClusterOptions extends Credentials {
 }
 
 /** The part of `node.json` that a node has from its first contact with another one. */
-export interface Membership {
+export interface ClusterMembership {
   readonly roster: Roster;
   /** The others can go on without this node's replicas, so damaged ones may be retired. */
   readonly isReplaceable: boolean;
@@ -36,8 +36,8 @@ export interface ClusterNode {
     readonly name: string;
     readonly partitions: number;
     readonly replicationFactor: { readonly named: number | undefined; set(count: number): void };
-    readonly membership: Membership | undefined;
-    storeMembership(membership: Membership): void;
+    readonly membership: ClusterMembership | undefined;
+    storeMembership(membership: ClusterMembership): void;
   };
   readonly run: number;
   readonly condition: string;

@@ -9,7 +9,7 @@ import { limits } from "../base/limits.ts";
 import type { Address, Connection, ConnectionEvents, Network } from "../base/network.ts";
 import { type Message, messageTypes } from "../raft/vocabulary.ts";
 import { FrameReader, FrameWriter, type SectionListener, sectionKinds } from "./frames.ts";
-import { type Hello, PeerRefusal, type Welcome, helloStart, readWelcome } from "./messages.ts";
+import { type PeerHello, PeerRefusal, type Welcome, helloStart, readWelcome } from "./messages.ts";
 
 export interface LinkEvents {
   /** A TrubaError that it throws ends the link. */
@@ -202,7 +202,7 @@ export class Link implements ConnectionEvents {
 export async function dial(
   { network, clock }: { readonly network: Network; readonly clock: Clock },
   address: Address,
-  hello: Hello,
+  hello: PeerHello,
 ): Promise<{ readonly link: Link; readonly welcome: Welcome }> {
   const link = await connect(network, clock, address);
   link.say(`${helloStart}${JSON.stringify(hello)}`);

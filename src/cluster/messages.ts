@@ -11,7 +11,7 @@ import { type Claim, type NodeFacts, type Roster, noAddress } from "./roster.ts"
 
 export const helloStart = "PEER 1 ";
 
-export interface Hello {
+export interface PeerHello {
   /** `ask`: only for the welcome, before a join. `link`, or `checkpoint`: frames follow. */
   readonly purpose: string;
   readonly version: string;
@@ -73,7 +73,7 @@ const roster: Roster = {
 
 export const readRoster = readerOf(roster);
 export const readPositions = readerOf<readonly number[]>([0]);
-export const readHello = readerOf<Hello>({
+export const readHello = readerOf<PeerHello>({
   purpose: "",
   version: "",
   cluster: "",

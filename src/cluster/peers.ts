@@ -10,7 +10,7 @@ import type { Address, Connection, ConnectionEvents } from "../base/network.ts";
 import { randomBelow } from "../base/random.ts";
 import { addressText } from "../client/addresses.ts";
 import { Link, dial } from "./link.ts";
-import { type Hello, PeerRefusal, type Welcome, helloStart, readHello } from "./messages.ts";
+import { type PeerHello, PeerRefusal, type Welcome, helloStart, readHello } from "./messages.ts";
 
 /** The means by which nodes authenticate each other. */
 export interface Credentials {
@@ -147,7 +147,7 @@ export class Peers {
   }
 
   /** Rejects with {@link PeerRefusal}. */
-  async #admit(link: Link, hello: Hello): Promise<void> {
+  async #admit(link: Link, hello: PeerHello): Promise<void> {
     const { from, run, purpose } = hello;
     checkHello(hello, this.#events.welcome(), this.#credentials);
     const known = this.#peers.get(from);
@@ -184,7 +184,7 @@ export class Peers {
 }
 
 /** Throws {@link PeerRefusal}. The texts are read at the dialing node. */
-function checkHello(hello: Hello, self: Welcome, credentials: Credentials): void {
+function checkHello(hello: PeerHello, self: Welcome, credentials: Credentials): void {
   if (!credentials.admits(hello.secret)) {
     const fault = hello.secret === "" ? "none was shown" : "another one was shown";
     throw new PeerRefusal(

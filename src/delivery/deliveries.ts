@@ -17,7 +17,7 @@ import { SessionCourier } from "./session-courier.ts";
 import { TaskCourier } from "./task-courier.ts";
 
 /** A handler with its source. A kind's silence says how often a session needs a sign of life. */
-export type Route = HandlerSettings &
+export type DeliveryRoute = HandlerSettings &
   ({ readonly source: "kind"; readonly silenceMs: number } | { readonly source: "queue" });
 
 export class Deliveries {
@@ -28,7 +28,7 @@ export class Deliveries {
   constructor(
     { clock, random, logger }: Pick<Environment, "clock" | "random" | "logger">,
     channel: Channel,
-    routes: readonly (Route & { readonly endpoint: Endpoint })[],
+    routes: readonly (DeliveryRoute & { readonly endpoint: Endpoint })[],
   ) {
     const timeoutMs = limits.clientTimeoutMs;
     const caller = new Caller({ channel, clock, random, logger, timeoutMs });

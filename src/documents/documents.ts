@@ -31,7 +31,7 @@ import type {
   WireTransaction,
 } from "./exchange.ts";
 import { HistoryReader } from "./history-reader.ts";
-import { KnownNodes } from "./known-nodes.ts";
+import { KnownAuthors } from "./known-nodes.ts";
 import { MemberReports } from "./member-reports.ts";
 import type { Replica } from "./order/replica.ts";
 import { decodeBase } from "./order/replica-base.ts";
@@ -82,7 +82,7 @@ export class Documents implements DocumentService, DocumentExchange {
   readonly #host: DocumentHost;
   readonly #journal: Journal;
   readonly #own: OwnClock;
-  readonly #known: KnownNodes;
+  readonly #known: KnownAuthors;
   readonly #reports: MemberReports;
   readonly #registry = new Map<string, Document>();
   #source: Source;
@@ -112,7 +112,7 @@ export class Documents implements DocumentService, DocumentExchange {
     this.#journal = new Journal(parts);
     this.#committed = this.#journal.durable;
     this.#own = new OwnClock(clock, this.#journal, wake);
-    this.#known = new KnownNodes(this.#journal);
+    this.#known = new KnownAuthors(this.#journal);
     this.#reports = new MemberReports({ clock, logger, counters, isLinked: this.#isLinked });
     this.#host = {
       ...parts,

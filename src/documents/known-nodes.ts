@@ -9,7 +9,7 @@ import { limits } from "../base/limits.ts";
 import type { Journal } from "./storage/journal.ts";
 import type { Source } from "./vocabulary.ts";
 
-export class KnownNodes {
+export class KnownAuthors {
   readonly #journal: Journal;
   readonly #sources = new Set<Source>();
   /** The evictions seen so far, by document. */

@@ -22,7 +22,7 @@ import { Raft } from "../raft/raft.ts";
 import {
   type Configuration,
   type Entry,
-  type Fetch,
+  type EntryFetch,
   type Message,
   type Ready,
   type ReplicaId,
@@ -267,7 +267,7 @@ export class CoreHost {
     if (ack !== undefined) this.#raft.appendDone(ack);
   }
 
-  #fetch(wanted: Fetch): void {
+  #fetch(wanted: EntryFetch): void {
     const { wal, group } = this.#parts;
     const entries: Entry[] = [];
     for (const { index, term, body } of wal.read(group, wanted.from, wanted.maxBytes)) {

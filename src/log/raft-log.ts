@@ -18,13 +18,13 @@ import {
   type Message,
   type Ready,
   type ReplicaId,
-  type Role,
+  type RaftRole,
   type Term,
   entryKinds,
   nobody,
   roles,
 } from "../raft/vocabulary.ts";
-import { ReplicaGroup, type GroupReplica, type Stamp, announcing } from "./replica-group.ts";
+import { ReplicaGroup, type GroupReplica, type BatchStamper, announcing } from "./replica-group.ts";
 import { CoreHost, type CoreHostParts } from "./core-host.ts";
 import { encodeToken } from "./log-token.ts";
 import { PendingEntries } from "./pending-entries.ts";
@@ -39,7 +39,7 @@ export interface RaftLogParts extends Pick<
   "wal" | "group" | "random" | "sender" | "priority" | "entryMaxBytes" | "keepsLog"
 > {
   readonly bootstrap: ReplicaIdentity | undefined;
-  readonly stamp: Stamp | undefined;
+  readonly stamp: BatchStamper | undefined;
   /** The log has work for the node's next turn. `soon`: that turn may not be scheduled yet. */
   readonly onWork: (soon: boolean) => void;
 }
@@ -54,7 +54,7 @@ interface ResetWaiter {
 
 /** The leadership last reported to the listener. */
 interface Leadership {
-  readonly role: Role;
+  readonly role: RaftRole;
   readonly leader: ReplicaId;
   readonly term: Term;
 }

@@ -18,7 +18,7 @@ import { limits } from "../base/limits.ts";
 import type { Random } from "../base/random.ts";
 import type { PeerSender } from "../raft/peer-sender.ts";
 import type { Wal } from "../wal/wal.ts";
-import type { Stamp } from "./replica-group.ts";
+import type { BatchStamper } from "./replica-group.ts";
 import type { ReplicaIdentity } from "./raft-group.ts";
 import { RaftLog } from "./raft-log.ts";
 
@@ -33,7 +33,7 @@ export interface RaftLogsOptions {
   readonly priorityOf?: ((group: number) => number) | undefined;
   /** Whether entries that a member lacks stay behind a checkpoint; absent: they do not. */
   readonly keepsLog?: (() => boolean) | undefined;
-  readonly stamp?: Stamp | undefined;
+  readonly stamp?: BatchStamper | undefined;
   /** Largest batch; it must fit a segment of this WAL. */
   readonly entryMaxBytes?: number | undefined;
 }

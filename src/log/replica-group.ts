@@ -19,7 +19,7 @@ import type { CheckpointPoint, RaftGroup } from "./raft-group.ts";
 import { notLeading, refusedBy } from "./refusals.ts";
 
 /** Sets a batch's time as it enters the log; this node's own batches may have it already. */
-export type Stamp = (batch: Buffer, isOwn: boolean) => void;
+export type BatchStamper = (batch: Buffer, isOwn: boolean) => void;
 
 /** The parts of a replica that its membership side uses. */
 export interface GroupReplica {
@@ -38,9 +38,9 @@ export interface GroupReplica {
 
 export class ReplicaGroup implements RaftGroup {
   readonly #replica: GroupReplica;
-  readonly #stamp: Stamp | undefined;
+  readonly #stamp: BatchStamper | undefined;
 
-  constructor(replica: GroupReplica, stamp: Stamp | undefined) {
+  constructor(replica: GroupReplica, stamp: BatchStamper | undefined) {
     this.#replica = replica;
     this.#stamp = stamp;
   }

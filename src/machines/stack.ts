@@ -17,10 +17,10 @@ import {
   done,
   errorOutcome,
 } from "./outcome.ts";
-import { Queues } from "./queues/queues.ts";
-import { Records } from "./records/records.ts";
-import { Schedules } from "./schedules/schedules.ts";
-import { Sessions } from "./sessions/sessions.ts";
+import { QueueMachine } from "./queues/queues.ts";
+import { RecordMachine } from "./records/records.ts";
+import { ScheduleMachine } from "./schedules/schedules.ts";
+import { SessionMachine } from "./sessions/sessions.ts";
 
 /** A group holds its answers in memory, so their size is limited. */
 const tooMuchRead = {
@@ -29,11 +29,11 @@ const tooMuchRead = {
 } as const;
 
 export class MachineStack {
-  readonly records: Records;
-  readonly queues: Queues;
-  readonly sessions: Sessions;
+  readonly records: RecordMachine;
+  readonly queues: QueueMachine;
+  readonly sessions: SessionMachine;
   readonly members: RosterMachine;
-  readonly schedules: Schedules;
+  readonly schedules: ScheduleMachine;
   readonly once: Once;
   /** The remembered outcomes of batches of format 1. */
   readonly releasedOnce: ReleasedOutcomes;
@@ -47,13 +47,13 @@ export class MachineStack {
   /** `releasedMaxBytes`: over so many bytes of outcomes version 0.3.0 forgot early. */
   constructor(state: State, moment: Moment, options: { releasedMaxBytes: number }) {
     this.#state = state;
-    this.records = new Records(state, moment);
+    this.records = new RecordMachine(state, moment);
     this.releasedOnce = new ReleasedOutcomes(state, options.releasedMaxBytes);
     this.once = new Once(state, this.releasedOnce);
-    this.queues = new Queues(state, moment);
-    this.sessions = new Sessions(state);
+    this.queues = new QueueMachine(state, moment);
+    this.sessions = new SessionMachine(state);
     this.members = new RosterMachine(state);
-    this.schedules = new Schedules(state, this.queues, this.sessions);
+    this.schedules = new ScheduleMachine(state, this.queues, this.sessions);
     this.#machines = [this.members, this.records, this.queues, this.sessions, this.schedules];
     this.#holders = [this.queues, this.sessions];
     for (const machine of this.#machines) {

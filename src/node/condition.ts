@@ -1,7 +1,7 @@
 /** How a node is: one reason to refuse operations at a time, the gravest. */
 import { limits } from "../base/limits.ts";
 import { type ErrorOutcome, errorOutcome } from "../machines/outcome.ts";
-import type { Refusal } from "../partition/proposing.ts";
+import type { WriteRefusal } from "../partition/proposing.ts";
 import type { DiskSpace } from "../wal/wal-options.ts";
 
 export type Condition = "serving" | "diskfull" | "draining" | "stopped";
@@ -10,12 +10,12 @@ const draining = errorOutcome("SHUTTINGDOWN", "the node is stopping", 1_000);
 const stopped = errorOutcome("STOPPED", "the node has stopped");
 
 export class NodeCondition {
-  readonly #refuse: (refusal: Refusal | undefined) => void;
+  readonly #refuse: (refusal: WriteRefusal | undefined) => void;
   #life: "serving" | "draining" | "stopped" = "serving";
   #space: DiskSpace | undefined;
 
   /** `refuse` is told why operations are to be refused from now on; `undefined` = they are not. */
-  constructor(refuse: (refusal: Refusal | undefined) => void) {
+  constructor(refuse: (refusal: WriteRefusal | undefined) => void) {
     this.#refuse = refuse;
   }
 
@@ -24,7 +24,7 @@ export class NodeCondition {
   }
 
   /** Why operations are refused; `undefined`: they are not. */
-  get refusal(): Refusal | undefined {
+  get refusal(): WriteRefusal | undefined {
     if (this.#life === "draining") return { outcome: draining, takesRoomMakers: false };
     if (this.#life === "stopped") return { outcome: stopped, takesRoomMakers: false };
     const space = this.#space;

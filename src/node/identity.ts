@@ -15,7 +15,7 @@ import type { FileSystem } from "../base/file-system.ts";
 import { bareText } from "../base/given-text.ts";
 import { limits } from "../base/limits.ts";
 import { randomHex, randomSafeInteger } from "../base/random.ts";
-import type { Membership } from "../cluster/cluster-parts.ts";
+import type { ClusterMembership } from "../cluster/cluster-parts.ts";
 import type { Welcome } from "../cluster/messages.ts";
 import type { StoreCluster } from "../log/log-store.ts";
 import {
@@ -42,7 +42,7 @@ type StoreIdentity = StoreCluster & { readonly log: "store" };
 /** The whole line of `node.json`. */
 export type StoredIdentity = IdentityFacts &
   StoredReplicationFactor & {
-    readonly membership?: Membership;
+    readonly membership?: ClusterMembership;
     /** The log is not in this directory. */
     readonly log?: "store";
   };
@@ -50,9 +50,9 @@ export type StoredIdentity = IdentityFacts &
 export interface Identity extends IdentityFacts {
   readonly replicationFactor: ReplicationFactor;
   /** `undefined` while the node is alone. */
-  readonly membership: Membership | undefined;
+  readonly membership: ClusterMembership | undefined;
   /** Durable on return; throws the system's error. */
-  storeMembership(membership: Membership): void;
+  storeMembership(membership: ClusterMembership): void;
 }
 
 /** Choices for a new directory; later they must agree or be left out. */

@@ -9,12 +9,12 @@ import type { Clock, Timer } from "../base/clock.ts";
 import type { Operation } from "../machines/operation.ts";
 import type { ErrorOutcome, Outcome } from "../machines/outcome.ts";
 import type { Partition } from "../partition/partition.ts";
-import type { Source, Waiter } from "../partition/waiters.ts";
+import type { WorkSource, Waiter } from "../partition/waiters.ts";
 
 /** Where a waiter waits, and the operations made on its behalf. */
 export interface WaitingParts {
   readonly partitions: readonly Partition[];
-  readonly source: Source;
+  readonly source: WorkSource;
   /** The pop or take of so many. */
   operation(count: number): Operation;
   /** Gives back an outcome's items when the waiter has left. */

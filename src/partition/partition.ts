@@ -50,7 +50,7 @@ import {
   ended,
   restarted,
 } from "./own-operations.ts";
-import type { Proposing, Refusal } from "./proposing.ts";
+import type { Proposing, WriteRefusal } from "./proposing.ts";
 import type { RequestIdRoom } from "./request-id-room.ts";
 import { type NodeWatch, Silence } from "./silence.ts";
 import { Waiters } from "./waiters.ts";
@@ -106,7 +106,7 @@ export class Partition implements Proposing {
   readonly batches = new Histogram(batchBounds);
   /** There may be something to apply, or to propose: {@link applyCommitted} should be called. */
   hasNews = true;
-  #refusal: Refusal | undefined;
+  #refusal: WriteRefusal | undefined;
   readonly #parts: PartitionParts;
   readonly #moment: Moment = { timestamp: 0, position: 0, number: 0, seed: 0 };
   readonly #writers = new Writers();
@@ -199,11 +199,11 @@ export class Partition implements Proposing {
   }
 
   /** Why operations are refused before the log; `undefined` = they are not. */
-  get refusal(): Refusal | undefined {
+  get refusal(): WriteRefusal | undefined {
     return this.#refusal;
   }
 
-  set refusal(refusal: Refusal | undefined) {
+  set refusal(refusal: WriteRefusal | undefined) {
     this.#refusal = refusal;
     this.hasNews = true;
     // Gathered operations would otherwise wait for as long as the disk is full.

@@ -22,7 +22,7 @@ export interface Proposing {
 }
 
 /** Why a partition takes no operations, as its node says. */
-export interface Refusal {
+export interface WriteRefusal {
   readonly outcome: ErrorOutcome;
   /** Operations that make room are still done: see `makesRoom` of operations. */
   readonly takesRoomMakers: boolean;

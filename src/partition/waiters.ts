@@ -36,10 +36,10 @@ export interface Waiter {
 }
 
 /** The queue, or kinds of sessions, that a waiter takes from. */
-export type Source = { readonly queue: string } | { readonly kinds: readonly string[] };
+export type WorkSource = { readonly queue: string } | { readonly kinds: readonly string[] };
 
 interface WaitQueue {
-  readonly source: Source;
+  readonly source: WorkSource;
   /** In the order of their turns. */
   readonly waiters: Set<Waiter>;
   /** Asked for and not settled. */
@@ -105,7 +105,7 @@ export class Waiters implements OutcomeSink {
    * Adds a waiter to the end of the wait queue of `source`. It is served until it leaves, at once
    * if items are ready. Throws TrubaError NOTLEADER or STOPPED if waiters are refused here.
    */
-  enter(source: Source, waiter: Waiter): void {
+  enter(source: WorkSource, waiter: Waiter): void {
     this.#partition.mustTake();
     const key = keyOf(source);
     let waitQueue = this.#waitQueues.get(key);
@@ -119,7 +119,7 @@ export class Waiters implements OutcomeSink {
   }
 
   /** Asks now for the waiters of this source, before another partition does. */
-  ask(source: Source): void {
+  ask(source: WorkSource): void {
     const waitQueue = this.#waitQueues.get(keyOf(source));
     if (waitQueue !== undefined) this.#serve(waitQueue, this.#partition.time.now());
     this.#setDue();
@@ -132,7 +132,7 @@ export class Waiters implements OutcomeSink {
   }
 
   /** Removes a waiter. Requests already made for it are still settled. */
-  leave(source: Source, waiter: Waiter): void {
+  leave(source: WorkSource, waiter: Waiter): void {
     const key = keyOf(source);
     const waitQueue = this.#waitQueues.get(key);
     if (waitQueue === undefined) return;
@@ -141,7 +141,7 @@ export class Waiters implements OutcomeSink {
   }
 
   /** A waiter of this source wants more than it did. */
-  note(source: Source): void {
+  note(source: WorkSource): void {
     const waitQueue = this.#waitQueues.get(keyOf(source));
     if (waitQueue !== undefined) this.#noted.add(waitQueue);
     this.#partition.wake();
@@ -283,6 +283,6 @@ function queueKey(queue: string): string {
   return `queue ${queue}`;
 }
 
-function keyOf(source: Source): string {
+function keyOf(source: WorkSource): string {
   return "queue" in source ? queueKey(source.queue) : `kinds ${source.kinds.join(",")}`;
 }

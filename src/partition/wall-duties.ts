@@ -11,14 +11,14 @@ import { stepOperation } from "../machines/schedules/schedule-operation.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { OutcomeSink } from "./answer.ts";
 import { LogAlarm, type TimeLine } from "./log-alarm.ts";
-import type { Proposing, Refusal } from "./proposing.ts";
+import type { Proposing, WriteRefusal } from "./proposing.ts";
 
 export interface WallParts {
   readonly clock: Clock;
   readonly logClock: TimeLine;
   readonly logger: Logger;
   readonly stack: MachineStack;
-  readonly partition: Proposing & { readonly refusal: Refusal | undefined };
+  readonly partition: Proposing & { readonly refusal: WriteRefusal | undefined };
 }
 
 /** Bounds of one round of steps, so that many schedules with one due time hold nobody up. */

@@ -3,7 +3,7 @@
  * read again once the apply turn is over. So a wake-up by a group that is undone does no harm.
  */
 import type { ErrorOutcome } from "../machines/outcome.ts";
-import type { Queues } from "../machines/queues/queues.ts";
+import type { QueueMachine } from "../machines/queues/queues.ts";
 
 export interface Watcher {
   readonly queue: string;
@@ -19,7 +19,7 @@ export class Watchers {
   /** The state was replaced while some waited. */
   isStale = false;
 
-  standAt(queues: Queues): void {
+  standAt(queues: QueueMachine): void {
     this.isStale = this.#watchers.size > 0;
     queues.watch((queue, task) => {
       if (this.#watchers.size === 0) return;

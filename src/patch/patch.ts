@@ -10,7 +10,7 @@ export const operationNames = ["add", "remove", "replace", "move", "copy", "test
 
 export type OperationName = (typeof operationNames)[number];
 
-export interface Operation {
+export interface ParsedOperation {
   readonly op: OperationName;
   /** Reference tokens, unescaped. */
   readonly path: readonly string[];
@@ -20,7 +20,7 @@ export interface Operation {
   readonly value?: Json;
 }
 
-export type Patch = readonly Operation[];
+export type Patch = readonly ParsedOperation[];
 
 /**
  * Throws TrubaError BADPATCH, naming the operation and member, or TOOLARGE for too many or too deep
@@ -38,13 +38,13 @@ export function decodePatch(value: unknown): Patch {
 }
 
 /** The operation as RFC 6902 writes it. */
-export function operationJson({ op, path, from, value }: Operation): Json {
+export function operationJson({ op, path, from, value }: ParsedOperation): Json {
   if (from !== undefined) return { op, from: pointerText(from), path: pointerText(path) };
   if (value === undefined) return { op, path: pointerText(path) };
   return { op, path: pointerText(path), value };
 }
 
-function decodeOperation(operation: unknown, at: number): Operation {
+function decodeOperation(operation: unknown, at: number): ParsedOperation {
   if (typeof operation !== "object" || operation === null || Array.isArray(operation))
     throw bad(`operation ${at} is ${shown(operation)}, and must be an object`);
   const members = operation as Readonly<Record<string, unknown>>;

@@ -21,7 +21,7 @@ import {
   setMember,
 } from "./container.ts";
 import type { PatchFailure } from "./failure.ts";
-import type { Operation, Patch } from "./patch.ts";
+import type { ParsedOperation, Patch } from "./patch.ts";
 import { arrayIndex, pointerText } from "./pointer.ts";
 import {
   intoItself,
@@ -106,7 +106,7 @@ export class Tree {
     return failure;
   }
 
-  #do(operation: Operation, at: number): PatchProblem | undefined {
+  #do(operation: ParsedOperation, at: number): PatchProblem | undefined {
     const { op, path, value } = operation;
     switch (op) {
       case "add":

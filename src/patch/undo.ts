@@ -8,7 +8,7 @@ import { assert } from "../base/assert.ts";
 import type { Json } from "../base/json.ts";
 import { isArray } from "./canonical.ts";
 import { type Container, copyOf, type MutableArray, setMember } from "./container.ts";
-import type { Operation } from "./patch.ts";
+import type { ParsedOperation } from "./patch.ts";
 
 /** The change made to the container at the key. */
 export type StepKind =
@@ -69,8 +69,8 @@ export class Undo {
   }
 
   /** The inverse patch, which never fails. Valid while this is the tree's latest patch. */
-  inverse(): Operation[] {
-    const operations: Operation[] = [];
+  inverse(): ParsedOperation[] {
+    const operations: ParsedOperation[] = [];
     // Each value must be copied as of its step, so undo the steps one by one, then redo them.
     const again: { step: UndoStep; value: Json | undefined }[] = [];
     for (let step = this.#last; step !== undefined; step = step.before) {
@@ -104,7 +104,7 @@ function valueAt({ container, key }: UndoStep): Json {
   return isArray(container) ? (container[key as number] as Json) : (container[key] as Json);
 }
 
-function inverseOf({ kind, key, old, path }: UndoStep): Operation {
+function inverseOf({ kind, key, old, path }: UndoStep): ParsedOperation {
   const target = path.length === 0 ? path : [...path.slice(0, -1), String(key)];
   if (kind === "added") return { op: "remove", path: target };
   return { op: kind === "changed" ? "replace" : "add", path: target, value: copyOf(old as Json) };

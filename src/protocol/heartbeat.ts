@@ -12,7 +12,7 @@ export interface ListedNode {
 }
 
 /** A member as status shows it. */
-export interface MemberStatus extends ListedNode {
+export interface ClusterMemberStatus extends ListedNode {
   readonly self: boolean;
   readonly up: boolean;
   readonly votes: boolean;

@@ -13,7 +13,7 @@ import { TermRuns, type TermRun } from "./term-runs.ts";
 import {
   type AppendAck,
   type Entry,
-  type Fetch,
+  type EntryFetch,
   type Index,
   type SnapshotMeta,
   type Term,
@@ -268,7 +268,7 @@ export class ReplicatedLog {
   }
 
   /** The entries to fetch before {@link toApply} can go on. Returned once. */
-  fetchToApply(): Fetch | undefined {
+  fetchToApply(): EntryFetch | undefined {
     const from = this.#applying + 1;
     if (this.#applyingPaused || this.snapshot !== undefined || this.#fetchingTo > 0)
       return undefined;
@@ -279,7 +279,7 @@ export class ReplicatedLog {
     return { from, to, maxBytes: this.#maxApplyingBytes - this.#applyingBytes };
   }
 
-  fetched(asked: Fetch, entries: readonly Entry[]): void {
+  fetched(asked: EntryFetch, entries: readonly Entry[]): void {
     if (this.#fetchingTo !== asked.to || asked.from !== this.#applying + 1) return;
     this.#fetchingTo = 0;
     this.#fetched = entries;

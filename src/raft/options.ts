@@ -63,7 +63,7 @@ export interface RaftOptions {
 }
 
 /** Why a proposal or a read was not taken. */
-export type Refusal =
+export type ProposalRefusal =
   | "no leader"
   | "not the leader"
   | "transferring"

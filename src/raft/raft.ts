@@ -16,7 +16,7 @@ import { campaign } from "./election.ts";
 import { broadcastHeartbeat } from "./heartbeats.ts";
 import { applyChange, changeRefusal, maybeLeaveJoint } from "./membership.ts";
 import type { ConfigurationChange } from "./membership-change.ts";
-import type { RaftOptions, RaftStatus, Refusal } from "./options.ts";
+import type { RaftOptions, RaftStatus, ProposalRefusal } from "./options.ts";
 import { read } from "./reading.ts";
 import { ReadyMaker } from "./ready.ts";
 import { checkQuorum, entriesArrived, transferTo } from "./replication.ts";
@@ -25,13 +25,13 @@ import {
   type AppendAck,
   type Configuration,
   type Entry,
-  type Fetch,
+  type EntryFetch,
   type Index,
   type Message,
   type Proposal,
   type Ready,
   type ReplicaId,
-  type Role,
+  type RaftRole,
   type SnapshotMeta,
   type Term,
   messageTypes,
@@ -39,7 +39,7 @@ import {
   roles,
 } from "./vocabulary.ts";
 
-export type { RaftOptions, RaftStart, RaftStatus, Refusal } from "./options.ts";
+export type { RaftOptions, RaftStart, RaftStatus, ProposalRefusal } from "./options.ts";
 
 export class Raft {
   readonly #replica: RaftReplica;
@@ -72,7 +72,7 @@ export class Raft {
   }
 
   /** Appends proposals to the leader's log, all or none. Returns the reason for a refusal. */
-  propose(proposals: readonly Proposal[]): Refusal | undefined {
+  propose(proposals: readonly Proposal[]): ProposalRefusal | undefined {
     return propose(this.#replica, proposals);
   }
 
@@ -121,7 +121,7 @@ export class Raft {
    * The answer comes in `Ready.reads`, or never: the caller must give up when the leader changes.
    * `token` must not be reused.
    */
-  readIndex(token: number): Refusal | undefined {
+  readIndex(token: number): ProposalRefusal | undefined {
     const replica = this.#replica;
     if (replica.role === roles.leader) {
       read(replica, { from: replica.id, token });
@@ -178,7 +178,7 @@ export class Raft {
   }
 
   /** Delivers the entries for {@link Ready.fetches}: contiguous from `asked.from`. */
-  entriesFetched(asked: Fetch, entries: readonly Entry[]): void {
+  entriesFetched(asked: EntryFetch, entries: readonly Entry[]): void {
     this.#replica.log.fetched(asked, entries);
     entriesArrived(this.#replica, entries);
   }
@@ -208,7 +208,7 @@ export class Raft {
     return this.#replica.vote;
   }
 
-  get role(): Role {
+  get role(): RaftRole {
     return this.#replica.role;
   }
 

@@ -1,13 +1,13 @@
 /** A read-only view of one replica, and where the terms of its log begin; for the invariants. */
 import { must } from "../base/assert.ts";
-import type { Configuration, Index, ReplicaId, Role, Term } from "./vocabulary.ts";
+import type { Configuration, Index, ReplicaId, RaftRole, Term } from "./vocabulary.ts";
 
 /** The current state of one replica; `Raft` fits this interface. */
 export interface ReplicaView {
   readonly id: ReplicaId;
   readonly term: Term;
   readonly vote: ReplicaId;
-  readonly role: Role;
+  readonly role: RaftRole;
   readonly leader: ReplicaId;
   readonly committed: Index;
   readonly applied: Index;

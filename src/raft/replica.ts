@@ -12,14 +12,14 @@ import { Progress } from "./progress.ts";
 import { Reads } from "./reads.ts";
 import {
   type Entry,
-  type Fetch,
+  type EntryFetch,
   type HardState,
   type Index,
   type Message,
   type MessageType,
   type ReadState,
   type ReplicaId,
-  type Role,
+  type RaftRole,
   type SnapshotMeta,
   type Term,
   messageTypes,
@@ -31,7 +31,7 @@ import {
 const noEntries: readonly Entry[] = [];
 const noMessages: readonly Message[] = [];
 const noReads: readonly ReadState[] = [];
-const noFetches: readonly Fetch[] = [];
+const noFetches: readonly EntryFetch[] = [];
 /** The election timeout is divided into this many steps, one per priority. */
 const prioritySteps = 5;
 
@@ -44,7 +44,7 @@ export class RaftReplica {
   readonly log: ReplicatedLog;
   term: Term;
   vote: ReplicaId;
-  role: Role = roles.follower;
+  role: RaftRole = roles.follower;
   leader: ReplicaId = nobody;
   #members: Members;
   /** The configuration is the one after this entry. */
@@ -67,7 +67,7 @@ export class RaftReplica {
   messages: Message[] = [];
   afterAppend: Message[] = [];
   readStates: ReadState[] = [];
-  fetches: Fetch[] = [];
+  fetches: EntryFetch[] = [];
   /** Entries just read from disk, for followers. */
   fetched: readonly Entry[] = noEntries;
 
@@ -145,7 +145,7 @@ export class RaftReplica {
     return taken;
   }
 
-  takeFetches(): readonly Fetch[] {
+  takeFetches(): readonly EntryFetch[] {
     if (this.fetches.length === 0) return noFetches;
     const taken = this.fetches;
     this.fetches = [];

@@ -1,13 +1,13 @@
 /** A replica's last observed state, and its changes since; for the invariants. */
 import { type ReplicaView, termOf } from "./replica-view.ts";
-import type { Configuration, Index, ReplicaId, Role, Term } from "./vocabulary.ts";
+import type { Configuration, Index, ReplicaId, RaftRole, Term } from "./vocabulary.ts";
 
 /** A replica as it was seen last. */
 export interface Seen {
   view: ReplicaView;
   term: Term;
   vote: ReplicaId;
-  role: Role;
+  role: RaftRole;
   leader: ReplicaId;
   committed: Index;
   applied: Index;

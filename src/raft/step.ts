@@ -4,7 +4,7 @@ import { answerVote, campaign, countVote, learnCommitted } from "./election.ts";
 import { dataBytesOf } from "./entry-window.ts";
 import { handleAppend, handleHeartbeat, handleSnapshot } from "./following.ts";
 import { admitChanges } from "./membership.ts";
-import type { Refusal } from "./options.ts";
+import type { ProposalRefusal } from "./options.ts";
 import { read } from "./reading.ts";
 import {
   appendOwn,
@@ -38,7 +38,10 @@ export function step(replica: RaftReplica, message: Message): void {
 }
 
 /** Appends proposals to the leader's log, all or none. Returns the reason for a refusal. */
-export function propose(replica: RaftReplica, proposals: readonly Proposal[]): Refusal | undefined {
+export function propose(
+  replica: RaftReplica,
+  proposals: readonly Proposal[],
+): ProposalRefusal | undefined {
   if (replica.role !== roles.leader) return forward(replica, proposals);
   if (replica.self === undefined) return "not a member";
   if (replica.transferee !== nobody) return "transferring";
@@ -141,7 +144,10 @@ function stepFollower(replica: RaftReplica, message: Message): void {
     replica.readStates.push({ token: message.context, index: message.index });
 }
 
-function forward(replica: RaftReplica, proposals: readonly Proposal[]): Refusal | undefined {
+function forward(
+  replica: RaftReplica,
+  proposals: readonly Proposal[],
+): ProposalRefusal | undefined {
   if (replica.leader === nobody || replica.role !== roles.follower) return "no leader";
   if (!replica.options.forwardProposals) return "not the leader";
   const entries = proposals.map(({ kind, data }) => ({ index: 0, term: 0, kind, data }));

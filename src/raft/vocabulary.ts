@@ -108,11 +108,11 @@ export interface Message {
 }
 
 export const roles = { follower: 0, candidate: 1, leader: 2, preCandidate: 3 } as const;
-export type Role = (typeof roles)[keyof typeof roles];
+export type RaftRole = (typeof roles)[keyof typeof roles];
 
 /** Volatile: this replica's role, and the leader that it knows. */
 export interface SoftState {
-  readonly role: Role;
+  readonly role: RaftRole;
   readonly leader: ReplicaId;
 }
 
@@ -127,7 +127,7 @@ export interface AppendAck {
 }
 
 /** Entries to read from disk: [`from`, `to`), up to `maxBytes` of data, but at least one. */
-export interface Fetch {
+export interface EntryFetch {
   readonly from: Index;
   readonly to: Index;
   readonly maxBytes: number;
@@ -164,5 +164,5 @@ export interface Ready {
   readonly committed: readonly Entry[];
   readonly reads: readonly ReadState[];
   /** Comes back by `Raft.entriesFetched`. */
-  readonly fetches: readonly Fetch[];
+  readonly fetches: readonly EntryFetch[];
 }

@@ -4,7 +4,7 @@ import type { KnownNode } from "../cluster/cluster-view.ts";
 import { errorOf } from "../machines/outcome.ts";
 import { listedNode } from "../node/key-place.ts";
 import type { Node } from "../node/node.ts";
-import { type Heartbeat, type MemberStatus, sizeWarning } from "../protocol/heartbeat.ts";
+import { type Heartbeat, type ClusterMemberStatus, sizeWarning } from "../protocol/heartbeat.ts";
 import { databaseWarning } from "./database-state.ts";
 import type { ServerContext } from "./server-context.ts";
 
@@ -31,7 +31,7 @@ export function heartbeatOf({ node, advertised }: ServerContext, own = advertise
 export function membersOf(
   { node, advertised }: ServerContext,
   own = advertised,
-): readonly MemberStatus[] {
+): readonly ClusterMemberStatus[] {
   return node.cluster.nodes().map((known) => {
     const { isSelf: self, isUp: up, votes, term, lag } = known;
     return Object.assign(listedNode(known, own), { self, up, votes, term, lag });

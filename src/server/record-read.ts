@@ -1,7 +1,7 @@
 /** Reads records in this node's replica. The caller takes the barrier. */
 import { type ValueOutcome, errorOf } from "../machines/outcome.ts";
 import type { RecordKeyParser } from "../machines/records/record-key.ts";
-import type { Records } from "../machines/records/records.ts";
+import type { RecordMachine } from "../machines/records/records.ts";
 import type { Node } from "../node/node.ts";
 import type { Call } from "./call.ts";
 import type { ServerContext } from "./server-context.ts";
@@ -17,7 +17,7 @@ export function keyAt(call: Call, index: number, { key }: ServerContext): Record
 export function findRecord(
   key: RecordKeyParser,
   node: Node,
-): { records: Records; address: number } {
+): { records: RecordMachine; address: number } {
   const { records } = node.partitionOf(key.slot).stack;
   return { records, address: records.find(key.buffer, 0, key.bytes) };
 }

@@ -40,7 +40,7 @@ function bounded(from: number, to: number): MergePlan {
   return { from, to: Math.min(to, from + limits.mergeRunsMaxCount) };
 }
 
-export interface Merge {
+export interface RunMerge {
   /** Oldest first, none of them begun. */
   readonly readers: readonly RunReader[];
   readonly writer: RunWriter;
@@ -54,7 +54,7 @@ export interface Merge {
  * Writes the merged rows; `false` if cancelled. Throws DATADAMAGED or file system errors. The
  * writer is neither finished nor abandoned.
  */
-export async function mergeRuns(merge: Merge): Promise<boolean> {
+export async function mergeRuns(merge: RunMerge): Promise<boolean> {
   const { writer, slice } = merge;
   const heads = new Heads(merge.readers);
   for (;;) {
@@ -88,7 +88,7 @@ class Heads {
     this.#waiting = [];
   }
 
-  writeSome({ writer, dropDeleted, slice }: Merge): "end" | "refill" | "full" | "slice" {
+  writeSome({ writer, dropDeleted, slice }: RunMerge): "end" | "refill" | "full" | "slice" {
     for (let looked = 1; ; looked++) {
       const newest = this.#lowest();
       if (newest < 0) return "end";

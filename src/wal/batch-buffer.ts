@@ -20,7 +20,7 @@ import {
   recordMagicNumber,
   voteBytes,
 } from "./format.ts";
-import type { Kind } from "./format.ts";
+import type { WalRecordKind } from "./format.ts";
 
 /** Where a batch goes. */
 export interface BatchPlace {
@@ -87,7 +87,7 @@ export class BatchBuffer {
 
   /** Copies one record in. `group` is undefined for records of the log itself. */
   stage(
-    kind: Kind,
+    kind: WalRecordKind,
     group: RecordOwner | undefined,
     index: number,
     term: number,

@@ -26,7 +26,7 @@ import {
   saltOf,
   segmentHeaderBytes,
 } from "./format.ts";
-import { type Step, type Write, mayPass } from "./log-step.ts";
+import { type DiskStep, type DiskWrite, mayPass } from "./log-step.ts";
 import { pathOf, segmentFile } from "./segment.ts";
 import type { SegmentPool } from "./segment-pool.ts";
 
@@ -75,8 +75,8 @@ export class BatchWriter {
   /** The segment before, while its last batch is written. */
   #retiring: FileHandle | undefined;
   /** The rotation in progress, and its pending step. */
-  #rotation: Generator<Step, undefined> | undefined;
-  #step: Step | undefined;
+  #rotation: Generator<DiskStep, undefined> | undefined;
+  #step: DiskStep | undefined;
   #position = 0;
   #sequence = 0;
   #busy = false;
@@ -228,7 +228,7 @@ export class BatchWriter {
   }
 
   /** The steps to the next segment. Each write is synced before the next step. */
-  *#rotate(): Generator<Step, undefined> {
+  *#rotate(): Generator<DiskStep, undefined> {
     const spare = must(this.#options.pool.take());
     const old = must(this.#handle);
     this.#retiring = old;
@@ -274,7 +274,7 @@ export class BatchWriter {
   }
 
   /** Makes a spare the segment of this id: header, name, both synced. */
-  *#open(spare: string, id: number): Generator<Step, undefined> {
+  *#open(spare: string, id: number): Generator<DiskStep, undefined> {
     const { files, directory, segmentBytes, nodeId } = this.#options;
     const path = pathOf(directory, segmentFile(id));
     yield {
@@ -298,7 +298,7 @@ export class BatchWriter {
   }
 
   /** The first batch of a segment. */
-  #restatement(): Write {
+  #restatement(): DiskWrite {
     this.#own.clear();
     this.#options.restate(this.#own);
     const fits = this.#fits(this.#own);
@@ -306,7 +306,7 @@ export class BatchWriter {
     return this.#placed(this.#own);
   }
 
-  #placed(batch: BatchBuffer): Write {
+  #placed(batch: BatchBuffer): DiskWrite {
     assert(this.#fits(batch), `a batch does not fit a segment of ${this.#length} bytes`);
     const bytes = batch.finish(this.#place());
     return { handle: must(this.#handle), bytes, position: this.#position };
@@ -337,7 +337,7 @@ export class BatchWriter {
   }
 
   /** `false`: the system refuses it now, and it has to be done again. */
-  #persistSync(step: Step): boolean {
+  #persistSync(step: DiskStep): boolean {
     const start = this.#options.clock.monotonicMs();
     try {
       if ("act" in step) {
@@ -355,7 +355,7 @@ export class BatchWriter {
   }
 
   /** Does it again for as long as the system refuses it. */
-  async #persist(step: Step): Promise<void> {
+  async #persist(step: DiskStep): Promise<void> {
     const { pool, clock } = this.#options;
     let start = clock.monotonicMs();
     for (;;) {

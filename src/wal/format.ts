@@ -48,7 +48,7 @@ export const kinds = {
   pad: 9,
 } as const;
 
-export type Kind = (typeof kinds)[keyof typeof kinds];
+export type WalRecordKind = (typeof kinds)[keyof typeof kinds];
 
 const kindNames = new Map<number, string>([
   [kinds.entry, "entry"],
@@ -67,7 +67,7 @@ export function kindName(kind: number): string {
   return kindNames.get(kind) ?? `kind ${kind}`;
 }
 
-export function isKind(kind: number): kind is Kind {
+export function isKind(kind: number): kind is WalRecordKind {
   return kindNames.has(kind);
 }
 
@@ -154,7 +154,7 @@ export function decodeSegmentHeader(bytes: Buffer): SegmentHeader | undefined {
 /** The fields of a record header that do not depend on its place. */
 export interface RecordHeader {
   readonly version: number;
-  /** A {@link Kind}, or a number that a newer version gave a meaning to. */
+  /** A {@link WalRecordKind}, or a number that a newer version gave a meaning to. */
   readonly kind: number;
   readonly restated: boolean;
   readonly group: number;

@@ -7,14 +7,14 @@ import { TermRuns } from "../raft/term-runs.ts";
 import type { BatchBuffer, RecordOwner } from "./batch-buffer.ts";
 import { EntryIndex } from "./entry-index.ts";
 import { decodeVote, encodeVote, kinds, restatedFlag } from "./format.ts";
-import type { Kind } from "./format.ts";
+import type { WalRecordKind } from "./format.ts";
 
 /**
  * Raft's hard state. A crash may cut a flush between the batch with the hard state and the batch
  * with the entries, leaving `commit` above the last index. Nothing has acted on such a commit
  * index: use the smaller of the two.
  */
-export interface HardState {
+export interface StoredHardState {
   readonly term: number;
   /** 0 = nobody. */
   readonly votedFor: number;
@@ -41,7 +41,7 @@ export interface WalGroup {
   readonly lastTerm: number;
   /** The terms of all readable entries, with {@link trimmedTo} as base. Read-only. */
   readonly terms: TermRuns;
-  readonly hardState: HardState | undefined;
+  readonly hardState: StoredHardState | undefined;
   /** The entries up to here are no longer there: trimmed, or replaced by a checkpoint. */
   readonly trimmedTo: LogPosition;
   /** The last reset, if there was one since the group came to this node. */
@@ -58,7 +58,7 @@ export class GroupLog implements WalGroup, RecordOwner {
   terms = new TermRuns();
   /** In recovery only: the base term of `terms` is a lower bound until a trim reaches it. */
   #baseTermIsBound = false;
-  hardState: HardState | undefined;
+  hardState: StoredHardState | undefined;
   trimmedTo = origin;
   reset: ResetPoint | undefined;
   removed: { readonly term: number; readonly votedFor: number } | undefined;
@@ -207,7 +207,7 @@ export class GroupLog implements WalGroup, RecordOwner {
 
   /** Stages the group's metadata again, at the start of a segment. */
   restate(batch: BatchBuffer): void {
-    const stage = (kind: Kind, index: number, term: number, body?: Uint8Array) =>
+    const stage = (kind: WalRecordKind, index: number, term: number, body?: Uint8Array) =>
       batch.stage(kind, this, index, term, body, restatedFlag);
     const { removed, reset, trimmedTo, hardState } = this;
     if (removed) stage(kinds.removed, 0, removed.term, encodeVote(removed.votedFor));

@@ -2,7 +2,7 @@
 import { isOutOfFiles, isOutOfSpace } from "../base/errors.ts";
 import type { FileHandle } from "../base/file-system.ts";
 
-export interface Write {
+export interface DiskWrite {
   readonly handle: FileHandle;
   readonly bytes: Buffer;
   readonly position: number;
@@ -17,10 +17,10 @@ interface Act {
   readonly syncs?: true;
 }
 
-export type Step = Write | Act;
+export type DiskStep = DiskWrite | Act;
 
 /** Whether a retry is safe and may succeed. After a failed sync the disk's state is unknown. */
-export function mayPass(error: unknown, step: Step): boolean {
+export function mayPass(error: unknown, step: DiskStep): boolean {
   if (isOutOfFiles(error)) return true;
   return isOutOfSpace(error) && !("syncs" in step);
 }

@@ -3,7 +3,7 @@ import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { BatchBuffer } from "./batch-buffer.ts";
 import { commitBytes, recordBytes } from "./format.ts";
-import type { Kind } from "./format.ts";
+import type { WalRecordKind } from "./format.ts";
 import type { GroupLog } from "./group.ts";
 
 const firstBufferBytes = 262_144;
@@ -35,7 +35,13 @@ export class StagedBatches {
   }
 
   /** Copies one record in. Throws TrubaError TOOLARGE if no segment can hold it. */
-  stage(kind: Kind, group: GroupLog, index: number, term: number, body?: Uint8Array): void {
+  stage(
+    kind: WalRecordKind,
+    group: GroupLog,
+    index: number,
+    term: number,
+    body?: Uint8Array,
+  ): void {
     const alone = recordBytes(body === undefined ? 0 : body.length) + commitBytes(1, 1);
     if (alone > this.#recordMaxBytes) {
       throw new TrubaError(

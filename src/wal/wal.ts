@@ -12,8 +12,8 @@ import { BatchBuffer, type BatchPlace } from "./batch-buffer.ts";
 import { BatchWriter } from "./batch-writer.ts";
 import { EntryReader, type WalEntry } from "./entry-reader.ts";
 import { encodeVote, kinds, saltOf, sealPadBytes, segmentHeaderBytes } from "./format.ts";
-import type { Kind } from "./format.ts";
-import { GroupLog, type HardState, type WalGroup } from "./group.ts";
+import type { WalRecordKind } from "./format.ts";
+import { GroupLog, type StoredHardState, type WalGroup } from "./group.ts";
 import { type RecoveredLog, mendLog, readLog } from "./recovery.ts";
 import { pathOf, segmentFile } from "./segment.ts";
 import { SegmentList } from "./segment-list.ts";
@@ -21,7 +21,7 @@ import { SegmentPool } from "./segment-pool.ts";
 import { StagedBatches } from "./staged-batches.ts";
 import { type WalOptions, type WalStatistics, seams } from "./wal-options.ts";
 
-export type { HardState, WalEntry, WalGroup };
+export type { StoredHardState, WalEntry, WalGroup };
 export type { DiskSpace, WalOptions, WalStatistics } from "./wal-options.ts";
 
 export class Wal {
@@ -140,7 +140,7 @@ export class Wal {
   }
 
   /** Stage it before the entries of its term. */
-  stageHardState(group: number, state: HardState): void {
+  stageHardState(group: number, state: StoredHardState): void {
     const vote = encodeVote(state.votedFor);
     this.#stage(kinds.hardState, this.#group(group), state.commit, state.term, vote);
   }
@@ -346,7 +346,13 @@ export class Wal {
     return group;
   }
 
-  #stage(kind: Kind, group: GroupLog, index: number, term: number, body?: Uint8Array): void {
+  #stage(
+    kind: WalRecordKind,
+    group: GroupLog,
+    index: number,
+    term: number,
+    body?: Uint8Array,
+  ): void {
     this.#mustRun();
     assert(group.stagedDamage === undefined, "a damaged group can only be removed");
     this.#staged.stage(kind, group, index, term, body);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { createLogger } from "../../src/cli/log.ts";
-import { jsonLine, pairsText, Progress, tableText } from "../../src/cli/output.ts";
+import { jsonLine, pairsText, ProgressLine, tableText } from "../../src/cli/output.ts";
 
 suite("output", () => {
   test("a table aligns its columns, numbers to the right, without blanks at the ends", () => {
@@ -53,14 +53,14 @@ suite("output", () => {
     let written: string[] = [];
     let now = 0;
     const sink = { isTTY: true, columns: 60, write: (text: string) => written.push(text) };
-    const progress = new Progress("Loading", sink, () => now);
+    const progress = new ProgressLine("Loading", sink, () => now);
     for (now = 0; now < 1_000; now++) progress.update(now, 1_000);
     assert.equal(written.length, 10);
     assert.match(written.at(-1) ?? "", /Loading \[█+░+\] {2}90 %$/);
     progress.finish();
     assert.match(written.at(-1) ?? "", /^\r\s+\r$/);
     written = [];
-    new Progress("Loading", { write: (text: string) => written.push(text) }).update(1, 2);
+    new ProgressLine("Loading", { write: (text: string) => written.push(text) }).update(1, 2);
     assert.deepEqual(written, []);
   });
 });

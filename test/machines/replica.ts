@@ -8,7 +8,7 @@ import {
   encodeRecordSet,
   plainSet,
 } from "../../src/machines/records/record-encoding.ts";
-import type { SetOptions } from "../../src/machines/records/record-encoding.ts";
+import type { SetFields } from "../../src/machines/records/record-encoding.ts";
 import type { Slab } from "../../src/state/slab.ts";
 import { BaseReplica } from "./base-replica.ts";
 
@@ -16,7 +16,7 @@ export interface SetRequest {
   readonly kind: "set";
   readonly key: string;
   readonly value: string;
-  readonly options: SetOptions;
+  readonly options: SetFields;
 }
 export interface DeleteRequest {
   readonly kind: "delete";
@@ -49,7 +49,7 @@ export interface Batch {
   readonly requests: readonly Request[];
 }
 
-export function set(key: string, value: string, options: Partial<SetOptions> = {}): SetRequest {
+export function set(key: string, value: string, options: Partial<SetFields> = {}): SetRequest {
   return { kind: "set", key, value, options: { ...plainSet, ...options } };
 }
 

@@ -1,7 +1,7 @@
 /** Values and patches from a seed, with all names that are dangerous in JavaScript and all tokens that are no index; most operations can be done on the document they are made for. */
 import { chance, randomBelow, type Random } from "../../src/base/random.ts";
 import type { Json } from "../../src/base/json.ts";
-import type { Operation, Patch } from "../../src/patch/patch.ts";
+import type { ParsedOperation, Patch } from "../../src/patch/patch.ts";
 import { Tree } from "../../src/patch/tree.ts";
 
 export const plainNames = ["a", "b", "c", "10", "2", "0", "", "ü", "a/b", "m~n", "\ue000", "😀"];
@@ -59,7 +59,7 @@ export function randomJson(random: Random, levels = 3, { names } = anyShape): Js
 export function randomPatch(random: Random, document: Json, most = 5, shape = anyShape): Patch {
   const sketch = new Tree(structuredCloneOf(document));
   const count = 1 + randomBelow(random, most);
-  const operations: Operation[] = [];
+  const operations: ParsedOperation[] = [];
   for (let at = 0; at < count; at++) {
     const operation = randomOperation(random, sketch.value, shape);
     sketch.apply([operation], undefined, { upsert: false, maxWeight: 100_000 });
@@ -73,7 +73,7 @@ export function structuredCloneOf(value: Json): Json {
   return JSON.parse(JSON.stringify(value)) as Json;
 }
 
-function randomOperation(random: Random, document: Json, shape: Shape): Operation {
+function randomOperation(random: Random, document: Json, shape: Shape): ParsedOperation {
   const value = randomJson(random, 2, shape);
   const path = randomPath(random, document, shape);
   switch (randomBelow(random, 12)) {

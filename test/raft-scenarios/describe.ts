@@ -22,7 +22,7 @@ import {
   type MessageType,
   type Ready,
   type ReplicaId,
-  type Role,
+  type RaftRole,
   type SnapshotMeta,
   type SoftState,
 } from "../../src/raft/vocabulary.ts";
@@ -223,14 +223,14 @@ export function describeEntry(entry: Entry): string {
   return [...words, ...changes.map(describeChange)].join(" ");
 }
 
-const roleNames: Readonly<Record<Role, string>> = {
+const roleNames: Readonly<Record<RaftRole, string>> = {
   [roles.follower]: "StateFollower",
   [roles.candidate]: "StateCandidate",
   [roles.leader]: "StateLeader",
   [roles.preCandidate]: "StatePreCandidate",
 };
 
-export function describeRole(role: Role): string {
+export function describeRole(role: RaftRole): string {
   return roleNames[role];
 }
 

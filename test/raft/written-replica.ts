@@ -1,6 +1,6 @@
 /** A replica of a group as a plain record that a test writes by hand. */
 import { roles } from "../../src/raft/vocabulary.ts";
-import type { Configuration, Index, Role, Term } from "../../src/raft/vocabulary.ts";
+import type { Configuration, Index, RaftRole, Term } from "../../src/raft/vocabulary.ts";
 
 /** Voters 1, 2 and 3. */
 export const three: Configuration = {
@@ -16,7 +16,7 @@ export class WrittenReplica {
   readonly id: number;
   term: Term = 0;
   vote = 0;
-  role: Role = roles.follower;
+  role: RaftRole = roles.follower;
   leader = 0;
   committed = 0;
   applied = 0;

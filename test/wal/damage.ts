@@ -5,7 +5,7 @@ import { TrubaError } from "../../src/base/errors.ts";
 import type { ErrorCode } from "../../src/base/errors.ts";
 import { BatchBuffer } from "../../src/wal/batch-buffer.ts";
 import { saltOf } from "../../src/wal/format.ts";
-import type { Kind } from "../../src/wal/format.ts";
+import type { WalRecordKind } from "../../src/wal/format.ts";
 import { scanWal } from "../../src/wal/scan.ts";
 import type { Finding, ScannedBatch } from "../../src/wal/scan.ts";
 import { segmentFile } from "../../src/wal/segment.ts";
@@ -83,7 +83,7 @@ export function forge(
   disk: WalDisk,
   place: { segment: number; offset: number; sequence: number },
   records: readonly {
-    kind: Kind;
+    kind: WalRecordKind;
     group: number;
     index: number;
     term: number;

@@ -1,7 +1,7 @@
 /** Records the effect of one call as a patch for watchers, unless that grows too long. */
 import { limits } from "../../base/limits.ts";
 import type { Json } from "../../base/json.ts";
-import { type Operation, type Patch, operationJson } from "../../patch/patch.ts";
+import { type ParsedOperation, type Patch, operationJson } from "../../patch/patch.ts";
 import type { Tree } from "../../patch/tree.ts";
 import type { Undo } from "../../patch/undo.ts";
 import { upsertPatch } from "../../patch/upsert.ts";
@@ -32,7 +32,7 @@ export class ChangeRecorder {
   /** How many were undone, to be done again. */
   undone = 0;
   #appendedOnly = true;
-  #operations: Operation[] | undefined = [];
+  #operations: ParsedOperation[] | undefined = [];
   readonly #verdicts: VerdictOf[] = [];
   readonly #moved = new Set<OrderEntry>();
 

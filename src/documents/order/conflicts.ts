@@ -14,7 +14,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { copyOf } from "../../patch/container.ts";
 import type { Json } from "../../base/json.ts";
-import { type Operation, type Patch, decodePatch } from "../../patch/patch.ts";
+import { type ParsedOperation, type Patch, decodePatch } from "../../patch/patch.ts";
 import { parsePointer, pointerText } from "../../patch/pointer.ts";
 import { isLighter, weightOf } from "../../patch/weight.ts";
 import { countIn } from "../vector-clock.ts";
@@ -71,7 +71,7 @@ class Search {
     for (const operation of patch) this.#do(transaction, operation);
   }
 
-  #do(transaction: PlacedTransaction, { op, path, from, value }: Operation): void {
+  #do(transaction: PlacedTransaction, { op, path, from, value }: ParsedOperation): void {
     const write = { transaction, at: this.#taken, path };
     switch (op) {
       case "add":

@@ -26,7 +26,7 @@ import { okVerdict, rejectionOf } from "./rejection.ts";
 import type { ReplicaBase } from "./replica-base.ts";
 
 /** The plan of one merge. */
-export interface MergePlan {
+export interface FoldPlan {
   /** The first place that changes, as index into the order. */
   readonly low: number;
   readonly fresh: readonly OrderEntry[];
@@ -121,7 +121,7 @@ export class Fold {
   }
 
   /** Plans a merge without changing the fold. `undefined`: it reaches into the settled part. */
-  plan(fresh: OrderEntry[], moved: readonly Restamp[]): MergePlan | undefined {
+  plan(fresh: OrderEntry[], moved: readonly Restamp[]): FoldPlan | undefined {
     sortByKey(fresh);
     let low = this.#order.length;
     const first = fresh[0];
@@ -146,7 +146,7 @@ export class Fold {
   }
 
   /** Carries out a plan. */
-  merge({ low, fresh, moved }: MergePlan, change: ChangeRecorder): void {
+  merge({ low, fresh, moved }: FoldPlan, change: ChangeRecorder): void {
     if (fresh.length === 0 && moved.length === 0) return;
     const order = this.#order;
     if (low === order.length) {

@@ -34,7 +34,7 @@ export interface RecordSegment {
 }
 
 /** A record that was read. */
-export interface FoundRecord {
+export interface HistoryRecord {
   readonly number: number;
   /** The reader's own. */
   readonly body: Buffer;
@@ -163,7 +163,7 @@ export class RecordFiles {
   }
 
   /** Records from `number` on, one piece per read. Throws TrubaError DOCUMENTDAMAGED. */
-  async *scan(number: number): AsyncGenerator<readonly FoundRecord[], void, void> {
+  async *scan(number: number): AsyncGenerator<readonly HistoryRecord[], void, void> {
     assert(number >= this.first, "records that were given up cannot be read");
     let next = number;
     // Others may be appended meanwhile.
@@ -233,7 +233,7 @@ export class RecordFiles {
   async *#scanFile(
     segment: RecordSegment,
     from: number,
-  ): AsyncGenerator<readonly FoundRecord[], void, void> {
+  ): AsyncGenerator<readonly HistoryRecord[], void, void> {
     const handle = this.#open(segment);
     try {
       const marks = this.#marksOf(segment.file);
@@ -245,7 +245,7 @@ export class RecordFiles {
       while (number < end) {
         const bytes = Buffer.allocUnsafeSlow(Math.min(wanted, segment.bytes - offset));
         const got = await handle.read(bytes, offset);
-        const piece: FoundRecord[] = [];
+        const piece: HistoryRecord[] = [];
         let at = 0;
         wanted = readBytes;
         while (number < end && at < got) {

@@ -3,14 +3,14 @@
  * several positions in turn: one for each node that wrote while it was cut off.
  */
 import { must } from "../../base/assert.ts";
-import type { FoundRecord, RecordFiles } from "./record-files.ts";
+import type { HistoryRecord, RecordFiles } from "./record-files.ts";
 
 const piecesMaxCount = 16;
 
 export class RecordReader {
   readonly #files: RecordFiles;
   /** The last used is the last. */
-  #pieces: (readonly FoundRecord[])[] = [];
+  #pieces: (readonly HistoryRecord[])[] = [];
 
   constructor(files: RecordFiles) {
     this.#files = files;

@@ -34,7 +34,7 @@ import {
   recordHeaderBytes,
 } from "./record-format.ts";
 
-export interface OpenedStore {
+export interface OpenedDocumentStore {
   readonly store: DocumentStore;
   /** The store has nothing and may not be used. */
   readonly damage: TrubaError | undefined;
@@ -51,7 +51,7 @@ function wasDamaged(directory: string, nextRescued: number): TrubaError | undefi
   );
 }
 
-export function openStore(parts: StoreParts): OpenedStore {
+export function openStore(parts: StoreParts): OpenedDocumentStore {
   const { files, directory, logger } = parts;
   const names = files.listSync(directory);
   const nextOf = (kind: RecordKind): number =>

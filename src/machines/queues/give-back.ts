@@ -5,7 +5,7 @@ import type { Moment } from "../machine.ts";
 import { makeQueue } from "./queue-admin.ts";
 import { defaultRules, fittedPriority } from "./queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
-import type { Queue } from "./queue.ts";
+import type { QueueState } from "./queue.ts";
 import { announce, announceEnd, cancelled, endTask, expired } from "./task-end.ts";
 
 export interface GiveBackOptions {
@@ -78,7 +78,7 @@ function bury(
   dead: {
     readonly number: number;
     readonly task: number;
-    readonly queue: Queue;
+    readonly queue: QueueState;
     readonly deliveries: number;
   },
 ): void {

@@ -8,7 +8,7 @@ import { readInt64 } from "./int64.ts";
 import { queueFor, readName } from "./queue-admin.ts";
 import { refusedPriority } from "./queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
-import type { Queue } from "./queue.ts";
+import type { QueueState } from "./queue.ts";
 
 export const pushPriority = 1;
 export const pushDelay = 2;
@@ -95,7 +95,7 @@ export function readBytes(operation: OperationReader, bytes: number): Buffer {
 
 /** Why the queue does not take `count` more tasks; `undefined` if it does. */
 export function refusedPush(
-  queue: Queue,
+  queue: QueueState,
   { priority, group }: Pick<Push, "priority" | "group">,
   payloadBytes: number,
   count: number,
@@ -122,7 +122,10 @@ export function refusedPush(
   );
 }
 
-export function wrongPriority({ rules, name }: Queue, priority: Int64): ErrorOutcome | undefined {
+export function wrongPriority(
+  { rules, name }: QueueState,
+  priority: Int64,
+): ErrorOutcome | undefined {
   const why = refusedPriority(rules, priority);
   if (why === undefined) return undefined;
   const text = `priority ${priority} does not go into queue "${name}": ${why}`;

@@ -4,7 +4,7 @@ import { limits } from "../../base/limits.ts";
 import type { Moment } from "../machine.ts";
 import type { OperationReader } from "../operation.ts";
 import { type ErrorOutcome, type QueueOutcome, errorOutcome } from "../outcome.ts";
-import type { Queue } from "./queue.ts";
+import type { QueueState } from "./queue.ts";
 import { type QueueRules, alteredRules, decodeRules, defaultRules } from "./queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
 
@@ -40,7 +40,7 @@ export function makeQueue(
   moment: Moment,
   name: string,
   rules: QueueRules,
-): Queue | undefined {
+): QueueState | undefined {
   if (tables.totals.queues >= limits.queuesMaxCount) return undefined;
   tables.queues.put({
     name: Buffer.from(name, "latin1"),
@@ -57,7 +57,7 @@ export function queueFor(
   tables: QueueTables,
   moment: Moment,
   place: NamePlace,
-): Queue | ErrorOutcome {
+): QueueState | ErrorOutcome {
   const queue = tables.find(place.source, place.start, place.bytes);
   if (queue !== undefined) return queue;
   const name = nameText(place);

@@ -18,7 +18,7 @@ import { defaultName } from "./queue-admin.ts";
 import { checkedQueueName, checkedTask } from "./queue-request-check.ts";
 import { type QueueRules, defaultRules } from "./queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
-import type { Queue } from "./queue.ts";
+import type { QueueState } from "./queue.ts";
 
 export type QueueReadVerb = VerbOf<"queue", "read">;
 
@@ -47,7 +47,7 @@ export class QueueReader {
   }
 
   /** `undefined` for the default queue before its creation, which reads as empty. */
-  #queue(name: string): Queue | undefined {
+  #queue(name: string): QueueState | undefined {
     checkedQueueName("queue", name);
     const queue = this.#tables.named(name);
     if (queue === undefined && name !== defaultName)
@@ -75,7 +75,7 @@ export class QueueReader {
   }
 
   #numbers(
-    queue: Queue,
+    queue: QueueState,
     state: TaskState,
     { after, count }: { after: number; count: number },
   ): number[] {
@@ -90,7 +90,7 @@ export class QueueReader {
   }
 
   /** To its own queue a dead letter is dead, as it was when it left. */
-  #peeked(queue: Queue, number: number, task: number): PeekedTask {
+  #peeked(queue: QueueState, number: number, task: number): PeekedTask {
     const { tasks, deliveries, notes } = this.#tables;
     const delivery = deliveries.find(number);
     const origin = tasks.queueOf(task) === queue.number ? undefined : tasks.originOf(task);
@@ -156,7 +156,7 @@ export class QueueReader {
     return { queues };
   }
 
-  #stats(name: string, queue: Queue | undefined): QueueStats {
+  #stats(name: string, queue: QueueState | undefined): QueueStats {
     const next = queue?.next() ?? 0;
     return {
       queue: name,
@@ -170,7 +170,7 @@ export class QueueReader {
     };
   }
 
-  #optionalStats({ rules, groups, number }: Queue): Partial<QueueStats> {
+  #optionalStats({ rules, groups, number }: QueueState): Partial<QueueStats> {
     const { concurrency, rate, ratePeriodMs, keepMs } = rules;
     const deadLetters = this.#tables.deadLetters.get(number)?.size;
     return {
@@ -183,7 +183,7 @@ export class QueueReader {
   }
 }
 
-function countsOf(queue: Queue | undefined): ResponseOf<"queue.count"> {
+function countsOf(queue: QueueState | undefined): ResponseOf<"queue.count"> {
   return {
     waiting: queue?.count(waiting) ?? 0,
     delayed: queue?.count(delayed) ?? 0,

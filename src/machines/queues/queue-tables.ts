@@ -15,7 +15,7 @@ import { DedupRows } from "./dedup-rows.ts";
 import { DeliveryRows, delayed, leased, waiting } from "./delivery-row.ts";
 import { EventRows } from "./event-rows.ts";
 import { NoteRows } from "./note-rows.ts";
-import { Queue, orderOf } from "./queue.ts";
+import { QueueState, orderOf } from "./queue.ts";
 import { QueueRows } from "./queue-row.ts";
 import { defaultRules } from "./queue-rules.ts";
 import { RateRows } from "./rate-rows.ts";
@@ -55,12 +55,12 @@ export class QueueTables {
   onEvent: ((queue: string, task?: number) => void) | undefined;
   /** Number of a queue → its dead tasks that are in other queues. */
   readonly deadLetters = new Map<number, NumberSet>();
-  readonly #byNumber = new Map<number, Queue>();
-  readonly #byName = new Map<string, Queue>();
+  readonly #byNumber = new Map<number, QueueState>();
+  readonly #byName = new Map<string, QueueState>();
   #sortedNames: string[] | undefined;
   /** By state; those of queues that are gone do not count. */
   readonly #totals = [0, 0, 0, 0];
-  #latest: Queue | undefined;
+  #latest: QueueState | undefined;
   #loading = false;
 
   constructor(state: State) {
@@ -100,12 +100,12 @@ export class QueueTables {
     this.#loading = false;
   }
 
-  named(name: string): Queue | undefined {
+  named(name: string): QueueState | undefined {
     return this.#byName.get(name);
   }
 
   /** The queue whose name stands in `source`. */
-  find(source: Buffer, start: number, bytes: number): Queue | undefined {
+  find(source: Buffer, start: number, bytes: number): QueueState | undefined {
     const latest = this.#latest;
     if (latest !== undefined && isName(latest.nameBytes, source, start, bytes)) return latest;
     const address = this.queues.table.find(source, start, bytes);
@@ -116,20 +116,20 @@ export class QueueTables {
   }
 
   /** The queue of a task, which may be gone. */
-  queueOf(task: number): Queue {
+  queueOf(task: number): QueueState {
     const number = this.tasks.queueOf(task);
     return this.#latest?.number === number ? this.#latest : this.#withNumber(number);
   }
 
   /** The address of a task of this queue or of one of its dead letters, or 0. */
-  taskOf(queue: Queue, number: number): number {
+  taskOf(queue: QueueState, number: number): number {
     const task = this.tasks.find(number);
     if (task === 0 || this.tasks.queueOf(task) === queue.number) return task;
     return this.tasks.originOf(task)?.queue === queue.number ? task : 0;
   }
 
   /** How many more tasks the pause, the concurrency and the rate of a queue let out now. */
-  allowance(queue: Queue): number {
+  allowance(queue: QueueState): number {
     if (queue.paused) return 0;
     const { concurrency, rate } = queue.rules;
     const slots = concurrency === null ? Infinity : concurrency - queue.count(leased);
@@ -160,7 +160,7 @@ export class QueueTables {
   }
 
   /** The queue of this number. A queue without a row gets a placeholder marked as gone. */
-  #withNumber(number: number): Queue {
+  #withNumber(number: number): QueueState {
     const known = this.#byNumber.get(number);
     if (known !== undefined) return known;
     const row = {
@@ -176,8 +176,8 @@ export class QueueTables {
     return queue;
   }
 
-  #make(row: Queue["row"]): Queue {
-    const queue = new Queue(row);
+  #make(row: QueueState["row"]): QueueState {
+    const queue = new QueueState(row);
     this.#byNumber.set(row.number, queue);
     return queue;
   }
@@ -191,7 +191,7 @@ export class QueueTables {
     } else this.#queueGone(this.queues.read(before).number);
   }
 
-  #queueMade(row: Queue["row"]): void {
+  #queueMade(row: QueueState["row"]): void {
     const known = this.#byNumber.get(row.number);
     const queue = known ?? this.#make(row);
     queue.row = row;
@@ -205,7 +205,7 @@ export class QueueTables {
     this.#sortedNames = undefined;
   }
 
-  #queueAltered(row: Queue["row"]): void {
+  #queueAltered(row: QueueState["row"]): void {
     const queue = must(this.#byNumber.get(row.number));
     const before = this.allowance(queue);
     queue.row = row;
@@ -227,7 +227,7 @@ export class QueueTables {
     else this.#gone.add(number);
   }
 
-  #count(queue: Queue, sign: 1 | -1): void {
+  #count(queue: QueueState, sign: 1 | -1): void {
     for (let state = 0; state < this.#totals.length; state++)
       this.#totals[state] = must(this.#totals[state]) + sign * queue.count(state);
   }
@@ -258,11 +258,11 @@ export class QueueTables {
     }
   }
 
-  #isGrouped(queue: Queue, task: number): boolean {
+  #isGrouped(queue: QueueState, task: number): boolean {
     return queue.groups !== undefined && this.tasks.isGrouped(task);
   }
 
-  #regroup(queue: Queue, task: number, from: number, to: number): void {
+  #regroup(queue: QueueState, task: number, from: number, to: number): void {
     if (!this.#isGrouped(queue, task)) return;
     if (must(queue.groups).changed(this.tasks.numberOf(task), task, from, to))
       this.#tellReady(queue);
@@ -277,7 +277,7 @@ export class QueueTables {
     else this.deadLetters.delete(origin);
   }
 
-  #tellReady(queue: Queue | undefined): void {
+  #tellReady(queue: QueueState | undefined): void {
     if (queue === undefined || queue.gone || queue.paused || this.#loading) return;
     if (queue.count(waiting) > 0) this.onReady?.(queue.name);
   }
@@ -321,7 +321,7 @@ export class QueueTables {
     return this.deliveries.isByWall(delivery) ? this.moments : this.delays;
   }
 
-  #enter(queue: Queue, state: number, task: number, number: number): void {
+  #enter(queue: QueueState, state: number, task: number, number: number): void {
     const priority = this.tasks.priorityOf(task);
     queue.counts[state] = queue.count(state) + 1;
     if (state !== waiting || !this.#isGrouped(queue, task)) queue.enter(state, priority, number);
@@ -334,7 +334,7 @@ export class QueueTables {
     if (state === waiting && !queue.paused && !this.#loading) this.onReady?.(queue.name);
   }
 
-  #leave(queue: Queue, state: number, task: number, number: number): void {
+  #leave(queue: QueueState, state: number, task: number, number: number): void {
     queue.counts[state] = queue.count(state) - 1;
     if (state === leased && queue.rules.concurrency !== null) this.#tellReady(queue);
     if (state !== waiting || !this.#isGrouped(queue, task))
@@ -347,7 +347,7 @@ export class QueueTables {
   }
 
   /** A queue that is gone is forgotten with its last task. */
-  #maybeForget(queue: Queue): void {
+  #maybeForget(queue: QueueState): void {
     if (!queue.gone || !queue.isEmpty) return;
     this.#byNumber.delete(queue.number);
     this.#gone.delete(queue.number);

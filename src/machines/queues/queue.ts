@@ -10,7 +10,7 @@ import { RangeOrder } from "./range-order.ts";
 import { SingleOrder } from "./single-order.ts";
 import type { TaskGroups } from "./task-groups.ts";
 
-export class Queue {
+export class QueueState {
   readonly number: number;
   readonly nameBytes: Buffer;
   readonly name: string;

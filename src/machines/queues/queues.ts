@@ -26,7 +26,7 @@ import { settleTasks } from "./settle.ts";
 import { dropGone, purgeTasks, reviveTasks } from "./sweep.ts";
 import { endTask, expired } from "./task-end.ts";
 
-export class Queues implements Machine, Holder {
+export class QueueMachine implements Machine, Holder {
   readonly codes = [
     operationCodes.queueCreate,
     operationCodes.queueAlter,

@@ -7,7 +7,7 @@ import type { CountOutcome, ErrorOutcome } from "../outcome.ts";
 import { dead, delayed, leased } from "./delivery-row.ts";
 import { isMissingDefault, nameText, noQueue, readName } from "./queue-admin.ts";
 import type { QueueTables } from "./queue-tables.ts";
-import type { Queue } from "./queue.ts";
+import type { QueueState } from "./queue.ts";
 import { announceEnd, cancelled, endTask } from "./task-end.ts";
 
 const none: CountOutcome = { kind: "count", count: 0 };
@@ -68,7 +68,7 @@ export function reviveTasks(
   return { kind: "count", count: numbers.length };
 }
 
-function revive(tables: QueueTables, moment: Moment, queue: Queue, number: number): void {
+function revive(tables: QueueTables, moment: Moment, queue: QueueState, number: number): void {
   const { tasks } = tables;
   const task = tasks.find(number);
   if (tasks.queueOf(task) === queue.number) {

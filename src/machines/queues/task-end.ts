@@ -4,7 +4,7 @@ import type { QueueEvent } from "../../protocol/requests.ts";
 import type { Moment } from "../machine.ts";
 import { dead, waiting } from "./delivery-row.ts";
 import type { QueueTables } from "./queue-tables.ts";
-import type { Queue } from "./queue.ts";
+import type { QueueState } from "./queue.ts";
 
 /** An event, before it has a task and a time. */
 export interface Happening {
@@ -58,7 +58,7 @@ export function announceEnd(
 export function announce(
   tables: QueueTables,
   { timestamp: atMs }: Moment,
-  queue: Queue,
+  queue: QueueState,
   task: number,
   { type, detail }: Happening,
 ): void {

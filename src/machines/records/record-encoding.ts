@@ -21,7 +21,7 @@ export const flagLater = 32;
 export const flagSooner = 128;
 
 /** Conditions and expiry of a SET. At most one of NX, XX, IFVERSION and IFEQ. */
-export interface SetOptions {
+export interface SetFields {
   readonly condition: "none" | "nx" | "xx" | "version" | "equal";
   /** For condition `equal`: the value that the record must have. */
   readonly equalTo?: Buffer | undefined;
@@ -47,14 +47,14 @@ export interface Expiry {
 }
 
 /** Options of a DELETE that names no version. */
-export interface DeleteOptions {
+export interface DeleteFields {
   /** Only a record of this value; else the outcome is `missing`. */
   readonly value?: Buffer | undefined;
   /** The outcome is the value that was there. */
   readonly answersOld?: boolean;
 }
 
-export const plainSet: SetOptions = { condition: "none", version: 0, expiryMs: 0 };
+export const plainSet: SetFields = { condition: "none", version: 0, expiryMs: 0 };
 
 const conditionFlags = {
   none: 0,
@@ -71,7 +71,7 @@ const conditionFlags = {
 export function encodeRecordSet(
   writer: OperationWriter,
   key: RecordKey,
-  options: SetOptions,
+  options: SetFields,
   value: { readonly source: Buffer; readonly start: number; readonly end: number },
 ): void {
   writer.u8(
@@ -97,7 +97,7 @@ export function encodeRecordDelete(
   writer: OperationWriter,
   key: RecordKey,
   version: number | undefined,
-  { value, answersOld }: DeleteOptions = {},
+  { value, answersOld }: DeleteFields = {},
 ): void {
   writer.u8(
     (version === undefined ? 0 : flagIfVersion) |

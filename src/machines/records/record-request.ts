@@ -8,9 +8,9 @@ import { checkedCount, checkedMilliseconds, tooLarge } from "../checked-count.ts
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Outcome, type RecordOutcome, abortReason, errorOf } from "../outcome.ts";
 import {
-  type DeleteOptions,
+  type DeleteFields,
   type Expiry,
-  type SetOptions,
+  type SetFields,
   encodeRecordCheck,
   encodeRecordDelete,
   encodeRecordExpire,
@@ -31,7 +31,7 @@ export class RecordOperation implements Operation {
   slot = 0;
   readonly key = new RecordKeyParser();
   #options = plainSet;
-  #deletion: DeleteOptions | undefined;
+  #deletion: DeleteFields | undefined;
   #version: number | undefined;
   #expiry: Expiry | undefined;
   readonly #value = { source: noValue as Buffer, start: 0, end: 0 };
@@ -66,12 +66,12 @@ export class RecordOperation implements Operation {
   }
 
   /** Gives a SET its options. */
-  with(options: SetOptions): this {
+  with(options: SetFields): this {
     this.#options = options;
     return this;
   }
 
-  delete(ifVersion?: number, options?: DeleteOptions): this {
+  delete(ifVersion?: number, options?: DeleteFields): this {
     this.code = operationCodes.recordDelete;
     this.#version = ifVersion;
     this.#deletion = options;
@@ -157,7 +157,7 @@ function keyBytes(key: string | Buffer): Buffer {
   return typeof key === "string" ? Buffer.from(key, "utf8") : key;
 }
 
-function setOptions(set: RequestOf<"record.set">): SetOptions {
+function setOptions(set: RequestOf<"record.set">): SetFields {
   const conditions = [set.ifAbsent === true, set.ifPresent === true, set.ifVersion !== undefined];
   if (conditions.filter(Boolean).length > 1)
     throw new TrubaError(

@@ -33,7 +33,7 @@ import { isHashedKey, recordKeyBytes } from "./record-key.ts";
 const tableId = 1;
 const bodyHeaderBytes = 16;
 
-export class Records implements Machine {
+export class RecordMachine implements Machine {
   readonly codes = [
     operationCodes.recordSet,
     operationCodes.recordDelete,

@@ -9,7 +9,7 @@ import { shown } from "../../base/shown-value.ts";
 import { type Definition, type Schedule, finished, unplanned } from "./schedule-row.ts";
 
 /** The next change of a schedule. */
-export interface Step {
+export interface ScheduleStep {
   /** The due time that fires; 0 = none. */
   readonly dueAtMs: number;
   /** `unplanned`: this node cannot read the pattern or the time zone. */
@@ -19,7 +19,7 @@ export interface Step {
 }
 
 /** The step for a schedule that is unplanned, or due at `wallMs`. */
-export function nextStep(schedule: Schedule, wallMs: number): Step {
+export function nextStep(schedule: Schedule, wallMs: number): ScheduleStep {
   // The wait doubles with each failure, because it is as long as the firing is late.
   const lateMs = Math.max(wallMs - schedule.nextAtMs, limits.scheduleRetryMinMs);
   const retryAtMs = wallMs + Math.min(lateMs, limits.scheduleRetryMaxMs);
@@ -62,7 +62,7 @@ function firstDueTime(schedule: Schedule, wallMs: number): number {
   return after(patternOf(schedule), Math.max(lastAtMs, Math.min(sinceMs, wallMs)));
 }
 
-function firing(schedule: Schedule, wallMs: number): Omit<Step, "retryAtMs"> {
+function firing(schedule: Schedule, wallMs: number): Omit<ScheduleStep, "retryAtMs"> {
   const { catchUp } = schedule;
   let dueAtMs = schedule.nextAtMs;
   let nextAtMs = finished;

@@ -19,7 +19,7 @@ import { type Operation, operationCodes } from "../operation.ts";
 import type { Outcome } from "../outcome.ts";
 import { checkRequest } from "../request-check.ts";
 import { isKindName } from "../sessions/kinds.ts";
-import { type Step, checkPattern } from "./due-times.ts";
+import { type ScheduleStep, checkPattern } from "./due-times.ts";
 import {
   type Definition,
   type Schedule,
@@ -55,7 +55,7 @@ export function scheduleOperation(asked: Extract<AnyRequest, { verb: ScheduleVer
 }
 
 /** It takes effect only while the schedule has the version that the step was worked out for. */
-export function stepOperation(schedule: Schedule, step: Step): Omit<Operation, "slot"> {
+export function stepOperation(schedule: Schedule, step: ScheduleStep): Omit<Operation, "slot"> {
   const key = keyOf(schedule);
   return {
     code: operationCodes.scheduleStep,

@@ -12,8 +12,8 @@ import { OperationReader, OperationWriter, operationCodes } from "../operation.t
 import { type ErrorOutcome, type Outcome, done, errorOutcome } from "../outcome.ts";
 import { detached } from "../owner.ts";
 import { queueOperation } from "../queues/queue-operation.ts";
-import type { Queues } from "../queues/queues.ts";
-import type { Sessions } from "../sessions/sessions.ts";
+import type { QueueMachine } from "../queues/queues.ts";
+import type { SessionMachine } from "../sessions/sessions.ts";
 import {
   type Definition,
   type Schedule,
@@ -26,7 +26,7 @@ import { ScheduleTable } from "./schedule-table.ts";
 
 const noError = { error: null, retryAtMs: 0 } as const;
 
-export class Schedules implements Machine {
+export class ScheduleMachine implements Machine {
   readonly codes = [
     operationCodes.scheduleCreate,
     operationCodes.schedulePause,
@@ -37,11 +37,11 @@ export class Schedules implements Machine {
   ];
   readonly table: ScheduleTable;
   readonly #state: State;
-  readonly #queues: Queues;
-  readonly #sessions: Sessions;
+  readonly #queues: QueueMachine;
+  readonly #sessions: SessionMachine;
   #writer: OperationWriter | undefined;
 
-  constructor(state: State, queues: Queues, sessions: Sessions) {
+  constructor(state: State, queues: QueueMachine, sessions: SessionMachine) {
     this.table = new ScheduleTable(state);
     this.#state = state;
     this.#queues = queues;

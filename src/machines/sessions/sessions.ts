@@ -37,7 +37,7 @@ import { fenced, noKind, noSession, repeatLimit } from "./session-refusals.ts";
 import { SessionRows } from "./session-row.ts";
 import { asKindSays } from "./repeat-time.ts";
 
-export class Sessions implements Machine, Holder {
+export class SessionMachine implements Machine, Holder {
   readonly codes = [
     operationCodes.sessionNew,
     operationCodes.sessionOpen,

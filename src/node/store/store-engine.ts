@@ -14,7 +14,7 @@ import type { Replicas } from "../replicas.ts";
 import type { DiskReplicas } from "../disk-replicas.ts";
 import { LostWrites } from "./lost-writes.ts";
 import { StoreCheckpoints } from "./store-checkpoints.ts";
-import { type NodeFacts, StoreNodes } from "./store-nodes.ts";
+import { type StoreNodeFacts, StoreNodes } from "./store-nodes.ts";
 import type { OpenedStore } from "./store-start.ts";
 
 /** The node, as its engine sees it. */
@@ -165,7 +165,7 @@ export class StoreEngine {
         if (this.nodes.isUnlisted(writer.node)) partition.propose(ended(writer));
   }
 
-  #facts(): NodeFacts {
+  #facts(): StoreNodeFacts {
     return {
       ...this.#addresses,
       name: this.#opened.identity.name,

@@ -7,7 +7,7 @@ import type { LogStore, NodeRow } from "../../log/log-store.ts";
 import type { NodeWatch } from "../../partition/silence.ts";
 
 /** The content of a row, as JSON. */
-export interface NodeFacts extends Pick<
+export interface StoreNodeFacts extends Pick<
   KnownNode,
   "name" | "address" | "http" | "role" | "term" | "lag"
 > {
@@ -20,12 +20,12 @@ interface StoreNodesParts {
   readonly clock: Clock;
   readonly node: number;
   readonly deadAfterMs: number;
-  facts(): NodeFacts;
+  facts(): StoreNodeFacts;
   database(): DatabaseState;
   onFatal(error: Error): void;
 }
 
-interface Member extends NodeFacts {
+interface Member extends StoreNodeFacts {
   readonly node: number;
   readonly ageMs: number;
 }
@@ -110,7 +110,7 @@ export class StoreNodes implements ClusterView, NodeWatch {
 
   #read(rows: readonly NodeRow[], askedMs: number): void {
     const members = rows.map(({ facts, ...row }): Member =>
-      Object.assign(JSON.parse(facts) as NodeFacts, row),
+      Object.assign(JSON.parse(facts) as StoreNodeFacts, row),
     );
     this.#others = members.filter(({ node }) => node !== this.#parts.node);
     if (askedMs - this.#readAtMs > overdueMs) this.#steadySinceMs = askedMs;

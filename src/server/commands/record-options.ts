@@ -2,7 +2,7 @@
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import {
-  type SetOptions,
+  type SetFields,
   flagLater,
   flagNx,
   flagSooner,
@@ -35,7 +35,7 @@ const setConditions = Object.entries({
 const expiryConditions = Object.entries({ NX: flagNx, XX: flagXx, GT: flagLater, LT: flagSooner });
 
 /** The options behind `SET key value`. */
-export function setOptionsOf(call: Call): SetOptions {
+export function setOptionsOf(call: Call): SetFields {
   const options = { ...plainSet };
   for (let i = 3; i < call.count; i++) {
     const condition = setConditions.find(([word]) => isWord(call, i, word))?.[1];

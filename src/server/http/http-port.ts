@@ -39,7 +39,7 @@ import { scheduleRoutes } from "./routes/schedule-routes.ts";
 import { sessionRoutes } from "./routes/session-routes.ts";
 import { sharedStreamRoutes } from "./routes/shared-stream-routes.ts";
 import { subscriptionRoutes } from "./routes/subscription-routes.ts";
-import { SharedStreams } from "./shared-streams.ts";
+import { StreamRegistry } from "./shared-streams.ts";
 import { staticRoute, staticRoutes } from "./static-files.ts";
 import { EventSubscriptions } from "./subscriptions.ts";
 import { plainRoutes } from "./verb-routes.ts";
@@ -72,7 +72,7 @@ export class HttpPort {
   readonly #bounds: HttpBounds;
   readonly #subscriptions: EventSubscriptions;
   readonly #documentStreams: DocumentStreams;
-  readonly #sharedStreams = new SharedStreams();
+  readonly #sharedStreams = new StreamRegistry();
   readonly #upgrades: Upgrades;
   readonly #running = new Set<FastifyCall>();
   #app: FastifyInstance | undefined;

@@ -10,7 +10,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { EventOutput } from "./event-output.ts";
 
-export class SharedStreams {
+export class StreamRegistry {
   readonly #open = new Map<string, SharedConnection>();
 
   open(output: EventOutput): void {

@@ -13,7 +13,7 @@ import {
   parametersIn,
   routesAt,
 } from "../route.ts";
-import type { SharedStreams } from "../shared-streams.ts";
+import type { StreamRegistry } from "../shared-streams.ts";
 import { count, object, text } from "../wire-fields.ts";
 import { mustAcceptEvents } from "./subscription-routes.ts";
 
@@ -38,7 +38,7 @@ const ownErrors = ["NOSUBSCRIPTION", "NOROUTE", "TOOLARGE"] as const;
 
 /** `others`: the addresses whose streams may be shared. */
 export function sharedStreamRoutes(
-  streams: SharedStreams,
+  streams: StreamRegistry,
   others: readonly Route[],
 ): readonly Route[] {
   const shareable = others.filter(({ answers }) => answers === eventAnswers);
