@@ -18,7 +18,7 @@ import { LatencyHistogram } from "./latency-histogram.ts";
 import { jsonLine, numberColumns, ProgressLine, tableText } from "./output.ts";
 import { networkOf, tokenOf } from "./reach.ts";
 import type { ReachFlags } from "./reach-flags.ts";
-import { NodeConnection } from "./resp-connection.ts";
+import { RespSocket } from "./resp-connection.ts";
 
 /** How the node is reached. */
 interface Reach {
@@ -183,7 +183,7 @@ class BenchConnection {
   readonly #end: (reason: string) => void;
   readonly #sent = new Fifo<number>();
   #answered = 0;
-  #connection: NodeConnection | undefined;
+  #connection: RespSocket | undefined;
 
   constructor(load: Load, end: (reason: string) => void) {
     this.#load = load;
@@ -193,7 +193,7 @@ class BenchConnection {
   async connect({ network, token }: Reach, address: BenchOptions["address"]): Promise<void> {
     let nowMs = 0;
     let login: ((answer: RespReply | Error) => void) | undefined;
-    this.#connection = await NodeConnection.connect(network, address, {
+    this.#connection = await RespSocket.connect(network, address, {
       reply: (value) => {
         if (login !== undefined) {
           login(value);

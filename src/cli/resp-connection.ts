@@ -15,11 +15,11 @@ export interface ReplyReceiver {
   reply(value: RespReply): void;
   /** All replies of the latest chunk were delivered; follow-up requests can be sent now. */
   arrived(): void;
-  /** The connection is over; told once, and not after {@link NodeConnection.close}. */
+  /** The connection is over; told once, and not after {@link RespSocket.close}. */
   closed(reason: string): void;
 }
 
-export class NodeConnection {
+export class RespSocket {
   readonly #connection: Connection;
   readonly #decoder = new RespReplyDecoder();
   readonly #receiver: ReplyReceiver;
@@ -41,8 +41,8 @@ export class NodeConnection {
     network: Network,
     address: Address,
     receiver: ReplyReceiver,
-  ): Promise<NodeConnection> {
-    return new NodeConnection(await network.connect(address), receiver);
+  ): Promise<RespSocket> {
+    return new RespSocket(await network.connect(address), receiver);
   }
 
   /** Sends encoded requests. The bytes belong to the connection from now on. */
@@ -94,10 +94,10 @@ export async function askNode(
   const commands = token === undefined ? asked : [["AUTH", token], ...asked];
   const network = networkOf(flags);
   const replies: RespReply[] = [];
-  let connection: NodeConnection | undefined;
+  let connection: RespSocket | undefined;
   const failure = await new Promise<unknown>((end) => {
     setTimeout(end, answerMaxMs, `no answer within ${answerMaxMs / 1_000} s`).unref();
-    NodeConnection.connect(network, address, {
+    RespSocket.connect(network, address, {
       reply: (value) => void replies.push(value),
       arrived: () => {
         if (replies.length >= commands.length) end(undefined);
