@@ -10,6 +10,7 @@ import { Redis as Redis6 } from "ioredis6";
 import * as nodeRedis5 from "redis5";
 import * as nodeRedis6 from "redis6";
 import { keyOf, textOf } from "./fixtures/client.ts";
+import { noNamespaces, onWildcard, pingInside } from "./fixtures/namespaces.ts";
 import {
   notBuilt,
   run,
@@ -72,19 +73,19 @@ suite("listening beyond loopback", { skip: notBuilt }, () => {
     });
   }
 
-  test("with a token is allowed; that there is no TLS is told in the log", async () => {
+  const skip = noNamespaces;
+
+  test("with a token is allowed; that there is no TLS is told in the log", { skip }, async () => {
     const settings = tokensYaml(tokenOf("write", randomUUID()));
-    await using server = await ServerProcess.start({ settings, listen: "0.0.0.0:0" });
+    await using server = await ServerProcess.start({ settings, ...onWildcard });
     assert.match(server.stderr, /in the clear/);
-    using client = await server.connect();
-    assert.equal(textOf(await client.call("PING")), "-NOAUTH Authentication required.");
+    assert.equal(await pingInside(server), "-NOAUTH Authentication required.\r\n");
   });
 
-  test("with --insecure is allowed, and told in the log", async () => {
-    await using server = await ServerProcess.start({ listen: "0.0.0.0:0", flags: ["--insecure"] });
+  test("with --insecure is allowed, and told in the log", { skip }, async () => {
+    await using server = await ServerProcess.start({ ...onWildcard, flags: ["--insecure"] });
     assert.match(server.stderr, /may read and write everything/);
-    using client = await server.connect();
-    assert.equal(textOf(await client.call("PING")), "PONG");
+    assert.equal(await pingInside(server), "+PONG\r\n");
   });
 });
 

@@ -1,7 +1,6 @@
 /** TLS with real programs: both ports, client certificates and wrong files. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
-import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { connect as connectTls } from "node:tls";
@@ -9,6 +8,7 @@ import type { ConnectionOptions } from "node:tls";
 import { Redis as Redis6 } from "ioredis6";
 import { Certificates, noOpenssl } from "../certificates.ts";
 import { keyOf, textOf } from "./fixtures/client.ts";
+import { noNamespaces, onWildcard, outerAddress, pingInside } from "./fixtures/namespaces.ts";
 import {
   notBuilt,
   run,
@@ -21,14 +21,9 @@ import {
 } from "./fixtures/program.ts";
 import { makeToken, tokensYaml } from "./fixtures/tokens.ts";
 
-/** An address of this machine that is not loopback. */
-const outerAddress = Object.values(networkInterfaces())
-  .flat()
-  .find((one) => one?.family === "IPv4" && !one.internal)?.address;
-
 /** The answer to a PING, or the code of the error. */
-async function ping(port: number, options: ConnectionOptions, host = "127.0.0.1"): Promise<string> {
-  const socket = connectTls({ host, port, servername: "localhost", ...options });
+async function ping(port: number, options: ConnectionOptions): Promise<string> {
+  const socket = connectTls({ host: "127.0.0.1", port, servername: "localhost", ...options });
   socket.write("*1\r\n$4\r\nPING\r\n");
   return new Promise((resolve) => {
     socket.once("data", (bytes: Buffer) => {
@@ -114,26 +109,14 @@ suite("TLS", { skip: notBuilt === false ? noOpenssl : notBuilt }, () => {
   });
 
   test("from other machines plain text is refused in clear words, TLS is taken", async (t) => {
-    if (outerAddress === undefined) {
-      t.skip("the machine has no address but loopback");
-      return;
-    }
+    if (noNamespaces !== false) return t.skip(noNamespaces);
     const settings = tokensYaml(await makeToken("app", "write"));
-    await using server = await ServerProcess.start({
-      flags: tlsFlags(),
-      settings,
-      listen: "0.0.0.0:0",
-    });
+    await using server = await ServerProcess.start({ flags: tlsFlags(), settings, ...onWildcard });
     const ca = certificates.authority.certificate;
-    assert.match(await ping(server.port, { ca }, outerAddress), /^-NOAUTH/);
-    const plain = await runTool(
-      "nc",
-      ["-N", outerAddress, String(server.port)],
-      "*1\r\n$4\r\nPING\r\n",
-    );
-    assert.equal(plain.stdout, "-NOTSUPPORTED from other machines this node takes TLS only\r\n");
-    using near = await server.connect();
-    assert.match(textOf(await near.call("PING")), /^-NOAUTH/);
+    assert.match(await pingInside(server, outerAddress, ca), /^-NOAUTH/);
+    const plain = await pingInside(server, outerAddress);
+    assert.equal(plain, "-NOTSUPPORTED from other machines this node takes TLS only\r\n");
+    assert.match(await pingInside(server), /^-NOAUTH/);
   });
 
   test("files that are wrong are problems of the configuration that name them: exit code 2", async () => {
