@@ -4,10 +4,11 @@ import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { checkReferences, titlesOf } from "../scripts/tidy/references.ts";
+import { checkReferences, Pages, titlesOf } from "../scripts/tidy/references.ts";
 import { Source } from "../scripts/tidy/source.ts";
 import { functionsOf } from "../scripts/tidy/style.ts";
 import { checkAll, findingText, readSources } from "../scripts/tidy/tidy.ts";
+import { checkPageWidth } from "../scripts/tidy/width.ts";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
@@ -43,6 +44,11 @@ suite("the style of the repository", () => {
         .map(({ line }) => line),
       [1, 2, 3, 4, 5],
     );
+  });
+
+  test("the prose of pages has at most 100 columns", () => {
+    const findings = new Pages(root).all().flatMap(checkPageWidth).map(findingText);
+    assert.equal(findings.length, 0, `\n${findings.join("\n")}\n`);
   });
 
   test("each promise names its tests, and they are there", () => {
@@ -81,7 +87,24 @@ interface Planted {
   readonly finds: readonly string[];
 }
 
+/** Breakable prose of so many columns. */
+const words = (columns: number): string => "a ".padEnd(columns, "b");
+
 const planted: readonly Planted[] = [
+  {
+    title: "a comment beyond column 100 is found, also after code; drawings and strings are fine",
+    path: "src/base/a.ts",
+    text: [
+      "/**",
+      ` * ${words(97)}`,
+      ` * ${words(98)}`,
+      ` *     ${words(120)}`,
+      " */",
+      `export const a = 1; // ${words(80)}`,
+      `export const b = "// ${words(120)}";`,
+    ].join("\n"),
+    finds: ["3: width", "6: width"],
+  },
   {
     title: "an import of a lower floor is fine",
     path: "src/wal/a.ts",
@@ -283,6 +306,17 @@ suite("the checker of the style", () => {
       );
     });
   }
+
+  test("a page's long prose is found; tables, examples and lone links are fine", () => {
+    const long = words(101);
+    const link = `[${long}](a.md).`;
+    const fine = [words(100), `| ${long} |`, `    ${long}`, link, "```ts", long, "```"];
+    const lines = [...fine, long, `See ${link}`];
+    assert.deepEqual(
+      checkPageWidth({ path: "a.md", lines }).map(({ line }) => line),
+      [8, 9],
+    );
+  });
 
   test("a circle of type imports is found once, with its way", () => {
     const sources = [

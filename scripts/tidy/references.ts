@@ -71,7 +71,7 @@ function problemsOf(
 }
 
 /** The project's Markdown, read once. */
-class Pages {
+export class Pages {
   readonly #root: string;
   readonly #texts = new Map<string, string>();
 

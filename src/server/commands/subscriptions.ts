@@ -110,7 +110,7 @@ const close: ControlCommand = {
   arity: 2,
   usage: usageLine([idField]),
   arguments: argumentFacts([idField]),
-  help: "Ends a subscription, as soon as this has arrived; what it brought stays held.",
+  help: "Ends a subscription, as soon as this has arrived; its deliveries stay held.",
   answer: "1, or 0 if there is none",
   keys: [0, 0, 0],
   control(call, client) {

@@ -137,7 +137,7 @@ function controlRoutes(subscriptions: EventSubscriptions): readonly Route[] {
       method: "DELETE",
       path: "/v1/subscriptions/{id}",
       ...facts,
-      summary: "A stream brings nothing more; what it brought stays held while it is open",
+      summary: "A stream brings nothing more; its deliveries stay held while it is open",
       parameters,
       answers: { 204: { description: "done" } },
       errors: ["NOSUBSCRIPTION"],
