@@ -13,6 +13,7 @@ const stateOwners: ReadonlySet<string> = new Set([
   "src/base/limits.ts",
   "src/base/error-table.ts",
   "src/partition/partition.ts",
+  "src/wal/wal.ts",
 ]);
 const stateOwnerMaxLines = 700;
 /** Without blank lines and lines that are comments only. */

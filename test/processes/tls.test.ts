@@ -7,7 +7,7 @@ import { connect as connectTls } from "node:tls";
 import type { ConnectionOptions } from "node:tls";
 import { Redis as Redis6 } from "ioredis6";
 import { Certificates, noOpenssl } from "../certificates.ts";
-import { keyOf, textOf } from "./fixtures/client.ts";
+import { keyOf } from "./fixtures/client.ts";
 import { noNamespaces, onWildcard, outerAddress, pingInside } from "./fixtures/namespaces.ts";
 import {
   notBuilt,
