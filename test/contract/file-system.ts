@@ -1,7 +1,7 @@
 /** What every `FileSystem` promises, as far as it shows without a power loss. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { systemErrorCode, TrubaError } from "../../src/base/errors.ts";
+import { TrubaError } from "../../src/base/errors.ts";
 import type { FileSystem } from "../../src/base/file-system.ts";
 
 export interface FileSystemUnderTest {
@@ -17,13 +17,10 @@ type Check = (under: FileSystemUnderTest) => void | Promise<void>;
 
 export function fileSystemContract(name: string, make: () => FileSystemUnderTest): void {
   const promise = (title: string, check: Check): void => {
-    test(title, async () => {
+    test(title, async (t) => {
       const under = make();
-      try {
-        await check(under);
-      } finally {
-        under.dispose();
-      }
+      t.after(under.dispose);
+      await check(under);
     });
   };
   suite(`the contract of FileSystem: ${name}`, () => {
@@ -40,48 +37,21 @@ function names(promise: (title: string, check: Check) => void): void {
     assert.equal(files.existsSync(path), false);
     files.openSync(path, "create").closeSync();
     assert.equal(files.existsSync(path), true);
-    assert.equal(
-      codeOf(() => files.openSync(path, "create")),
-      "EEXIST",
-    );
+    assert.throws(() => files.openSync(path, "create"), { code: "EEXIST" });
   });
 
   promise("what is not there is ENOENT", async ({ files, root, run }) => {
     const path = `${root}/missing`;
-    assert.equal(
-      codeOf(() => files.openSync(path, "read")),
-      "ENOENT",
-    );
-    assert.equal(
-      codeOf(() => files.openSync(path, "write")),
-      "ENOENT",
-    );
-    assert.equal(
-      codeOf(() => files.openSync(`${path}/b`, "create")),
-      "ENOENT",
-    );
-    assert.equal(
-      codeOf(() => files.listSync(path)),
-      "ENOENT",
-    );
-    assert.equal(
-      codeOf(() => files.renameSync(path, `${root}/b`)),
-      "ENOENT",
-    );
-    assert.equal(
-      codeOf(() => files.unlinkSync(path)),
-      "ENOENT",
-    );
-    assert.equal(
-      codeOf(() => files.syncDirectorySync(path)),
-      "ENOENT",
-    );
-    assert.equal(
-      codeOf(() => files.freeBytesSync(path)),
-      "ENOENT",
-    );
-    assert.equal(await rejectionOf(run(files.unlink(path))), "ENOENT");
-    assert.equal(await rejectionOf(run(files.lock(path))), "ENOENT");
+    assert.throws(() => files.openSync(path, "read"), { code: "ENOENT" });
+    assert.throws(() => files.openSync(path, "write"), { code: "ENOENT" });
+    assert.throws(() => files.openSync(`${path}/b`, "create"), { code: "ENOENT" });
+    assert.throws(() => files.listSync(path), { code: "ENOENT" });
+    assert.throws(() => files.renameSync(path, `${root}/b`), { code: "ENOENT" });
+    assert.throws(() => files.unlinkSync(path), { code: "ENOENT" });
+    assert.throws(() => files.syncDirectorySync(path), { code: "ENOENT" });
+    assert.throws(() => files.freeBytesSync(path), { code: "ENOENT" });
+    await assert.rejects(run(files.unlink(path)), { code: "ENOENT" });
+    await assert.rejects(run(files.lock(path)), { code: "ENOENT" });
   });
 
   promise("a directory is made with its parents, again is nothing", ({ files, root }) => {
@@ -90,18 +60,9 @@ function names(promise: (title: string, check: Check) => void): void {
     assert.deepEqual(files.listSync(`${root}/a`), ["b"]);
     assert.deepEqual(files.listSync(`${root}/a/b/c`), []);
     put(files, `${root}/file`, "x");
-    assert.equal(
-      codeOf(() => files.makeDirectorySync(`${root}/file`)),
-      "EEXIST",
-    );
-    assert.equal(
-      codeOf(() => files.makeDirectorySync(`${root}/file/a`)),
-      "ENOTDIR",
-    );
-    assert.equal(
-      codeOf(() => files.listSync(`${root}/file`)),
-      "ENOTDIR",
-    );
+    assert.throws(() => files.makeDirectorySync(`${root}/file`), { code: "EEXIST" });
+    assert.throws(() => files.makeDirectorySync(`${root}/file/a`), { code: "ENOTDIR" });
+    assert.throws(() => files.listSync(`${root}/file`), { code: "ENOTDIR" });
   });
 
   promise("names are listed in order", ({ files, root }) => {
@@ -245,11 +206,8 @@ function misuse(promise: (title: string, check: Check) => void): void {
   promise("a handle opened to read does not write", async ({ files, root, run }) => {
     put(files, `${root}/a`, "abc");
     const handle = files.openSync(`${root}/a`, "read");
-    assert.equal(
-      codeOf(() => handle.writeSync(Buffer.from("x"), 0)),
-      "EBADF",
-    );
-    assert.equal(await rejectionOf(run(handle.write(Buffer.from("x"), 0))), "EBADF");
+    assert.throws(() => handle.writeSync(Buffer.from("x"), 0), { code: "EBADF" });
+    await assert.rejects(run(handle.write(Buffer.from("x"), 0)), { code: "EBADF" });
     handle.closeSync();
     assert.equal(get(files, `${root}/a`), "abc");
   });
@@ -282,7 +240,7 @@ function locks(promise: (title: string, check: Check) => void): void {
     lock.release();
     const again = await run(files.lock(`${root}/data`));
     lock.release();
-    assert.equal(await rejectionOf(run(files.lock(`${root}/data`))), "DATALOCKED");
+    await assert.rejects(run(files.lock(`${root}/data`)), { code: "DATALOCKED" });
     again.release();
     other.release();
   });
@@ -302,18 +260,4 @@ export function get(files: FileSystem, path: string): string {
   handle.readSync(content, 0);
   handle.closeSync();
   return content.toString();
-}
-
-/** The code of what the call throws. */
-export function codeOf(call: () => unknown): string | undefined {
-  try {
-    call();
-    return "no error";
-  } catch (error) {
-    return systemErrorCode(error);
-  }
-}
-
-async function rejectionOf(promise: Promise<unknown>): Promise<string | undefined> {
-  return promise.then(() => "no error", systemErrorCode);
 }

@@ -6,13 +6,7 @@ import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { SystemClock } from "../../src/base/system-clock.ts";
-import type {
-  Exchange,
-  LogAnswer,
-  LogRequest,
-  LogStore,
-  StoredCheckpoint,
-} from "../../src/log/log-store.ts";
+import type { Exchange, LogRequest, LogStore, StoredCheckpoint } from "../../src/log/log-store.ts";
 import { StoreLogs } from "../../src/log/store-logs.ts";
 import { type LogUnderTest, batch, sharedLogContract, textsOf } from "./shared-log.ts";
 
@@ -29,10 +23,7 @@ const fromStart: LogRequest = {
 const plain = { node: 1, mark: 7, floorMs: 0, isBarrier: false };
 
 /** An exchange for one log; by default it reads log 0 from its start. */
-export async function ask(
-  store: LogStore,
-  given: Partial<LogRequest & Exchange> = {},
-): Promise<LogAnswer> {
+export async function ask(store: LogStore, given: Partial<LogRequest & Exchange> = {}) {
   const { logs } = await store.exchange({ ...plain, ...given, logs: [{ ...fromStart, ...given }] });
   return must(logs[0]);
 }

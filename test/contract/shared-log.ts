@@ -1,15 +1,16 @@
-/** What every `SharedLog` promises (docs/ARCHITECTURE.md#every-log-is-a-raft-group-one-node-included). */
+/** `SharedLog`'s contract (docs/ARCHITECTURE.md#every-log-is-a-raft-group-one-node-included). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { LogEntry, Position, SharedLog } from "../../src/log/shared-log.ts";
+import { pluck, oneTo } from "../lists.ts";
 
 export interface LogUnderTest {
   readonly log: SharedLog;
   /** Lets the log confirm all that was appended. */
-  settle(): Promise<void>;
+  readonly settle: () => Promise<void>;
   /** Lets an engine whose entries lie elsewhere fetch them, after `readFrom`. */
   fetch?(): Promise<void>;
   /** From now on the engine can confirm nothing any more. */
@@ -23,19 +24,15 @@ const oneMegabyte = 1_048_576;
 
 export function sharedLogContract(name: string, make: () => Promise<LogUnderTest>): void {
   const check = (title: string, run: (under: LogUnderTest) => Promise<void>): void => {
-    test(title, async () => {
+    test(title, async (t) => {
       const under = await make();
-      try {
-        await run(under);
-      } finally {
-        await under.close();
-      }
+      t.after(() => under.close());
+      await run(under);
     });
   };
 
   suite(`the contract of SharedLog: ${name}`, () => {
-    check("batches come back in the order in which they were given", async (under) => {
-      const { log, settle } = bound(under);
+    check("batches come back in the order in which they were given", async ({ log, settle }) => {
       const first = log.status().last + 1;
       const given = [0, 1, 2, 3, 4];
       assert.deepEqual(
@@ -43,33 +40,23 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
         given.map((i) => first + i),
       );
       await settle();
-      assert.deepEqual(
-        textsOf(drain(log, oneMegabyte)),
-        given.map((i) => `batch ${i}`),
-      );
+      assert.deepEqual(textsOf(drain(log, oneMegabyte)), batchTexts(5));
     });
 
     check("positions count from 1 without gap, and each entry is read once", async (under) => {
-      const { log, settle } = bound(under);
+      const { log, settle } = under;
       for (let i = 0; i < 20; i++) {
         put(log, batch(i));
         if (i % 3 === 0) await settle();
       }
       await settle();
       const entries = drain(log, oneMegabyte);
-      assert.deepEqual(
-        entries.map(({ position }) => position),
-        Array.from({ length: log.status().committed }, (_, i) => i + 1),
-      );
-      assert.deepEqual(
-        textsOf(entries),
-        Array.from({ length: 20 }, (_, i) => `batch ${i}`),
-      );
+      assert.deepEqual(pluck(entries, "position"), oneTo(log.status().committed));
+      assert.deepEqual(textsOf(entries), batchTexts(20));
       assert.deepEqual(log.committed(oneMegabyte), []);
     });
 
-    check("nothing is given before it is confirmed", async (under) => {
-      const { log, settle } = bound(under);
+    check("nothing is given before it is confirmed", async ({ log, settle }) => {
       await settle();
       drain(log, oneMegabyte);
       put(log, batch(1));
@@ -79,7 +66,7 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
     });
 
     check("at least one entry is given, however large, and not many more bytes", async (under) => {
-      const { log, settle } = bound(under);
+      const { log, settle } = under;
       for (let i = 0; i < 9; i++) put(log, Buffer.alloc(1_000, i));
       await settle();
       log.readFrom(log.status().committed - 9);
@@ -96,7 +83,7 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
     });
 
     check("readFrom goes back and forth", async (under) => {
-      const { log, settle } = bound(under);
+      const { log, settle } = under;
       const random = new SeededRandom(11);
       for (let i = 0; i < 30; i++) put(log, batch(i));
       await settle();
@@ -119,14 +106,11 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
       await settle();
       log.readFrom(committed);
       await under.fetch?.();
-      assert.deepEqual(
-        textsOf(drain(log, 50)),
-        Array.from({ length: 40 }, (_, round) => `batch ${100 + round}`),
-      );
+      assert.deepEqual(textsOf(drain(log, 50)), batchTexts(40, 100));
     });
 
     check("what was trimmed reads as DATADAMAGED, never as a gap", async (under) => {
-      const { log, settle } = bound(under);
+      const { log, settle } = under;
       for (let i = 0; i < 10; i++) put(log, batch(i));
       await settle();
       const all = drain(log, oneMegabyte);
@@ -152,15 +136,13 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
       assert.deepEqual(textsOf(drain(log, oneMegabyte)), ["batch 77"]);
     });
 
-    check("a trim above what was read is a bug of the caller", async (under) => {
-      const { log, settle } = bound(under);
+    check("a trim above what was read is a bug of the caller", async ({ log, settle }) => {
       put(log, batch(0));
       await settle();
       assert.throws(() => log.trim(log.status().committed), { name: "AssertionError" });
     });
 
-    check("a barrier is at or above all that was confirmed before it", async (under) => {
-      const { log, settle } = bound(under);
+    check("a barrier is at or above all that was confirmed before it", async ({ log, settle }) => {
       for (let i = 0; i < 5; i++) {
         put(log, batch(i));
         if (i % 2 === 0) await settle();
@@ -175,7 +157,7 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
       "resetTo forgets all, also what is not confirmed, and goes on behind it",
       async (under) => {
         if (under.hasOthers === true) return;
-        const { log, settle } = bound(under);
+        const { log, settle } = under;
         for (let i = 0; i < 3; i++) put(log, batch(i));
         await settle();
         drain(log, oneMegabyte);
@@ -198,7 +180,7 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
     );
 
     check("status tells the range that can be read, and what is confirmed of it", async (under) => {
-      const { log, settle } = bound(under);
+      const { log, settle } = under;
       await settle();
       drain(log, oneMegabyte);
       const before = log.status();
@@ -213,8 +195,7 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
       assert.equal(log.status().first, 1);
     });
 
-    check("the listener is told when there is something to read", async (under) => {
-      const { log, settle } = bound(under);
+    check("the listener is told when there is something to read", async ({ log, settle }) => {
       await settle();
       drain(log, oneMegabyte);
       let read = 0;
@@ -231,7 +212,7 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
     check(
       "P7: a log that has failed confirms nothing more and refuses all, at once",
       async (under) => {
-        const { log, settle } = bound(under);
+        const { log, settle } = under;
         put(log, batch(0));
         await settle();
         put(log, batch(1));
@@ -254,8 +235,7 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
       },
     );
 
-    check("an own entry of the engine reads as an empty batch", async (under) => {
-      const { log, settle } = bound(under);
+    check("an own entry of the engine reads as an empty batch", async ({ log, settle }) => {
       put(log, batch(0));
       await settle();
       for (const entry of drain(log, oneMegabyte)) {
@@ -263,10 +243,6 @@ export function sharedLogContract(name: string, make: () => Promise<LogUnderTest
       }
     });
   });
-}
-
-function bound(under: LogUnderTest): { log: SharedLog; settle: () => Promise<void> } {
-  return { log: under.log, settle: () => under.settle() };
 }
 
 /** Gives a batch to a log that leads. Returns its position. */
@@ -277,6 +253,10 @@ export function put(log: SharedLog, bytes: Buffer): Position {
 
 export function batch(number: number): Buffer {
   return Buffer.from(`batch ${number}`);
+}
+
+export function batchTexts(count: number, first = 0): string[] {
+  return Array.from({ length: count }, (_, i) => `batch ${first + i}`);
 }
 
 /** All that is confirmed. */

@@ -7,6 +7,7 @@ import { SystemClock } from "../../src/base/system-clock.ts";
 import { documentsGroup } from "../../src/documents/storage/journal.ts";
 import type { Node } from "../../src/node/node.ts";
 import { carry, openWorld, until, add } from "./documents-world.ts";
+import { pluck, oneTo } from "../lists.ts";
 
 /** Entries of the journal that are still in the log. */
 function journalOf(node: Node): number {
@@ -76,10 +77,7 @@ suite("checkpoints of documents (P1)", () => {
       if (found.length === 0) break;
       ids.push(...found.map(({ id }) => id));
     }
-    assert.deepEqual(
-      ids,
-      Array.from({ length: 205 }, (_, n) => n + 1),
-    );
+    assert.deepEqual(ids, oneTo(205));
     const inOrder: number[] = [];
     for (let cursor = 0; ;) {
       const found = await first.documents.sequence("notes", cursor, 1_000);
@@ -186,10 +184,7 @@ suite("damaged files of a document (P7)", () => {
         try {
           const page = await node.documents.history("notes", { count: 1_000 });
           assert.equal((await node.documents.read("notes")).text, text, `${path} at ${at}`);
-          assert.deepEqual(
-            page.transactions.map(({ id }) => id),
-            Array.from({ length: 40 }, (_, n) => n + 1),
-          );
+          assert.deepEqual(pluck(page.transactions, "id"), oneTo(40));
         } catch (error) {
           assert(error instanceof Error);
           assert.match(error.message, new RegExp(`${path}.* at offset \\d+`));

@@ -6,6 +6,7 @@ import type { Replica } from "../../src/documents/order/replica.ts";
 import type { WireTransaction } from "../../src/documents/exchange.ts";
 import type { Json } from "../../src/base/json.ts";
 import { Follower, openWorld, until, add, bareReplica } from "./documents-world.ts";
+import { oneTo } from "../lists.ts";
 
 /** A node elsewhere that writes by itself. */
 class Elsewhere {
@@ -57,10 +58,7 @@ suite("history of a document", () => {
       pages.push(...page.transactions.map(({ position }) => position));
       next = page.next;
     }
-    assert.deepEqual(
-      pages,
-      Array.from({ length: all.total }, (_, n) => n + 1),
-    );
+    assert.deepEqual(pages, oneTo(all.total));
     const last = await documents.history("notes", { from: -3 });
     assert.deepEqual(
       last.transactions.map(({ position }) => position),

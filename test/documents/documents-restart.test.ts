@@ -4,6 +4,7 @@ import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { Follower, openWorld, until, add, exchange } from "./documents-world.ts";
+import { pluck } from "../lists.ts";
 
 suite("what was final stays final (D10)", () => {
   for (const way of ["stopped", "killed", "stopped behind a checkpoint"] as const)
@@ -31,10 +32,7 @@ suite("what was final stays final (D10)", () => {
       assert.equal(status.agreement, "not heard");
       assert.notEqual(status.frontier?.ms ?? 0, 0);
       const { transactions } = await a.documents.history("notes");
-      assert.deepEqual(
-        transactions.map(({ final }) => final),
-        [true, true, true, false],
-      );
+      assert.deepEqual(pluck(transactions, "final"), [true, true, true, false]);
       const follower = new Follower();
       a.documents.watch("notes", follower);
       await until(() => follower.events.length > 0, "a snapshot comes");

@@ -6,6 +6,7 @@ import { directoryOf } from "../../src/documents/document-name.ts";
 import type { Node } from "../../src/node/node.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { openWorld, add } from "./documents-world.ts";
+import { pluck } from "../lists.ts";
 
 const dayMs = 86_400_000;
 
@@ -91,10 +92,7 @@ suite("retention of history", () => {
     assert.equal((await clock.drive(node.documents.patch("notes", add("/z", 1)))).id, 106);
     assert(await clock.drive(node.checkpoint()));
     const last = await clock.drive(node.documents.history("notes", { from: -2 }));
-    assert.deepEqual(
-      last.transactions.map(({ id }) => id),
-      [105, 106],
-    );
+    assert.deepEqual(pluck(last.transactions, "id"), [105, 106]);
     await clock.drive(node.stop());
   });
 

@@ -73,11 +73,7 @@ export function add(path: string, value: unknown): string {
 }
 
 /** A replica without a node, as a peer or as the reference for a node's answers. */
-export function bareReplica(
-  name: string,
-  source: string,
-  clock: Clock = new SystemClock(),
-): Replica {
+export function bareReplica(name: string, source: string, clock: Clock = new SystemClock()) {
   const lenient = name === "default";
   const replica = new Replica({ name, source, lenient, clock: new HybridClock(clock) });
   replica.restored();

@@ -4,6 +4,13 @@ import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
 import type { Documents } from "../../src/documents/documents.ts";
 import { Follower, carry, openWorld, until, add, exchange } from "./documents-world.ts";
+import { pluck, oneTo } from "../lists.ts";
+
+/** The documents of a new node. `await using` stops the node. */
+async function openDocuments() {
+  const node = await openWorld().open();
+  return Object.assign(node.documents, { [Symbol.asyncDispose]: () => node.stop() });
+}
 
 /** A watcher that has got its first snapshot. */
 async function follow(documents: Documents, name = "notes") {
@@ -32,8 +39,7 @@ suite("documents of one node", () => {
   });
 
   test("a patch that fails changes nothing, makes no transaction, and says why", async () => {
-    await using node = await openWorld().open();
-    const { documents } = node;
+    await using documents = await openDocuments();
     await documents.patch("notes", add("/a", 1));
     const patch = '[{"op":"add","path":"/b","value":1},{"op":"test","path":"/a","value":2}]';
     await assert.rejects(documents.patch("notes", patch), (error: unknown) => {
@@ -54,8 +60,7 @@ suite("documents of one node", () => {
   });
 
   test("what is not a patch is refused with the cause in words", async () => {
-    await using node = await openWorld().open();
-    const { documents } = node;
+    await using documents = await openDocuments();
     const refusals: [string, string][] = [
       ["{", "BADJSON"],
       ['{"op":"add"}', "BADPATCH"],
@@ -78,8 +83,7 @@ suite("documents of one node", () => {
   });
 
   test("an empty patch makes no transaction, and says how the document is", async () => {
-    await using node = await openWorld().open();
-    const { documents } = node;
+    await using documents = await openDocuments();
     const before = await documents.patch("notes", add("/a", 1));
     const empty = await documents.patch("notes", "[]");
     assert.equal(empty.id, undefined);
@@ -88,8 +92,7 @@ suite("documents of one node", () => {
   });
 
   test("only the document default is lenient; any other makes an add of a replace when it is asked to", async () => {
-    await using node = await openWorld().open();
-    const { documents } = node;
+    await using documents = await openDocuments();
     const replace = '[{"op":"replace","path":"/0","value":["Hello"]}]';
     await assert.rejects(documents.patch("notes", replace), { code: "PATCHFAILED" });
     await documents.patch("notes", replace, { lenient: true });
@@ -111,8 +114,7 @@ suite("documents of one node", () => {
   });
 
   test("put makes the document a value by one transaction, and none when it is that already", async () => {
-    await using node = await openWorld().open();
-    const { documents } = node;
+    await using documents = await openDocuments();
     const made = await documents.put("notes", '{"b":[1,2],"a":null}');
     assert.equal(made.id, 1);
     assert.equal((await documents.read("notes")).text, '{"a":null,"b":[1,2]}');
@@ -125,8 +127,7 @@ suite("documents of one node", () => {
   });
 
   test("a hash is a condition: of two who saw the same, one writes", async () => {
-    await using node = await openWorld().open();
-    const { documents } = node;
+    await using documents = await openDocuments();
     await documents.put("notes", "{}", { ifHash: "none" });
     await assert.rejects(documents.put("notes", "[]", { ifHash: "none" }), {
       code: "HASHCONFLICT",
@@ -138,16 +139,12 @@ suite("documents of one node", () => {
       documents.patch("notes", add("/x", 1), { ifHash: hash }),
       documents.patch("notes", add("/y", 1), { ifHash: hash }),
     ]);
-    assert.deepEqual(
-      both.map(({ status }) => status),
-      ["fulfilled", "rejected"],
-    );
+    assert.deepEqual(pluck(both, "status"), ["fulfilled", "rejected"]);
     assert.equal((await documents.read("notes")).text, '{"n":0,"x":1}');
   });
 
   test("a dry run says what would be, and nothing is made", async () => {
-    await using node = await openWorld().open();
-    const { documents } = node;
+    await using documents = await openDocuments();
     await documents.patch("notes", add("/a", 1));
     const dry = await documents.patch("notes", add("/b", 2), { dryRun: true });
     assert.equal(dry.text, '{"a":1,"b":2}');
@@ -175,8 +172,7 @@ suite("documents of one node", () => {
   });
 
   test("reads see what was gathered before them, and only when it is durable (P1)", async () => {
-    await using node = await openWorld().open();
-    const { documents } = node;
+    await using documents = await openDocuments();
     const writes = Array.from({ length: 100 }, (_, n) =>
       documents.patch("notes", add(`/k${n}`, n)),
     );
@@ -184,18 +180,14 @@ suite("documents of one node", () => {
     const view = await documents.read("default");
     assert.equal(view.text, "{}");
     const done = await Promise.all(writes);
-    assert.deepEqual(
-      done.map(({ id }) => id),
-      Array.from({ length: 100 }, (_, n) => n + 1),
-    );
+    assert.deepEqual(pluck(done, "id"), oneTo(100));
     assert.equal((await documents.read("notes")).transactions, 100);
   });
 });
 
 suite("what is gathered and not durable (P1)", () => {
   test("is in no answer: not to who wrote it, not to readers, links or watchers", async () => {
-    await using node = await openWorld().open();
-    const { documents } = node;
+    await using documents = await openDocuments();
     await documents.patch("notes", add("/a", 1));
     const { follower } = await follow(documents);
     let durable = false;
@@ -228,8 +220,7 @@ suite("what is gathered and not durable (P1)", () => {
 
 suite("watchers of documents", () => {
   test("are told a snapshot first, then one change per batch that leads from what was told to what is", async () => {
-    await using node = await openWorld().open();
-    const { documents } = node;
+    await using documents = await openDocuments();
     await documents.patch("notes", add("/a", 1));
     const { follower, watch } = await follow(documents);
     assert.equal(follower.events[0]?.kind, "snapshot");
@@ -247,8 +238,7 @@ suite("watchers of documents", () => {
   });
 
   test("of a document that does not exist see it as {} and then as it is made", async () => {
-    await using node = await openWorld().open();
-    const { documents } = node;
+    await using documents = await openDocuments();
     const { follower } = await follow(documents, "new");
     assert.equal(follower.text, "{}");
     assert.deepEqual(documents.list(), ["default"]);
@@ -257,8 +247,7 @@ suite("watchers of documents", () => {
   });
 
   test("that are slow get one fresh snapshot instead of what they missed (P8)", async () => {
-    await using node = await openWorld().open();
-    const { documents } = node;
+    await using documents = await openDocuments();
     const { follower, watch } = await follow(documents);
     follower.isReady = false;
     for (let n = 0; n < 10; n++) await documents.patch("notes", add("/n", n));

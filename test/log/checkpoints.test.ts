@@ -5,8 +5,9 @@ import { decodeToken } from "../../src/log/log-token.ts";
 import type { RaftLog } from "../../src/log/raft-log.ts";
 import type { ReplicaId } from "../../src/raft/vocabulary.ts";
 import { batch, codeOf, put } from "../contract/shared-log.ts";
-import { LogCluster, configurationOf, electedThree, changeOf } from "./log-cluster.ts";
+import { LogCluster, electedThree } from "./log-cluster.ts";
 import { openDisk } from "./log-disk.ts";
+import { changeOf, configurationOf } from "../raft/cores.ts";
 
 const three = { configuration: configurationOf([1, 2, 3]) };
 
@@ -147,7 +148,7 @@ suite("RaftLog: membership", () => {
     assert.deepEqual(cluster.history.get(2), ["batch 0", "batch 1"]);
     const after = decodeToken(cluster.log(1).status().token);
     assert.deepEqual(before.configuration, configurationOf([1]));
-    assert.deepEqual(after.configuration, configurationOf([1], { learners: [2] }));
+    assert.deepEqual(after.configuration, configurationOf([1], [2]));
     const from = checkpoint(cluster.log(1));
     await cluster.settle();
     await cluster.disk(1).close();

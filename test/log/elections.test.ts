@@ -5,8 +5,9 @@ import { messageTypes } from "../../src/raft/vocabulary.ts";
 import type { ReplicaId } from "../../src/raft/vocabulary.ts";
 import { loseAll } from "../../simulator/crash-chooser.ts";
 import { batch, put } from "../contract/shared-log.ts";
-import { messageOf } from "../raft/cores.ts";
-import { LogCluster, configurationOf, changeOf } from "./log-cluster.ts";
+import { messageOf, changeOf, configurationOf } from "../raft/cores.ts";
+import { LogCluster } from "./log-cluster.ts";
+import { pluck } from "../lists.ts";
 
 /** The power of a replica fails, and unsynced data is lost. */
 async function losePower(cluster: LogCluster, replica: ReplicaId): Promise<void> {
@@ -22,10 +23,7 @@ async function askForVote(cluster: LogCluster, from: ReplicaId): Promise<boolean
   cluster.log(3).group.step(messageOf({ type: messageTypes.vote, from, to: 3, term: 7 }));
   await cluster.settle();
   const answers = cluster.sent.flat().filter(({ type }) => type === messageTypes.voteResponse);
-  assert.deepEqual(
-    answers.map(({ to }) => to),
-    [from],
-  );
+  assert.deepEqual(pluck(answers, "to"), [from]);
   return answers.every(({ reject }) => !reject);
 }
 

@@ -5,29 +5,15 @@
 import { must } from "../../src/base/assert.ts";
 import type { RaftLog } from "../../src/log/raft-log.ts";
 import { RaftInvariants } from "../../src/raft/invariants.ts";
-import { changeKinds } from "../../src/raft/membership-change.ts";
 import { messageTypes } from "../../src/raft/vocabulary.ts";
 import type { Configuration, Message, ReplicaId } from "../../src/raft/vocabulary.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { LogDisk } from "./log-disk.ts";
+import { configurationOf } from "../raft/cores.ts";
 
 const group = 1;
 /** Enough for any election, and for undecided requests to be given up. */
 const ticksMax = 200;
-
-export function configurationOf(
-  voters: readonly ReplicaId[],
-  rest: Partial<Configuration> = {},
-): Configuration {
-  return {
-    voters,
-    outgoing: [],
-    learners: [],
-    learnersNext: [],
-    autoLeave: false,
-    ...rest,
-  };
-}
 
 export interface LogClusterOptions {
   readonly configuration: Configuration;
@@ -231,8 +217,4 @@ export async function electedThree() {
   const cluster = await LogCluster.open({ configuration: configurationOf([1, 2, 3]) });
   const leader = await cluster.elect();
   return { cluster, leader, others: [1, 2, 3].filter((replica) => replica !== leader) };
-}
-
-export function changeOf(kind: keyof typeof changeKinds, replica: ReplicaId) {
-  return { transition: "auto", changes: [{ kind: changeKinds[kind], replica }] } as const;
 }

@@ -4,19 +4,19 @@ import { suite, test } from "node:test";
 import { PendingEntries } from "../../src/log/pending-entries.ts";
 import { codeOf } from "../contract/shared-log.ts";
 
-/** What is known of each after these entries were confirmed, each as `position:term`. */
-async function after(
-  waiting: readonly (readonly [number, number])[],
-  confirmed: readonly (readonly [number, number])[],
-): Promise<string[]> {
+const parse = (entry: string) => entry.split(":").map(Number) as [number, number];
+
+/** The outcome of each waiting entry after the confirmed ones. An entry is `position:term`. */
+async function after(waiting: string[], confirmed: string[]) {
   const pending = new PendingEntries<number>();
   const known = waiting.map(() => "waits");
-  for (const [i, [position, term]] of waiting.entries()) {
+  for (const [i, [position, term]] of waiting.map(parse).entries()) {
     void codeOf(pending.add(position, term)).then((code) => {
       known[i] = code;
     });
   }
-  for (const [position, term] of confirmed) pending.committed(position, term)?.resolve(position);
+  for (const [position, term] of confirmed.map(parse))
+    pending.committed(position, term)?.resolve(position);
   await Promise.resolve();
   await new Promise(setImmediate);
   return known;
@@ -24,59 +24,33 @@ async function after(
 
 suite("PendingEntries", () => {
   test("an entry resolves when the one of its place and term is confirmed, in order", async () => {
-    const waiting = [
-      [4, 2],
-      [5, 2],
-      [6, 2],
-    ] as const;
-    assert.deepEqual(await after(waiting, [[3, 2]]), ["waits", "waits", "waits"]);
-    assert.deepEqual(
-      await after(waiting, [
-        [3, 1],
-        [4, 2],
-        [5, 2],
-      ]),
-      ["resolved", "resolved", "waits"],
-    );
+    const waiting = ["4:2", "5:2", "6:2"];
+    assert.deepEqual(await after(waiting, ["3:2"]), ["waits", "waits", "waits"]);
+    assert.deepEqual(await after(waiting, ["3:1", "4:2", "5:2"]), [
+      "resolved",
+      "resolved",
+      "waits",
+    ]);
   });
 
   test("one of a later term in its place, or before it, proves that it was not done", async () => {
-    const waiting = [
-      [4, 2],
-      [5, 2],
-    ] as const;
-    assert.deepEqual(await after(waiting, [[4, 3]]), ["NOTLEADER", "NOTLEADER"]);
-    assert.deepEqual(
-      await after(waiting, [
-        [4, 2],
-        [5, 3],
-      ]),
-      ["resolved", "NOTLEADER"],
-    );
+    const waiting = ["4:2", "5:2"];
+    assert.deepEqual(await after(waiting, ["4:3"]), ["NOTLEADER", "NOTLEADER"]);
+    assert.deepEqual(await after(waiting, ["4:2", "5:3"]), ["resolved", "NOTLEADER"]);
   });
 
   test("one of an earlier term proves nothing", async () => {
-    assert.deepEqual(await after([[9, 5]], [[7, 3]]), ["waits"]);
+    assert.deepEqual(await after(["9:5"], ["7:3"]), ["waits"]);
   });
 
   test("who leads again waits behind who waited before, at lower positions perhaps", async () => {
-    const waiting = [
-      [10, 1],
-      [11, 1],
-      [9, 3],
-    ] as const;
-    assert.deepEqual(await after(waiting, [[8, 3]]), ["NOTLEADER", "NOTLEADER", "waits"]);
-    assert.deepEqual(
-      await after(waiting, [
-        [8, 3],
-        [9, 3],
-      ]),
-      ["NOTLEADER", "NOTLEADER", "resolved"],
-    );
+    const waiting = ["10:1", "11:1", "9:3"];
+    assert.deepEqual(await after(waiting, ["8:3"]), ["NOTLEADER", "NOTLEADER", "waits"]);
+    assert.deepEqual(await after(waiting, ["8:3", "9:3"]), ["NOTLEADER", "NOTLEADER", "resolved"]);
   });
 
   test("many that are decided while others wait are let go", async () => {
-    const waiting = Array.from({ length: 300 }, (_, i) => [i + 1, 1] as const);
+    const waiting = Array.from({ length: 300 }, (_, i) => `${i + 1}:1`);
     const known = await after(waiting, waiting.slice(0, 250));
     assert.deepEqual(known, [
       ...Array.from({ length: 250 }, () => "resolved"),

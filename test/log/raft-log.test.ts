@@ -5,7 +5,7 @@ import { loseAll } from "../../simulator/crash-chooser.ts";
 import { decodeToken, encodeToken } from "../../src/log/log-token.ts";
 import type { LogToken } from "../../src/log/log-token.ts";
 import type { RaftLog } from "../../src/log/raft-log.ts";
-import { batch, drain, put, textsOf } from "../contract/shared-log.ts";
+import { batch, drain, put, textsOf, batchTexts } from "../contract/shared-log.ts";
 import { LogDisk, openDisk } from "./log-disk.ts";
 
 const plenty = 1_048_576;
@@ -23,10 +23,7 @@ suite("RaftLog of one voter: a restart", () => {
     assert.ok(after.term > first.term);
     assert.equal(after.last, before.last + 1);
     assert.equal(after.committed, after.last);
-    assert.deepEqual(
-      textsOf(entries),
-      Array.from({ length: 5 }, (_, i) => `batch ${i}`),
-    );
+    assert.deepEqual(textsOf(entries), batchTexts(5));
     assert.deepEqual(
       entries.filter((entry) => entry.batch.length === 0).map(({ position }) => position),
       [1, before.last + 1],
@@ -43,10 +40,7 @@ suite("RaftLog of one voter: a restart", () => {
     disk.files.crash(loseAll);
     disk.files.restart();
     await disk.open();
-    assert.deepEqual(
-      textsOf(drain(disk.log(1), plenty)),
-      Array.from({ length: 5 }, (_, i) => `batch ${i}`),
-    );
+    assert.deepEqual(textsOf(drain(disk.log(1), plenty)), batchTexts(5));
   });
 
   test("trimmed entries stay away, and reading goes on behind the checkpoint", async () => {
@@ -60,13 +54,7 @@ suite("RaftLog of one voter: a restart", () => {
     assert.equal(log.status().first, 5);
     assert.throws(() => log.committed(plenty), { code: "DATADAMAGED" });
     log.readFrom(4);
-    assert.deepEqual(textsOf(drain(log, plenty)), [
-      "batch 3",
-      "batch 4",
-      "batch 5",
-      "batch 6",
-      "batch 7",
-    ]);
+    assert.deepEqual(textsOf(drain(log, plenty)), batchTexts(5, 3));
   });
 
   test("a trim names the term of the entry, also of an earlier start", async () => {

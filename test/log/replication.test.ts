@@ -4,8 +4,9 @@ import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { messageTypes, roles } from "../../src/raft/vocabulary.ts";
 import type { ReplicaId } from "../../src/raft/vocabulary.ts";
-import { batch, codeOf, put } from "../contract/shared-log.ts";
-import { LogCluster, configurationOf, electedThree } from "./log-cluster.ts";
+import { batch, codeOf, put, batchTexts } from "../contract/shared-log.ts";
+import { LogCluster, electedThree } from "./log-cluster.ts";
+import { configurationOf } from "../raft/cores.ts";
 
 const three = { configuration: configurationOf([1, 2, 3]) };
 
@@ -34,10 +35,7 @@ suite("RaftLog of three voters: what confirms an entry", () => {
     for (let i = 0; i < 4; i++) put(cluster.log(leader), batch(i));
     await cluster.settle();
     for (const replica of [1, 2, 3]) {
-      assert.deepEqual(
-        await cluster.read(replica),
-        [0, 1, 2, 3].map((i) => `batch ${i}`),
-      );
+      assert.deepEqual(await cluster.read(replica), batchTexts(4));
     }
   });
 

@@ -1,8 +1,9 @@
 import { MemoryLog } from "../../src/log/memory-log.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { sharedLogContract } from "../contract/shared-log.ts";
-import { LogCluster, configurationOf } from "./log-cluster.ts";
+import { LogCluster } from "./log-cluster.ts";
 import { LogDisk } from "./log-disk.ts";
+import { configurationOf } from "../raft/cores.ts";
 
 sharedLogContract("MemoryLog", async () => {
   const clock = new SimulatedClock();

@@ -2,9 +2,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { Staging } from "../../src/log/staging.ts";
-import { changeKinds, encodeChange } from "../../src/raft/membership-change.ts";
+import { encodeChange } from "../../src/raft/membership-change.ts";
 import { type Entry, type Ready, entryKinds } from "../../src/raft/vocabulary.ts";
 import { LogDisk } from "./log-disk.ts";
+import { changeOf } from "../raft/cores.ts";
 
 const nothing: Ready = {
   soft: undefined,
@@ -20,18 +21,13 @@ const nothing: Ready = {
   fetches: [],
 };
 
-const change = encodeChange({
-  transition: "auto",
-  changes: [{ kind: changeKinds.addLearner, replica: 2 }],
-});
+const change = encodeChange(changeOf("addLearner", 2));
 
 function entry(index: number, kind: Entry["kind"], data: Buffer): Entry {
   return { index, term: 1, kind, data };
 }
 
-async function staged(
-  readies: readonly Partial<Ready>[],
-): Promise<{ disk: LogDisk; records: number[] }> {
+async function staged(readies: readonly Partial<Ready>[]) {
   const disk = new LogDisk();
   await disk.openOnly([]);
   const staging = new Staging(disk.wal, 5);

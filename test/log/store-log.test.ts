@@ -1,4 +1,4 @@
-/** The contracts over the simulator's database; test/processes/postgres.test.ts has the real one. */
+/** The contracts on the simulated database. test/processes/postgres.test.ts uses a real one. */
 import { SimulatedDatabase } from "../../simulator/store/simulated-database.ts";
 import { SimulatedStore } from "../../simulator/store/simulated-store.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";

@@ -17,6 +17,7 @@ import { ProcessClock } from "../../simulator/process-clock.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
 import { openNode } from "../node-builder.ts";
+import { configurationOf } from "../raft/cores.ts";
 
 export const dataDirectory = "/srv/data";
 const delayMs = 1;
@@ -116,6 +117,11 @@ export class Host {
     this.files.restart();
   }
 
+  async restart(how: "stop" | "die"): Promise<void> {
+    await this[how]();
+    await this.start();
+  }
+
   /** The power fails during a start. The seed chooses the unsynced data that survives. */
   async loseStart(seed: number): Promise<void> {
     this.#process?.kill();
@@ -201,13 +207,7 @@ export class Cluster {
 
   planFor(host: Host, replica = host.number + 1): ReplicaPlan {
     const voters = this.hosts.map(({ number }) => number + 1);
-    const configuration: Configuration = {
-      voters,
-      outgoing: [],
-      learners: [],
-      learnersNext: [],
-      autoLeave: false,
-    };
+    const configuration: Configuration = configurationOf(voters);
     return { bootstrap: { replica, configuration }, priority: host.number };
   }
 

@@ -19,9 +19,7 @@ type Step =
   | "checkpoint"
   | number;
 
-function remove(key: number): PlainOperation {
-  return { kind: "delete", key: keyOf(key), version: undefined };
-}
+const remove = (key: number) => ({ kind: "delete", key: keyOf(key), version: undefined }) as const;
 
 /**
  * Sets, deletions, groups that stand and one that fails, ids and repeats, expiry, two checkpoints,
@@ -35,23 +33,13 @@ function story(): Step[] {
   steps.push({ partition: 0, operation: set(1, 5), requestId: must(ids[0]) });
   steps.push({
     partition: 1,
-    operation: { kind: "group", operations: [must(only(set(7, 40))), must(only(remove(1)))] },
+    operation: { kind: "group", operations: [set(7, 40), remove(1)] },
     requestId: must(ids[1]),
   });
   steps.push({ partition: 0, operation: set(1, 5), requestId: must(ids[0]) });
   const failing: PlainOperation = {
     kind: "group",
-    operations: [
-      must(only(set(8, 9))),
-      {
-        kind: "set",
-        key: keyOf(0),
-        value: Buffer.alloc(1),
-        condition: "nx",
-        version: 0,
-        expiryMs: 0,
-      },
-    ],
+    operations: [set(8, 9), { ...set(0), value: Buffer.alloc(1), condition: "nx" }],
   };
   steps.push({ partition: 0, operation: failing, requestId: must(ids[2]) });
   steps.push({ partition: 0, operation: set(9, 12, 1_500) }, "checkpoint", 10);
@@ -65,15 +53,8 @@ function story(): Step[] {
   return steps;
 }
 
-function only(operation: PlainOperation): Exclude<PlainOperation, { kind: "group" }> | undefined {
-  return operation.kind === "group" ? undefined : operation;
-}
-
 /** Plays the story on a fresh disk that fails after so many operations. */
-async function play(
-  operations: number,
-  syncMs: number,
-): Promise<{ simulation: NodeSimulation; finished: boolean }> {
+async function play(operations: number, syncMs: number) {
   const simulation = new NodeSimulation({
     seed: 1,
     partitions: 2,

@@ -1,4 +1,4 @@
-/** P7: damage to what is at rest. A start is refused, names what and where, and changes nothing; or nothing was lost. */
+/** P7: damage at rest is harmless, or a start refuses it by name and changes nothing. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -30,11 +30,8 @@ function filesOf(simulation: NodeSimulation, pattern: RegExp): string[] {
   return simulation.files.paths().filter((path) => pattern.test(path));
 }
 
-/** Damages a copy and starts it; the refusal, or `undefined` if it came up with all that must be there. */
-async function refusalOf(
-  simulation: NodeSimulation,
-  damage: (copy: NodeSimulation) => void,
-): Promise<TrubaError | undefined> {
+/** Starts a damaged copy. Returns the refusal, or `undefined` if all data is there. */
+async function refusalOf(simulation: NodeSimulation, damage: (copy: NodeSimulation) => void) {
   const copy = simulation.fork();
   await copy.die("kill");
   damage(copy);

@@ -10,22 +10,16 @@ import { readManifestState } from "../../src/partition/manifest-state.ts";
 import { CheckpointStore } from "../../src/state/checkpoint-store.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { Cluster, dataDirectory, summaryOf } from "./cluster-world.ts";
-import type { Asked, Host } from "./cluster-world.ts";
+import type { Host } from "./cluster-world.ts";
 import { codeOf, set } from "./node-world.ts";
 
-interface Story {
-  readonly cluster: Cluster;
-  /** Far behind, and cut off. */
-  readonly behind: Host;
-  /** The summary of its state. */
-  readonly old: string;
-}
+type Story = Awaited<ReturnType<typeof farBehind>>;
 
 /**
  * One host misses entries that the others then trim. With `leading` it led when it was cut off, and
  * has operations in hand.
  */
-async function farBehind(leading: boolean): Promise<Story & { readonly inHand: readonly Asked[] }> {
+async function farBehind(leading: boolean) {
   const cluster = await Cluster.open();
   for (let i = 0; i < 10; i++) await cluster.ask(set(i, 50));
   await cluster.run(200);
@@ -40,7 +34,8 @@ async function farBehind(leading: boolean): Promise<Story & { readonly inHand: r
   for (const host of cluster.hosts)
     if (host !== behind) await cluster.clock.drive(host.node.checkpoint());
   await cluster.ask(set(50));
-  return { cluster, behind, old: summaryOf(behind.partition()), inHand };
+  const old = summaryOf(behind.partition());
+  return { cluster, behind, old, inHand, [Symbol.asyncDispose]: () => cluster.stop() };
 }
 
 async function expectEqual({ cluster }: Story): Promise<void> {
@@ -51,7 +46,7 @@ async function expectEqual({ cluster }: Story): Promise<void> {
 
 suite("a checkpoint of a peer takes the place of a state", () => {
   test("P1, P5: the copy goes on from there, and so it does after a restart", async () => {
-    const story = await farBehind(false);
+    await using story = await farBehind(false);
     const { cluster, behind } = story;
     const before = behind.partition();
     behind.cutOff = false;
@@ -59,18 +54,15 @@ suite("a checkpoint of a peer takes the place of a state", () => {
     assert.deepEqual(behind.installed, [true]);
     assert.notEqual(behind.partition(), before);
     await expectEqual(story);
-    await behind.die();
-    await behind.start();
+    await behind.restart("die");
     await expectEqual(story);
     assert.ok(await cluster.clock.drive(behind.node.checkpoint()));
-    await behind.die();
-    await behind.start();
+    await behind.restart("die");
     await expectEqual(story);
-    await cluster.stop();
   });
 
   test("P7: a checkpoint that has rotted on the leader's disk is not sent: it is written anew, from memory", async () => {
-    const story = await farBehind(false);
+    await using story = await farBehind(false);
     const { cluster, behind } = story;
     const { files } = await cluster.leader();
     files.flipBit(must(files.paths().find((path) => path.endsWith(".run"))), 100, 1);
@@ -80,11 +72,9 @@ suite("a checkpoint of a peer takes the place of a state", () => {
     await expectEqual(story);
     for (const host of cluster.hosts) {
       assert.ok(await cluster.clock.drive(host.node.checkpoint()));
-      await host.die();
-      await host.start();
+      await host.restart("die");
     }
     await expectEqual(story);
-    await cluster.stop();
   });
 
   test("P7: a run that has rotted under a node that runs does not stop its merges for ever: it is written anew, from memory", async () => {
@@ -99,13 +89,12 @@ suite("a checkpoint of a peer takes the place of a state", () => {
     }
     assert.ok(runs().length <= limits.deltasMaxCount, `${runs().length} runs`);
     const { digest } = must(host).partition().state;
-    await must(host).die();
-    await must(host).start();
+    await must(host).restart("die");
     assert.equal(must(host).partition().state.digest, digest);
   });
 
   test("P3, P7: what waits on the copy goes on waiting, and is done once", async () => {
-    const story = await farBehind(true);
+    await using story = await farBehind(true);
     const { cluster, behind, inHand } = story;
     for (const { answers } of inHand) assert.deepEqual(answers, []);
     behind.cutOff = false;
@@ -117,11 +106,10 @@ suite("a checkpoint of a peer takes the place of a state", () => {
     }
     assert.deepEqual([behind.node.load.bytes, behind.node.load.operations], [0, 0]);
     await expectEqual(story);
-    await cluster.stop();
   });
 
   test("the copy that has it may lead, and knows of no number twice", async () => {
-    const story = await farBehind(false);
+    await using story = await farBehind(false);
     const { cluster, behind } = story;
     behind.cutOff = false;
     await cluster.run(2_000);
@@ -132,11 +120,10 @@ suite("a checkpoint of a peer takes the place of a state", () => {
     await cluster.run(100);
     assert.equal(codeOf({ outcome: asked.answers[0] }), "record");
     await expectEqual(story);
-    await cluster.stop();
   });
 
   test("a message that has become old changes nothing, and checkpoints go on", async () => {
-    const story = await farBehind(false);
+    await using story = await farBehind(false);
     const { cluster, behind } = story;
     const message = await messageOf(story);
     behind.cutOff = false;
@@ -153,7 +140,6 @@ suite("a checkpoint of a peer takes the place of a state", () => {
     assert.equal(behind.partition(), before);
     assert.ok(await cluster.clock.drive(behind.node.checkpoint()));
     await expectEqual(story);
-    await cluster.stop();
   });
 });
 
@@ -191,7 +177,7 @@ suite("P1, P7: the power goes while a checkpoint is installed", () => {
     test(`at any operation of the disk from the ${from} on: the old state is there or the new one, and the copy goes on`, async () => {
       const seen = new Set<string>();
       for (let operations = 0; ; operations++) {
-        const story = await farBehind(operations % 2 === 1);
+        await using story = await farBehind(operations % 2 === 1);
         const { cluster, behind, old } = story;
         let newest = "";
         const arm = (): void => behind.files.failAfter(operations);
@@ -204,7 +190,6 @@ suite("P1, P7: the power goes while a checkpoint is installed", () => {
           behind.files.failAfter(Infinity);
           // It came to its end first.
           await expectEqual(story);
-          await cluster.stop();
           break;
         }
         newest = summaryOf((await cluster.leader()).partition());
@@ -222,7 +207,6 @@ suite("P1, P7: the power goes while a checkpoint is installed", () => {
         );
         behind.cutOff = false;
         await expectEqual(story);
-        await cluster.stop();
       }
       assert.ok(seen.has("installed 0") && seen.has("installed 1"), [...seen].join(", "));
     });

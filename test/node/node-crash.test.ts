@@ -1,4 +1,4 @@
-/** Seeds of the power-loss simulation; thousands more by `npm run simulate:crash -- --seed 1 --seeds 5000`. */
+/** Seeds of the power-loss simulation. `npm run simulate:crash -- --seeds 5000` plays more. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { RaftLog } from "../../src/log/raft-log.ts";
@@ -30,101 +30,75 @@ suite("P1, P3, P5, P7: a node under random load, with a power loss at random mom
   });
 });
 
-/** Bugs that the simulation must see, each as somebody might make it. */
-const mutants: readonly (readonly [string, () => () => void])[] = [
-  [
-    "the log is written and not synced",
-    () =>
-      mutate(
-        SimulatedFileHandle.prototype,
-        "syncDataSync",
-        (sync) =>
-          function (this: SimulatedFileHandle) {
-            if (!this.file.path.endsWith(".wal")) sync.call(this);
-          },
-      ),
-  ],
-  [
-    "a checkpoint's run is not synced before its manifest",
-    () =>
-      mutate(
-        SimulatedFileHandle.prototype,
-        "syncData",
-        (sync) =>
-          async function (this: SimulatedFileHandle) {
-            if (!this.file.path.endsWith(".run")) await sync.call(this);
-          },
-      ),
-  ],
-  [
-    "the name of a manifest is not synced",
-    () =>
-      mutate(
-        SimulatedFileSystem.prototype,
-        "syncDirectory",
-        (sync) =>
-          async function (this: SimulatedFileSystem, path: string) {
-            if (!path.includes("partitions/")) await sync.call(this, path);
-          },
-      ),
-  ],
-  [
-    "a failed group is not taken back",
-    () =>
-      mutate(
-        UndoList.prototype,
-        "rollback",
-        () =>
-          function (this: UndoList) {
-            this.commit();
-          },
-      ),
-  ],
-  ["outcomes are not remembered", () => mutate(Once.prototype, "remember", () => () => {})],
-  [
-    "the log is trimmed one entry too far",
-    () =>
-      mutate(
-        RaftLog.prototype,
-        "trim",
-        (trim) =>
-          function (this: RaftLog, upTo: number) {
-            trim.call(this, Math.min(upTo + 1, this.status().committed));
-          },
-      ),
-  ],
-  [
-    "a batch that failed is said not to have been done",
-    () =>
-      mutate(
-        Outbox.prototype,
-        "giveUp",
-        (giveUp) =>
-          function (this: Outbox) {
-            giveUp.call(this, { kind: "error", code: "STOPPED", text: "not done" });
-          },
-      ),
-  ],
-];
+async function play() {
+  for (let seed = 1; seed <= mutantSeeds; seed++) await crashRun(seed);
+}
 
-async function firstError(): Promise<unknown> {
-  for (let seed = 1; seed <= mutantSeeds; seed++) {
-    try {
-      await crashRun(seed);
-    } catch (error) {
-      return error;
-    }
-  }
-  return undefined;
+/** Plants a bug by replacing a method, and tests that some seed finds it. */
+function catches<T extends object, K extends keyof T>(
+  name: string,
+  ...bug: Parameters<typeof mutate<T, K>>
+) {
+  test(name, async (t) => {
+    t.after(mutate(...bug));
+    await assert.rejects(play, { message: /npm run simulate:crash -- --seed \d+/ });
+  });
 }
 
 suite("the simulation catches", () => {
-  for (const [name, plant] of mutants) {
-    test(name, async () => {
-      const undo = plant();
-      const caught = await firstError().finally(undo);
-      assert.ok(caught instanceof Error, `the mutant lived through ${mutantSeeds} seeds`);
-      assert.match(caught.message, /npm run simulate:crash -- --seed \d+/);
-    });
-  }
+  catches(
+    "the log is written and not synced",
+    SimulatedFileHandle.prototype,
+    "syncDataSync",
+    (sync) =>
+      function (this: SimulatedFileHandle) {
+        if (!this.file.path.endsWith(".wal")) sync.call(this);
+      },
+  );
+  catches(
+    "a checkpoint's run is not synced before its manifest",
+    SimulatedFileHandle.prototype,
+    "syncData",
+    (sync) =>
+      async function (this: SimulatedFileHandle) {
+        if (!this.file.path.endsWith(".run")) await sync.call(this);
+      },
+  );
+  catches(
+    "the name of a manifest is not synced",
+    SimulatedFileSystem.prototype,
+    "syncDirectory",
+    (sync) =>
+      async function (this: SimulatedFileSystem, path: string) {
+        if (!path.includes("partitions/")) await sync.call(this, path);
+      },
+  );
+  catches(
+    "a failed group is not taken back",
+    UndoList.prototype,
+    "rollback",
+    () =>
+      function (this: UndoList) {
+        this.commit();
+      },
+  );
+  catches("outcomes are not remembered", Once.prototype, "remember", () => () => {});
+  catches(
+    "the log is trimmed one entry too far",
+    RaftLog.prototype,
+    "trim",
+    (trim) =>
+      function (this: RaftLog, upTo: number) {
+        trim.call(this, Math.min(upTo + 1, this.status().committed));
+      },
+  );
+  catches(
+    "a batch that failed is said not to have been done",
+    Outbox.prototype,
+    "giveUp",
+    (giveUp) =>
+      function (this: Outbox) {
+        giveUp.call(this, { kind: "error", code: "STOPPED", text: "not done" });
+      },
+  );
 });

@@ -5,16 +5,15 @@ import type { Node } from "../../src/node/node.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
 import { NodeSimulation, dataDirectory } from "../../simulator/node-simulation.ts";
 import type { Issued } from "../../simulator/node-simulation.ts";
-import type { PlainOperation } from "../../simulator/node-operations.ts";
 import { type NodeSetup, openNode } from "../node-builder.ts";
 
 export function keyOf(number: number): string {
   return `00000000000040008000${number.toString(16).padStart(12, "0")}`;
 }
 
-export function set(key: number, bytes = 10, expiryMs = 0): PlainOperation {
+export function set(key: number, bytes = 10, expiryMs = 0) {
   const value = Buffer.alloc(bytes, key + 1);
-  return { kind: "set", key: keyOf(key), value, condition: "none", version: 0, expiryMs };
+  return { kind: "set", key: keyOf(key), value, condition: "none", version: 0, expiryMs } as const;
 }
 
 /** A new node; a sync of more than 2 ms makes its log use the thread pool. */
@@ -34,11 +33,7 @@ export async function startNode(
 }
 
 /** Sets so many keys, a few at a time. */
-export async function fill(
-  simulation: NodeSimulation,
-  count: number,
-  bytes = 100,
-): Promise<Issued[]> {
+export async function fill(simulation: NodeSimulation, count: number, bytes = 100) {
   const issued: Issued[] = [];
   for (let i = 0; i < count; i++) {
     issued.push(simulation.issue(i % simulation.options.partitions, set(i, bytes)));

@@ -209,13 +209,7 @@ suite("one process, one identity", () => {
   test("keys with a tag and without are apart", async () => {
     await using simulation = await startNode();
     const tagged = `${keyOf(1)}${Buffer.from("tag").toString("hex")}`;
-    const operation = {
-      kind: "set",
-      value: Buffer.from("x"),
-      condition: "nx",
-      version: 0,
-      expiryMs: 0,
-    } as const;
+    const operation = { ...set(1), value: Buffer.from("x"), condition: "nx" } as const;
     const both = [keyOf(1), tagged].map((key) => simulation.issue(0, { ...operation, key }));
     await simulation.clock.settle();
     assert.deepEqual(

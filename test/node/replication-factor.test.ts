@@ -1,4 +1,4 @@
-/** The replication factor: what holds when nobody has named one, in old folders too, and that a change lasts. */
+/** The replication factor: its default, also in old folders, and durable changes. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";

@@ -9,25 +9,10 @@ import type { Node } from "../../src/node/node.ts";
 import type { RequestOf, ResponseOf, Verb } from "../../src/protocol/requests.ts";
 import { type NodeSetup, openNode, stopNode } from "../node-builder.ts";
 
+const shared = { delayMs: 2_000, spreadMs: 0, maxBytes: 100, silenceMs: 5_000 };
 export const kinds: readonly KindSettings[] = [
-  {
-    name: "job",
-    number: 1,
-    delayMs: 2_000,
-    spreadMs: 0,
-    maxRepeats: 3,
-    maxBytes: 100,
-    silenceMs: 5_000,
-  },
-  {
-    name: "other",
-    number: 2,
-    delayMs: 2_000,
-    spreadMs: 0,
-    maxRepeats: 0,
-    maxBytes: 100,
-    silenceMs: 5_000,
-  },
+  { ...shared, name: "job", number: 1, maxRepeats: 3 },
+  { ...shared, name: "other", number: 2, maxRepeats: 0 },
 ];
 
 export class RequestsWorld {

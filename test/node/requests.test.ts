@@ -6,6 +6,7 @@ import { limits } from "../../src/base/limits.ts";
 import { detached } from "../../src/machines/owner.ts";
 import type { DeliveredTask, DeliveredSession } from "../../src/protocol/requests.ts";
 import { RequestsWorld, codeOf, turn, worldWithQueue, payloadsOf } from "./requests-world.ts";
+import { pluck } from "../lists.ts";
 
 suite("a pop that waits", () => {
   test("costs the log nothing until there is something, and then has it at once", async () => {
@@ -187,10 +188,7 @@ suite("a take of sessions", () => {
     const info = await world.call("session.get", { session: session.session });
     assert.deepEqual([info.state, info.repeats], ["stored", 0]);
     const { sessions } = await world.call("session.take", { kinds: ["job"] });
-    assert.deepEqual(
-      sessions.map(({ repeats }) => repeats),
-      [1],
-    );
+    assert.deepEqual(pluck(sessions, "repeats"), [1]);
   });
 });
 

@@ -4,11 +4,10 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { encodeToken } from "../../src/log/log-token.ts";
 import { changeKinds } from "../../src/raft/membership-change.ts";
-import { silentLogger } from "../../src/base/logger.ts";
-import { Wal } from "../../src/wal/wal.ts";
 import { Cluster, dataDirectory } from "./cluster-world.ts";
 import type { Host } from "./cluster-world.ts";
 import { set } from "./node-world.ts";
+import { openRun } from "../wal/wal-disk.ts";
 
 function pathsOf(host: Host, pattern: RegExp): string[] {
   return host.files.paths().filter((path) => pattern.test(path));
@@ -121,8 +120,7 @@ suite("P7: a damaged copy is retired", () => {
         await cluster.ask(set(41), id);
         await expectEqual(cluster, id, cluster.hosts);
       }
-      await host.stop();
-      await host.start();
+      await host.restart("stop");
       assert.deepEqual(host.node.retired, []);
       for (let id = 0; id < 2; id++) await expectEqual(cluster, id, cluster.hosts);
     });
@@ -132,14 +130,12 @@ suite("P7: a damaged copy is retired", () => {
     await using cluster = await clusterAtWork();
     const host = await damageFollower(cluster, flipInLog);
     for (let i = 0; i < 3; i++) {
-      await host.stop();
-      await host.start();
+      await host.restart("stop");
       assert.deepEqual(retiredOn(host), [[0, host.number + 1]]);
       assert.equal(host.node.groups[0], undefined);
     }
     host.plans[0] = cluster.planFor(host, 12);
-    await host.stop();
-    await host.start();
+    await host.restart("stop");
     assert.deepEqual(host.node.retired, []);
     assert.equal(host.node.groups[0]?.replica, 12);
   });
@@ -179,8 +175,7 @@ suite("P7: a damaged copy is retired", () => {
     assert.deepEqual(host.node.retired, []);
     host.plans[0] = cluster.planFor(host, 12);
     for (let i = 0; i < 2; i++) {
-      await host.stop();
-      await host.start();
+      await host.restart("stop");
       assert.deepEqual(host.node.retired, []);
       assert.equal(host.node.groups[0]?.replica, 12);
     }
@@ -250,8 +245,7 @@ suite("copies come and go", () => {
     await replace(cluster, host, 1, 31);
     await assert.rejects(host.node.addReplica(1, cluster.planFor(host, 32)), { code: "BADCHANGE" });
     await expectEqual(cluster, 1, cluster.hosts);
-    await host.die();
-    await host.start();
+    await host.restart("die");
     assert.equal(replicaOn(host, 1), 31);
     await expectEqual(cluster, 1, cluster.hosts);
     assert.equal(host.fatal, undefined);
@@ -290,8 +284,7 @@ suite("a copy that comes with a checkpoint of a peer", () => {
       ]);
       await cluster.ask(set(60), 1);
       await expectEqual(cluster, 1, cluster.hosts);
-      await host.die();
-      await host.start();
+      await host.restart("die");
       await expectEqual(cluster, 1, cluster.hosts);
       await cluster.stop();
       if (came) break;
@@ -328,24 +321,11 @@ suite("P7: a copy that left never comes back under its old id", () => {
 
 /** As a crash leaves it between the record of the removal and the mark behind it. */
 async function removeInLog(cluster: Cluster, host: Host, nodeId: number): Promise<void> {
-  const { clock } = cluster;
-  const wal = await clock.drive(
-    Wal.open({
-      files: host.files,
-      clock,
-      logger: silentLogger,
-      directory: `${dataDirectory}/wal`,
-      segmentBytes: 65_536,
-      nodeId,
-      reserveBytes: 0,
-      onFailure: (error) => {
-        throw error;
-      },
-      onSpace: () => {},
-    }),
-  );
-  wal.stageRemoved(1, 1, 0);
-  await clock.drive(wal.close());
+  const disk = { clock: cluster.clock, files: host.files };
+  const directory = `${dataDirectory}/wal`;
+  const options = { directory, segmentBytes: 65_536, nodeId, onFailure: assert.ifError };
+  await using run = await openRun(disk, options);
+  run.wal.stageRemoved(1, 1, 0);
 }
 
 async function propose(
@@ -358,12 +338,7 @@ async function propose(
   await cluster.run(1_000);
 }
 
-async function replaceAtStart(
-  cluster: Cluster,
-  host: Host,
-  id: number,
-  replica: number,
-): Promise<void> {
+async function replaceAtStart(cluster: Cluster, host: Host, id: number, replica: number) {
   const retired = must(host.plans[id]).bootstrap.replica;
   host.plans[id] = cluster.planFor(host, replica);
   await host.start();

@@ -1,4 +1,4 @@
-/** Schedules on a node with a virtual clock: when they fire, across sleeps, crashes and refusals. */
+/** Schedules on a virtual clock: firing times across sleeps, crashes and refusals. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, suite, test } from "node:test";
 import { detached } from "../../src/machines/owner.ts";

@@ -7,6 +7,7 @@ import { open } from "../../src/embedded/open.ts";
 import { detached } from "../../src/machines/owner.ts";
 import type { RequestOf, ResponseOf, Verb } from "../../src/protocol/requests.ts";
 import { Cluster } from "./cluster-world.ts";
+import { pluck } from "../lists.ts";
 
 const queue = "jobs";
 const context = { owner: detached };
@@ -43,10 +44,7 @@ suite("a result and its event, awaited at a follower", () => {
       await cluster.run(100);
       assert.deepEqual(follower.installed, byCheckpoint ? [true] : []);
       assert.deepEqual([state, result], ["done", Buffer.from("7")]);
-      assert.deepEqual(
-        events.map(({ type }) => type),
-        ["done", "empty"],
-      );
+      assert.deepEqual(pluck(events, "type"), ["done", "empty"]);
 
       const stopped = assert.rejects(requests.call("queue.events", { queue, waitMs }, context), {
         code: "STOPPED",

@@ -52,14 +52,12 @@ suite("a start from a checkpoint", () => {
   test("P3: a request that was done and forgotten before it is refused after it, not done again", async () => {
     const world = await PartitionWorld.open();
     const id = versionSeven(world.clock.wallMs(), 1);
-    world.issue(set(1), id);
-    await world.run();
+    await world.send(set(1), id);
     await world.clock.advanceSettled(1.3 * limits.onceWindowMs);
     assert.equal(world.partition.stack.once.count, 0);
     const again = await startedFromCheckpoint(world);
     const { digest } = again.partition.state;
-    const repeated = again.issue(set(1), id);
-    await again.run();
+    const repeated = await again.send(set(1), id);
     assert.equal(again.codeOf(repeated), "REQUESTTOOOLD");
     assert.equal(again.partition.state.digest, digest);
   });
@@ -70,14 +68,12 @@ suite("a start from a checkpoint", () => {
   ] as const) {
     test(`P5: the digest at an operation before it is compared after it: ${name}`, async () => {
       const world = await PartitionWorld.open();
-      world.issue(set(1));
-      await world.run();
+      await world.send(set(1));
       world.log.append(digestBatch(1, 0, 0));
       await world.run();
       const { number } = world.partition;
       const { digest } = world.partition;
-      world.issue(set(2));
-      await world.run();
+      await world.send(set(2));
       assert.notEqual(world.partition.digest, digest);
       const again = await startedFromCheckpoint(world);
       again.log.append(digestBatch(2, number, digest + difference));

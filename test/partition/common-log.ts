@@ -1,6 +1,6 @@
 /**
- * A log in memory that several replicas write to as equals, as on a database: it alone orders and stamps. News of others come late, and now and then nobody knows whether what was given has
- * got its place.
+ * A log in memory that orders and stamps the batches of equal replicas, as a database does. Entries
+ * of others arrive late, and some appends have an unknown outcome.
  */
 import type { Clock } from "../../src/base/clock.ts";
 import { TrubaError } from "../../src/base/errors.ts";

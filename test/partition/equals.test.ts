@@ -1,4 +1,7 @@
-/** Several replicas that write to one log as equals (docs/ARCHITECTURE.md#every-replica-takes-operations): nothing is lost or done twice, and their states are equal. */
+/**
+ * Equal writers to one log lose nothing, repeat nothing and reach equal states
+ * (docs/ARCHITECTURE.md#every-replica-takes-operations).
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";

@@ -15,8 +15,7 @@ const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
 
 async function repeated(world: PartitionWorld, id: string): Promise<string> {
-  const tag = world.issue(set(1), id);
-  await world.run();
+  const tag = await world.send(set(1), id);
   const answer = world.answer(tag);
   return answer.kind === "record" ? `version ${answer.version}` : world.codeOf(tag);
 }

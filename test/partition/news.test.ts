@@ -24,8 +24,7 @@ suite("a partition has news", () => {
     const clock = new SimulatedClock();
     const log = new RefusingLog(clock);
     const world = await PartitionWorld.over(log, clock);
-    world.issue(set(1));
-    await world.run();
+    await world.send(set(1));
     assert.equal(world.partition.hasNews, false);
     log.refusals = 1;
     const { number } = world.partition;

@@ -104,6 +104,13 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
     return tag;
   }
 
+  /** Issues the operation and runs all ready work. */
+  async send(operation: PlainOperation, requestId?: string): Promise<number> {
+    const tag = this.issue(operation, requestId);
+    await this.run();
+    return tag;
+  }
+
   settle(tag: number, outcome: Outcome): void {
     this.answers.push({ tag, outcome });
   }

@@ -7,20 +7,17 @@ import { keyOf, set } from "../node/node-world.ts";
 import { foreignBatch, writeDelete } from "./foreign-batch.ts";
 import { logClockLookMs } from "../../src/partition/log-clock.ts";
 import { PartitionWorld } from "./partition-world.ts";
+import { pluck } from "../lists.ts";
 
 suite("gather: a batch takes what is there", () => {
   test("an idle pipeline takes a batch of one at once", async () => {
     const world = await PartitionWorld.open();
     for (let i = 0; i < 3; i++) {
-      const tag = world.issue(set(i));
-      await world.run();
+      const tag = await world.send(set(i));
       assert.deepEqual(world.answer(tag), { kind: "record", status: "created", version: i + 1 });
     }
     assert.deepEqual(world.batchSizes, [1, 1, 1]);
-    assert.deepEqual(
-      world.batches.map(({ sequence }) => sequence),
-      [1, 2, 3],
-    );
+    assert.deepEqual(pluck(world.batches, "sequence"), [1, 2, 3]);
   });
 
   test("a busy one takes all that has gathered, in the order of the calls", async () => {
@@ -33,10 +30,7 @@ suite("gather: a batch takes what is there", () => {
     world.partition.seal();
     await world.run();
     assert.deepEqual(world.batchSizes, [500]);
-    assert.deepEqual(
-      world.answers.map(({ tag }) => tag),
-      tags,
-    );
+    assert.deepEqual(pluck(world.answers, "tag"), tags);
   });
 
   test("a batch is sealed when it holds 8,192 operations", async () => {
@@ -45,8 +39,7 @@ suite("gather: a batch takes what is there", () => {
     for (let i = 0; i < 2 * limits.batchMaxOperations + 7; i++) world.issue(set(i, 1));
     assert.deepEqual(world.batchSizes, [limits.batchMaxOperations, limits.batchMaxOperations]);
     world.sealing = true;
-    world.issue(set(1));
-    await world.run();
+    await world.send(set(1));
     assert.equal(must(world.batches[2]).operations.length, 8);
     assert.equal(world.answers.length, 2 * limits.batchMaxOperations + 8);
   });
@@ -77,8 +70,7 @@ suite("answer: by writer and sequence, once each", () => {
 
   test("P7: when the log fails, what it had is unknown, what had gathered was not done", async () => {
     const world = await PartitionWorld.open();
-    const first = world.issue(set(1));
-    await world.run();
+    const first = await world.send(set(1));
     const inFlight = [world.issue(set(2)), world.issue(set(3))];
     world.partition.seal();
     const gathered = world.issue(set(4));
@@ -127,8 +119,7 @@ suite("log time and deadlines", () => {
   test("the time of batches never goes back, whatever the wall clock does", async () => {
     const world = await PartitionWorld.open();
     for (let i = 0; i < 200; i++) {
-      world.issue(set(i));
-      await world.run();
+      await world.send(set(i));
       world.clock.jumpWall(((i * 7_919) % 4_000_000) - 2_000_000);
       await world.clock.advanceSettled((i * 31) % 50);
     }
@@ -143,28 +134,24 @@ suite("log time and deadlines", () => {
 
   test("a restart goes on at the larger of the log's last time and the wall clock", async () => {
     const world = await PartitionWorld.open();
-    world.issue(set(1));
-    await world.run();
+    await world.send(set(1));
     const last = world.partition.timestamp;
     world.stop();
     world.clock.jumpWall(-3_600_000);
     const second = await PartitionWorld.open(world, 2);
-    second.issue(set(2));
-    await second.run();
+    await second.send(set(2));
     assert.equal(second.partition.timestamp, last);
     second.stop();
     second.clock.jumpWall(2 * 3_600_000);
     const third = await PartitionWorld.open(second, 3);
-    third.issue(set(3));
-    await third.run();
+    await third.send(set(3));
     assert.equal(third.partition.timestamp, third.clock.wallMs());
   });
 
   test("P4: `due` is proposed when the first deadline has come, not early, once", async () => {
     const world = await PartitionWorld.open();
     world.issue(set(1, 10, 5_000));
-    world.issue(set(2, 10, 9_000));
-    await world.run();
+    await world.send(set(2, 10, 9_000));
     const start = world.partition.timestamp;
     const dueTimes = (): number[] =>
       world.batches
@@ -185,8 +172,7 @@ suite("log time and deadlines", () => {
 
   test("P4: when the wall clock is found ahead what is due ends soon, but not before clients were heard", async () => {
     const world = await PartitionWorld.open();
-    world.issue(set(1, 10, 16_000));
-    await world.run();
+    await world.send(set(1, 10, 16_000));
     world.clock.jumpWall(24 * 3_600_000);
     // The next regular look finds it; then there is a rest of 100 ms.
     await world.clock.advanceSettled(logClockLookMs + 99);
@@ -200,8 +186,7 @@ suite("log time and deadlines", () => {
       const first = await PartitionWorld.open();
       first.clock.jumpWall(86_400_000);
       await first.clock.advanceSettled(2_000);
-      first.issue(set(1, 10, 16_000));
-      await first.run();
+      await first.send(set(1, 10, 16_000));
       first.clock.jumpWall(-86_400_000);
       const world = restarts ? await PartitionWorld.open(first, 2) : first;
       await world.clock.advanceSettled(15_900);
@@ -215,8 +200,7 @@ suite("log time and deadlines", () => {
     const first = await PartitionWorld.open();
     first.clock.jumpWall(86_400_000);
     await first.clock.advanceSettled(2_000);
-    first.issue(set(1, 10, 3_600_000));
-    await first.run();
+    await first.send(set(1, 10, 3_600_000));
     first.clock.jumpWall(-86_400_000);
     await first.clock.advanceSettled(1_800_000);
     first.stop();
@@ -251,8 +235,7 @@ suite("log time and deadlines", () => {
 
   test("while operations are refused nothing is proposed; afterwards it is", async () => {
     const world = await PartitionWorld.open();
-    world.issue(set(1, 10, 1_000));
-    await world.run();
+    await world.send(set(1, 10, 1_000));
     world.partition.refusal = {
       outcome: { kind: "error", code: "DISKFULL", text: "full" },
       takesRoomMakers: false,
@@ -301,8 +284,7 @@ suite("P1, P5: stop and start again", () => {
       assert.equal(again.partition.state.digest, world.partition.state.digest);
       assert.equal(again.partition.stack.once.count, 100);
       assert.equal(world.log.status().first > 1, checkpoint);
-      const repeated = again.issue(set(0, 0), "id-0");
-      await again.run();
+      const repeated = await again.send(set(0, 0), "id-0");
       assert.deepEqual(again.answer(repeated), { kind: "record", status: "created", version: 1 });
     });
   }

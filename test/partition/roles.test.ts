@@ -114,8 +114,7 @@ suite("a copy that follows", () => {
 suite("P3: a batch is applied once, whatever its way does to it", () => {
   test("doubled: the second one changes nothing", async () => {
     const world = await openFollowing();
-    const tag = world.issue(set(1));
-    await world.run();
+    const tag = await world.send(set(1));
     const [batch] = world.log.passedOn;
     world.log.passedOn.push(must(batch), must(batch));
     const { number } = world.partition;
@@ -152,8 +151,7 @@ suite("P3: a batch is applied once, whatever its way does to it", () => {
 
   test("lost, and nothing behind it: it comes again after a second or two", async () => {
     const world = await openFollowing();
-    const tag = world.issue(set(1));
-    await world.run();
+    const tag = await world.send(set(1));
     world.log.passedOn = [];
     await world.clock.advanceSettled(2.5 * second);
     await settle(world);
@@ -164,8 +162,7 @@ suite("P3: a batch is applied once, whatever its way does to it", () => {
     for (const survives of [false, true]) {
       const world = await openLeading();
       const { position } = world.partition;
-      const tag = world.issue(set(1));
-      await world.run();
+      const tag = await world.send(set(1));
       world.log.lose(2);
       // The next leader has it, or has something else there.
       if (!survives) world.log.receive(position, Buffer.alloc(0));
@@ -182,8 +179,7 @@ suite("P3: a batch is applied once, whatever its way does to it", () => {
 
   test("a run that was taken for dead begins again, and sends what was not applied", async () => {
     const world = await openFollowing();
-    const tag = world.issue(set(1));
-    await world.run();
+    const tag = await world.send(set(1));
     const [late] = world.log.passedOn.splice(0);
     world.log.passedOn.push(beginning({ node: 1, name: 77 }));
     world.log.takeOver();
@@ -212,8 +208,7 @@ suite("nobody leads", () => {
 
   test("P7: after three seconds it was surely not done: NOQUORUM; a write that had left is undecided, and stays in line", async () => {
     const world = await openFollowing();
-    const left = world.issue(set(1));
-    await world.run();
+    const left = await world.send(set(1));
     world.log.passedOn = [];
     world.log.lose();
     await world.run();

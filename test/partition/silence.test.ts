@@ -1,4 +1,4 @@
-/** Nodes of which nothing is heard (docs/queues-and-sessions.md#holders): what their clients hold goes back, and nobody is taken for dead who writes. */
+/** Clients of a silent node lose their leases (docs/queues-and-sessions.md#holders). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";

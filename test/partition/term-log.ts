@@ -1,7 +1,4 @@
-/**
- * A log whose leadership the test decides: one replica's view of a replicated log, with terms, entries of other leaders, and entries that are lost. It keeps the
- * contract of SharedLog; what a real group would make of votes and messages is said by the test instead.
- */
+/** One replica's view of a `SharedLog`. The test decides elections, commits and lost entries. */
 import { must } from "../../src/base/assert.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import type { LogEntry, LogStatus, Position, SharedLog } from "../../src/log/shared-log.ts";
@@ -34,13 +31,13 @@ export class TermLog implements SharedLog {
     this.#listener();
   }
 
-  /** An entry of the leader that this replica follows takes its place behind `position`: what stood there and later is lost. */
+  /** The leader's entry replaces all entries after `position`. */
   receive(position: Position, batch: Buffer): void {
     this.#entries.splice(position, Infinity, { term: this.#term, batch });
     this.#listener();
   }
 
-  /** The leader that this replica follows puts everything that it was sent into the log, and all is committed. */
+  /** The leader appends all forwarded batches, and commits everything. */
   takeOver(): void {
     for (const batch of this.passedOn.splice(0)) this.receive(this.#entries.length, batch);
     this.commit();

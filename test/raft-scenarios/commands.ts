@@ -1,8 +1,8 @@
 /**
- * The command language of the published scenarios, as data: name, what it does. Ours are `read-index`, `restart`, changes that begin with `w`, and of
- * `add-nodes` `max-message-bytes=`.
+ * The commands of the published scenarios. We add `read-index`, `restart`, changes that begin with
+ * `w`, and `max-message-bytes=` of `add-nodes`.
  *
- * Input lines below a command are more commands, done one after the other; below `propose-conf-change` they are the changes.
+ * Input lines below a command are more commands; below `propose-conf-change` they are the changes.
  */
 import { encodeChange, type Transition } from "../../src/raft/membership-change.ts";
 import type { Raft } from "../../src/raft/raft.ts";
@@ -18,8 +18,8 @@ import { ScenarioError, nothing } from "./transcript.ts";
 type Handler = (world: Environment, args: Arguments, input: string) => void;
 
 /**
- * Does a command, and those in its input lines, and returns what they print. A {@link ScenarioError} becomes part of it; anything else that is thrown is a bug of
- * the core or of the scenario.
+ * Runs a command and those in its input lines, and returns their output. The output includes a
+ * {@link ScenarioError}; any other error is a bug of the core or the scenario.
  */
 export function runCommand(world: Environment, one: DatadrivenCase): string {
   const { command, args, input } = one;

@@ -1,4 +1,4 @@
-/** The reader of the published scenario format: what it takes, and what it refuses, by file and line. */
+/** The parser of the scenario format, and its errors with file and line. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { parseCases, parseDirective, runCases, valuesOf } from "./datadriven.ts";

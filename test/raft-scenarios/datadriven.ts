@@ -7,7 +7,8 @@
  *     ----
  *     expected output, up to a blank line
  *
- * Output that has blank lines itself stands between two pairs of `----`. A directive that ends with `\` goes on in the next line.
+ * Output that has blank lines itself stands between two pairs of `----`. A directive that ends with
+ * `\` goes on in the next line.
  */
 import { readFileSync } from "node:fs";
 
@@ -67,7 +68,7 @@ export function parseCases(text: string, file: string): DatadrivenCase[] {
   return cases;
 }
 
-/** Runs each case of a file: `run` returns the output, or throws, which is a failure with the error's text. */
+/** Runs each case of a file. `run` returns the output; an error fails the case with its text. */
 export function runCases(file: string, run: (one: DatadrivenCase) => string): FileResult {
   const cases = readCases(file);
   const failures: CaseFailure[] = [];
@@ -83,7 +84,7 @@ export function runCases(file: string, run: (one: DatadrivenCase) => string): Fi
   return { cases: cases.length, failures };
 }
 
-/** The values of an argument, `undefined` when it is not given. Throws Error when it is given twice. */
+/** An argument's values, or `undefined` if it is absent. Throws if it is given twice. */
 export function valuesOf(one: DatadrivenCase, key: string): readonly string[] | undefined {
   const found = one.args.filter((argument) => argument.key === key);
   if (found.length > 1) throw new Error(`${one.file}:${one.line}: ${key} is given twice`);
@@ -164,7 +165,7 @@ class Lines {
   }
 }
 
-/** The words of a directive; what stands in parentheses may have spaces, and parentheses of its own. `where` is for the messages. */
+/** A directive's words. Parentheses may nest and contain spaces. `where` is for errors. */
 export function parseDirective(text: string, where: string): Argument[] {
   const args: Argument[] = [];
   let at = 0;

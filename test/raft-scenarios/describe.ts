@@ -1,6 +1,6 @@
 /**
- * The text forms of the published scenarios: messages, entries, Ready, and the work of a replica's two storage threads. One place, so that a difference in a
- * transcript is a difference in behaviour.
+ * The scenarios' text forms of messages, entries, Ready and storage work. They are all here, so a
+ * different transcript means different behaviour.
  */
 import { unreachable } from "../../src/base/assert.ts";
 import {
@@ -193,7 +193,7 @@ function describeLine(line: Line, indent = ""): string {
   return text;
 }
 
-/** A Ready with the messages that go out with it, already as text; every line ends with a newline. */
+/** A Ready and its formatted messages. Every line ends with a newline. */
 export function describeReady(ready: Ready, messages: readonly string[]): string {
   const lines: string[] = [];
   if (ready.soft !== undefined) lines.push(describeSoftState(ready.soft));

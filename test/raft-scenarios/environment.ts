@@ -1,9 +1,9 @@
 /**
- * The world of a published scenario: replicas of one group, the messages between them, and what waits for each replica's storage threads. Nothing moves unless a
- * command says so; what then happens, and in which order, is laid down by the format and not chosen here.
+ * A scenario's replicas, messages and pending storage work. Only commands move them, in the order
+ * that the format defines.
  *
- * The core knows one way of storing: asynchronously. A replica with `async` shows it as it is, as work of an append thread and an apply thread. For one without,
- * all of it happens in the moment in which the Ready is handled.
+ * The core always stores asynchronously. A replica with `async` shows this as an append thread and
+ * an apply thread. Other replicas do all that work when the Ready is handled.
  */
 import { assert } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
@@ -70,7 +70,7 @@ export class Environment {
   readonly transcript = new Transcript();
   readonly #replicas: RaftReplica[] = [];
   #letters: Letter[] = [];
-  /** What was applied first at each index, by anyone: all others must apply the same (thesis 3.2, state machine safety). */
+  /** The first entry applied at each index. All replicas must apply the same (thesis 3.2). */
   readonly #agreed = new Map<Index, { readonly text: string; readonly by: ReplicaId }>();
 
   get replicas(): readonly RaftReplica[] {
@@ -89,7 +89,7 @@ export class Environment {
     this.#replicas.push(startReplica(id, options, new ScenarioStorage(options.bootstrap)));
   }
 
-  /** The replica goes on with what is on its disk; what was to be written or applied, and what it was to hear from itself, is lost. */
+  /** Restarts from disk. Pending writes, applies and messages to itself are lost. */
   restart(id: ReplicaId): void {
     const { options, storage } = this.replica(id);
     this.#letters = this.#letters.filter((letter) => addressee(letter) !== id || !isLocal(letter));
@@ -101,7 +101,7 @@ export class Environment {
     this.#letters.push({ kind: "peer", message });
   }
 
-  /** Until nothing happens any more: every Ready, then all deliveries, then the append threads, then the apply threads. This order is part of the format. */
+  /** Runs until idle, in the format's order: Ready, deliveries, append threads, apply threads. */
   stabilize(ids: readonly ReplicaId[]): void {
     const { transcript } = this;
     const replicas = ids.length === 0 ? [...this.#replicas] : ids.map((id) => this.replica(id));
@@ -136,7 +136,7 @@ export class Environment {
     throw new Error(`the copies do not come to rest within ${roundsMaxCount} rounds`);
   }
 
-  /** Hands out what is on its way to each recipient, in the order in which it was sent; `type` leaves all other types where they are. Returns how many. */
+  /** Delivers each recipient's messages in order, or only those of `type`. Returns their count. */
   deliver(recipients: readonly Recipient[], type?: string): number {
     let handled = 0;
     for (const { id, drop } of recipients) {
@@ -309,7 +309,7 @@ const peerResponses: ReadonlySet<MessageType> = new Set([
   messageTypes.readIndexResponse,
 ]);
 
-/** Returns what the published core would answer if it refused the message. Ours refuses in silence, but it gets to see the message all the same. */
+/** Returns the published core's refusal, if any. Ours gets the message and refuses silently. */
 function step(raft: Raft, message: Message): string | undefined {
   const stranger = !isMember(raft.configuration, message.from);
   const { leader, lastIndex } = raft;

@@ -1,6 +1,6 @@
 /**
- * Runs a scenario and compares. Two tiers: B, every command prints what the file says (Ready, messages, states; log lines of the published core are left out,
- * ours writes none); C, the commands that only look (`raft-log`, `raft-state`, `status`) do. Whoever fails C is in another state than the published core.
+ * Grades a scenario. Tier B: every command prints the expected output, without log lines. Tier C:
+ * the queries (`raft-log`, `raft-state`, `status`) do, so the state equals the published core's.
  */
 import { isQuery, runCommand } from "./commands.ts";
 import type { DatadrivenCase } from "./datadriven.ts";
@@ -26,7 +26,7 @@ export interface ScenarioGrade {
   readonly tierC: boolean;
 }
 
-/** Does all commands of one file in one world. Throws nothing: what is thrown is the file's failure. */
+/** Runs all commands of a file in one world. An error becomes the file's failure. */
 export function gradeScenario(cases: readonly DatadrivenCase[]): ScenarioGrade {
   const world = new Environment();
   const differences: Difference[] = [];
@@ -68,7 +68,7 @@ function commandText({ command, args }: DatadrivenCase): string {
 
 const logLine = /^\s*(DEBUG|INFO|WARN|ERROR|FATAL|PANIC) /;
 
-/** What is left of an output without the lines of the published core's log; `ok` when nothing is. */
+/** The output without the published core's log lines, or `ok` if nothing is left. */
 export function withoutLogLines(output: string): string {
   const lines = output.split("\n").map((line) => line.trimEnd());
   const kept = lines.filter((line) => !logLine.test(line)).join("\n");

@@ -3,10 +3,12 @@
  *
  *   npm run raft-scenarios                     one line for each file
  *   npm run raft-scenarios -- --diff prevote   what differs in the files whose name has the word
- *   npm run raft-scenarios -- --rewrite        our own files are made to expect what is printed now
+ *   npm run raft-scenarios -- --rewrite        writes the current output into our files
  *
- * The published files are in the folder that RAFT_SCENARIOS names, by default ../shared/raft-scenarios; without them only ours are run. Tier B: every command
- * prints what is expected, log lines apart; tier C: those that only look do. Exit code 1 when a published scenario fails C, an own one fails B, or a table fails.
+ * The published files are in the folder that RAFT_SCENARIOS names, by default
+ * ../shared/raft-scenarios; without them only ours are run. Tier B: every command prints what is
+ * expected, log lines apart; tier C: those that only look do. Exit code 1 when a published scenario
+ * fails C, an own one fails B, or a table fails.
  */
 import { differencesText, own, published, rewriteOwn, type FileReport } from "./report.ts";
 

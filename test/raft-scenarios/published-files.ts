@@ -1,4 +1,4 @@
-/** Where the published scenario files are: the folder that RAFT_SCENARIOS names, or `raft-scenarios` in a folder of shared data beside the project. */
+/** Finds the published files: in RAFT_SCENARIOS, or in shared data beside the project. */
 import { existsSync, readdirSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";

@@ -1,11 +1,12 @@
 /**
- * Runs the published tables of quorum decisions (etcd-io/raft, quorum/testdata) against src/raft/quorum.ts:
+ * Runs the published tables of quorum decisions (etcd-io/raft, quorum/testdata) against
+ * src/raft/quorum.ts:
  *
  *     committed cfg=(1,2,3) [cfgj=(2,3,4) | cfgj=zero] idx=(100,_,101,…)
  *     vote      cfg=(1,2,3) [cfgj=(2,3,4) | cfgj=zero] votes=(y,n,_,…)
  *
- * Indexes and votes are in the order in which the ids first appear in cfg and cfgj; `_` is unknown. With cfgj the quorum is a joint one. Each case also
- * checks what must hold of any quorum.
+ * Indexes and votes are in the order in which the ids first appear in cfg and cfgj; `_` is unknown.
+ * With cfgj the quorum is a joint one. Each case also checks what must hold of any quorum.
  */
 import assert from "node:assert/strict";
 import { committedIndex, voteResult } from "../../src/raft/quorum.ts";
@@ -130,7 +131,7 @@ function checkedVote(
   return result;
 }
 
-/** A bar per id, as long as the number of ids below it; equal indexes have equal bars, an unknown one has `?`. */
+/** A bar per id, as long as the number of ids with lower indexes; `?` for an unknown index. */
 function diagram(ids: readonly ReplicaId[], matches: ReadonlyMap<ReplicaId, number>): string {
   const matchOf = (id: ReplicaId): number => matches.get(id) ?? 0;
   const width = ids.length;

@@ -1,4 +1,4 @@
-/** All scenario files there are, graded: the published scenarios and tables where they are at hand, and our own. */
+/** Grades our scenarios, and the published scenarios and tables if they are present. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -31,7 +31,7 @@ export interface Published {
   readonly skip: string | false;
 }
 
-/** The published files. A file that passes need not print all that the published core prints, but must end each query in the same state. */
+/** The published files. To pass, a file needs only the published state at each query. */
 export function published(): Published {
   const scenarios = publishedFiles("interaction");
   const quorum = publishedFiles("quorum");
@@ -53,7 +53,7 @@ export function own(): readonly Gradable[] {
   return ownPaths().map(({ name, path }) => scenario(`own/${name}`, path, "B"));
 }
 
-/** Writes what our own scenarios print now into their files; the difference is to be read. Returns the names of those that changed. */
+/** Writes the current output into our scenarios, for review. Returns the changed names. */
 export function rewriteOwn(): string[] {
   const changed: string[] = [];
   for (const { name, path } of ownPaths()) {

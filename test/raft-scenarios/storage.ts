@@ -1,4 +1,4 @@
-/** What one replica of a scenario has on its disk: hard state, snapshots and log, in memory. It loses nothing; what is not yet written waits in the append queue. */
+/** A replica's lossless disk in memory. Pending writes wait in the append queue. */
 import { assert, must } from "../../src/base/assert.ts";
 import type { RaftStart } from "../../src/raft/raft.ts";
 import type { Entry, HardState, Index, SnapshotMeta, Term } from "../../src/raft/vocabulary.ts";
@@ -9,7 +9,7 @@ export class ScenarioStorage {
   #base: Index;
   #baseTerm: Term;
   #entries: Entry[] = [];
-  /** Every state that this replica has been in, newest last. The newest is what it sends to others. */
+  /** All states of this replica, newest last. It sends the newest to others. */
   readonly #history: SnapshotMeta[];
 
   /** `bootstrap` with index 0: a replica that knows nothing. */
@@ -74,7 +74,7 @@ export class ScenarioStorage {
     this.#history.push(snapshot);
   }
 
-  /** The state after one more entry; with the configuration and its place when the entry is about it. */
+  /** The state after one more entry. A configuration entry also sets its configuration. */
   apply(entry: Entry, changed?: Pick<SnapshotMeta, "configuration" | "configurationIndex">): void {
     const { snapshot } = this;
     assert(entry.index === snapshot.index + 1, "an entry is applied out of order");

@@ -6,7 +6,7 @@ export const nothing = "ok\n";
 const levels: readonly string[] = ["debug", "info", "warn", "error", "fatal", "none"];
 
 export class Transcript {
-  /** One of {@link levels}. Our core writes no log lines, so that only `none` makes a difference. */
+  /** One of {@link levels}. Our core logs nothing, so only `none` matters. */
   #level = "debug";
   #text = "";
   #indent = "";
@@ -46,7 +46,7 @@ export class Transcript {
     }
   }
 
-  /** What was written since the last time; `ok` if nothing was. An error is told even when quiet. */
+  /** The output since the last call, or `ok`. Errors appear even when quiet. */
   take(error?: ScenarioError): string {
     const text = this.#text + (error === undefined ? "" : `${error.message}\n`);
     this.#text = "";
@@ -54,7 +54,7 @@ export class Transcript {
   }
 }
 
-/** An error that is part of the transcript: a command was refused, or makes no sense. Anything else that is thrown fails the whole file. */
+/** A refused or invalid command, shown in the transcript. Any other error fails the file. */
 export class ScenarioError extends Error {
   override readonly name = "ScenarioError";
 }

@@ -1,7 +1,7 @@
-/** Cores joined by a wire in memory, with disks that keep what they are given: what a host does, in its simplest form. */
+/** Raft cores with minimal hosts: a wire and disks in memory. */
 import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { decodeChange } from "../../src/raft/membership-change.ts";
+import { changeKinds, decodeChange } from "../../src/raft/membership-change.ts";
 import { Raft, type RaftOptions } from "../../src/raft/raft.ts";
 import { TermRuns } from "../../src/raft/term-runs.ts";
 import {
@@ -45,14 +45,8 @@ export interface CoresOptions extends Partial<Omit<RaftOptions, "id" | "start" |
   readonly others?: readonly ReplicaId[];
 }
 
-export function configurationOf(options: CoresOptions): Configuration {
-  return {
-    voters: options.voters ?? [1, 2, 3],
-    outgoing: [],
-    learners: options.learners ?? [],
-    learnersNext: [],
-    autoLeave: false,
-  };
+export function configurationOf(voters: readonly ReplicaId[], learners: readonly ReplicaId[] = []) {
+  return { voters, outgoing: [], learners, learnersNext: [], autoLeave: false };
 }
 
 export class Cores {
@@ -73,7 +67,7 @@ export class Cores {
 
   constructor(options: CoresOptions = {}) {
     this.#options = options;
-    this.#configuration = configurationOf(options);
+    this.#configuration = configurationOf(options.voters ?? [1, 2, 3], options.learners);
     const { voters, learners } = this.#configuration;
     for (const id of [...voters, ...learners, ...(options.others ?? [])]) {
       this.#disks.set(id, {
@@ -251,6 +245,17 @@ export class Cores {
     return this.raft(id).propose([{ kind: entryKinds.normal, data: Buffer.from(text) }]);
   }
 
+  /** Proposes the texts and settles. */
+  write(id: ReplicaId, ...texts: string[]): void {
+    for (const text of texts) this.propose(id, text);
+    this.settle();
+  }
+
+  /** Hands a message straight to its recipient. */
+  step(type: keyof typeof messageTypes, fields: Omit<Parameters<typeof messageOf>[0], "type">) {
+    this.raft(fields.to).step(messageOf({ type: messageTypes[type], ...fields }));
+  }
+
   isolate(id: ReplicaId): void {
     for (const other of this.ids) {
       this.cut.add(`${id}>${other}`);
@@ -279,6 +284,18 @@ export class Cores {
     if (entry.kind === entryKinds.configuration)
       this.raft(id).applyChange(entry.index, decodeChange(entry.data));
   }
+}
+
+export function ledBy(leader: ReplicaId, options?: CoresOptions): Cores {
+  const cores = new Cores(options);
+  cores.elect(leader);
+  return cores;
+}
+
+export const numbers = (length: number) => Array.from({ length }, (_, i) => `${i}`);
+
+export function changeOf(kind: keyof typeof changeKinds, replica: ReplicaId) {
+  return { transition: "auto", changes: [{ kind: changeKinds[kind], replica }] } as const;
 }
 
 /** A message with everything that is not given empty. */

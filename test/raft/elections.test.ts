@@ -1,8 +1,8 @@
 /** Elections, by sections of Ongaro's thesis. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { changeKinds, encodeChange } from "../../src/raft/membership-change.ts";
-import { Cores, messageOf, messageTypes, roles } from "./cores.ts";
+import { encodeChange } from "../../src/raft/membership-change.ts";
+import { Cores, messageOf, messageTypes, roles, ledBy, changeOf } from "./cores.ts";
 
 suite("raft: elections", () => {
   test("thesis 3.4: a copy that hears of no leader for an election timeout campaigns, and one of three wins", () => {
@@ -14,8 +14,7 @@ suite("raft: elections", () => {
   });
 
   test("thesis 3.4: heartbeats keep a leader", () => {
-    const cores = new Cores();
-    cores.elect(1);
+    const cores = ledBy(1);
     cores.tick(undefined, 200);
     assert.deepEqual(cores.leaders, [1]);
     assert.equal(cores.raft(1).term, 1);
@@ -32,11 +31,9 @@ suite("raft: elections", () => {
   });
 
   test("thesis 3.6.1: nobody votes for a log that holds less than its own", () => {
-    const cores = new Cores();
-    cores.elect(1);
+    const cores = ledBy(1);
     cores.isolate(3);
-    cores.propose(1, "a");
-    cores.settle();
+    cores.write(1, "a");
     cores.heal();
     cores.elect(3);
     assert.deepEqual(cores.leaders, []);
@@ -74,8 +71,7 @@ suite("raft: elections", () => {
   test("thesis 3.8: a copy that crashed before its vote was durable may vote again, one that crashed after may not", () => {
     const cores = new Cores();
     cores.slow.add(3);
-    const ask = (from: number): void =>
-      cores.raft(3).step(messageOf({ type: messageTypes.vote, from, to: 3, term: 7 }));
+    const ask = (from: number): void => cores.step("vote", { from, to: 3, term: 7 });
     ask(1);
     cores.turn(3);
     cores.start(3);
@@ -89,8 +85,7 @@ suite("raft: elections", () => {
   });
 
   test("thesis 9.6: with PreVote a copy that was cut off does not raise the term when it comes back", () => {
-    const cores = new Cores({ preVote: true, checkQuorum: true });
-    cores.elect(1);
+    const cores = ledBy(1, { preVote: true, checkQuorum: true });
     cores.isolate(3);
     cores.tick([1, 2, 3], 100);
     assert.equal(cores.raft(3).term, 1);
@@ -101,27 +96,22 @@ suite("raft: elections", () => {
   });
 
   test("thesis 6.2: with CheckQuorum a leader that hears from no majority steps down", () => {
-    const cores = new Cores({ checkQuorum: true });
-    cores.elect(1);
+    const cores = ledBy(1, { checkQuorum: true });
     cores.isolate(1);
     cores.tick([1], 21);
     assert.equal(cores.raft(1).role, roles.follower);
   });
 
   test("thesis 4.2.3: a copy that hears from its leader grants no vote and keeps its term", () => {
-    const cores = new Cores({ checkQuorum: true });
-    cores.elect(1);
+    const cores = ledBy(1, { checkQuorum: true });
     cores.tick(undefined, 3);
-    cores
-      .raft(2)
-      .step(messageOf({ type: messageTypes.vote, from: 3, to: 2, term: 9, index: 99, logTerm: 9 }));
+    cores.step("vote", { from: 3, to: 2, term: 9, index: 99, logTerm: 9 });
     cores.settle();
     assert.equal(cores.raft(2).term, 1);
   });
 
   test("thesis 3.10: leadership is handed over at once, in spite of the lease", () => {
-    const cores = new Cores({ preVote: true, checkQuorum: true });
-    cores.elect(1);
+    const cores = ledBy(1, { preVote: true, checkQuorum: true });
     cores.propose(1, "a");
     cores.raft(1).transferLeader(3);
     cores.settle();
@@ -130,8 +120,7 @@ suite("raft: elections", () => {
   });
 
   test("thesis 3.10: while it is handed over nothing is taken; after an election timeout without success it goes on", () => {
-    const cores = new Cores();
-    cores.elect(1);
+    const cores = ledBy(1);
     cores.isolate(3);
     cores.raft(1).transferLeader(3);
     cores.settle();
@@ -144,8 +133,7 @@ suite("raft: elections", () => {
 
   test("two partial links of five copies do not make elections without end (PreVote and CheckQuorum together)", () => {
     // 4 hears only 2; 5 hears only 3: the links that are left are 4-2 and 5-3.
-    const cores = new Cores({ voters: [1, 2, 3, 4, 5], preVote: true, checkQuorum: true });
-    cores.elect(4);
+    const cores = ledBy(4, { voters: [1, 2, 3, 4, 5], preVote: true, checkQuorum: true });
     const links = new Set(["4-2", "2-4", "5-3", "3-5", "2-1", "1-2", "2-3", "3-2", "1-3", "3-1"]);
     for (const from of cores.ids)
       for (const to of cores.ids)
@@ -161,8 +149,7 @@ suite("raft: elections", () => {
 
   test("priority: when the leader is lost the first of the order campaigns before the others", () => {
     for (let seed = 1; seed <= 20; seed++) {
-      const cores = new Cores({ voters: [1, 2, 3], seed, preVote: true, checkQuorum: true });
-      cores.elect(3);
+      const cores = ledBy(3, { voters: [1, 2, 3], seed, preVote: true, checkQuorum: true });
       cores.isolate(3);
       assert.ok(cores.raft(1).electionTimeoutTicks <= 12, `seed ${seed}`);
     }
@@ -172,20 +159,15 @@ suite("raft: elections", () => {
   });
 
   test("who refuses a vote says what is committed: the last voter learns that it needs the other no more", () => {
-    const cores = new Cores({ voters: [1, 2], preVote: true, checkQuorum: true });
-    cores.elect(1);
-    const demotion = {
-      transition: "auto",
-      changes: [{ kind: changeKinds.addLearner, replica: 2 }],
-    } as const;
+    const cores = ledBy(1, { voters: [1, 2], preVote: true, checkQuorum: true });
+    const demotion = changeOf("addLearner", 2);
     cores.raft(1).propose([{ kind: 1, data: encodeChange(demotion) }]);
-    // Applied by both; then 1 sends another entry and loses power before any of what it learned is on its disk.
+    // Both apply it. Then 1 sends another entry, and loses power before it stores the commit.
     cores.settle();
     const disk = cores.disk(1);
     disk.hard = { ...disk.hard, commit: 0 };
     cores.slow.add(1);
-    cores.propose(1, "longer");
-    cores.settle();
+    cores.write(1, "longer");
     cores.start(1);
     cores.slow.delete(1);
     assert.deepEqual(cores.raft(1).configuration.voters, [1, 2]);
@@ -195,14 +177,9 @@ suite("raft: elections", () => {
   });
 
   test("who asks for a vote says what is committed: the one with the longer log learns that it is a voter, and leads", () => {
-    const cores = new Cores({ voters: [1], learners: [2], preVote: true, checkQuorum: true });
-    cores.elect(1);
-    const promotion = {
-      transition: "auto",
-      changes: [{ kind: changeKinds.addVoter, replica: 2 }],
-    } as const;
-    cores.propose(1, "before");
-    cores.settle();
+    const cores = ledBy(1, { voters: [1], learners: [2], preVote: true, checkQuorum: true });
+    const promotion = changeOf("addVoter", 2);
+    cores.write(1, "before");
     cores.raft(1).propose([{ kind: 1, data: encodeChange(promotion) }]);
     // Until 1 has applied it alone; 2 has the entry and does not know that it is committed.
     for (let i = 0; i < 20 && cores.raft(1).configuration.voters.length < 2; i++) {
@@ -218,18 +195,15 @@ suite("raft: elections", () => {
     cores.sync(1);
     cores.slow.add(1);
     const { term, lastIndex: index } = cores.raft(2);
-    cores.raft(2).step(
-      messageOf({
-        type: messageTypes.append,
-        from: 1,
-        to: 2,
-        term,
-        index,
-        logTerm: term,
-        commit: index - 1,
-        entries: [{ index: index + 1, term, kind: 0, data: Buffer.from("longer") }],
-      }),
-    );
+    cores.step("append", {
+      from: 1,
+      to: 2,
+      term,
+      index,
+      logTerm: term,
+      commit: index - 1,
+      entries: [{ index: index + 1, term, kind: 0, data: Buffer.from("longer") }],
+    });
     cores.wire.splice(0);
     cores.turn(2);
     cores.wire.splice(0);
@@ -242,7 +216,7 @@ suite("raft: elections", () => {
 
   test("a learner votes when it is asked: the candidate may know of its promotion before it does", () => {
     const cores = new Cores({ voters: [1], learners: [2] });
-    cores.raft(2).step(messageOf({ type: messageTypes.vote, from: 1, to: 2, term: 3 }));
+    cores.step("vote", { from: 1, to: 2, term: 3 });
     const [answer] = cores.raft(2).ready().afterAppend;
     assert.equal(answer?.reject, false);
     cores.raft(2).campaign();

@@ -1,9 +1,9 @@
-/** What a follower promises: no more than the leader's message covers, and not before its disk has it (Ongaro's thesis, 3.5, 5.1). */
+/** A follower confirms only durable entries that the leader's message covers (thesis 3.5, 5.1). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Raft } from "../../src/raft/raft.ts";
 import { entryKinds } from "../../src/raft/vocabulary.ts";
-import { Cores, messageOf, messageTypes } from "./cores.ts";
+import { Cores, messageOf, messageTypes, ledBy } from "./cores.ts";
 
 /** Replica 3 holds three entries of term 1 on its disk, and none of them is committed. */
 function withTail(): Cores {
@@ -21,7 +21,7 @@ function withTail(): Cores {
   return cores;
 }
 
-/** The leader of term 2 has committed three entries, of which replica 3 has only the first; it asks whether the logs agree up to there, and sends none. */
+/** An empty append after entry 1. Its leader has committed three entries; 3 has only the first. */
 function hearOfFirst(raft: Raft): void {
   const { append: type } = messageTypes;
   raft.step(messageOf({ type, from: 2, to: 3, term: 2, index: 1, logTerm: 1, commit: 3 }));
@@ -46,12 +46,11 @@ suite("raft: what a follower promises", () => {
   });
 
   test("P1: a follower answers a checkpoint only when its disk has it", () => {
-    const cores = new Cores();
-    cores.elect(1);
+    const cores = ledBy(1);
     const { term, configuration } = cores.raft(3);
     const snapshot = { index: 20, term, configuration, configurationIndex: 0 };
     cores.slow.add(3);
-    cores.raft(3).step(messageOf({ type: messageTypes.snapshot, from: 1, to: 3, term, snapshot }));
+    cores.step("snapshot", { from: 1, to: 3, term, snapshot });
     cores.turn(3);
     assert.deepEqual(cores.wire, []);
     cores.sync(3);

@@ -1,6 +1,6 @@
 /**
- * Cores under everything that a network and disks may do, without hosts around them: messages lost, doubled and reordered, disks that lag, crashes that lose what was not
- * written, members that come and go. After every step the invariants must hold. Cheap, so that many thousands of runs are played.
+ * Cores under lost, doubled and reordered messages, slow disks, crashes and membership changes. The
+ * invariants must hold after every step. Without hosts, thousands of runs are cheap.
  */
 import { must } from "../../src/base/assert.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
@@ -13,25 +13,6 @@ import {
 } from "../../src/raft/membership-change.ts";
 import { entryKinds, messageTypes, roles } from "../../src/raft/vocabulary.ts";
 import { Cores, type CoresOptions } from "./cores.ts";
-
-/** What a run may do, and how often. */
-interface Rates {
-  readonly loss: number;
-  readonly duplicate: number;
-  readonly reorder: number;
-  readonly lag: number;
-  readonly crash: number;
-  readonly change: number;
-  readonly compact: number;
-}
-
-export interface FuzzReport {
-  readonly committed: number;
-  readonly elections: number;
-  readonly changes: number;
-  readonly reads: number;
-  readonly snapshots: number;
-}
 
 const shapes: readonly CoresOptions[] = [
   { voters: [1], others: [2, 3, 4] },
@@ -46,7 +27,8 @@ const shapes: readonly CoresOptions[] = [
 export class CoreFuzz {
   readonly #random: SeededRandom;
   readonly #cores: Cores;
-  readonly #rates: Rates;
+  /** How often each fault happens in this run. */
+  readonly #rates;
   readonly #invariants = new RaftInvariants({ seesVotes: true });
   #token = 0;
   /** Token → what was known to be committed when it was asked. */
@@ -86,7 +68,7 @@ export class CoreFuzz {
     });
   }
 
-  run(steps: number): FuzzReport {
+  run(steps: number) {
     for (let step = 0; step < steps; step++) {
       this.#step();
       this.#check();
@@ -185,7 +167,7 @@ export class CoreFuzz {
     const { ids } = this.#cores;
     const replica = must(ids[randomBelow(random, ids.length)]);
     const draw = randomBelow(random, 3);
-    // One that leaves does not come back: it might have forgotten what it promised. So removal is rare, and final.
+    // Removal is rare and final: a returning replica might have forgotten its promises.
     if (draw === 0 && chance(random, 0.3)) {
       this.#gone.add(replica);
       return { kind: changeKinds.remove, replica };

@@ -1,17 +1,11 @@
-/** The invariants of Raft find what breaks them, each by its name, and nothing in what is right. Replicas here are plain records that a test writes by hand. */
+/** Raft's invariants on scripted replicas: correct histories pass, and each fault is named. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { InvariantError, RaftInvariants } from "../../src/raft/invariants.ts";
 import { WrittenReplica, three } from "./written-replica.ts";
 
-interface World {
-  readonly invariants: RaftInvariants;
-  readonly replicas: readonly [WrittenReplica, WrittenReplica, WrittenReplica];
-  readonly look: () => void;
-}
-
 /** Replica 1 leads term 2; entries 1 to 4 are everywhere, 3 of them committed. */
-function settled(): World {
+function settled() {
   const invariants = new RaftInvariants();
   const replicas = [new WrittenReplica(1), new WrittenReplica(2), new WrittenReplica(3)] as const;
   const look = (): void => invariants.observe(replicas);
@@ -33,6 +27,8 @@ function settled(): World {
   look();
   return { invariants, replicas, look };
 }
+
+type World = ReturnType<typeof settled>;
 
 function assertFinds(look: () => void, name: RegExp): void {
   assert.throws(look, (error) => error instanceof InvariantError && name.test(error.message));
@@ -113,121 +109,82 @@ suite("the invariants of Raft, on what is right (thesis figure 3.2)", () => {
     const { replicas, look } = settled();
     const [first] = replicas;
     first.commit(4);
-    first.configuration = { ...three, voters: [1, 4, 5], outgoing: [1, 2, 3] };
-    first.configurationIndex = 4;
+    first.configure(4, { voters: [1, 4, 5], outgoing: [1, 2, 3] });
     look();
     first.terms.push(2);
     look();
-    first.configuration = { ...three, voters: [1, 4, 5] };
-    first.configurationIndex = 5;
+    first.configure(5, { voters: [1, 4, 5] });
     look();
   });
 });
 
-interface Planted {
-  readonly finds: string;
-  readonly title: string;
-  readonly plant: (world: World) => void;
+/** Tests that the invariant finds a fault that is planted in a settled group. */
+function finds(invariant: string, title: string, plant: (world: World) => void) {
+  test(`${invariant}: ${title}`, () => {
+    const world = settled();
+    plant(world);
+    assertFinds(world.look, new RegExp(`^${invariant} `));
+  });
 }
 
-const planted: readonly Planted[] = [
-  {
-    finds: "Election Safety",
-    title: "two leaders of one term",
-    plant: ({ replicas }) => replicas[1].lead(2),
-  },
-  {
-    finds: "Election Safety",
-    title: "two leaders of one term, one after the other",
-    plant: ({ replicas, look }) => {
-      replicas[0].follow(3, 2);
-      replicas[1].lead(3).hold(1, 1, 2, 2, 3);
-      look();
-      replicas[1].follow(4, 0);
-      look();
-      replicas[2].lead(3);
-    },
-  },
-  {
-    finds: "Election Safety",
-    title: "a follower of somebody who does not lead",
-    plant: ({ replicas }) => replicas[2].follow(2, 2),
-  },
-  {
-    finds: "One Vote Per Term",
-    title: "a second vote in a term",
-    plant: ({ replicas, look }) => {
-      replicas[2].follow(3, 0).vote = 2;
-      look();
-      replicas[2].vote = 1;
-    },
-  },
-  {
-    finds: "Monotonic State",
-    title: "a term that goes back",
-    plant: ({ replicas }) => replicas[1].follow(1, 1).hold(1, 1, 1),
-  },
-  {
-    finds: "Monotonic State",
-    title: "a commit index that goes back",
-    plant: ({ replicas }) => replicas[1].commit(2),
-  },
-  {
-    finds: "State Ordering",
-    title: "applied before it is committed",
-    plant: ({ replicas }) => {
-      replicas[1].applied = 4;
-    },
-  },
-  {
-    finds: "State Ordering",
-    title: "trimmed before it is applied",
-    plant: ({ replicas }) => {
-      const third = replicas[2];
-      third.baseIndex = 3;
-      third.baseTerm = 2;
-      third.terms = [2];
-      third.committed = 3;
-    },
-  },
-  {
-    finds: "State Ordering",
-    title: "an entry of a term to come",
-    plant: ({ replicas }) => replicas[1].hold(1, 1, 2, 2, 3),
-  },
-  {
-    finds: "Leader Append-Only",
-    title: "a leader that drops an entry",
-    plant: ({ replicas }) => replicas[0].hold(1, 1, 2),
-  },
-  {
-    finds: "Log Matching",
-    title: "an entry behind another one than elsewhere",
-    plant: ({ replicas }) => replicas[2].hold(1, 2, 2, 2, 2),
-  },
-  {
-    finds: "Log Matching",
-    title: "a gap filled with entries of the next term",
-    plant: ({ replicas, look }) => {
-      replicas[1].lead(3).hold(1, 1, 2, 2, 3);
-      look();
-      replicas[2].follow(3, 2).hold(1, 1, 2, 3, 3);
-    },
-  },
-  {
-    finds: "Log Matching",
-    title: "terms that go down along a log",
-    plant: ({ replicas }) => replicas[2].follow(5, 0).hold(1, 1, 2, 2, 5, 4),
-  },
-  {
-    finds: "Leader Completeness",
-    title: "a leader whose log is too short",
-    plant: ({ replicas }) => replicas[2].hold(1, 1).lead(3),
-  },
-  {
-    finds: "Leader Completeness",
-    title: "a leader with another entry where one was committed",
-    plant: ({ replicas, look }) => {
+suite("the invariants of Raft, on what is wrong", () => {
+  finds("Election Safety", "two leaders of one term", ({ replicas }) => replicas[1].lead(2));
+  finds("Election Safety", "two leaders of one term, one after the other", ({ replicas, look }) => {
+    replicas[0].follow(3, 2);
+    replicas[1].lead(3).hold(1, 1, 2, 2, 3);
+    look();
+    replicas[1].follow(4, 0);
+    look();
+    replicas[2].lead(3);
+  });
+  finds("Election Safety", "a follower of somebody who does not lead", ({ replicas }) =>
+    replicas[2].follow(2, 2),
+  );
+  finds("One Vote Per Term", "a second vote in a term", ({ replicas, look }) => {
+    replicas[2].follow(3, 0).vote = 2;
+    look();
+    replicas[2].vote = 1;
+  });
+  finds("Monotonic State", "a term that goes back", ({ replicas }) =>
+    replicas[1].follow(1, 1).hold(1, 1, 1),
+  );
+  finds("Monotonic State", "a commit index that goes back", ({ replicas }) =>
+    replicas[1].commit(2),
+  );
+  finds("State Ordering", "applied before it is committed", ({ replicas }) => {
+    replicas[1].applied = 4;
+  });
+  finds("State Ordering", "trimmed before it is applied", ({ replicas }) => {
+    const third = replicas[2];
+    third.baseIndex = 3;
+    third.baseTerm = 2;
+    third.terms = [2];
+    third.committed = 3;
+  });
+  finds("State Ordering", "an entry of a term to come", ({ replicas }) =>
+    replicas[1].hold(1, 1, 2, 2, 3),
+  );
+  finds("Leader Append-Only", "a leader that drops an entry", ({ replicas }) =>
+    replicas[0].hold(1, 1, 2),
+  );
+  finds("Log Matching", "an entry behind another one than elsewhere", ({ replicas }) =>
+    replicas[2].hold(1, 2, 2, 2, 2),
+  );
+  finds("Log Matching", "a gap filled with entries of the next term", ({ replicas, look }) => {
+    replicas[1].lead(3).hold(1, 1, 2, 2, 3);
+    look();
+    replicas[2].follow(3, 2).hold(1, 1, 2, 3, 3);
+  });
+  finds("Log Matching", "terms that go down along a log", ({ replicas }) =>
+    replicas[2].follow(5, 0).hold(1, 1, 2, 2, 5, 4),
+  );
+  finds("Leader Completeness", "a leader whose log is too short", ({ replicas }) =>
+    replicas[2].hold(1, 1).lead(3),
+  );
+  finds(
+    "Leader Completeness",
+    "a leader with another entry where one was committed",
+    ({ replicas, look }) => {
       replicas[1].lead(3).hold(1, 1, 2, 2, 3);
       look();
       replicas[0].follow(3, 2).hold(1, 1, 2, 2, 3);
@@ -236,116 +193,84 @@ const planted: readonly Planted[] = [
       look();
       replicas[2].lead(4).hold(1, 1, 2, 2, 2);
     },
-  },
-  {
-    finds: "Committed On Quorum",
-    title: "a leader that counts itself before its own sync",
-    plant: ({ replicas, look }) => {
+  );
+  finds(
+    "Committed On Quorum",
+    "a leader that counts itself before its own sync",
+    ({ replicas, look }) => {
       const [first, second] = replicas;
       first.terms = [1, 1, 2, 2, 2];
       second.hold(1, 1, 2, 2, 2);
       look();
       first.commit(5);
     },
-  },
-  {
-    finds: "Committed On Quorum",
-    title: "a majority of the new voters, none of those that go",
-    plant: ({ replicas, look }) => {
+  );
+  finds(
+    "Committed On Quorum",
+    "a majority of the new voters, none of those that go",
+    ({ replicas, look }) => {
       const [first] = replicas;
-      first.configuration = { ...three, voters: [1], outgoing: [1, 2, 3] };
-      first.configurationIndex = 3;
+      first.configure(3, { voters: [1], outgoing: [1, 2, 3] });
       first.hold(1, 1, 2, 2, 2);
       look();
       first.commit(5);
     },
-  },
-  {
-    finds: "Commit Of Own Term",
-    title: "an entry of an earlier term, committed by counting (figure 3.7)",
-    plant: ({ replicas, look }) => {
+  );
+  finds(
+    "Commit Of Own Term",
+    "an entry of an earlier term, committed by counting (figure 3.7)",
+    ({ replicas, look }) => {
       replicas[0].lead(3).hold(1, 1, 2, 2, 3);
       look();
       replicas[0].commit(4);
     },
-  },
-  {
-    finds: "State Machine Safety",
-    title: "another entry committed at the same index",
-    plant: ({ replicas, look }) => {
+  );
+  finds(
+    "State Machine Safety",
+    "another entry committed at the same index",
+    ({ replicas, look }) => {
       replicas[0].commit(4);
       look();
       replicas[2].follow(3, 0).hold(1, 1, 2, 3).commit(4);
     },
-  },
-  {
-    finds: "State Machine Safety",
-    title: "a snapshot of what was never committed",
-    plant: ({ replicas }) => {
-      const third = replicas[2];
-      third.baseIndex = 9;
-      third.baseTerm = 2;
-      third.hold().commit(9);
-    },
-  },
-  {
-    finds: "Persistent State",
-    title: "an entry that was on disk and is gone",
-    plant: ({ replicas, invariants }) => {
-      invariants.replicaRestarted(2);
-      replicas[1].hold(1, 1, 2).commit(2);
-    },
-  },
-  {
-    finds: "Persistent State",
-    title: "a leader that has forgotten its term",
-    plant: ({ replicas, look, invariants }) => {
+  );
+  finds("State Machine Safety", "a snapshot of what was never committed", ({ replicas }) => {
+    const third = replicas[2];
+    third.baseIndex = 9;
+    third.baseTerm = 2;
+    third.hold().commit(9);
+  });
+  finds("Persistent State", "an entry that was on disk and is gone", ({ replicas, invariants }) => {
+    invariants.replicaRestarted(2);
+    replicas[1].hold(1, 1, 2).commit(2);
+  });
+  finds(
+    "Persistent State",
+    "a leader that has forgotten its term",
+    ({ replicas, look, invariants }) => {
       replicas[0].lead(5);
       look();
       invariants.replicaRestarted(1);
       replicas[0].follow(2, 0);
     },
-  },
-  {
-    finds: "Configuration Safety",
-    title: "two configurations after one entry",
-    plant: ({ replicas, look }) => {
-      replicas[0].configuration = { ...three, learners: [4] };
-      replicas[0].configurationIndex = 3;
+  );
+  finds("Configuration Safety", "two configurations after one entry", ({ replicas, look }) => {
+    replicas[0].configure(3, { learners: [4] });
+    look();
+    replicas[1].configure(3, { learners: [5] });
+  });
+  finds("One Change At A Time", "two voters replaced in one step", ({ replicas }) => {
+    replicas[0].configure(3, { voters: [1, 4, 5] });
+  });
+  finds(
+    "One Change At A Time",
+    "a joint configuration that is left for a third one",
+    ({ replicas, look }) => {
+      replicas[0].configure(2, { voters: [1, 4, 5], outgoing: [1, 2, 3] });
       look();
-      replicas[1].configuration = { ...three, learners: [5] };
-      replicas[1].configurationIndex = 3;
+      replicas[0].configure(3, { voters: [1, 4, 6] });
     },
-  },
-  {
-    finds: "One Change At A Time",
-    title: "two voters replaced in one step",
-    plant: ({ replicas }) => {
-      replicas[0].configuration = { ...three, voters: [1, 4, 5] };
-      replicas[0].configurationIndex = 3;
-    },
-  },
-  {
-    finds: "One Change At A Time",
-    title: "a joint configuration that is left for a third one",
-    plant: ({ replicas, look }) => {
-      replicas[0].configuration = { ...three, voters: [1, 4, 5], outgoing: [1, 2, 3] };
-      replicas[0].configurationIndex = 2;
-      look();
-      replicas[0].configuration = { ...three, voters: [1, 4, 6] };
-      replicas[0].configurationIndex = 3;
-    },
-  },
-];
-
-suite("the invariants of Raft, on what is wrong", () => {
-  for (const { finds, title, plant } of planted) {
-    test(`${finds}: ${title}`, () => {
-      const world = settled();
-      plant(world);
-      assertFinds(world.look, new RegExp(`^${finds} `));
-    });
-  }
+  );
 });
 
 /** Replica 1 leads term 1 after these have voted for it; what the look at that says. */

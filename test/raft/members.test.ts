@@ -1,4 +1,4 @@
-/** Configurations and their changes: the published tables, the invariants, and a model that is only words and ids. */
+/** Configuration changes against the published tables, the invariants and a simple model. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
@@ -95,7 +95,7 @@ function majorities(voters: readonly ReplicaId[]): ReplicaId[][] {
   return subsets.filter((subset) => subset.length * 2 > voters.length);
 }
 
-/** Each id after the changes, were all done at once; the last word on an id counts. A witness of an old log votes. */
+/** Each id's role after all changes; its last change counts. A witness of an old log votes. */
 function model(before: Configuration, changes: readonly MemberChange[]): Configuration {
   const kindsOf = new Map<ReplicaId, string>();
   for (const id of before.voters) kindsOf.set(id, "voter");

@@ -1,4 +1,4 @@
-/** Membership (thesis chapter 4, with configurations that take effect when applied), and the trim limit (docs/inside/raft.md). */
+/** Membership (thesis chapter 4; effective when applied) and trim limit (docs/inside/raft.md). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import {
@@ -7,7 +7,8 @@ import {
   encodeChange,
   leaveJoint,
 } from "../../src/raft/membership-change.ts";
-import { Cores, type CoresOptions, roles } from "./cores.ts";
+import type { Cores, CoresOptions } from "./cores.ts";
+import { roles, ledBy, changeOf, configurationOf, numbers } from "./cores.ts";
 
 function change(
   cores: Cores,
@@ -26,8 +27,7 @@ function propose(cores: Cores, id: number, wanted: ConfigurationChange): void {
 
 /** Replica 1 leads in a joint configuration: 1, 4 and 5 come in, 1, 2 and 3 go out. */
 function inJoint(options: CoresOptions = {}): Cores {
-  const cores = new Cores({ ...options, others: [4, 5] });
-  cores.elect(1);
+  const cores = ledBy(1, { ...options, others: [4, 5] });
   const wanted: ConfigurationChange = {
     transition: "explicit",
     changes: [
@@ -45,10 +45,8 @@ function inJoint(options: CoresOptions = {}): Cores {
 
 suite("raft: membership", () => {
   test("thesis 4.2.1: a new copy joins as a learner, catches up without a vote, and is promoted", () => {
-    const cores = new Cores({ others: [4] });
-    cores.elect(1);
-    for (let i = 0; i < 5; i++) cores.propose(1, `${i}`);
-    cores.settle();
+    const cores = ledBy(1, { others: [4] });
+    cores.write(1, ...numbers(5));
     change(cores, 1, ["addLearner", 4]);
     cores.settle();
     assert.equal(cores.raft(4).committed, cores.raft(1).committed);
@@ -60,18 +58,11 @@ suite("raft: membership", () => {
   });
 
   test("thesis 4.3: several members are exchanged through a joint configuration, which is left by itself", () => {
-    const cores = new Cores({ others: [4, 5] });
-    cores.elect(1);
+    const cores = ledBy(1, { others: [4, 5] });
     change(cores, 1, ["addVoter", 4], ["addVoter", 5], ["remove", 2], ["remove", 3]);
     cores.settle();
     cores.tick(undefined, 3);
-    assert.deepEqual(cores.raft(1).configuration, {
-      voters: [1, 4, 5],
-      outgoing: [],
-      learners: [],
-      learnersNext: [],
-      autoLeave: false,
-    });
+    assert.deepEqual(cores.raft(1).configuration, configurationOf([1, 4, 5]));
     assert.deepEqual(cores.raft(5).configuration.voters, [1, 4, 5]);
   });
 
@@ -80,8 +71,7 @@ suite("raft: membership", () => {
     cores.isolate(2);
     cores.isolate(3);
     const { committed } = cores.raft(1);
-    cores.propose(1, "needs both");
-    cores.settle();
+    cores.write(1, "needs both");
     assert.equal(cores.raft(1).committed, committed);
     cores.heal();
     cores.tick(undefined, 3);
@@ -119,8 +109,7 @@ suite("raft: membership", () => {
   });
 
   test("thesis 4.3: a joint configuration is left also when the leader that entered it is lost", () => {
-    const cores = new Cores({ others: [4, 5] });
-    cores.elect(1);
+    const cores = ledBy(1, { others: [4, 5] });
     change(cores, 1, ["addVoter", 4], ["remove", 3]);
     // Only until the change is applied by 2; then 1 is gone before it leaves.
     for (let i = 0; i < 40 && cores.raft(2).configuration.outgoing.length === 0; i++) {
@@ -136,33 +125,22 @@ suite("raft: membership", () => {
   });
 
   test("thesis 4.1: no second change while one is not applied", () => {
-    const cores = new Cores({ others: [4, 5] });
-    cores.elect(1);
+    const cores = ledBy(1, { others: [4, 5] });
     change(cores, 1, ["addVoter", 4]);
-    assert.match(
-      cores.raft(1).changeRefusal({
-        transition: "auto",
-        changes: [{ kind: changeKinds.addVoter, replica: 5 }],
-      }) ?? "",
-      /pending/,
-    );
+    assert.match(cores.raft(1).changeRefusal(changeOf("addVoter", 5)) ?? "", /pending/);
     change(cores, 1, ["addVoter", 5]);
     cores.settle();
     assert.deepEqual(cores.raft(1).configuration.voters, [1, 2, 3, 4]);
   });
 
   test("a change that is impossible is refused before it is proposed, and says why", () => {
-    const cores = new Cores({ voters: [1] });
-    cores.elect(1);
-    const refusal = cores
-      .raft(1)
-      .changeRefusal({ transition: "auto", changes: [{ kind: changeKinds.remove, replica: 1 }] });
+    const cores = ledBy(1, { voters: [1] });
+    const refusal = cores.raft(1).changeRefusal(changeOf("remove", 1));
     assert.match(refusal ?? "", /removed all voters/);
   });
 
   test("thesis 4.2.2: a leader that is removed steps down when that is applied, and the others elect", () => {
-    const cores = new Cores({ preVote: true, checkQuorum: true });
-    cores.elect(1);
+    const cores = ledBy(1, { preVote: true, checkQuorum: true });
     change(cores, 1, ["remove", 1]);
     cores.settle();
     assert.equal(cores.raft(1).role, roles.follower);
@@ -173,8 +151,7 @@ suite("raft: membership", () => {
   });
 
   test("a copy with a committed change that it has not applied does not campaign", () => {
-    const cores = new Cores({ maxApplyingBytes: 1, others: [4] });
-    cores.elect(1);
+    const cores = ledBy(1, { maxApplyingBytes: 1, others: [4] });
     const raft = cores.raft(2);
     change(cores, 1, ["addLearner", 4]);
     for (let i = 0; i < 40 && raft.committed < 2; i++) {
@@ -197,12 +174,10 @@ suite("raft: the trim limit", () => {
   const three = { voters: [1, 2, 3], preVote: true, checkQuorum: true };
 
   test("is the last entry that every member holds, on the leader and on a follower", () => {
-    const cores = new Cores(three);
-    cores.elect(1);
+    const cores = ledBy(1, three);
     cores.settle();
     cores.isolate(2);
-    for (let i = 0; i < 5; i++) cores.propose(1, `${i}`);
-    cores.settle();
+    cores.write(1, ...numbers(5));
     cores.tick([1, 3], 2);
     assert.equal(cores.raft(1).trimLimit, 1);
     assert.equal(cores.raft(3).trimLimit, 1);
@@ -212,11 +187,9 @@ suite("raft: the trim limit", () => {
   });
 
   test("of a follower that has started again is the beginning of its log, until a leader speaks", () => {
-    const cores = new Cores(three);
-    cores.elect(1);
+    const cores = ledBy(1, three);
     cores.isolate(2);
-    for (let i = 0; i < 5; i++) cores.propose(1, `${i}`);
-    cores.settle();
+    cores.write(1, ...numbers(5));
     cores.tick([1, 3], 2);
     cores.isolate(3);
     cores.start(3);

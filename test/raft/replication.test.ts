@@ -2,24 +2,21 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { Cores, messageOf, messageTypes, roles } from "./cores.ts";
+import { Cores, messageOf, messageTypes, roles, ledBy, numbers } from "./cores.ts";
 
 suite("raft: replication", () => {
   test("thesis 3.5: what a leader takes is applied by all, in its order", () => {
-    const cores = new Cores();
-    cores.elect(1);
+    const cores = ledBy(1);
     for (const text of ["a", "b", "c"]) cores.propose(1, text);
     cores.settle();
     for (const id of cores.ids) assert.deepEqual(cores.texts(id), ["a", "b", "c"]);
   });
 
   test("P1: the leader counts itself only when its own disk has the entry", () => {
-    const cores = new Cores();
-    cores.elect(1);
+    const cores = ledBy(1);
     cores.slow.add(1);
     cores.isolate(3);
-    cores.propose(1, "a");
-    cores.settle();
+    cores.write(1, "a");
     // Replica 2 has it, replica 1 has it in memory only: that is no majority.
     assert.equal(cores.raft(1).committed, 1);
     cores.sync(1);
@@ -28,11 +25,9 @@ suite("raft: replication", () => {
   });
 
   test("thesis 10.2.1: the leader may commit before its own disk is ready, and applies only after", () => {
-    const cores = new Cores();
-    cores.elect(1);
+    const cores = ledBy(1);
     cores.slow.add(1);
-    cores.propose(1, "a");
-    cores.settle();
+    cores.write(1, "a");
     assert.equal(cores.raft(1).committed, 2);
     assert.deepEqual(cores.texts(2), ["a"]);
     assert.deepEqual(cores.texts(1), []);
@@ -42,11 +37,9 @@ suite("raft: replication", () => {
   });
 
   test("P1: a follower answers an append only when its disk has the entries", () => {
-    const cores = new Cores();
-    cores.elect(1);
+    const cores = ledBy(1);
     cores.slow.add(2).add(3);
-    cores.propose(1, "a");
-    cores.settle();
+    cores.write(1, "a");
     assert.equal(cores.raft(1).committed, 1);
     cores.sync(2);
     cores.settle();
@@ -54,46 +47,26 @@ suite("raft: replication", () => {
   });
 
   test("thesis 3.6.2: entries of earlier terms are committed only along with one of the own term", () => {
-    const cores = new Cores();
-    cores.elect(1);
+    const cores = ledBy(1);
     cores.isolate(1);
-    cores.propose(1, "old");
-    cores.settle();
+    cores.write(1, "old");
     cores.heal();
     cores.lost.add(messageTypes.append);
-    // Replica 1 starts and wins again; its old entry reaches replica 2 without the entry of the new term.
+    // Replica 1 restarts and wins. Replica 2 gets its old entry, but not that of the new term.
     cores.start(1);
     cores.settle();
     cores.elect(1);
     assert.deepEqual(cores.leaders, [1]);
     assert.equal(cores.raft(1).lastIndex, 3);
-    cores.raft(1).step(
-      messageOf({
-        type: messageTypes.appendResponse,
-        from: 2,
-        to: 1,
-        term: cores.raft(1).term,
-        index: 2,
-      }),
-    );
+    cores.step("appendResponse", { from: 2, to: 1, term: cores.raft(1).term, index: 2 });
     assert.equal(cores.raft(1).committed, 1);
-    cores.raft(1).step(
-      messageOf({
-        type: messageTypes.appendResponse,
-        from: 2,
-        to: 1,
-        term: cores.raft(1).term,
-        index: 3,
-      }),
-    );
+    cores.step("appendResponse", { from: 2, to: 1, term: cores.raft(1).term, index: 3 });
     assert.equal(cores.raft(1).committed, 3);
   });
 
   test("thesis 3.5: a follower whose log went another way is brought to the leader's", () => {
-    const cores = new Cores();
-    cores.elect(1);
-    cores.propose(1, "kept");
-    cores.settle();
+    const cores = ledBy(1);
+    cores.write(1, "kept");
     cores.isolate(1);
     for (let i = 0; i < 20; i++) cores.propose(1, `lost ${i}`);
     cores.settle();
@@ -108,11 +81,9 @@ suite("raft: replication", () => {
   });
 
   test("thesis 3.5: the logs are found to agree with a round for each term, not for each entry", () => {
-    const cores = new Cores();
-    cores.elect(1);
+    const cores = ledBy(1);
     cores.isolate(3);
-    for (let i = 0; i < 300; i++) cores.propose(1, `${i}`);
-    cores.settle();
+    cores.write(1, ...numbers(300));
     cores.heal();
     const sent: number[] = [];
     cores.raft(1).tick();
@@ -131,15 +102,12 @@ suite("raft: replication", () => {
     const cores = new Cores();
     const raft = cores.raft(3);
     const append = (from: number, term: number, data: string): void =>
-      raft.step(
-        messageOf({
-          type: messageTypes.append,
-          from,
-          to: 3,
-          term,
-          entries: [{ index: 1, term, kind: 0, data: Buffer.from(data) }],
-        }),
-      );
+      cores.step("append", {
+        from,
+        to: 3,
+        term,
+        entries: [{ index: 1, term, kind: 0, data: Buffer.from(data) }],
+      });
     append(1, 1, "a");
     const first = must(raft.ready().ack);
     append(2, 2, "b");
@@ -153,8 +121,7 @@ suite("raft: replication", () => {
   });
 
   test("thesis 10.2.1: appends go ahead of their answers, as far as the window allows in messages", () => {
-    const cores = new Cores({ maxInflightMessages: 4, maxMessageBytes: 1 });
-    cores.elect(1);
+    const cores = ledBy(1, { maxInflightMessages: 4, maxMessageBytes: 1 });
     cores.lost.add(messageTypes.appendResponse);
     for (let i = 0; i < 10; i++) cores.propose(1, `${i}`);
     for (const id of cores.ids) cores.turn(id);
@@ -166,8 +133,7 @@ suite("raft: replication", () => {
   });
 
   test("P8: what is proposed and not applied is bounded in bytes; one larger than the bound is taken alone", () => {
-    const cores = new Cores({ maxUncommittedBytes: 100 });
-    cores.elect(1);
+    const cores = ledBy(1, { maxUncommittedBytes: 100 });
     cores.isolate(1);
     assert.equal(cores.propose(1, "x".repeat(200)), undefined);
     assert.equal(cores.propose(1, "y"), "too much uncommitted");
@@ -177,12 +143,10 @@ suite("raft: replication", () => {
   });
 
   test("a window that was lost whole does not stop a follower for ever", () => {
-    const cores = new Cores({ maxInflightMessages: 3 });
-    cores.elect(1);
+    const cores = ledBy(1, { maxInflightMessages: 3 });
     cores.isolate(3);
     for (let i = 0; i < 9; i++) {
-      cores.propose(1, `${i}`);
-      cores.settle();
+      cores.write(1, `${i}`);
     }
     cores.heal();
     cores.tick(undefined, 6);
@@ -190,12 +154,10 @@ suite("raft: replication", () => {
   });
 
   test("entries that left memory are fetched: for a follower that is behind, and to be applied", () => {
-    const cores = new Cores({ cacheBytes: 0, maxMessageBytes: 200, maxApplyingBytes: 300 });
-    cores.elect(1);
+    const cores = ledBy(1, { cacheBytes: 0, maxMessageBytes: 200, maxApplyingBytes: 300 });
     cores.isolate(3);
     for (let i = 0; i < 50; i++) {
-      cores.propose(1, `entry ${i}`);
-      cores.settle();
+      cores.write(1, `entry ${i}`);
     }
     cores.heal();
     cores.tick(undefined, 6);
@@ -207,11 +169,9 @@ suite("raft: replication", () => {
   });
 
   test("thesis 5.1: a follower whose entries are gone gets the checkpoint, and goes on behind it", () => {
-    const cores = new Cores();
-    cores.elect(1);
+    const cores = ledBy(1);
     cores.isolate(3);
-    for (let i = 0; i < 10; i++) cores.propose(1, `${i}`);
-    cores.settle();
+    cores.write(1, ...numbers(10));
     const leader = cores.raft(1);
     leader.snapshotAvailable({
       index: 8,
@@ -229,8 +189,7 @@ suite("raft: replication", () => {
   });
 
   test("thesis 5.1: a checkpoint of a later term than its leader's brings that term, and nobody as its leader", () => {
-    const cores = new Cores();
-    cores.elect(1);
+    const cores = ledBy(1);
     const follower = cores.raft(3);
     const { term, configuration } = follower;
     const snapshot = { index: 20, term: term + 2, configuration, configurationIndex: 20 };
@@ -242,11 +201,9 @@ suite("raft: replication", () => {
   });
 
   test("thesis 5.1: a leader whose checkpoint was lost on the way sends it again", () => {
-    const cores = new Cores();
-    cores.elect(1);
+    const cores = ledBy(1);
     cores.isolate(3);
-    for (let i = 0; i < 10; i++) cores.propose(1, `${i}`);
-    cores.settle();
+    cores.write(1, ...numbers(10));
     const leader = cores.raft(1);
     const { configuration } = leader;
     leader.snapshotAvailable({ index: 8, term: 1, configuration, configurationIndex: 8 });
@@ -264,10 +221,8 @@ suite("raft: replication", () => {
 
 suite("raft: reads (thesis 6.4)", () => {
   test("a read is answered when a majority has confirmed the leader after it was asked", () => {
-    const cores = new Cores();
-    cores.elect(1);
-    cores.propose(1, "a");
-    cores.settle();
+    const cores = ledBy(1);
+    cores.write(1, "a");
     cores.lost.add(messageTypes.heartbeatResponse);
     cores.raft(1).readIndex(7);
     cores.settle();
@@ -278,8 +233,7 @@ suite("raft: reads (thesis 6.4)", () => {
   });
 
   test("learners confirm no read, however many they are", () => {
-    const cores = new Cores({ learners: [4, 5, 6] });
-    cores.elect(1);
+    const cores = ledBy(1, { learners: [4, 5, 6] });
     cores.isolate(2);
     cores.isolate(3);
     cores.raft(1).readIndex(7);
@@ -291,8 +245,7 @@ suite("raft: reads (thesis 6.4)", () => {
   });
 
   test("a late answer to an earlier round confirms no later read", () => {
-    const cores = new Cores();
-    cores.elect(1);
+    const cores = ledBy(1);
     cores.raft(1).readIndex(1);
     cores.turn(1);
     const [first] = cores.wire.splice(0);
@@ -316,10 +269,8 @@ suite("raft: reads (thesis 6.4)", () => {
   });
 
   test("a new leader answers no read before an entry of its own term is committed", () => {
-    const cores = new Cores();
-    cores.elect(1);
-    cores.propose(1, "a");
-    cores.settle();
+    const cores = ledBy(1);
+    cores.write(1, "a");
     cores.lost.add(messageTypes.append);
     cores.elect(2);
     cores.raft(2).readIndex(1);
@@ -331,8 +282,7 @@ suite("raft: reads (thesis 6.4)", () => {
   });
 
   test("a leader that was deposed answers no read", () => {
-    const cores = new Cores();
-    cores.elect(1);
+    const cores = ledBy(1);
     cores.isolate(1);
     cores.elect(2);
     cores.propose(2, "new");
@@ -344,10 +294,8 @@ suite("raft: reads (thesis 6.4)", () => {
   });
 
   test("a follower's read goes through the leader", () => {
-    const cores = new Cores();
-    cores.elect(1);
-    cores.propose(1, "a");
-    cores.settle();
+    const cores = ledBy(1);
+    cores.write(1, "a");
     assert.equal(cores.raft(3).readIndex(5), undefined);
     cores.settle();
     assert.deepEqual(cores.reads.get(3), [{ token: 5, index: 2 }]);

@@ -1,6 +1,6 @@
 /**
- * The core against scenarios: the published ones of etcd-io/raft, where they are at hand (RAFT_SCENARIOS), must end every query in the published state; our own
- * (test/raft/scenarios) must print every line that stands in them. `npm run raft-scenarios` tells the same as a list.
+ * The published scenarios of etcd-io/raft (RAFT_SCENARIOS) must give the published state at every
+ * query. Ours (test/raft/scenarios) must match every line. `npm run raft-scenarios` lists both.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";

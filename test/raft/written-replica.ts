@@ -1,15 +1,10 @@
 /** A replica of a group as a plain record that a test writes by hand. */
 import { roles } from "../../src/raft/vocabulary.ts";
 import type { Configuration, Index, RaftRole, Term } from "../../src/raft/vocabulary.ts";
+import { configurationOf } from "./cores.ts";
 
 /** Voters 1, 2 and 3. */
-export const three: Configuration = {
-  voters: [1, 2, 3],
-  outgoing: [],
-  learners: [],
-  learnersNext: [],
-  autoLeave: false,
-};
+export const three: Configuration = configurationOf([1, 2, 3]);
 
 /** A replica whose log is written out: the terms of the entries behind its base. */
 export class WrittenReplica {
@@ -60,6 +55,11 @@ export class WrittenReplica {
     this.leader = this.id;
     this.role = roles.leader;
     return this;
+  }
+
+  configure(index: Index, changed: Partial<Configuration>): void {
+    this.configuration = { ...three, ...changed };
+    this.configurationIndex = index;
   }
 
   commit(index: Index): this {

@@ -262,11 +262,8 @@ suite("the runs of a cluster", () => {
         undefined,
         `npm run simulate -- --seed ${seed} --seeds 1`,
       );
-      happened.deaths += report.deaths;
-      happened.elections += report.elections;
-      happened.snapshots += report.snapshots;
-      happened.configurations += report.configurations;
-      happened.writes += report.writes;
+      for (const name of Object.keys(happened) as (keyof typeof happened)[])
+        happened[name] += report[name];
     }
     for (const [name, count] of Object.entries(happened)) assert.ok(count > 0, `no ${name}`);
   });

@@ -1,4 +1,4 @@
-/** What the simulated disk promises about a power loss: what was synced survives it, what was not may not. */
+/** Power loss on the simulated disk: synced data survives, unsynced data may not. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { FileSystem } from "../../src/base/file-system.ts";
@@ -8,19 +8,25 @@ import { keepAll, keepFirst, loseAll } from "../../simulator/crash-chooser.ts";
 import { PowerLossError } from "../../simulator/disk-error.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
-import { codeOf, get, put } from "../contract/file-system.ts";
+import { get, put } from "../contract/file-system.ts";
 
 function newDisk(): SimulatedFileSystem {
   return new SimulatedFileSystem({ clock: new SimulatedClock(), directories: ["/data"] });
 }
 
-/** A durable file of `length` times the character. */
 function durableFile(files: SimulatedFileSystem, path: string, content: string): void {
   put(files, path, content);
   const handle = files.openSync(path, "write");
   handle.syncDataSync();
   handle.closeSync();
   files.syncDirectorySync("/data");
+}
+
+/** A disk with the durable file /data/a. */
+function diskWith(content: string) {
+  const files = newDisk();
+  durableFile(files, "/data/a", content);
+  return files;
 }
 
 function crashed(files: SimulatedFileSystem, seed: number): SimulatedFileSystem {
@@ -34,8 +40,7 @@ suite("a power loss and bytes", () => {
   test("each byte afterwards is the synced one or of an unsynced write that covers it", () => {
     for (let seed = 0; seed < 300; seed++) {
       const random = new SeededRandom(seed);
-      const files = newDisk();
-      durableFile(files, "/data/a", "");
+      const files = diskWith("");
       const handle = files.openSync("/data/a", "write");
       const synced = Buffer.alloc(20_000);
       let syncedLength = 0;
@@ -66,8 +71,7 @@ suite("a power loss and bytes", () => {
   });
 
   test("what was not synced is lost in whole, in part, inside a sector, or not at all", () => {
-    const files = newDisk();
-    durableFile(files, "/data/a", "o".repeat(4_096));
+    const files = diskWith("o".repeat(4_096));
     files.openSync("/data/a", "write").writeSync(Buffer.alloc(2_048, "n"), 100);
     const seen = new Set<string>();
     for (let seed = 0; seed < 200; seed++) {
@@ -85,8 +89,7 @@ suite("a power loss and bytes", () => {
   });
 
   test("a chooser enumerates every torn point of a write", () => {
-    const files = newDisk();
-    durableFile(files, "/data/a", "o".repeat(1_600));
+    const files = diskWith("o".repeat(1_600));
     files.openSync("/data/a", "write").writeSync(Buffer.alloc(1_000, "n"), 300);
     const sectors = files.unsyncedSectors();
     assert.deepEqual(
@@ -112,8 +115,7 @@ suite("a power loss and bytes", () => {
   });
 
   test("an unsynced end of a file is gone, or there, or zeros at full length", () => {
-    const files = newDisk();
-    durableFile(files, "/data/a", "abc");
+    const files = diskWith("abc");
     files.openSync("/data/a", "write").writeSync(Buffer.alloc(2_000, "n"), 3);
     const [lost, kept, zeros] = [files.clone(), files.clone(), files.clone()];
     lost.crash(loseAll);
@@ -125,8 +127,7 @@ suite("a power loss and bytes", () => {
   });
 
   test("a buffer that its owner uses again after a write does not change the file", () => {
-    const files = newDisk();
-    durableFile(files, "/data/a", "");
+    const files = diskWith("");
     const handle = files.openSync("/data/a", "write");
     const bytes = Buffer.from("first");
     handle.writeSync(bytes, 0);
@@ -137,8 +138,7 @@ suite("a power loss and bytes", () => {
   });
 
   test("one seed is one outcome, and different seeds differ", () => {
-    const files = newDisk();
-    durableFile(files, "/data/a", "o".repeat(9_000));
+    const files = diskWith("o".repeat(9_000));
     files.openSync("/data/a", "write").writeSync(Buffer.alloc(8_000, "n"), 500);
     put(files, "/data/b", "unsynced");
     const outcome = (seed: number): string => {
@@ -232,7 +232,7 @@ suite("a power loss and names", () => {
   });
 });
 
-/** Replaces the file at `path` in one step: the protocol that checkpoints use, with one step left out if asked. */
+/** Replaces a file atomically, as checkpoints do. `without` leaves one step out. */
 function replace(files: FileSystem, content: string, without?: "sync" | "syncDirectory"): void {
   const handle = files.openSync("/data/manifest.new", "create");
   try {
@@ -246,10 +246,7 @@ function replace(files: FileSystem, content: string, without?: "sync" | "syncDir
 }
 
 /** What the manifest can be when the power goes at each operation of `replace`, and after it. */
-function replaceOutcomes(without?: "sync" | "syncDirectory"): {
-  during: Set<string>;
-  after: Set<string>;
-} {
+function replaceOutcomes(without?: "sync" | "syncDirectory") {
   const [oldText, newText] = ["o".repeat(2_000), "n".repeat(2_000)];
   const during = new Set<string>();
   const after = new Set<string>();
@@ -305,17 +302,13 @@ suite("the power goes at every operation", () => {
     assert.throws(() => files.listSync("/data"), PowerLossError);
     files.restart();
     assert.equal(get(files, "/data/a"), "abc");
-    assert.equal(
-      codeOf(() => handle.sizeSync()),
-      "EIO",
-    );
+    assert.throws(() => handle.sizeSync(), { code: "EIO" });
     handle.closeSync();
   });
 
   test("a sync during which the power goes makes nothing durable", () => {
     for (const kind of ["sync", "syncDirectory"] as const) {
-      const files = newDisk();
-      durableFile(files, "/data/a", "old");
+      const files = diskWith("old");
       const handle = files.openSync("/data/a", "write");
       handle.writeSync(Buffer.from("new"), 0);
       put(files, "/data/b", "");
@@ -349,8 +342,7 @@ suite("the power goes at every operation", () => {
 
 suite("the death of a process", () => {
   test("kill keeps what was written; it is still not durable", () => {
-    const files = newDisk();
-    durableFile(files, "/data/a", "old");
+    const files = diskWith("old");
     files.openSync("/data/a", "write").writeSync(Buffer.from("new"), 0);
     files.kill();
     files.restart();
@@ -361,8 +353,7 @@ suite("the death of a process", () => {
   });
 
   test("a next process that syncs the file makes the last one's writes durable", () => {
-    const files = newDisk();
-    durableFile(files, "/data/a", "old");
+    const files = diskWith("old");
     files.openSync("/data/a", "write").writeSync(Buffer.from("new"), 0);
     files.kill();
     files.restart();

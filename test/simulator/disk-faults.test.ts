@@ -2,18 +2,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { loseAll } from "../../simulator/crash-chooser.ts";
-import { SimulatedClock } from "../../simulator/simulated-clock.ts";
-import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
-import { codeOf, get, put } from "../contract/file-system.ts";
-
-function newDisk(capacityBytes?: number): { clock: SimulatedClock; files: SimulatedFileSystem } {
-  const clock = new SimulatedClock();
-  const options = { clock, directories: ["/data"] };
-  const files = new SimulatedFileSystem(
-    capacityBytes === undefined ? options : { ...options, capacityBytes },
-  );
-  return { clock, files };
-}
+import { get, put } from "../contract/file-system.ts";
+import { newDisk } from "../wal/wal-disk.ts";
 
 suite("errors of the simulated disk", () => {
   test("after a failed sync the writes count as clean: a later sync does not save them", () => {
@@ -24,10 +14,7 @@ suite("errors of the simulated disk", () => {
     files.syncDirectorySync("/data");
     handle.writeSync(Buffer.from("SECOND"), 0);
     files.fail({ on: "sync", code: "EIO" });
-    assert.equal(
-      codeOf(() => handle.syncDataSync()),
-      "EIO",
-    );
+    assert.throws(() => handle.syncDataSync(), { code: "EIO" });
     handle.syncDataSync();
     assert.equal(get(files, "/data/a"), "SECOND");
     handle.writeSync(Buffer.from("!"), 5);
@@ -50,25 +37,16 @@ suite("errors of the simulated disk", () => {
   });
 
   test("a full disk takes what fits, then ENOSPC; what is removed makes room when it is closed", () => {
-    const { files } = newDisk(10_000);
+    const { files } = newDisk({ capacityBytes: 10_000 });
     put(files, "/data/a", "x".repeat(6_000));
     assert.equal(files.freeBytesSync("/data"), 4_000);
     const handle = files.openSync("/data/b", "create");
-    assert.equal(
-      codeOf(() => handle.writeSync(Buffer.alloc(5_000, 1), 0)),
-      "ENOSPC",
-    );
+    assert.throws(() => handle.writeSync(Buffer.alloc(5_000, 1), 0), { code: "ENOSPC" });
     assert.equal(handle.sizeSync(), 4_000);
     assert.equal(files.freeBytesSync("/data"), 0);
     handle.writeSync(Buffer.alloc(4_000, 2), 0);
-    assert.equal(
-      codeOf(() => files.openSync("/data/c", "create")),
-      "ENOSPC",
-    );
-    assert.equal(
-      codeOf(() => files.openSync("/data/a", "create")),
-      "EEXIST",
-    );
+    assert.throws(() => files.openSync("/data/c", "create"), { code: "ENOSPC" });
+    assert.throws(() => files.openSync("/data/a", "create"), { code: "EEXIST" });
     const open = files.openSync("/data/a", "read");
     files.unlinkSync("/data/a");
     assert.equal(files.freeBytesSync("/data"), 0);
@@ -78,10 +56,7 @@ suite("errors of the simulated disk", () => {
     files.capacityBytes = 3_000;
     assert.equal(files.freeBytesSync("/data"), 0);
     handle.writeSync(Buffer.alloc(5_000, 3), 0);
-    assert.equal(
-      codeOf(() => handle.writeSync(Buffer.alloc(1), 5_000)),
-      "ENOSPC",
-    );
+    assert.throws(() => handle.writeSync(Buffer.alloc(1), 5_000), { code: "ENOSPC" });
   });
 
   test("planted errors hit the kind, path, range and count that they name", () => {
@@ -94,27 +69,15 @@ suite("errors of the simulated disk", () => {
     assert.equal(b.readSync(two, 4), 2);
     assert.equal(a.readSync(two, 2), 2);
     assert.equal(a.readSync(two, 6), 2);
-    assert.equal(
-      codeOf(() => a.readSync(two, 3)),
-      "EIO",
-    );
-    assert.equal(
-      codeOf(() => a.readSync(two, 5)),
-      "EIO",
-    );
+    assert.throws(() => a.readSync(two, 3), { code: "EIO" });
+    assert.throws(() => a.readSync(two, 5), { code: "EIO" });
     assert.equal(a.readSync(two, 4), 2);
     files.fail({ on: "create", code: "EMFILE", path: /\/c$/, skip: 1, times: Infinity });
     put(files, "/data/d", "");
     put(files, "/data/c", "");
     files.unlinkSync("/data/c");
-    assert.equal(
-      codeOf(() => files.openSync("/data/c", "create")),
-      "EMFILE",
-    );
-    assert.equal(
-      codeOf(() => files.openSync("/data/c", "create")),
-      "EMFILE",
-    );
+    assert.throws(() => files.openSync("/data/c", "create"), { code: "EMFILE" });
+    assert.throws(() => files.openSync("/data/c", "create"), { code: "EMFILE" });
     files.clearFaults();
     put(files, "/data/c", "");
   });
@@ -188,12 +151,7 @@ suite("the memory of the simulated disk", () => {
 
 suite("the time that the simulated disk takes", () => {
   test("a synchronous sync moves the clock, an asynchronous one waits for it", async () => {
-    const clock = new SimulatedClock();
-    const files = new SimulatedFileSystem({
-      clock,
-      directories: ["/data"],
-      latencyMs: ({ kind }) => (kind === "sync" ? 8 : 0),
-    });
+    const { clock, files } = newDisk({ latencyMs: ({ kind }) => (kind === "sync" ? 8 : 0) });
     put(files, "/data/a", "abc");
     const handle = files.openSync("/data/a", "write");
     handle.syncDataSync();
@@ -205,8 +163,7 @@ suite("the time that the simulated disk takes", () => {
   });
 
   test("an asynchronous sync covers what was written before it, not what came during it", async () => {
-    const clock = new SimulatedClock();
-    const files = new SimulatedFileSystem({ clock, directories: ["/data"], latencyMs: () => 8 });
+    const { clock, files } = newDisk({ latencyMs: () => 8 });
     put(files, "/data/a", "abc");
     files.syncDirectorySync("/data");
     const [one, other] = [files.openSync("/data/a", "write"), files.openSync("/data/a", "write")];

@@ -1,4 +1,4 @@
-/** Documents in the simulated cluster (P1, P6): runs that must find nothing, and one that must. One seed is one run, to the byte. */
+/** Documents in the simulated cluster (P1, P6). A seed repeats its run exactly. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { runSeed } from "../../simulator/cluster/run.ts";

@@ -1,4 +1,4 @@
-/** The linearizability checker against histories written by hand, and against a search that tries every order. */
+/** The linearizability checker against scripted histories and an exhaustive search. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";

@@ -1,4 +1,4 @@
-/** The planted bugs of simulator/mutants/: that each fits the source. That the simulator finds them, `npm run mutants` shows. */
+/** Each bug of simulator/mutants/ fits the source. `npm run mutants` shows that it is found. */
 import assert from "node:assert/strict";
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,23 +11,20 @@ const folder = join(root, "simulator", "mutants");
 
 suite("planted bugs", () => {
   for (const name of readdirSync(folder)) {
-    test(`${name} fits the source`, () => {
+    test(`${name} fits the source`, (t) => {
       const mutant = parseMutant(name, readFileSync(join(folder, name), "utf8"));
       const copy = mkdtempSync(join(tmpdir(), "truba-mutant-"));
-      try {
-        for (const { file } of mutant.edits) {
-          mkdirSync(dirname(join(copy, file)), { recursive: true });
-          copyFileSync(join(root, file), join(copy, file));
-        }
-        applyMutant(mutant, copy);
-        for (const { file } of mutant.edits)
-          assert.notEqual(
-            readFileSync(join(copy, file), "utf8"),
-            readFileSync(join(root, file), "utf8"),
-          );
-      } finally {
-        rmSync(copy, { recursive: true });
+      t.after(() => rmSync(copy, { recursive: true }));
+      for (const { file } of mutant.edits) {
+        mkdirSync(dirname(join(copy, file)), { recursive: true });
+        copyFileSync(join(root, file), join(copy, file));
       }
+      applyMutant(mutant, copy);
+      for (const { file } of mutant.edits)
+        assert.notEqual(
+          readFileSync(join(copy, file), "utf8"),
+          readFileSync(join(root, file), "utf8"),
+        );
     });
   }
 

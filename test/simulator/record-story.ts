@@ -43,7 +43,7 @@ export const value = (stamp: number | undefined, version: number): ActionAnswer 
 });
 export const nothing = value(0, 0);
 
-/** A history of one partition, in the order in which it is written down; a second number is the moment of the answer. */
+/** A history of one partition, in the order of the method calls. */
 export class Story {
   readonly calls: RecordCall[] = [];
   readonly final: RecordCall[] = [];

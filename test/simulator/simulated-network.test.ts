@@ -194,21 +194,15 @@ suite("the death of a simulated host", () => {
 
 /** How the bytes came to the receiver over time. */
 async function shapeOfStream(seed: number): Promise<string> {
-  const { clock, ...world } = await start(seed);
+  const world = new World(seed);
+  const { client, server } = await world.pair();
   const times: string[] = [];
   for (let i = 0; i < 20; i++) {
-    world.client.connection.writeText("0123456789");
-    await clock.advanceSettled(0.5);
-    times.push(`${world.server.received.length} in ${world.server.chunks}`);
+    client.connection.writeText("0123456789");
+    await world.clock.advanceSettled(0.5);
+    times.push(`${server.received.length} in ${server.chunks}`);
   }
-  await clock.advanceSettled(100);
-  assert.equal(world.server.text, "0123456789".repeat(20), `seed ${seed}`);
+  await world.clock.advanceSettled(100);
+  assert.equal(server.text, "0123456789".repeat(20), `seed ${seed}`);
   return times.join();
-}
-
-async function start(
-  seed: number,
-): Promise<{ clock: SimulatedClock; client: RecordingEnd; server: RecordingEnd }> {
-  const world = new World(seed);
-  return { clock: world.clock, ...(await world.pair()) };
 }

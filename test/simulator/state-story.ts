@@ -3,7 +3,7 @@
  * so operation 7 was applied at 700.
  */
 import assert from "node:assert/strict";
-import { suite, test } from "node:test";
+import { test } from "node:test";
 import { SimulationError } from "../../simulator/node-state.ts";
 import { LogTimes } from "../../simulator/cluster/log-times.ts";
 import type { FinalTask } from "../../simulator/cluster/queue-facts.ts";
@@ -269,27 +269,20 @@ export class StateStory {
   }
 }
 
-/** A test for each history: good ones pass, and the fault of each bad one is named. */
-export function tellStories(
-  title: string,
-  good: readonly (readonly [string, StateStory])[],
-  bad: readonly (readonly [string, StateStory, RegExp])[],
-): void {
-  suite(title, () => {
-    for (const [name, story] of good) test(`nothing is found in: ${name}`, () => story.check());
-    for (const [name, story, found] of bad) {
-      test(`found: ${name}`, () => {
-        assert.throws(
-          () => story.check(),
-          (error: unknown) => {
-            assert.ok(error instanceof SimulationError, String(error));
-            assert.match(error.message, found);
-            return true;
-          },
-        );
-      });
-    }
-  });
+/** Adds a test that the story passes. The test runs later, so the caller can add the steps. */
+export function accepts(title: string, story = new StateStory()) {
+  test(`nothing is found in: ${title}`, () => story.check());
+  return story;
+}
+
+/** Like {@link accepts}, but the check must name the fault. */
+export const finds = (title: string, fault: RegExp, story = new StateStory()) =>
+  testFault(title, fault, story);
+
+export function testFault<S extends { check(): unknown }>(title: string, fault: RegExp, story: S) {
+  const isFault = (error: unknown) => error instanceof SimulationError && fault.test(error.message);
+  test(`found: ${title}`, () => assert.throws(() => story.check(), isFault));
+  return story;
 }
 
 /** Two pushes, stamps 1 and 2, tasks 1 and 2. */

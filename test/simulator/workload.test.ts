@@ -14,6 +14,7 @@ import { ProcessClock } from "../../simulator/process-clock.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
 import { openNode } from "../node-builder.ts";
+import { labelled } from "../labelled.ts";
 
 const partitions = 2;
 const kinds = [
@@ -157,9 +158,7 @@ suite("the load of the cluster simulator, on a node that is right", () => {
     let calls = 0;
     let unknown = 0;
     for (let seed = 1; seed <= 16; seed++) {
-      const report = await play({ seed, crashes: 2 }).catch((error: unknown) => {
-        throw new Error(`seed ${seed}: ${String(error)}`, { cause: error });
-      });
+      const report = await labelled(`seed ${seed}`, play({ seed, crashes: 2 }));
       assert.equal(report.undecided, 0, `seed ${seed}`);
       calls += report.calls;
       unknown += report.unknown;
@@ -172,9 +171,7 @@ suite("the load of the cluster simulator, on a node that is right", () => {
     let answered = 0;
     for (let seed = 101; seed <= 108; seed++) {
       const options = { shape: { states: 1 } };
-      const report = await play({ seed, crashes: 3, options }).catch((error: unknown) => {
-        throw new Error(`seed ${seed}: ${String(error)}`, { cause: error });
-      });
+      const report = await labelled(`seed ${seed}`, play({ seed, crashes: 3, options }));
       answered += report.answered;
     }
     assert.ok(answered > 1_000, `${answered} answers`);
@@ -192,77 +189,41 @@ suite("the load of the cluster simulator, on a node that is right", () => {
   });
 });
 
-/** The nodes with partitions that do something else than they should. */
-function broken(
-  nodes: LoneNodes,
-  change: (partition: Partition, name: string | symbol) => unknown,
-): ClusterPort {
-  const changed = new WeakMap<Partition, Partition>();
-  const wrap = (partition: Partition): Partition => {
-    const known = changed.get(partition);
-    if (known !== undefined) return known;
-    const proxy = new Proxy(partition, {
-      get(target, name) {
-        const replaced = change(target, name);
-        if (replaced !== undefined) return replaced;
-        const member: unknown = Reflect.get(target, name, target);
-        return typeof member === "function" ? member.bind(target) : member;
-      },
-    });
-    changed.set(partition, proxy);
-    return proxy;
-  };
-  return {
-    partitions: nodes.partitions,
-    hosts: nodes.hosts,
-    onHostDown: (listener) => nodes.onHostDown(listener),
-    arrive: (host, task) => nodes.arrive(host, task),
-    nodeOn: (host) => {
-      const node = nodes.nodeOn(host);
-      if (node === undefined) return undefined;
-      return new Proxy(node, {
-        get(target, name) {
-          if (name === "partitions") return target.partitions.map(wrap);
-          const member: unknown = Reflect.get(target, name, target);
-          return typeof member === "function" ? member.bind(target) : member;
-        },
-      });
-    },
-  };
+/** The cluster with a fault planted in each node. */
+function withNodes(nodes: LoneNodes, change: (node: Node) => Node): ClusterPort {
+  return withOther(nodes, "nodeOn", (host: number) => {
+    const node = nodes.nodeOn(host);
+    return node && change(node);
+  });
 }
 
+/** The cluster with one member of each partition replaced. */
+function broken(nodes: LoneNodes, member: keyof Partition, make: (real: Partition) => unknown) {
+  const changed = new WeakMap<Partition, Partition>();
+  const wrap = (real: Partition) => {
+    if (!changed.has(real)) changed.set(real, withOther(real, member, make(real)));
+    return changed.get(real);
+  };
+  return withNodes(nodes, (node) => withOther(node, "partitions", node.partitions.map(wrap)));
+}
+
+const finds = (fault: RegExp, run: Run) => assert.rejects(play(run), fault);
 const fewKeys = { keys: 3, barrierReads: 0.3, expiries: 0, bursts: 0, conditions: 0.1 } as const;
 
 const forgetsIds = (nodes: LoneNodes): ClusterPort =>
-  broken(nodes, (partition, name) => {
-    if (name !== "open") return undefined;
-    return () => {
-      const writer = partition.open();
-      return new Proxy(writer, {
-        get(target, member) {
-          if (member === "begin") return (code: number) => target.begin(code, undefined);
-          const found: unknown = Reflect.get(target, member, target);
-          return typeof found === "function" ? found.bind(target) : found;
-        },
-      });
-    };
+  broken(nodes, "open", (partition) => () => {
+    const writer = partition.open();
+    return withOther(writer, "begin", (code: number) => writer.begin(code, undefined));
   });
 
-/** As it is for requests to nodes. */
-const dropsIds = (nodes: LoneNodes): ClusterPort => ({
-  partitions: nodes.partitions,
-  hosts: nodes.hosts,
-  onHostDown: (listener) => nodes.onHostDown(listener),
-  arrive: (host, task) => nodes.arrive(host, task),
-  nodeOn: (host) => {
-    const node = nodes.nodeOn(host);
-    if (node === undefined) return undefined;
+/** The same fault in requests to nodes. */
+const dropsIds = (nodes: LoneNodes) =>
+  withNodes(nodes, (node) => {
     const { requests } = node;
     const submit: Requests["submit"] = (verb, request, { owner }, sink, tag) =>
       requests.submit(verb, request, { owner }, sink, tag);
     return withOther(node, "requests", withOther(requests, "submit", submit));
-  },
-});
+  });
 
 function withOther<T extends object>(whole: T, member: keyof T, other: unknown): T {
   return new Proxy(whole, {
@@ -274,9 +235,8 @@ function withOther<T extends object>(whole: T, member: keyof T, other: unknown):
 }
 
 const readsOld = (nodes: LoneNodes): ClusterPort => {
-  const olds = new Map<string, unknown>();
-  return broken(nodes, (partition, name) => {
-    if (name !== "stack") return undefined;
+  const olds = new Map<string, { version: number; value: Buffer }>();
+  return broken(nodes, "stack", (partition) => {
     const { records } = partition.stack;
     return {
       records: {
@@ -291,10 +251,10 @@ const readsOld = (nodes: LoneNodes): ClusterPort => {
           olds.set(hex, { version: records.version(address), value: Buffer.from(bytes) });
           return hex;
         },
-        buffer: (hex: string) => (olds.get(hex) as { value: Buffer }).value,
-        version: (hex: string) => (olds.get(hex) as { version: number }).version,
+        buffer: (hex: string) => must(olds.get(hex)).value,
+        version: (hex: string) => must(olds.get(hex)).version,
         valueStart: () => 0,
-        valueEnd: (hex: string) => (olds.get(hex) as { value: Buffer }).value.length,
+        valueEnd: (hex: string) => must(olds.get(hex)).value.length,
       },
     };
   });
@@ -303,10 +263,7 @@ const readsOld = (nodes: LoneNodes): ClusterPort => {
 suite("the load of the cluster simulator, on what is broken", () => {
   test("found: two nodes that both lead (P2)", async () => {
     const shape = { ...busy, loyalty: 0 };
-    await assert.rejects(
-      play({ seed: 1, hosts: 2, options: { shape, records: fewKeys } }),
-      /P2: |P1: phantom/,
-    );
+    await finds(/P2: |P1: phantom/, { seed: 1, hosts: 2, options: { shape, records: fewKeys } });
   });
 
   test("found: a disk that loses what was synced (P1)", async () => {
@@ -322,45 +279,34 @@ suite("the load of the cluster simulator, on what is broken", () => {
   test("found: request ids that are forgotten, so that a repeat is done again (P3)", async () => {
     const shape = { ...busy, loss: 0.1, timeoutMs: 300, patienceMs: 8_000 };
     const records = { ...fewKeys, groups: 0, ids: 1 };
-    await assert.rejects(
-      play({ seed: 3, cluster: forgetsIds, options: { shape, records } }),
-      /P3: /,
-    );
+    await finds(/P3: /, { seed: 3, cluster: forgetsIds, options: { shape, records } });
   });
 
   test("found: reads behind a barrier that does not wait (P2)", async () => {
-    await assert.rejects(
-      play({ seed: 4, cluster: readsOld, options: { shape: busy, records: fewKeys } }),
-      /P2: .* is not linearizable/,
-    );
+    await finds(/P2: .* is not linearizable/, {
+      seed: 4,
+      cluster: readsOld,
+      options: { shape: busy, records: fewKeys },
+    });
   });
 
   test("found in queues: two nodes that both lead (P2)", async () => {
     const shape = { ...busyStates, loyalty: 0 };
-    await assert.rejects(
-      play({ seed: 1, hosts: 2, options: { shape, sessionShare: 0 } }),
-      /P[1-5]: /,
-    );
+    await finds(/P[1-5]: /, { seed: 1, hosts: 2, options: { shape, sessionShare: 0 } });
   });
 
   test("found in sessions: two nodes that both lead (P2)", async () => {
     const shape = { ...busyStates, loyalty: 0 };
-    await assert.rejects(
-      play({ seed: 1, hosts: 2, options: { shape, sessionShare: 1 } }),
-      /P[1-5]: /,
-    );
+    await finds(/P[1-5]: /, { seed: 1, hosts: 2, options: { shape, sessionShare: 1 } });
   });
 
   test("found: a disk that loses what was synced of queues and sessions (P1, P4)", async () => {
     for (const sessionShare of [0, 1]) {
-      await assert.rejects(
-        play({
-          seed: 2,
-          losesMs: 300,
-          options: { shape: { ...busyStates, loss: 0 }, sessionShare },
-        }),
-        /P[1-4]: |log time: /,
-      );
+      await finds(/P[1-4]: |log time: /, {
+        seed: 2,
+        losesMs: 300,
+        options: { shape: { ...busyStates, loss: 0 }, sessionShare },
+      });
     }
   });
 
@@ -368,6 +314,6 @@ suite("the load of the cluster simulator, on what is broken", () => {
     const shape = { ...busyStates, loss: 0.1, timeoutMs: 300, patienceMs: 8_000 };
     const queues = { ids: 1, pushes: 0.7, dedups: 0, expiries: 0, pauses: 0 };
     const options = { shape, queues, sessionShare: 0 };
-    await assert.rejects(play({ seed: 3, cluster: dropsIds, options }), /P3: /);
+    await finds(/P3: /, { seed: 3, cluster: dropsIds, options });
   });
 });

@@ -1,6 +1,6 @@
 /**
- * A slab that watches over its blocks: none is given out or freed twice or looked at after it was freed, and all bytes of one are spoilt
- * when it is allocated and when it is freed.
+ * A slab that detects double allocation, double free and use after free. It overwrites each block
+ * on allocation and on free.
  */
 import { assert, must } from "../../src/base/assert.ts";
 import { Slab } from "../../src/state/slab.ts";

@@ -19,8 +19,11 @@ import {
   rows,
   SortedRows,
   textOf,
+  newStore,
+  crashedClone,
 } from "./run-rows.ts";
 import type { Rows, World } from "./run-rows.ts";
+import { labelled } from "../labelled.ts";
 
 const first = rows({ "1/a": "a", "1/b": "b".repeat(3_000), "2/c": "c" });
 const second = rows({ "1/a": undefined, "1/d": "d".repeat(1_500) });
@@ -69,8 +72,7 @@ const attempts: readonly Attempt[] = [
 ];
 
 async function prepared(attempt: Attempt): Promise<World> {
-  const world = newWorld();
-  const { store } = await openStore(world);
+  const { world, store } = await newStore();
   for (const [i, content] of attempt.before.entries()) {
     await addRows(world, store, content, { position: i / 10 });
   }
@@ -78,11 +80,8 @@ async function prepared(attempt: Attempt): Promise<World> {
   return world;
 }
 
-/** What a restart finds before and after the attempt, and how many operations on the disk it takes. */
-async function courseOf(
-  world: World,
-  attempt: Attempt,
-): Promise<{ before: string; after: string; operations: number }> {
+/** The recovered state before and after the attempt, and its number of disk operations. */
+async function courseOf(world: World, attempt: Attempt) {
   const before = await restartedOn(cloneWorld(world));
   const done = cloneWorld(world);
   const { store } = await openStore(done);
@@ -95,12 +94,7 @@ async function courseOf(
 
 /** After the crash: one of the states, whole, nothing left over, and the next checkpoint works. */
 async function recovers(world: World, allowed: readonly string[], what: string): Promise<void> {
-  let found: string;
-  try {
-    found = await restartedOn(world);
-  } catch (error) {
-    throw new Error(`${what}: it does not start`, { cause: error });
-  }
+  const found = await labelled(`${what}: it does not start`, restartedOn(world));
   assert.ok(allowed.includes(found), `${what}: found ${found.slice(0, 300)}`);
   const { store } = await openStore(world);
   await world.clock.drive(store.removeLeftovers());
@@ -134,9 +128,7 @@ suite("P1, P7: a crash leaves the old state or the new one, whole", () => {
         for (let torn = 0; torn <= sectors; torn += step) choosers.push(keepFirst(torn, 100));
         for (let seed = 0; seed < 12; seed++) choosers.push(new SeededRandom(n * 100 + seed));
         for (const [i, chooser] of choosers.entries()) {
-          const crashed = cloneWorld({ clock: cut.clock, disk });
-          crashed.disk.crash(chooser);
-          crashed.disk.restart();
+          const crashed = crashedClone({ clock: cut.clock, disk }, chooser);
           const allowed = acknowledged ? [after] : [before, after];
           await recovers(crashed, allowed, `crash at operation ${n}, way ${i}`);
         }
@@ -162,9 +154,7 @@ suite("P1, P7: a crash leaves the old state or the new one, whole", () => {
       const found = `${JSON.stringify(opened.store.state)} ${textOf(await loadRows(cut, opened.store))}`;
       await opened.store.close();
       for (let seed = 0; seed < 8; seed++) {
-        const crashed = cloneWorld(cut);
-        crashed.disk.crash(new SeededRandom(seed));
-        crashed.disk.restart();
+        const crashed = crashedClone(cut, new SeededRandom(seed));
         // What a process has found when it started stays: it has trimmed its log by it.
         await recovers(crashed, [found], `killed at ${n}, power lost with seed ${seed}`);
       }
@@ -218,8 +208,7 @@ suite("P7: an error of the disk leaves the store as it was", () => {
   }
 
   test("a failed sync of a run is never tried again on the same file", async () => {
-    const world = newWorld();
-    const { store } = await openStore(world);
+    const { world, store } = await newStore();
     await addRows(world, store, first);
     world.disk.fail({ on: "sync", code: "EIO", path: /\.run$/ });
     const created: string[] = [];
@@ -234,8 +223,7 @@ suite("P7: an error of the disk leaves the store as it was", () => {
   });
 
   test("a disk that is really full: the delta is refused, reads go on, room brings it back", async () => {
-    const world = newWorld();
-    const { store } = await openStore(world);
+    const { world, store } = await newStore();
     await addRows(world, store, bulk("x"));
     const used = world.disk.capacityBytes - world.disk.freeBytesSync("/data");
     const needed = store.runBytes;
@@ -251,8 +239,7 @@ suite("P7: an error of the disk leaves the store as it was", () => {
   });
 
   test("damage found by a merge is told, and changes nothing", async () => {
-    const world = newWorld();
-    const { store } = await openStore(world);
+    const { world, store } = await newStore();
     for (const body of ["x", "y", "z"]) await addRows(world, store, bulk(body));
     world.disk.flipBit("/data/partitions/0007/00000002.run", 200_000, 3);
     await assert.rejects(world.clock.drive(store.maybeMerge(0)), {
@@ -268,16 +255,9 @@ suite("P7: an error of the disk leaves the store as it was", () => {
 });
 
 /** The power goes right after the error, in several ways. */
-async function crashesWell(
-  world: World,
-  n: number,
-  what: string,
-  allowed: readonly string[],
-): Promise<void> {
+async function crashesWell(world: World, n: number, what: string, allowed: readonly string[]) {
   for (let seed = 0; seed < 6; seed++) {
-    const crashed = cloneWorld(world);
-    crashed.disk.crash(new SeededRandom(n * 10 + seed));
-    crashed.disk.restart();
+    const crashed = crashedClone(world, new SeededRandom(n * 10 + seed));
     const found = await restartedOn(crashed);
     // A merge and a delta together have four outcomes; the delta alone decides what is found.
     assert.ok(allowed.includes(found), `${what}, crash ${seed}: found ${found.slice(0, 300)}`);
@@ -286,13 +266,7 @@ async function crashesWell(
 
 suite("P1, P7: random lives of a store", () => {
   test("what was acknowledged last, or a later attempt, is there after any crash", async () => {
-    for (let seed = 1; seed <= 12; seed++) {
-      try {
-        await randomLife(seed);
-      } catch (error) {
-        throw new Error(`seed ${seed}`, { cause: error });
-      }
-    }
+    for (let seed = 1; seed <= 12; seed++) await labelled(`seed ${seed}`, randomLife(seed));
   });
 });
 

@@ -21,10 +21,11 @@ import {
   rows,
   SortedRows,
   textOf,
+  newStore,
 } from "./run-rows.ts";
 import type { Rows } from "./run-rows.ts";
 
-/** Each look at the clock finds it half a slice further; counts the turns of the event loop that were given. */
+/** Each reading advances the clock by half a slice. */
 class RestlessClock implements Clock {
   readonly clock = new SimulatedClock();
   /** Called when work asks for a turn of the event loop. */
@@ -49,6 +50,10 @@ class RestlessClock implements Clock {
   }
 }
 
+function runsOf({ runs }: CheckpointStore, ...fields: ("id" | "kind" | "rows")[]): string[] {
+  return runs.map((run) => fields.map((field) => run[field]).join(" "));
+}
+
 function manyRows(count: number, body: string): Rows {
   return new Map(Array.from({ length: count }, (_, i) => [`1/key ${i}`, `${body} ${i}`]));
 }
@@ -67,19 +72,11 @@ suite("checkpoint store", () => {
   });
 
   test("the first rows become the base, without deletions; later ones deltas, newest wins", async () => {
-    const world = newWorld();
-    const { store } = await openStore(world);
+    const { world, store } = await newStore();
     await addRows(world, store, rows({ "1/a": "old", "1/b": "b", "1/gone": undefined }), { at: 1 });
     await addRows(world, store, rows({ "1/a": "new", "2/a": "other table" }), { at: 2 });
     await addRows(world, store, rows({ "1/b": undefined, "1/empty": "" }), { at: 3 });
-    assert.deepEqual(
-      store.runs.map(({ id, kind, rows: count }) => [id, kind, count]),
-      [
-        [1, "base", 2],
-        [2, "delta", 2],
-        [3, "delta", 2],
-      ],
-    );
+    assert.deepEqual(runsOf(store, "id", "kind", "rows"), ["1 base 2", "2 delta 2", "3 delta 2"]);
     await store.close();
     const again = await openStore(world);
     assert.deepEqual(again.manifest?.state, { at: 3 });
@@ -92,8 +89,7 @@ suite("checkpoint store", () => {
   });
 
   test("without rows no run is written, and the state is replaced all the same", async () => {
-    const world = newWorld();
-    const { store } = await openStore(world);
+    const { world, store } = await newStore();
     await addRows(world, store, rows({}), { position: 10 });
     await addRows(world, store, rows({ "1/never there": undefined }), { position: 11 });
     assert.deepEqual(filesOf(world), ["manifest"]);
@@ -105,8 +101,7 @@ suite("checkpoint store", () => {
   });
 
   test("the state is copied when it is handed over", async () => {
-    const world = newWorld();
-    const { store } = await openStore(world);
+    const { world, store } = await newStore();
     const state = { position: 1, deep: { list: [1, "two", null] } };
     const adding = store.addDelta(new SortedRows(rows({ "1/a": "a" })), state);
     state.position = 2;
@@ -116,8 +111,7 @@ suite("checkpoint store", () => {
   });
 
   test("leftovers of a crash are removed once the start is sure, other files are left alone", async () => {
-    const world = newWorld();
-    const { store } = await openStore(world);
+    const { world, store } = await newStore();
     await addRows(world, store, rows({ "1/a": "a" }));
     await store.close();
     for (const name of ["00000009.run", "manifest.new", "notes.txt"]) {
@@ -132,8 +126,7 @@ suite("checkpoint store", () => {
   });
 
   test("a merge of all makes a base: newest rows, no deletions, old files removed", async () => {
-    const world = newWorld();
-    const { store } = await openStore(world);
+    const { world, store } = await newStore();
     let live: Rows = new Map();
     const steps = [manyRows(300, "x".repeat(6_000)), manyRows(200, "y".repeat(9_000))];
     const deletions = new Map<string, undefined>();
@@ -143,10 +136,7 @@ suite("checkpoint store", () => {
       await addRows(world, store, changes, { rows: live.size });
     }
     assert.equal(await world.clock.drive(store.maybeMerge(liveBytesOf(live))), true);
-    assert.deepEqual(
-      store.runs.map(({ id, kind, rows: count }) => [id, kind, count]),
-      [[4, "base", 150]],
-    );
+    assert.deepEqual(runsOf(store, "id", "kind", "rows"), ["4 base 150"]);
     assert.deepEqual(filesOf(world), ["00000004.run", "manifest"]);
     assert.deepEqual(store.state, { rows: 150 });
     assert.equal(textOf(await loadRows(world, store)), textOf(live));
@@ -157,8 +147,7 @@ suite("checkpoint store", () => {
   });
 
   test("a merge of deltas among themselves keeps deletions, which hide rows of the base", async () => {
-    const world = newWorld();
-    const { store } = await openStore(world);
+    const { world, store } = await newStore();
     let live = manyRows(1_000, "base ".repeat(20));
     await addRows(world, store, live);
     for (let i = 0; i <= limits.deltasMaxCount; i++) {
@@ -167,13 +156,10 @@ suite("checkpoint store", () => {
       await addRows(world, store, changes);
     }
     assert.equal(await world.clock.drive(store.maybeMerge(liveBytesOf(live))), true);
-    assert.deepEqual(
-      store.runs.map(({ kind, rows: count }) => [kind, count]),
-      [
-        ["base", 1_000],
-        ["delta", limits.deltasMaxCount + 2],
-      ],
-    );
+    assert.deepEqual(runsOf(store, "kind", "rows"), [
+      "base 1000",
+      `delta ${limits.deltasMaxCount + 2}`,
+    ]);
     assert.equal(store.runs[0]?.id, 1);
     assert.equal(textOf(await loadRows(world, store)), textOf(live));
   });
@@ -185,8 +171,7 @@ suite("checkpoint store", () => {
     ] as const) {
       assert.equal(orderHash(Buffer.from(a), 0, a.length), orderHash(Buffer.from(b), 0, b.length));
     }
-    const world = newWorld();
-    const { store } = await openStore(world);
+    const { world, store } = await newStore();
     const filler = manyRows(200, "f".repeat(8_000));
     let live: Rows = new Map();
     for (const changes of [
@@ -203,8 +188,7 @@ suite("checkpoint store", () => {
   });
 
   test("a new base takes the place of all runs, of which none is read; a check names what has rotted", async () => {
-    const world = newWorld();
-    const { store } = await openStore(world);
+    const { world, store } = await newStore();
     await addRows(world, store, rows({ "1/a": "a", "1/b": "b" }), { at: 1 });
     await addRows(world, store, rows({ "1/a": "new" }), { at: 2 });
     await world.clock.drive(store.check());
@@ -216,10 +200,7 @@ suite("checkpoint store", () => {
     const all = new SortedRows(rows({ "1/a": "new", "1/b": "b", "1/gone": undefined }));
     await world.clock.drive(store.addBase(all, { at: 3 }));
     await world.clock.drive(store.check());
-    assert.deepEqual(
-      store.runs.map(({ kind, rows: count }) => [kind, count]),
-      [["base", 2]],
-    );
+    assert.deepEqual(runsOf(store, "kind", "rows"), ["base 2"]);
     assert.deepEqual(await loadRows(world, store), rows({ "1/a": "new", "1/b": "b" }));
     await store.close();
     const again = await openStore(world);
@@ -229,8 +210,7 @@ suite("checkpoint store", () => {
   });
 
   test("deltas added during a merge stay behind it", async () => {
-    const world = newWorld();
-    const { store } = await openStore(world);
+    const { world, store } = await newStore();
     let live = manyRows(300, "x".repeat(6_000));
     await addRows(world, store, live, { at: 1 });
     await addRows(world, store, manyRows(300, "y".repeat(6_000)), { at: 2 });
@@ -245,13 +225,7 @@ suite("checkpoint store", () => {
     assert.equal(await world.clock.drive(merging), true);
     await world.clock.drive(added);
     assert.deepEqual(ended, ["delta", "merge"]);
-    assert.deepEqual(
-      store.runs.map(({ id, kind }) => [id, kind]),
-      [
-        [3, "base"],
-        [4, "delta"],
-      ],
-    );
+    assert.deepEqual(runsOf(store, "id", "kind"), ["3 base", "4 delta"]);
     assert.deepEqual(store.state, { at: 3 });
     await store.close();
     const again = await openStore(world);
@@ -259,8 +233,7 @@ suite("checkpoint store", () => {
   });
 
   test("close ends a merge early, keeps what was, and waits for a delta", async () => {
-    const world = newWorld();
-    const { store } = await openStore(world);
+    const { world, store } = await newStore();
     await addRows(world, store, manyRows(300, "x".repeat(6_000)));
     await addRows(world, store, manyRows(300, "y".repeat(6_000)));
     const merging = store.maybeMerge(0);
@@ -307,8 +280,7 @@ suite("checkpoint store", () => {
   });
 
   test("rows leave in large writes, and a large run is synced little by little", async () => {
-    const world = newWorld();
-    const { store } = await openStore(world);
+    const { world, store } = await newStore();
     const writes: number[] = [];
     let unsynced = 0;
     let longest = 0;

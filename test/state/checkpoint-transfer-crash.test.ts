@@ -1,11 +1,19 @@
-/** A transfer that is cut off or meets errors of the disk: the old checkpoint or the new one, whole, and the next attempt works. */
+/** An interrupted transfer leaves the old or the new checkpoint, and the next attempt works. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { keepAll, keepFirst, loseAll } from "../../simulator/crash-chooser.ts";
 import type { CrashChooser } from "../../simulator/crash-chooser.ts";
 import { DiskError } from "../../simulator/disk-error.ts";
-import { cloneWorld, filesOf, openStore, restartedOn, rows, SortedRows } from "./run-rows.ts";
+import {
+  cloneWorld,
+  filesOf,
+  openStore,
+  restartedOn,
+  rows,
+  SortedRows,
+  crashedClone,
+} from "./run-rows.ts";
 import type { Rows, World } from "./run-rows.ts";
 import { adoptedText, copyWith, first, found, second, sentOf, take } from "./transfer-world.ts";
 
@@ -41,9 +49,7 @@ suite(
             choosers.push(keepFirst(torn, 100));
           for (let seed = 0; seed < 12; seed++) choosers.push(new SeededRandom(n * 100 + seed));
           for (const [i, chooser] of choosers.entries()) {
-            const crashed = cloneWorld(cut);
-            crashed.disk.crash(chooser);
-            crashed.disk.restart();
+            const crashed = crashedClone(cut, chooser);
             await recovers(crashed, done ? [taken] : [old, taken], `operation ${n}, way ${i}`);
           }
           await cut.clock.drive(store.close());
@@ -76,9 +82,7 @@ suite(
             if (failed !== "unlink") assert.ok(outcome instanceof DiskError, `${what}: not told`);
             if (outcome !== undefined) {
               assert.equal(await found({ world: failing, store }), old, what);
-              const crashed = cloneWorld(failing);
-              crashed.disk.crash(new SeededRandom(n));
-              crashed.disk.restart();
+              const crashed = crashedClone(failing, new SeededRandom(n));
               await recovers(crashed, [old, taken], what);
               await failing.clock.drive(take(store, sent));
             }
@@ -93,7 +97,7 @@ suite(
   },
 );
 
-/** A start finds one of the states, whole; leftovers go, and another checkpoint can be taken and received. */
+/** A start finds one whole state and removes leftovers. Checkpoints and transfers work again. */
 async function recovers(world: World, allowed: readonly string[], what: string): Promise<void> {
   const text = await restartedOn(world).catch((error: unknown) => {
     throw new Error(`${what}: it does not start`, { cause: error });

@@ -1,4 +1,4 @@
-/** A checkpoint on its way from one store to another: whole or refused, and adopted in one step, wherever the power goes. */
+/** A transferred checkpoint arrives whole or is refused, and is adopted atomically. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";

@@ -1,6 +1,7 @@
 /** Draws for random tests, from one seed that a failure names. */
 import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { labelled } from "../labelled.ts";
 
 export class Draws {
   readonly seed: number;
@@ -49,13 +50,6 @@ export async function forSeedsAsync(
   count: number,
   body: (draws: Draws) => Promise<void>,
 ): Promise<void> {
-  for (let seed = from; seed < from + count; seed++) {
-    try {
-      await body(new Draws(seed));
-    } catch (error) {
-      throw new Error(`seed ${seed}: ${error instanceof Error ? error.message : String(error)}`, {
-        cause: error,
-      });
-    }
-  }
+  for (let seed = from; seed < from + count; seed++)
+    await labelled(`seed ${seed}`, body(new Draws(seed)));
 }

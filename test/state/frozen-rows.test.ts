@@ -6,8 +6,8 @@ import { RestlessClock } from "./restless-clock.ts";
 import { World, assertSame, bodiesOf, writeRun } from "./table-world.ts";
 
 /**
- * Different keys of one order hash. FNV-1a goes on from its last state, so keys that collide still do with the same word behind them: two
- * words that collide behind one key do so behind all, and double the set.
+ * Different keys with one order hash. In FNV-1a, colliding keys still collide after the same
+ * suffix. So each pair of colliding suffixes doubles the set.
  */
 function keysOfOneOrderHash(count: number): Buffer[] {
   let keys = [Buffer.alloc(0)];

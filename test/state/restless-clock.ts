@@ -1,4 +1,4 @@
-/** A clock for work in slices: time passes with each look, and what waits for a turn of the event loop lets a test act first. */
+/** Time passes with each reading, and a test can act between two slices of work. */
 import type { Clock, Timer } from "../../src/base/clock.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 

@@ -64,7 +64,7 @@ class Pair {
       met.sort((a, b) => a - b),
       [...model.keys()].sort((a, b) => a - b),
     );
-    // Between one eighth and seven tenths full, but for the smallest parts: one for each bit that crowded hashes share.
+    // Between 1/8 and 7/10 full, except for one smallest part per bit that crowded hashes share.
     const slots = index.memoryBytes / 8;
     assert.ok(model.size <= slots * 0.7, `${model.size} rows in ${slots} slots`);
     assert.ok(slots <= 8 * model.size + 17 * 16, `${model.size} rows in ${slots} slots`);

@@ -13,6 +13,7 @@ import {
   openStore,
   restartedOn,
   rows,
+  newStore,
 } from "./run-rows.ts";
 import type { World } from "./run-rows.ts";
 
@@ -21,8 +22,7 @@ const deltaPath = `${directory}/00000002.run`;
 const manifestPath = `${directory}/manifest`;
 
 async function smallWorld(): Promise<World> {
-  const world = newWorld();
-  const { store } = await openStore(world);
+  const { world, store } = await newStore();
   await addRows(world, store, rows({ "1/a": "one", "1/b": "two", "2/a": "three" }), {
     position: 1,
   });
@@ -33,8 +33,7 @@ async function smallWorld(): Promise<World> {
 
 /** 30 blocks and a row larger than two reads. */
 async function largeWorld(): Promise<World> {
-  const world = newWorld();
-  const { store } = await openStore(world);
+  const { world, store } = await newStore();
   const content = new Map([["1/large", "L".repeat(1_100_000)]]);
   for (let i = 0; i < 2_000; i++) content.set(`1/${i}`, String(i).repeat(300));
   await addRows(world, store, content, { position: 1 });
@@ -42,7 +41,7 @@ async function largeWorld(): Promise<World> {
   return world;
 }
 
-/** Starting on this disk must end in an error of this code that names the file; nothing may have been removed. */
+/** A start must fail with this code, name the file, and remove nothing. */
 async function refused(world: World, path: string, code = "DATADAMAGED"): Promise<string> {
   const before = filesOf(world);
   const error = await restartedOn(world).then(
@@ -135,8 +134,7 @@ suite("P7: what is damaged on disk is refused and named", () => {
   });
 
   test("two whole blocks that changed places, and a block that is there twice", async () => {
-    const world = newWorld();
-    const { store } = await openStore(world);
+    const { world, store } = await newStore();
     const content = new Map<string, string>();
     for (let i = 0; i < 4; i++) content.set(`1/${i}`, String(i).repeat(60_000));
     await addRows(world, store, content);

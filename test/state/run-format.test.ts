@@ -6,12 +6,11 @@ import { checksum } from "../../src/base/checksum.ts";
 import { limits } from "../../src/base/limits.ts";
 import { orderHash, runFileName, runIdOf } from "../../src/state/run-format.ts";
 import { RunWriter } from "../../src/state/run-writer.ts";
-import { addRows, directory, loadRows, newWorld, openStore, rows, textOf } from "./run-rows.ts";
+import { addRows, directory, loadRows, newWorld, rows, textOf, newStore } from "./run-rows.ts";
 import type { Rows } from "./run-rows.ts";
 
 async function writtenAndRead(content: Rows): Promise<Rows> {
-  const world = newWorld();
-  const { store } = await openStore(world);
+  const { world, store } = await newStore();
   await addRows(world, store, content);
   const loaded = await loadRows(world, store);
   await store.close();
@@ -46,8 +45,7 @@ suite("run file", () => {
   });
 
   test("its bytes are those that docs/inside/checkpoint-format.md draws", async () => {
-    const world = newWorld();
-    const { store } = await openStore(world);
+    const { world, store } = await newStore();
     await addRows(world, store, rows({ "3/a": "BODY" }));
     const bytes = Buffer.from(world.disk.contents(`${directory}/00000001.run`));
     const row = Buffer.concat([

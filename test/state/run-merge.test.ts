@@ -9,9 +9,8 @@ import {
   directory,
   liveBytesOf,
   loadRows,
-  newWorld,
-  openStore,
   textOf,
+  newStore,
 } from "./run-rows.ts";
 import type { Rows } from "./run-rows.ts";
 
@@ -29,7 +28,7 @@ function runsOf(...sizes: readonly number[]): RunInfo[] {
   }));
 }
 
-/** Rounds of one delta and a look for merges, with sizes only. A merge makes what `merged` says of its runs. */
+/** Rounds of a delta and a possible merge, with sizes only. `merged` gives a merge's result. */
 class Sizes {
   runs: RunInfo[] = [];
   written = 0;
@@ -122,12 +121,8 @@ suite("planning a merge", () => {
 });
 
 /** Plays rounds of changes on a simulated disk and watches what is on it at every write. */
-async function mostOnDisk(
-  rounds: number,
-  changesOf: (round: number) => Rows,
-): Promise<{ over: number; written: number; given: number; final: Rows; runBytes: number }> {
-  const world = newWorld();
-  const { store } = await openStore(world);
+async function mostOnDisk(rounds: number, changesOf: (round: number) => Rows) {
+  const { world, store } = await newStore();
   const { disk } = world;
   const empty = disk.freeBytesSync("/data");
   let live: Rows = new Map();
@@ -213,8 +208,7 @@ suite("P8: bytes on disk stay below 3 × live bytes plus a constant", () => {
   });
 
   test("a base far larger than the deltas is not written again with every merge of them", async () => {
-    const world = newWorld();
-    const { store } = await openStore(world);
+    const { world, store } = await newStore();
     const base = new Map(Array.from({ length: 400 }, (_, i) => [`1/${i}`, body(i, 10 * KB)]));
     await addRows(world, store, base);
     let live: Rows = base;

@@ -1,8 +1,7 @@
-/** Rows for the tests of run files: a plain map as the model, sources made of it, and a disk of their own. */
+/** Fixtures for run files: a map as the model, row sources, and a simulated disk. */
 import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { CheckpointStore } from "../../src/state/checkpoint-store.ts";
-import type { Manifest } from "../../src/state/manifest.ts";
 import { orderHash } from "../../src/state/run-format.ts";
 import type { RowSource } from "../../src/state/run-format.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
@@ -106,9 +105,19 @@ export function cloneWorld({ clock, disk }: World): World {
   return { clock, disk: disk.clone() };
 }
 
-export async function openStore(
-  world: World,
-): Promise<{ store: CheckpointStore; manifest: Manifest | undefined }> {
+export function crashedClone(world: World, chooser: Parameters<World["disk"]["crash"]>[0]): World {
+  const clone = cloneWorld(world);
+  clone.disk.crash(chooser);
+  clone.disk.restart();
+  return clone;
+}
+
+export async function newStore() {
+  const world = newWorld();
+  return { world, ...(await openStore(world)) };
+}
+
+export async function openStore(world: World) {
   const { clock, disk } = world;
   const options = { files: disk, clock, logger: silentLogger, directory, partition };
   return clock.drive(CheckpointStore.open(options));

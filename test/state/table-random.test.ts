@@ -10,7 +10,7 @@ import { type RunRow, World, assertSame, bodiesOf, writeRun } from "./table-worl
 /** Every world has this seed, so that {@link collidingKeys} collide in its indexes too. */
 const indexSeed = 12_345;
 
-/** Pairs of keys with equal hashes: the first two pairs of `hash` among short keys, found by trying. */
+/** The first two pairs of short keys that collide under `hash`, found by search. */
 function collidingKeys(hashOf: (key: Buffer) => number): Buffer[] {
   const seen = new Map<number, Buffer>();
   const found: Buffer[] = [];
@@ -36,7 +36,7 @@ function added(before: number, bytes: Buffer): number {
   return hashInIndex(Buffer.concat([start, bytes])) ^ hashInIndex(start);
 }
 
-/** `whole` begins with `start` and has the same hash: what the bytes from 4 on and those from 6 on add to it is the same. */
+/** `whole` begins with `start` and has its hash: bytes from 4 on and from 6 on add the same. */
 function prefixCollision(): { start: Buffer; whole: Buffer } {
   const start = Buffer.from("abcd");
   const seen = new Map<number, Buffer>();
@@ -119,7 +119,7 @@ class History {
     const { draws } = this;
     const table = draws.pick(this.world.tables);
     const key = draws.pick(this.keys);
-    // The second half of the longer key as body of the shorter one: nothing but the keys' length tells them apart.
+    // The shorter key's body is the rest of the longer key, so only key length differs.
     if (key === prefix.start && draws.oneIn(2)) table.put(key, prefix.whole.subarray(4));
     else if (draws.oneIn(2)) table.put(key, drawBody(draws));
     else table.remove(key, draws.oneIn(2));
@@ -129,7 +129,7 @@ class History {
     for (let i = this.draws.below(4); i > 0; i--) this.act();
   };
 
-  /** A checkpoint with changes going on in between, which may fail; some hold all rows, whatever the runs before them hold. */
+  /** A checkpoint under concurrent changes. It may fail, and it may hold all rows. */
   async checkpoint(): Promise<void> {
     const { draws, world } = this;
     const whole = draws.oneIn(4);

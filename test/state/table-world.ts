@@ -1,5 +1,5 @@
 /**
- * Tables beside a model of what they should hold: rows by key, what changed since the last checkpoint, what is on disk. Every
+ * Tables and their model: rows by key, changes since the last checkpoint, and rows on disk. Every
  * change goes to both; `check` compares them.
  */
 import assert from "node:assert/strict";
@@ -335,7 +335,7 @@ export class World {
   }
 }
 
-/** Sorts the frozen rows and copies them, checking their order; what they were is `rows`, oldest table first. */
+/** Sorts and copies the frozen rows, and checks their order. `rows` has the oldest table first. */
 export async function writeRun(frozen: FrozenRows, clock: Clock): Promise<RunRow[]> {
   await frozen.sort(clock);
   const rows: RunRow[] = [];

@@ -1,10 +1,7 @@
 /** Stores to send and to receive checkpoints, and what is found in them. */
 import type { CheckpointStore } from "../../src/state/checkpoint-store.ts";
-import type {
-  ExportedCheckpoint,
-  ReceivedCheckpoint,
-} from "../../src/state/checkpoint-transfer.ts";
-import { addRows, applied, loadRows, newWorld, openStore, rows, textOf } from "./run-rows.ts";
+import type { ExportedCheckpoint } from "../../src/state/checkpoint-transfer.ts";
+import { addRows, applied, loadRows, rows, textOf, newStore } from "./run-rows.ts";
 import type { Rows, World } from "./run-rows.ts";
 
 export const first = rows({ "1/a": "a", "1/b": "b".repeat(3_000), "2/c": "c" });
@@ -18,8 +15,7 @@ export interface Copy {
 }
 
 export async function copyWith(...contents: readonly Rows[]): Promise<Copy> {
-  const world = newWorld();
-  const { store } = await openStore(world);
+  const { world, store } = await newStore();
   for (const [i, content] of contents.entries())
     await addRows(world, store, content, { position: i + 1, installed: 0 });
   return { world, store };
@@ -49,11 +45,7 @@ export async function sentOf(...contents: readonly Rows[]): Promise<Sent> {
   return sent;
 }
 
-export async function receive(
-  store: CheckpointStore,
-  sent: Sent,
-  piece = 5_000,
-): Promise<ReceivedCheckpoint> {
+export async function receive(store: CheckpointStore, sent: Sent, piece = 5_000) {
   const receiver = store.receive();
   try {
     await receiver.begin(sent.manifest);

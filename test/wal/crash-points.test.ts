@@ -1,20 +1,21 @@
-/** One story through every part of the log, cut off at every operation of the disk, and what the power loss leaves chosen in many ways. */
+/** One story through the whole log, with many kinds of power loss at every disk operation. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { keepAll, keepFirst, loseAll } from "../../simulator/crash-chooser.ts";
 import type { CrashChooser } from "../../simulator/crash-chooser.ts";
 import type { Random } from "../../src/base/random.ts";
-import { copyOf, newDisk, WalRun } from "./wal-disk.ts";
+import { copyOf, newDisk, WalRun, openRun } from "./wal-disk.ts";
 import type { WalDisk } from "./wal-disk.ts";
 import { bodyOf, describeWal, stageOperation, WalModel } from "./wal-model.ts";
 import type { Operation } from "./wal-model.ts";
+import { labelled } from "../labelled.ts";
 
 function entry(group: number, index: number, term: number, bytes: number): Operation {
   return { kind: "entry", group, index, term, body: bodyOf(group, index, term, bytes) };
 }
 
-/** Batches of operations: append, rotation, overwriting, trim and recycling, reset, removal and return. */
+/** Batches that append, rotate, overwrite, trim, recycle, reset, remove and return. */
 function story(): Operation[][] {
   const batches: Operation[][] = [];
   batches.push([
@@ -97,10 +98,18 @@ const choosers: readonly (readonly [string, CrashChooser | Random])[] = [
   ["drawn 3", new SeededRandom(3)],
 ];
 
-/** Opens what is left, and shows it. */
-async function recover(disk: WalDisk): Promise<WalRun> {
-  const run = new WalRun(disk);
-  await run.open();
+function crashed(disk: WalDisk, chooser: CrashChooser | Random): WalDisk {
+  const copy = copyOf(disk);
+  copy.files.crash(chooser);
+  copy.files.restart();
+  return copy;
+}
+
+/** Opens the log, which must hold one of the allowed states. */
+async function recover(disk: WalDisk, allowed: readonly string[], where: string) {
+  const run = await labelled(where, openRun(disk));
+  const found = describeWal(run.wal);
+  assert.ok(allowed.includes(found), `${where}: found ${found}, may be ${allowed.join("\nor ")}`);
   return run;
 }
 
@@ -112,18 +121,9 @@ suite("P1, P7: power loss at every operation", () => {
       if (finished) break;
       cuts += 1;
       for (const [name, chooser] of choosers) {
-        const copy = copyOf(disk);
-        copy.files.crash(chooser);
-        copy.files.restart();
+        const copy = crashed(disk, chooser);
         const where = `after ${operations} operations, ${name}`;
-        const run = await recover(copy).catch((error: unknown) => {
-          throw new Error(`${where}: ${String(error)}`, { cause: error });
-        });
-        const found = describeWal(run.wal);
-        assert.ok(
-          allowed.includes(found),
-          `${where}: found ${found}, may be ${allowed.join("\nor ")}`,
-        );
+        const run = await recover(copy, allowed, where);
         if (operations % 3 === 0) await goOn(run, where);
         else await run.close();
       }
@@ -141,14 +141,10 @@ suite("P1, P7: power loss at every operation", () => {
         const { disk, allowed, finished } = await play(operations, plant);
         if (finished) break;
         for (const [name, chooser] of choosers) {
-          const copy = copyOf(disk);
-          copy.files.crash(chooser);
-          copy.files.restart();
+          const copy = crashed(disk, chooser);
           copy.files.clearFaults();
           const where = `${first}, after ${operations} operations, ${name}`;
-          const run = await recover(copy);
-          const found = describeWal(run.wal);
-          assert.ok(allowed.includes(found), `${where}: ${found}, may be ${allowed.join("\nor ")}`);
+          const run = await recover(copy, allowed, where);
           await run.close();
         }
       }
@@ -159,9 +155,7 @@ suite("P1, P7: power loss at every operation", () => {
     const { disk, allowed } = await play(60);
     for (const [name, chooser] of choosers) {
       for (let operations = 0; operations < 30; operations++) {
-        const copy = copyOf(disk);
-        copy.files.crash(chooser);
-        copy.files.restart();
+        const copy = crashed(disk, chooser);
         copy.files.failAfter(operations);
         const first = new WalRun(copy);
         await first.open().then(
@@ -170,13 +164,9 @@ suite("P1, P7: power loss at every operation", () => {
         );
         if (copy.files.alive) break;
         for (const [nextName, nextChooser] of choosers) {
-          const again = copyOf(copy);
-          again.files.crash(nextChooser);
-          again.files.restart();
+          const again = crashed(copy, nextChooser);
           const where = `${name}, then after ${operations} operations ${nextName}`;
-          const run = await recover(again);
-          const found = describeWal(run.wal);
-          assert.ok(allowed.includes(found), `${where}: ${found}`);
+          const run = await recover(again, allowed, where);
           await run.close();
         }
       }
@@ -192,7 +182,6 @@ async function goOn(run: WalRun, where: string): Promise<void> {
   assert.ok(await run.flush(), where);
   const text = describeWal(wal);
   await run.close();
-  const again = await recover(run.disk);
-  assert.equal(describeWal(again.wal), text, where);
+  const again = await recover(run.disk, [text], where);
   await again.close();
 }

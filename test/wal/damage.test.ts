@@ -39,7 +39,7 @@ function outcome(disk: WalDisk): string {
 
 /** One small segment with a record of each kind, sealed. */
 async function smallLog(): Promise<WalDisk> {
-  const run = await openRun();
+  await using run = await openRun();
   run.wal.stageHardState(1, { term: 1, votedFor: 2, commit: 0 });
   run.wal.stageEntry(1, 1, 1, Buffer.from("one"));
   run.wal.stageEntry(1, 2, 1, Buffer.from("number two"));
@@ -48,7 +48,6 @@ async function smallLog(): Promise<WalDisk> {
   run.wal.stageReset(2, 10, 1, Buffer.from("token"));
   run.wal.stageRemoved(3, 4, 2);
   await run.flush();
-  await run.close();
   return run.disk;
 }
 
@@ -92,8 +91,7 @@ suite("P7: damage at rest", () => {
     for (let i = 1; run.wal.liveSegments < 3; i++) {
       run.wal.stageEntry(1, i, 1, Buffer.alloc(2_000, i));
       run.wal.stageEntry(2, i, 1, Buffer.alloc(500, i));
-      await run.flush();
-      await run.settle();
+      await run.commit();
     }
     await run.close();
     const { disk } = run;
@@ -128,7 +126,7 @@ suite("P7: damage at rest", () => {
   });
 
   test("read checks what it reads, and names where and what is damaged", async () => {
-    const run = await openRun();
+    await using run = await openRun();
     for (let i = 1; i <= 3; i++) run.wal.stageEntry(6, i, 1, Buffer.alloc(100, i));
     await run.flush();
     const second = batchesOf(run.disk).at(-1)?.records[1] ?? assert.fail();
@@ -140,6 +138,5 @@ suite("P7: damage at rest", () => {
     assert.throws(() => run.wal.read(6, 2, 100), { code: "DATADAMAGED", message: name });
     run.disk.files.flipBit(pathOfSegment(1), second.offset + 20, 3);
     assert.throws(() => run.wal.read(6, 2, 100), { code: "DATADAMAGED", message: /header/ });
-    await run.close();
   });
 });

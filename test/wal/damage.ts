@@ -42,11 +42,7 @@ export function snapshot(disk: WalDisk): string {
 }
 
 /** The log must be refused by this row, with nothing on disk changed; gives the message. */
-export async function mustRefuse(
-  disk: WalDisk,
-  row: number,
-  code: ErrorCode = "DATADAMAGED",
-): Promise<string> {
+export async function mustRefuse(disk: WalDisk, row: number, code: ErrorCode = "DATADAMAGED") {
   assert.equal(findingsOf(disk).at(-1)?.row.row, row, findingsOf(disk).at(-1)?.text);
   const before = snapshot(disk);
   const run = new WalRun(disk);

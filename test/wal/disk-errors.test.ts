@@ -1,13 +1,19 @@
-/** Errors of the disk while the log runs: what is fatal is told once, what is not waits and goes on. */
+/** Disk errors in a running log: fatal ones are reported once, others are retried. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { keepAll } from "../../simulator/crash-chooser.ts";
 import { copyOf, newDisk, openRun, segmentBytes, WalRun } from "./wal-disk.ts";
 
+/** An open log whose background work has ended. */
+async function settledRun(...options: Parameters<typeof openRun>) {
+  const run = await openRun(...options);
+  await run.settle();
+  return run;
+}
+
 /** A closed log that has to make its next segment when it is opened. */
 async function withoutSpare(): Promise<WalRun> {
-  const run = await openRun();
-  await run.settle();
+  const run = await settledRun();
   await run.close();
   for (const path of run.disk.files.paths()) {
     if (path.includes("spare")) run.disk.files.loseFile(path);
@@ -24,8 +30,9 @@ suite("P1, P7: errors of write and sync are final", () => {
     for (const slow of [false, true]) {
       test(`${code} on ${on} of a batch, ${slow ? "in the thread pool" : "synchronous"}`, async () => {
         let ms = 0;
-        const run = await openRun(newDisk({ latencyMs: ({ kind }) => (kind === "sync" ? ms : 0) }));
-        await run.settle();
+        const run = await settledRun(
+          newDisk({ latencyMs: ({ kind }) => (kind === "sync" ? ms : 0) }),
+        );
         if (slow) ms = 30;
         run.wal.stageEntry(1, 1, 1, Buffer.from("confirmed"));
         assert.ok(await run.flush());
@@ -52,7 +59,9 @@ suite("P1, P7: errors of write and sync are final", () => {
   }
 
   test("what fails when a write has ended in the thread pool, as a read of a damaged entry does, is told", async () => {
-    const run = await openRun(newDisk({ latencyMs: ({ kind }) => (kind === "sync" ? 30 : 0) }));
+    await using run = await openRun(
+      newDisk({ latencyMs: ({ kind }) => (kind === "sync" ? 30 : 0) }),
+    );
     run.wal.stageEntry(1, 1, 1, Buffer.alloc(1));
     assert.ok(await run.flush());
     assert.equal(run.wal.statistics.mode, "pool");
@@ -63,14 +72,12 @@ suite("P1, P7: errors of write and sync are final", () => {
     });
     await run.disk.clock.advanceSettled(100);
     assert.match(String(run.failures), /EIO/);
-    await run.close();
   });
 
   test("an error at each step of a rotation", async () => {
     for (const on of ["write", "sync", "rename", "syncDirectory", "open"] as const) {
       for (let skip = 0; skip < 3; skip++) {
-        const run = await openRun();
-        await run.settle();
+        const run = await settledRun();
         run.wal.stageEntry(1, 1, 1, Buffer.alloc(3_900));
         run.wal.stageEntry(1, 2, 1, Buffer.alloc(3_000));
         assert.ok(await run.flush());
@@ -79,12 +86,11 @@ suite("P1, P7: errors of write and sync are final", () => {
         if (await run.flush()) run.disk.files.clearFaults();
         else assert.equal(run.failures.length, 1);
         await run.close();
-        const again = await openRun(run.disk);
+        await using again = await openRun(run.disk);
         assert.ok(
           again.wal.group(1).lastIndex >= (run.failures.length > 0 ? 2 : 3),
           `${on} ${skip}`,
         );
-        await again.close();
       }
     }
   });
@@ -92,10 +98,8 @@ suite("P1, P7: errors of write and sync are final", () => {
   test("an error while the next segment is made, other than of space, is fatal, too", async () => {
     const { disk } = await withoutSpare();
     disk.files.fail({ on: "sync", code: "EIO", path: /spare/ });
-    const run = await openRun(disk);
-    await run.settle();
+    await using run = await settledRun(disk);
     assert.equal(run.failures.length, 1);
-    await run.close();
   });
 });
 
@@ -103,8 +107,9 @@ suite("P1, P8: what the system refuses for a while is done again", () => {
   for (const slow of [false, true]) {
     test(`a write that finds no space, ${slow ? "in the thread pool" : "synchronous"}: the same bytes at the same place`, async () => {
       let ms = 0;
-      const run = await openRun(newDisk({ latencyMs: ({ kind }) => (kind === "sync" ? ms : 0) }));
-      await run.settle();
+      const run = await settledRun(
+        newDisk({ latencyMs: ({ kind }) => (kind === "sync" ? ms : 0) }),
+      );
       if (slow) ms = 30;
       run.wal.stageEntry(1, 1, 1, Buffer.from("confirmed"));
       assert.ok(await run.flush());
@@ -132,11 +137,10 @@ suite("P1, P8: what the system refuses for a while is done again", () => {
       meanwhile.files.crash(keepAll);
       meanwhile.files.restart();
       meanwhile.files.clearFaults();
-      const survivor = await openRun(meanwhile);
+      await using survivor = await openRun(meanwhile);
       assert.equal(survivor.wal.group(1).lastIndex, 1);
       survivor.wal.stageEntry(1, 2, 1, Buffer.from("another"));
       assert.ok(await survivor.flush());
-      await survivor.close();
     });
   }
 
@@ -145,8 +149,7 @@ suite("P1, P8: what the system refuses for a while is done again", () => {
       for (const on of ["write", "rename", "open", "create", "syncDirectory"] as const) {
         if (code === "ENOSPC" && on === "syncDirectory") continue;
         for (let skip = 0; skip < 4; skip++) {
-          const run = await openRun();
-          await run.settle();
+          const run = await settledRun();
           run.disk.files.fail({ on, code, skip, times: 3, path: /wal/ });
           for (let i = 1; i <= 12; i++) {
             run.wal.stageEntry(1, i, 1, Buffer.alloc(3_000, i));
@@ -156,16 +159,14 @@ suite("P1, P8: what the system refuses for a while is done again", () => {
           await run.disk.clock.advanceSettled(5_000);
           assert.deepEqual(run.failures, []);
           await run.close();
-          const again = await openRun(run.disk);
+          await using again = await openRun(run.disk);
           assert.equal(again.wal.group(1).lastIndex, 12);
-          await again.close();
         }
       }
   });
 
   test("close gives up a write that waits", async () => {
-    const run = await openRun();
-    await run.settle();
+    const run = await settledRun();
     run.disk.files.fail({ on: "write", code: "EDQUOT", path: /\.wal$/, times: Infinity });
     run.wal.stageEntry(1, 1, 1, Buffer.alloc(100));
     run.wal.flush(() => assert.fail("it was not written"));
@@ -178,8 +179,7 @@ suite("P1, P8: what the system refuses for a while is done again", () => {
 suite("P8: low disk", () => {
   test("there is a word when space is short, and one when it is back; what was staged waits and is kept", async () => {
     const disk = newDisk({ capacityBytes: 3 * segmentBytes });
-    const run = await openRun(disk);
-    await run.settle();
+    const run = await settledRun(disk);
     assert.deepEqual(run.space, []);
     assert.equal(run.wal.liveSegments, 1);
     let flushed = 0;
@@ -203,19 +203,16 @@ suite("P8: low disk", () => {
     assert.deepEqual(run.space, [true, false]);
     assert.equal(run.wal.group(1).lastIndex, flushed);
     await run.close();
-    const again = await openRun(disk);
+    await using again = await openRun(disk);
     assert.equal(again.wal.group(1).lastIndex, flushed);
-    await again.close();
   });
 
   test("a trim that waited in a log on a full disk frees segments for it", async () => {
     const disk = newDisk({ capacityBytes: 4 * segmentBytes });
-    const run = await openRun(disk);
-    await run.settle();
+    await using run = await settledRun(disk);
     for (let i = 1; run.space.length === 0; i++) {
       run.wal.stageEntry(1, i, 1, Buffer.alloc(3_000, i));
-      assert.ok(await run.flush());
-      await run.settle();
+      await run.commit();
     }
     const { lastIndex } = run.wal.group(1);
     run.wal.stageTrim(1, lastIndex, 1);
@@ -225,35 +222,29 @@ suite("P8: low disk", () => {
     for (let i = 1; i <= 20; i++) {
       run.wal.stageEntry(1, lastIndex + i, 1, Buffer.alloc(3_000, i));
       run.wal.stageTrim(1, lastIndex + i, 1);
-      assert.ok(await run.flush());
-      await run.settle();
+      await run.commit();
     }
-    await run.close();
   });
 
   test("space below the low-water mark is told while a spare is still there, and the reserve is used for what is staged", async () => {
     const disk = newDisk({ capacityBytes: 8 * segmentBytes });
-    const run = await openRun(disk, { reserveBytes: 5 * segmentBytes });
-    await run.settle();
+    await using run = await settledRun(disk, { reserveBytes: 5 * segmentBytes });
     for (let i = 1; i <= 9; i++) {
       run.wal.stageEntry(1, i, 1, Buffer.alloc(3_000, i));
       assert.ok(await run.flush());
     }
     assert.equal(run.space[0], true);
-    await run.close();
   });
 
   test("ENOSPC while a segment is made leaves no half of one, and is tried again", async () => {
     const { disk } = await withoutSpare();
     disk.files.fail({ on: "write", code: "ENOSPC", path: /spare/, times: 3 });
-    const run = await openRun(disk);
-    await run.settle();
+    await using run = await settledRun(disk);
     assert.deepEqual(run.space, [true]);
     assert.equal(run.disk.files.paths().length, 1);
     await run.disk.clock.advanceSettled(5_000);
     assert.deepEqual(run.space, [true, false]);
     assert.equal(run.disk.files.paths().length, 2);
-    await run.close();
   });
 
   test("no room for the first segment is told by name", async () => {
@@ -261,9 +252,8 @@ suite("P8: low disk", () => {
     await assert.rejects(openRun(disk), { code: "DISKFULL" });
     assert.deepEqual(disk.files.paths(), []);
     disk.files.capacityBytes = 1_000_000;
-    const run = await openRun(disk);
+    await using run = await openRun(disk);
     assert.equal(run.wal.empty, true);
-    await run.close();
   });
 
   test("close ends, too, when the segment that it waits for cannot be made", async () => {
@@ -298,9 +288,8 @@ suite("P8: low disk", () => {
     await run.close();
     assert.deepEqual(run.failures, []);
     disk.files.capacityBytes = 1_000_000;
-    const again = await openRun(disk);
+    await using again = await openRun(disk);
     assert.equal(again.wal.group(1).lastIndex, confirmed);
-    await again.close();
   });
 });
 
@@ -310,8 +299,7 @@ suite("P8: a slow disk", () => {
     const slow: ReadonlySet<string> = new Set(["sync", "write", "syncDirectory", "rename"]);
     const latencyMs = ({ kind }: { kind: string }): number =>
       stalls && slow.has(kind) ? 3_000 : 0;
-    const run = await openRun(newDisk({ latencyMs }));
-    await run.settle();
+    await using run = await settledRun(newDisk({ latencyMs }));
     const { clock } = run.disk;
     let last = clock.monotonicMs();
     const late: number[] = [];
@@ -323,7 +311,7 @@ suite("P8: a slow disk", () => {
     };
     tick();
     for (let i = 1; i <= 40; i++) {
-      // From the first one on every tenth batch meets a stall, some of them on the way into another segment.
+      // Three batches in ten meet a stall, some during a rotation.
       stalls = i % 10 < 3;
       run.wal.stageEntry(1, i, 1, Buffer.alloc(3_000));
       run.wal.stageTrim(1, i, 1);
@@ -332,6 +320,5 @@ suite("P8: a slow disk", () => {
     }
     assert.ok(late.length <= 1, `the event loop stood still for ${late.join(", ")} ms`);
     assert.deepEqual(run.failures, []);
-    await run.close();
   });
 });

@@ -1,13 +1,13 @@
-/** Logs of known contents, as a kill or a stop leaves them, and ways to find one's place in them. */
+/** Logs with known contents after a kill or a stop, and ways to find their batches. */
 import assert from "node:assert/strict";
 import { must } from "../../src/base/assert.ts";
 import { recordBytes } from "../../src/wal/format.ts";
 import { batchesOf } from "./damage.ts";
-import { openRun, WalRun } from "./wal-disk.ts";
-import type { WalDisk } from "./wal-disk.ts";
+import { openRun } from "./wal-disk.ts";
+import type { WalDisk, WalRun } from "./wal-disk.ts";
 import { describeWal } from "./wal-model.ts";
 
-/** Batches 2 and 3 with two entries each of group 4; then the process is killed, so nothing is sealed. */
+/** Batches 2 and 3, each with two entries of group 4. A kill leaves the log unsealed. */
 export async function unsealedLog(): Promise<WalDisk> {
   const run = await openRun();
   for (const first of [1, 3]) {
@@ -22,21 +22,29 @@ export async function unsealedLog(): Promise<WalDisk> {
 
 /** The same, closed in peace. */
 export async function sealedLog(): Promise<WalDisk> {
-  const run = new WalRun(await unsealedLog());
-  await run.open();
-  await run.close();
+  await using run = await openRun(await unsealedLog());
   return run.disk;
 }
 
 /** Three segments, with entries of group 1 in each, none of them trimmed; sealed. */
 export async function longLog(): Promise<WalDisk> {
-  const run = await openRun();
+  await using run = await openRun();
   for (let i = 1; run.wal.liveSegments < 3; i++) {
     run.wal.stageEntry(1, i, 1, Buffer.alloc(1_000, i));
-    assert.ok(await run.flush());
-    await run.settle();
+    await run.commit();
   }
-  await run.close();
+  return run.disk;
+}
+
+/** Two segments. Only the single entry of group 8 keeps the first one alive. */
+export async function pinnedLog(): Promise<WalDisk> {
+  await using run = await openRun();
+  run.wal.stageEntry(8, 1, 1, Buffer.from("only one"));
+  for (let i = 1; run.wal.liveSegments < 2; i++) {
+    run.wal.stageEntry(1, i, 1, Buffer.alloc(1_000, i));
+    run.wal.stageTrim(1, i, 1);
+    await run.commit();
+  }
   return run.disk;
 }
 
@@ -58,15 +66,14 @@ export function commitOf({ offset, records }: ReturnType<typeof batch>): number 
   return last === undefined ? offset : last.offset + recordBytes(last.bodyBytes);
 }
 
-/** Indexes of group 4 that a log gives, which must then go on to take entries and survive a restart. */
+/** The indexes of group 4. Also checks that the log takes more entries and survives a restart. */
 export async function indexesAndOn(run: WalRun): Promise<number[]> {
   const indexes = run.wal.read(4, 1, 10_000).map(({ index }) => index);
   const next = run.wal.group(4).lastIndex + 1;
   run.wal.stageEntry(4, next, 9, Buffer.from("goes on"));
   assert.ok(await run.flush());
   const text = describeWal(run.wal);
-  await run.close();
-  await run.open();
+  await run.reopen();
   assert.equal(describeWal(run.wal), text);
   await run.close();
   return indexes;

@@ -1,4 +1,4 @@
-/** Random operations, crashes at random moments, torn and lost writes: what comes back is what the model says. */
+/** The log agrees with a model under random operations, crashes, and torn or lost writes. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { chance, randomBelow } from "../../src/base/random.ts";
@@ -7,6 +7,7 @@ import { newDisk, segmentBytes, WalRun } from "./wal-disk.ts";
 import type { WalDisk } from "./wal-disk.ts";
 import { describeWal, drawOperation, stageOperation, WalModel } from "./wal-model.ts";
 import type { Operation } from "./wal-model.ts";
+import { labelled } from "../labelled.ts";
 
 const seeds = Number(process.env["SEEDS"] ?? 150);
 const firstSeed = Number(process.env["SEED"] ?? 1);
@@ -14,11 +15,7 @@ const firstSeed = Number(process.env["SEED"] ?? 1);
 suite("P1, P7: the log against a plain model", () => {
   test(`${seeds} seeds from ${firstSeed} on: after any crash the log holds all that was confirmed and nothing that was not staged`, async () => {
     for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
-      try {
-        await runSeed(seed);
-      } catch (error) {
-        throw new Error(`SEED=${seed} SEEDS=1: ${String(error)}`, { cause: error });
-      }
+      await labelled(`SEED=${seed} SEEDS=1`, runSeed(seed));
     }
   });
 });

@@ -1,4 +1,4 @@
-/** Recovery beyond the rows of the table: what makes its decisions right, and what it does before the first confirmation. */
+/** Recovery beyond the table's rows: its evidence, and its work before the first confirmation. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -21,8 +21,7 @@ suite("P7: recovery", () => {
     for (let i = 1; i < 12 || run.wal.liveSegments > 1; i++) {
       run.wal.stageEntry(1, i, 1, Buffer.alloc(1_000, i));
       run.wal.stageTrim(1, i, 1);
-      assert.ok(await run.flush());
-      await run.settle();
+      await run.commit();
     }
     await die(run);
     const oldest = must(batchesOf(run.disk)[0]);
@@ -43,9 +42,8 @@ suite("P7: recovery", () => {
     const run = await openRun(disk);
     assert.equal(run.wal.empty, true);
     await die(run);
-    const again = await openRun(disk);
+    await using again = await openRun(disk);
     assert.equal(again.wal.empty, true);
-    await again.close();
   });
 
   test("evidence is seen once, also where two windows of the search meet", async () => {
@@ -76,17 +74,16 @@ suite("P7: recovery", () => {
     run.wal.stageEntry(4, 1, 1, Buffer.from("was it synced?"));
     run.disk.files.fail({ on: "sync", code: "EIO" });
     assert.equal(await run.flush(), false);
-    // The page cache has the batch, as clean, and the disk does not. The process ends; the machine goes on.
+    // The batch is clean in the page cache, but not on disk. Only the process ends.
     await die(run);
     await run.open();
     assert.equal(run.wal.group(4).lastIndex, 1);
     run.disk.files.crash({ keep: () => false, keepName: () => false });
     await run.disk.clock.advanceSettled(3_000);
     run.disk.files.restart();
-    const again = await openRun(run.disk);
+    await using again = await openRun(run.disk);
     assert.equal(again.wal.group(4).lastIndex, 1, "what a start has shown, the next one shows");
     assert.equal(again.disk.files.existsSync(`${directory}/0000000000000001.wal`), true);
-    await again.close();
   });
 
   test("a log on a fresh disk is not asked for its past", async () => {

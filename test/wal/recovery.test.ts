@@ -1,4 +1,4 @@
-/** Each row of the recovery table of docs/inside/wal-format.md, by its number, on disks that were cut or damaged by hand. */
+/** Each row of the recovery table in docs/inside/wal-format.md, on disks with planted damage. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -29,6 +29,7 @@ import {
   longLog,
   sealedLog,
   unsealedLog,
+  pinnedLog,
 } from "./logs-at-rest.ts";
 import { copyOf, nodeId, openRun, segmentBytes, WalRun } from "./wal-disk.ts";
 
@@ -77,8 +78,7 @@ suite("P7: the rows of the recovery table", () => {
     const { offset, bytes } = lastBatch(disk);
     // The first sector did not reach the disk, the rest did.
     zero(disk, 1, offset, offset + 100);
-    const run = new WalRun(disk);
-    await run.open();
+    const run = await openRun(disk);
     await die(run);
     const left = disk.files.contents(pathOfSegment(1)).subarray(offset, offset + bytes);
     assert.ok(left.every((byte) => byte === 0));
@@ -141,7 +141,7 @@ suite("P7: the rows of the recovery table", () => {
     const { offset, sequence } = batch(disk, 3);
     const commit = commitOf(batch(disk, 3));
     const bytes = disk.files.contents(pathOfSegment(1)).slice(commit, commit + 400);
-    // Another attempt at the same batch, of which the records reached the disk, and not the commit record.
+    // A second attempt at the batch: its records reached the disk, its commit record did not.
     const records = batch(disk, 3).records.map((record) => ({
       ...record,
       kind: record.kind === kinds.entry ? kinds.entry : kinds.hardState,
@@ -253,9 +253,8 @@ suite("P7: the rows of the recovery table", () => {
     for (const segment of [1, 2, 3]) disk.files.loseFile(pathOfSegment(segment));
     assert.deepEqual(findingsOf(disk), []);
     for (let start = 0; start < 2; start++) {
-      const run = await openRun(disk);
+      await using run = await openRun(disk);
       assert.equal(run.wal.empty, true);
-      await run.close();
     }
   });
 
@@ -275,17 +274,9 @@ suite("P7: the rows of the recovery table", () => {
   });
 
   test("row 15: also when the group has no later entry", async () => {
-    const run = await openRun();
-    run.wal.stageEntry(8, 1, 1, Buffer.from("only one"));
-    for (let i = 1; run.wal.liveSegments < 2; i++) {
-      run.wal.stageEntry(1, i, 1, Buffer.alloc(1_000, i));
-      run.wal.stageTrim(1, i, 1);
-      assert.ok(await run.flush());
-      await run.settle();
-    }
-    await run.close();
-    run.disk.files.loseFile(pathOfSegment(1));
-    assert.match(await mustRefuse(run.disk, 15), /group 8 needs the entries from index 1 on/);
+    const disk = await pinnedLog();
+    disk.files.loseFile(pathOfSegment(1));
+    assert.match(await mustRefuse(disk, 15), /group 8 needs the entries from index 1 on/);
   });
 
   test("row 16: restated metadata that contradicts the records before it", async () => {

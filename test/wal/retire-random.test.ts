@@ -12,6 +12,7 @@ import { die } from "./logs-at-rest.ts";
 import { copyOf, directory, nodeId, openRun, segmentBytes, WalRun } from "./wal-disk.ts";
 import type { WalDisk } from "./wal-disk.ts";
 import { groupLines } from "./wal-model.ts";
+import { labelled } from "../labelled.ts";
 
 const retire = { onDamage: "retire" } as const;
 const seeds = Number(process.env["SEEDS"] ?? 100);
@@ -19,7 +20,7 @@ const firstSeed = Number(process.env["SEED"] ?? 1);
 
 /** One small segment with a record of each kind; sealed. */
 async function smallLog(): Promise<WalDisk> {
-  const run = await openRun();
+  await using run = await openRun();
   run.wal.stageHardState(1, { term: 1, votedFor: 2, commit: 0 });
   run.wal.stageEntry(1, 1, 1, Buffer.from("one"));
   run.wal.stageEntry(1, 2, 1, Buffer.from("number two"));
@@ -29,13 +30,12 @@ async function smallLog(): Promise<WalDisk> {
   run.wal.stageReset(2, 10, 1, Buffer.from("token"));
   run.wal.stageRemoved(3, 4, 2);
   await run.flush();
-  await run.close();
   return run.disk;
 }
 
 /** Four groups in several segments, with votes, trims, a reset and a removal; sealed. */
 async function largeLog(random: SeededRandom): Promise<WalDisk> {
-  const run = await openRun();
+  await using run = await openRun();
   const lasts = [0, 0, 0, 0];
   const wanted = 2 + randomBelow(random, 3);
   for (let step = 0; run.wal.liveSegments < wanted && step < 200; step++) {
@@ -58,18 +58,13 @@ async function largeLog(random: SeededRandom): Promise<WalDisk> {
         lasts[group] = last + 1;
       }
     }
-    assert.ok(await run.flush());
-    await run.settle();
+    await run.commit();
   }
-  await run.close();
   return run.disk;
 }
 
 /** Checks the healthy groups. Gives the damaged ones, or `undefined` for a refused log. */
-async function compare(
-  run: WalRun,
-  whole: ReadonlyMap<number, string>,
-): Promise<number[] | undefined> {
+async function compare(run: WalRun, whole: ReadonlyMap<number, string>) {
   try {
     await run.open(retire);
   } catch (error) {
@@ -86,10 +81,7 @@ async function compare(
   return [...damaged.keys()];
 }
 
-async function opened(
-  disk: WalDisk,
-  whole: ReadonlyMap<number, string>,
-): Promise<number[] | undefined> {
+async function opened(disk: WalDisk, whole: ReadonlyMap<number, string>) {
   const run = new WalRun(disk);
   const found = await compare(run, whole);
   if (found !== undefined) await die(run);
@@ -176,13 +168,9 @@ suite("P7: damage that retires", () => {
     let refused = 0;
     let some = 0;
     for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
-      try {
-        const found = await runSeed(seed);
-        if (found === undefined) refused += 1;
-        else if (found.length > 0) some += 1;
-      } catch (error) {
-        throw new Error(`SEED=${seed} SEEDS=1: ${String(error)}`, { cause: error });
-      }
+      const found = await labelled(`SEED=${seed} SEEDS=1`, runSeed(seed));
+      if (found === undefined) refused += 1;
+      else if (found.length > 0) some += 1;
     }
     if (seeds < 100) return;
     assert.ok(some > seeds / 3, `${some} logs had damaged groups`);
@@ -235,8 +223,7 @@ async function goOn(run: WalRun, groups: readonly number[]): Promise<void> {
       const { lastIndex, lastTerm } = run.wal.group(group);
       run.wal.stageEntry(group, lastIndex + 1, lastTerm, Buffer.alloc(300, i));
     }
-    assert.ok(await run.flush());
-    await run.settle();
+    await run.commit();
   }
   await run.seal();
 }

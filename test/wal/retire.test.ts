@@ -1,4 +1,4 @@
-/** Damage that retires groups instead of refusing the log: each row of the recovery table in this way, and damage of every kind at every place. */
+/** Each row of the recovery table, when damage retires groups instead of refusing the log. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -6,35 +6,38 @@ import { checksum } from "../../src/base/checksum.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import { encodeSegmentHeader, kinds, restatedFlag } from "../../src/wal/format.ts";
 import { batchesOf, flip, forge, lastBatch, pathOfSegment, snapshot, zero } from "./damage.ts";
-import { batch, commitOf, die, longLog, sealedLog, unsealedLog } from "./logs-at-rest.ts";
+import {
+  batch,
+  commitOf,
+  die,
+  longLog,
+  sealedLog,
+  unsealedLog,
+  pinnedLog,
+} from "./logs-at-rest.ts";
 import { copyOf, nodeId, openRun, segmentBytes } from "./wal-disk.ts";
 import type { WalDisk, WalRun } from "./wal-disk.ts";
 import { groupLines } from "./wal-model.ts";
 
 const retire = { onDamage: "retire" } as const;
 
-/** Opens the log; the damaged groups must be these, and stay so over a kill, until they are removed, and not after that. */
+/** Exactly these groups must be damaged, also after a kill, until they are removed. */
 async function retires(disk: WalDisk, damaged: readonly number[], reason?: RegExp): Promise<void> {
-  const healthy = await wholeOf(disk);
-  const run = await openRun(disk, retire);
+  const healthy = must(wholes.get(disk), "the log was not looked at before it was damaged");
+  await using run = await openRun(disk, retire);
   for (const text of run.wal.damaged.values()) if (reason) assert.match(text, reason);
-  await mustHold(run, damaged, healthy);
+  mustHold(run, damaged, healthy);
   await die(run);
   await run.open(retire);
-  await mustHold(run, damaged, healthy);
+  mustHold(run, damaged, healthy);
   await replaceDamaged(run);
   await run.open(retire);
   assert.deepEqual([...run.wal.damaged.keys()], []);
   for (const group of damaged) assert.equal(run.wal.group(group).reset?.index, 70);
-  await run.close();
 }
 
-/** The groups as the log would hold them were it not damaged; set by the tests before they damage it. */
+/** The groups of each log before its damage. */
 const wholes = new WeakMap<WalDisk, Map<number, string>>();
-
-async function wholeOf(disk: WalDisk): Promise<Map<number, string>> {
-  return must(wholes.get(disk), "the log was not looked at before it was damaged");
-}
 
 /** Remembers what a whole log holds. */
 async function looked(disk: WalDisk): Promise<WalDisk> {
@@ -51,11 +54,7 @@ function another(disk: WalDisk): WalDisk {
   return copy;
 }
 
-async function mustHold(
-  run: WalRun,
-  damaged: readonly number[],
-  whole: ReadonlyMap<number, string>,
-): Promise<void> {
+function mustHold(run: WalRun, damaged: readonly number[], whole: Map<number, string>) {
   assert.deepEqual(sorted(run.wal.damaged.keys()), damaged);
   const found = groupLines(run.wal);
   for (const [group, text] of whole)
@@ -92,7 +91,7 @@ async function mustRefuse(disk: WalDisk, row: number): Promise<void> {
   assert.equal(snapshot(disk), before, "a refused start changes nothing");
 }
 
-/** Groups 1 to 3 in each of three segments; one of group 3's entries is alone in its batch. Sealed. */
+/** Groups 1 to 3 in each of three segments; group 3 has batches of its own. Sealed. */
 async function mixedLog(): Promise<WalDisk> {
   const run = await openRun();
   for (let i = 1; run.wal.liveSegments < 3; i++) {
@@ -101,8 +100,7 @@ async function mixedLog(): Promise<WalDisk> {
     run.wal.stageEntry(2, i, i, Buffer.alloc(40, i));
     assert.ok(await run.flush());
     run.wal.stageEntry(3, i, i, Buffer.alloc(300, i));
-    assert.ok(await run.flush());
-    await run.settle();
+    await run.commit();
   }
   await run.close();
   return looked(run.disk);
@@ -120,10 +118,9 @@ suite("P7: damage that retires, by the rows of the recovery table", () => {
     ]) {
       const disk = copyOf(whole);
       damaging(disk);
-      const run = await openRun(disk, retire);
+      await using run = await openRun(disk, retire);
       assert.deepEqual([...run.wal.damaged], []);
       assert.equal(run.wal.group(4).lastIndex, 2);
-      await run.close();
     }
   });
 
@@ -281,16 +278,7 @@ suite("P7: damage that retires, by the rows of the recovery table", () => {
   });
 
   test("row 15: a lost front segment concerns the groups whose entries it held", async () => {
-    const run = await openRun();
-    run.wal.stageEntry(8, 1, 1, Buffer.from("only one"));
-    for (let i = 1; run.wal.liveSegments < 2; i++) {
-      run.wal.stageEntry(1, i, 1, Buffer.alloc(1_000, i));
-      run.wal.stageTrim(1, i, 1);
-      assert.ok(await run.flush());
-      await run.settle();
-    }
-    await run.close();
-    const disk = await looked(run.disk);
+    const disk = await looked(await pinnedLog());
     disk.files.loseFile(pathOfSegment(1));
     await retires(disk, [8], /group 8 needs the entries from index 1 on/);
   });
@@ -344,20 +332,18 @@ suite("P7: damage that retires, by the rows of the recovery table", () => {
     flip(disk, 1, entry.offset + 57);
     const first = must(batch(disk, 2).records.find(({ kind }) => kind === kinds.entry));
     flip(disk, 1, first.offset + 57);
-    const run = await openRun(disk, retire);
+    await using run = await openRun(disk, retire);
     assert.deepEqual(sorted(run.wal.damaged.keys()), [1, 3]);
     assert.deepEqual(
       [1, 2].map((group) => run.wal.group(group).hardState),
       states,
     );
     run.wal.stageTrim(2, run.wal.group(2).lastIndex, run.wal.group(2).lastTerm);
-    assert.ok(await run.flush());
-    await run.settle();
+    await run.commit();
     assert.ok(disk.files.existsSync(pathOfSegment(1)));
     await replaceDamaged(run);
     await run.open(retire);
     await run.settle();
     assert.ok(!disk.files.existsSync(pathOfSegment(1)));
-    await run.close();
   });
 });

@@ -1,4 +1,4 @@
-/** The terms of all entries, kept in memory: after any start they are those of the entries on disk, wherever the oldest segment begins. */
+/** After any start, the terms in memory match the disk, wherever the oldest segment begins. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { randomBelow } from "../../src/base/random.ts";
@@ -7,6 +7,7 @@ import { openRun } from "./wal-disk.ts";
 import type { WalRun } from "./wal-disk.ts";
 import { bodyOf, describeWal, stageOperation, WalModel } from "./wal-model.ts";
 import type { Operation } from "./wal-model.ts";
+import { labelled } from "../labelled.ts";
 
 /** Another group fills the log until it goes on in a new segment. */
 async function rotate(run: WalRun): Promise<void> {
@@ -14,8 +15,7 @@ async function rotate(run: WalRun): Promise<void> {
   const segments = run.wal.liveSegments;
   for (let i = before + 1; run.wal.liveSegments === segments; i++) {
     run.wal.stageEntry(9, i, 1, Buffer.alloc(1_500, i));
-    assert.ok(await run.flush());
-    await run.settle();
+    await run.commit();
   }
 }
 
@@ -38,9 +38,9 @@ async function begin(run: WalRun): Promise<void> {
 
 suite("P1: terms of the log", () => {
   test("a trim to just below an entry that replaced others, both behind the oldest segment's beginning", async () => {
-    const run = await openRun();
+    await using run = await openRun();
     await begin(run);
-    // Term 3 stands below and term 3, then 7, goes on: what lies between the trim point and these is in the old segment.
+    // Terms 3 and 7 follow term 3. The entries before them are in the old segment.
     stageOperation(run.wal, entry(11, 3));
     stageOperation(run.wal, entry(12, 7));
     run.wal.stageTrim(1, 10, 3);
@@ -54,28 +54,24 @@ suite("P1: terms of the log", () => {
         { first: 12, term: 7 },
       ]);
       assert.deepEqual([terms.base, terms.last, run.wal.group(1).lastTerm], [10, 12, 7]);
-      await run.close();
-      await run.open();
+      await run.reopen();
     }
-    await run.close();
   });
 
   test("a trim of the last entry that only the oldest segment's beginning names", async () => {
-    const run = await openRun();
+    await using run = await openRun();
     await begin(run);
     run.wal.stageTrim(1, 20, 5);
     await freeOthers(run);
-    await run.close();
-    await run.open();
+    await run.reopen();
     assert.deepEqual(run.wal.group(1).terms.runs, [{ first: 20, term: 5 }]);
     stageOperation(run.wal, entry(21, 6));
     assert.ok(await run.flush());
     assert.deepEqual(run.wal.group(1).terms.runs.at(-1), { first: 21, term: 6 });
-    await run.close();
   });
 
   test("only what is durable is in them", async () => {
-    const run = await openRun();
+    await using run = await openRun();
     stageOperation(run.wal, entry(1, 2));
     assert.equal(run.wal.group(1).terms.last, 0);
     assert.ok(await run.flush());
@@ -92,21 +88,18 @@ suite("P1: terms of the log", () => {
     run.wal.stageRemoved(1, 9, 0);
     assert.ok(await run.flush());
     assert.deepEqual(run.wal.group(1).terms.runs, [{ first: 0, term: 0 }]);
-    await run.close();
   });
 
   test("60 seeds: replaced, trimmed, rotated and restarted at random", async () => {
     for (let seed = 1; seed <= 60; seed++) {
-      await runSeed(seed).catch((error: unknown) => {
-        throw new Error(`seed ${seed}: ${String(error)}`, { cause: error });
-      });
+      await labelled(`seed ${seed}`, runSeed(seed));
     }
   });
 });
 
 async function runSeed(seed: number): Promise<void> {
   const random = new SeededRandom(seed);
-  const run = await openRun();
+  await using run = await openRun();
   const model = new WalModel();
   const stage = (operation: Operation) => {
     stageOperation(run.wal, operation);
@@ -129,15 +122,12 @@ async function runSeed(seed: number): Promise<void> {
       await rotate(run);
       await freeOthers(run);
     } else if (draw === 8) {
-      await run.close();
-      await run.open();
+      await run.reopen();
     }
-    assert.ok(await run.flush());
-    await run.settle();
+    await run.commit();
     const text = describeWal(run.wal)
       .split("\n")
       .find((line) => line.startsWith("1:"));
     assert.equal(text ?? "", model.describe());
   }
-  await run.close();
 }

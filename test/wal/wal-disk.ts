@@ -1,4 +1,5 @@
-/** A log on the simulated disk, with what a test needs to run it, to cut it off and to start it again. */
+/** A log on the simulated disk that a test can run, interrupt and restart. */
+import assert from "node:assert/strict";
 import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { Wal } from "../../src/wal/wal.ts";
@@ -85,6 +86,19 @@ export class WalRun {
     await this.disk.clock.drive(this.wal.close());
   }
 
+  [Symbol.asyncDispose] = () => this.close();
+
+  async reopen(changed?: Partial<WalOptions>): Promise<void> {
+    await this.close();
+    await this.open(changed);
+  }
+
+  /** Flushes, which must succeed, and lets background work end. */
+  async commit(): Promise<void> {
+    assert.ok(await this.flush());
+    await this.settle();
+  }
+
   async #ended(begin: (done: () => void) => void): Promise<boolean> {
     let outcome: boolean | undefined;
     const ended = new Promise<void>((resolve) => {
@@ -103,10 +117,7 @@ export class WalRun {
 }
 
 /** A disk with an open log on it. */
-export async function openRun(
-  disk = newDisk(),
-  changed: Partial<WalOptions> = {},
-): Promise<WalRun> {
+export async function openRun(disk = newDisk(), changed: Partial<WalOptions> = {}) {
   const run = new WalRun(disk);
   await run.open(changed);
   return run;

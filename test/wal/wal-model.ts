@@ -1,7 +1,4 @@
-/**
- * What a log must hold, as a plain model: every operation of the interface applied to maps in memory. Tests stage the same operations
- * into the model and into the log, and compare.
- */
+/** A model of the log in plain maps. Tests apply each operation to both, and compare. */
 import assert from "node:assert/strict";
 import { randomBelow } from "../../src/base/random.ts";
 import type { Random } from "../../src/base/random.ts";
@@ -111,7 +108,7 @@ function describeGroup(group: ModelGroup, last: number): string {
 
 const nothing = describeGroup({ trimmedTo: { index: 0, term: 0 }, lastTerm: 0, entries: [] }, 0);
 
-/** What a log holds, in the words of {@link WalModel.describe}, with every entry read back from disk; of groups that are not damaged. */
+/** Reads the undamaged groups back from disk, in the format of {@link WalModel.describe}. */
 export function describeWal(wal: Wal, readBytes = 1_000): string {
   const model = new WalModel();
   const lasts: string[] = [];
@@ -149,7 +146,7 @@ export function describeWal(wal: Wal, readBytes = 1_000): string {
   return [model.describe(), ...lasts].join("\n");
 }
 
-/** The terms that the log keeps in memory begin at the trim point, whose own is known, and end at the last entry. */
+/** The terms in memory reach from the trim point, inclusive, to the last entry. */
 function checkTerms(group: WalGroup, trimmedTo: { index: number; term: number }): void {
   const { terms } = group;
   assert.equal(terms.base, trimmedTo.index, `base of the terms of group ${group.id}`);
@@ -193,7 +190,7 @@ function termOf(group: ModelGroup, index: number): number {
   return group.entries.find((entry) => entry.index === index)?.term ?? group.trimmedTo.term;
 }
 
-/** Draws an operation that makes sense for what the model holds. Trims are frequent enough for segments to be recycled. */
+/** Draws an operation that is valid for the model. Frequent trims let segments be recycled. */
 export function drawOperation(random: Random, model: WalModel, groups: number): Operation {
   const group = randomBelow(random, groups);
   const state = model.group(group);

@@ -25,13 +25,12 @@ suite("the log", () => {
     again.wal.stageHardState(1, { term: 1, votedFor: 1, commit: 0 });
     await again.flush();
     await again.close();
-    const third = await openRun(run.disk);
+    await using third = await openRun(run.disk);
     assert.equal(third.wal.empty, false);
-    await third.close();
   });
 
   test("what is staged is not seen before it is durable", async () => {
-    const run = await openRun();
+    await using run = await openRun();
     run.wal.stageEntry(1, 1, 1, Buffer.from("a"));
     assert.equal(run.wal.group(1).lastIndex, 0);
     assert.deepEqual(run.wal.read(1, 1, 100), []);
@@ -41,22 +40,22 @@ suite("the log", () => {
     assert.equal(run.wal.group(1).lastIndex, 1);
     assert.equal(run.wal.stagedRecords, 0);
     assert.equal(run.wal.stagedBytes, 0);
-    await run.close();
   });
 
   test("a staged body may be changed by its owner afterwards", async () => {
-    const run = await openRun();
+    await using run = await openRun();
     const body = Buffer.from("before");
     run.wal.stageEntry(1, 1, 1, body);
     body.write("AFTER!");
     await run.flush();
     assert.equal(run.wal.read(1, 1, 100)[0]?.body.toString(), "before");
-    await run.close();
   });
 
   test("done runs before flush returns on a fast disk, later on a slow one, and comes back", async () => {
     let ms = 0;
-    const run = await openRun(newDisk({ latencyMs: ({ kind }) => (kind === "sync" ? ms : 0) }));
+    await using run = await openRun(
+      newDisk({ latencyMs: ({ kind }) => (kind === "sync" ? ms : 0) }),
+    );
     let index = 0;
     const append = (): boolean => {
       index += 1;
@@ -88,11 +87,10 @@ suite("the log", () => {
     assert.equal(run.wal.statistics.mode, "sync");
     assert.equal(append(), true);
     assert.equal(run.wal.group(2).lastIndex, 1);
-    await run.close();
   });
 
   test("a later entry hides all at or above its index, also after a restart", async () => {
-    const run = await openRun();
+    await using run = await openRun();
     for (let i = 1; i <= 5; i++) run.wal.stageEntry(1, i, 1, Buffer.from(`old ${i}`));
     await run.flush();
     run.wal.stageEntry(1, 3, 2, Buffer.from("new 3"));
@@ -101,47 +99,41 @@ suite("the log", () => {
       const bodies = run.wal.read(1, 1, 1_000).map(({ body }) => body.toString());
       assert.deepEqual(bodies, ["old 1", "old 2", "new 3"]);
       assert.equal(run.wal.group(1).lastTerm, 2);
-      await run.close();
-      await run.open();
+      await run.reopen();
     }
-    await run.close();
   });
 
   test("read gives at least one entry, and no more than asked for otherwise", async () => {
-    const run = await openRun();
+    await using run = await openRun();
     for (let i = 1; i <= 4; i++) run.wal.stageEntry(1, i, 1, Buffer.alloc(100, i));
     await run.flush();
     const counts = [0, 99, 100, 199, 200, 250, 400, 9_999].map((n) => run.wal.read(1, 1, n).length);
     assert.deepEqual(counts, [1, 1, 1, 1, 2, 2, 4, 4]);
     assert.deepEqual(run.wal.read(1, 5, 100), []);
-    await run.close();
   });
 
   test("P8: a record larger than half a segment is refused by name, and one of that size is kept", async () => {
-    const run = await openRun();
+    await using run = await openRun();
     assert.throws(() => run.wal.stageEntry(1, 1, 1, Buffer.alloc(4_096)), { code: "TOOLARGE" });
     for (let i = 1; i <= 5; i++) run.wal.stageEntry(1, i, 1, Buffer.alloc(3_800, i));
     await run.flush();
     for (let i = 1; i <= 5; i++)
       assert.deepEqual(run.wal.read(1, i, 1)[0]?.body, Buffer.alloc(3_800, i));
-    await run.close();
   });
 
   test("segments whose entries nobody needs are used again; the group that holds on to them is named", async () => {
-    const run = await openRun();
+    await using run = await openRun();
     const { wal } = run;
     wal.stageEntry(7, 1, 1, Buffer.from("old"));
     for (let i = 1; i <= 40; i++) {
       wal.stageEntry(1, i, 1, Buffer.alloc(1_500));
       wal.stageTrim(1, i, 1);
-      await run.flush();
-      await run.settle();
+      await run.commit();
     }
     assert.ok(wal.liveSegments > 5);
     assert.deepEqual(wal.pinning(), { group: 7, segments: wal.liveSegments });
     wal.stageTrim(7, 1, 1);
-    await run.flush();
-    await run.settle();
+    await run.commit();
     assert.equal(wal.liveSegments, 1);
     assert.equal(wal.pinning(), undefined);
     assert.ok(wal.statistics.spareSegments <= 2);
@@ -150,16 +142,14 @@ suite("the log", () => {
     for (let i = 41; i <= 80; i++) {
       wal.stageEntry(1, i, 1, Buffer.alloc(1_500));
       wal.stageTrim(1, i, 1);
-      await run.flush();
-      await run.settle();
+      await run.commit();
     }
     assert.ok(run.disk.files.operations > operations);
     assert.ok(run.disk.files.paths().length <= 3, run.disk.files.paths().join());
-    await run.close();
   });
 
   test("100 groups: each has its own", async () => {
-    const run = await openRun(newDisk(), { segmentBytes: 131_072 });
+    await using run = await openRun(newDisk(), { segmentBytes: 131_072 });
     const model = new WalModel();
     const random = new SeededRandom(5);
     for (let i = 0; i < 300; i++) {
@@ -168,14 +158,11 @@ suite("the log", () => {
         stageOperation(run.wal, operation);
         model.apply(operation);
       }
-      await run.flush();
-      await run.settle();
+      await run.commit();
     }
     assert.equal(describeWal(run.wal), model.describe());
-    await run.close();
-    await run.open({ segmentBytes: 131_072 });
+    await run.reopen({ segmentBytes: 131_072 });
     assert.equal(describeWal(run.wal), model.describe());
-    await run.close();
   });
 
   test("a seal is written once, and not behind nothing", async () => {
@@ -196,17 +183,14 @@ suite("the log", () => {
   });
 
   test("another segment size holds for new segments", async () => {
-    const run = await openRun();
+    await using run = await openRun();
     for (let i = 1; i <= 10; i++) run.wal.stageEntry(1, i, 1, Buffer.alloc(1_000, i));
     await run.flush();
-    await run.close();
-    await run.open({ segmentBytes: 16_384 });
+    await run.reopen({ segmentBytes: 16_384 });
     for (let i = 11; i <= 30; i++) run.wal.stageEntry(1, i, 1, Buffer.alloc(1_000, i));
     await run.flush();
-    await run.close();
-    await run.open({ segmentBytes: 4_096 });
+    await run.reopen({ segmentBytes: 4_096 });
     for (let i = 1; i <= 30; i++) assert.equal(run.wal.read(1, i, 1)[0]?.body[0], i);
-    await run.close();
   });
 
   test("a closed log refuses every call by name", async () => {
@@ -219,12 +203,10 @@ suite("the log", () => {
   });
 
   test("close writes what is still staged", async () => {
-    const run = await openRun();
+    await using run = await openRun();
     run.wal.stageEntry(1, 1, 1, Buffer.from("late"));
-    await run.close();
-    await run.open();
+    await run.reopen();
     assert.equal(run.wal.read(1, 1, 100)[0]?.body.toString(), "late");
-    await run.close();
   });
 
   test("a scan for people gives the bodies of entries on request", async () => {
@@ -258,33 +240,30 @@ const openOn = (files: FileSystem, path: string, failures: Error[] = []): Promis
   });
 
 suite("the log on the machine's disk", () => {
-  test("random operations over many segments come back after each restart", async () => {
+  test("random operations over many segments come back after each restart", async (t) => {
     const root = mkdtempSync(join(tmpdir(), "truba-wal-"));
-    try {
-      const files = new NodeFileSystem();
-      const random = new SeededRandom(11);
-      const model = new WalModel();
-      const failures: Error[] = [];
-      for (let life = 0; life < 4; life++) {
-        const wal = await openOn(files, join(root, "wal"), failures);
-        assert.equal(describeWal(wal), model.describe());
-        for (let i = 0; i < 120; i++) {
-          for (let k = 0; k < 5; k++) {
-            const operation = drawOperation(random, model, 5);
-            stageOperation(wal, operation);
-            model.apply(operation);
-          }
-          await new Promise<void>((resolve) => {
-            wal.flush(resolve);
-          });
+    t.after(() => rmSync(root, { recursive: true }));
+    const files = new NodeFileSystem();
+    const random = new SeededRandom(11);
+    const model = new WalModel();
+    const failures: Error[] = [];
+    for (let life = 0; life < 4; life++) {
+      const wal = await openOn(files, join(root, "wal"), failures);
+      assert.equal(describeWal(wal), model.describe());
+      for (let i = 0; i < 120; i++) {
+        for (let k = 0; k < 5; k++) {
+          const operation = drawOperation(random, model, 5);
+          stageOperation(wal, operation);
+          model.apply(operation);
         }
-        assert.equal(describeWal(wal), model.describe());
-        await wal.close();
+        await new Promise<void>((resolve) => {
+          wal.flush(resolve);
+        });
       }
-      assert.deepEqual(failures, []);
-    } finally {
-      rmSync(root, { recursive: true });
+      assert.equal(describeWal(wal), model.describe());
+      await wal.close();
     }
+    assert.deepEqual(failures, []);
   });
 });
 

@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { TrubaError } from "../../../src/base/errors.ts";
 import { limits } from "../../../src/base/limits.ts";
-import { LinkedNodes, idsOf, linkedPair, pair } from "./linked-nodes.ts";
+import { idsOf, linkedPair, pair, linked } from "./linked-nodes.ts";
 import type { MemoryLink } from "./memory-links.ts";
 
 function loseNextBatch(link: MemoryLink): void {
@@ -137,8 +137,7 @@ suite("peers that do what they should not", () => {
   });
 
   test("a node of another version is refused in words and tried late", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b"] });
+    const { nodes, a } = linked({ a: ["b"] });
     nodes.network.listen("b", { version: 2, accept: () => {} });
     await nodes.pass(1_000);
     assert.match(a.only.trouble, /version 2 of the links' protocol; this node speaks version 1/);
@@ -147,8 +146,7 @@ suite("peers that do what they should not", () => {
   });
 
   test("one who connects as a Truba node and never says hello is let go after ten seconds", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b"] });
+    const { nodes, a } = linked({ a: ["b"] });
     nodes.network.listen("b", {
       version: 1,
       accept: (link) => link.bind({ message() {}, binary() {}, drained() {}, closed() {} }),
@@ -162,8 +160,7 @@ suite("peers that do what they should not", () => {
 
 suite("history that was given up", () => {
   test("a peer that holds nothing of the document gets its base, in pieces, and then what comes", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a");
+    const { nodes, a } = linked({ a: [] });
     a.exchange.write(1_000, "default", "x".repeat(1_000));
     a.exchange.trimmed = 900;
     const b = nodes.node("b", { peers: ["a"] });
@@ -177,9 +174,7 @@ suite("history that was given up", () => {
   });
 
   test("a peer that holds a part of it and lacks what is gone is told of as a trouble, and the rest goes on", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a");
-    const b = nodes.node("b", { peers: ["a"] });
+    const { nodes, a, b } = linked({ a: [], b: ["a"] });
     a.exchange.write(2);
     await nodes.pass(500);
     must(nodes.network.links[0]).near.break();

@@ -6,32 +6,11 @@ import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { VirtualClock } from "../../../src/base/virtual-clock.ts";
 import { Links } from "../../../src/documents/links/links.ts";
 import type { PeerAddress } from "../../../src/documents/links/message-link.ts";
-import type { LinkStatus, VectorClock } from "../../../src/documents/vocabulary.ts";
+import type { VectorClock } from "../../../src/documents/vocabulary.ts";
 import { MemoryExchange } from "./memory-exchange.ts";
 import { MemoryLink, MemoryNetwork } from "./memory-links.ts";
 
-export class LinkedNode {
-  readonly name: string;
-  readonly exchange: MemoryExchange;
-  readonly links: Links;
-
-  constructor(name: string, exchange: MemoryExchange, links: Links) {
-    this.name = name;
-    this.exchange = exchange;
-    this.links = links;
-  }
-
-  status(): readonly LinkStatus[] {
-    return this.links.status();
-  }
-
-  /** The one link's status. */
-  get only(): LinkStatus {
-    const [status] = this.status();
-    if (status === undefined) throw new Error(`${this.name} has no link`);
-    return status;
-  }
-}
+type LinkedNode = ReturnType<LinkedNodes["node"]>;
 
 export interface NodeParts {
   readonly peers?: readonly string[];
@@ -49,7 +28,7 @@ export class LinkedNodes {
   #seeds = 0;
 
   /** A node that listens at its name, and dials its peers when it is started. */
-  node(name: string, parts: NodeParts = {}): LinkedNode {
+  node(name: string, parts: NodeParts = {}) {
     const { clock, network } = this;
     const { peers = [], source = name, nodeId = ++this.#nodeIds, logger = silentLogger } = parts;
     const exchange = parts.exchange ?? new MemoryExchange(clock, source, nodeId);
@@ -69,7 +48,16 @@ export class LinkedNodes {
       },
     });
     links.start();
-    return new LinkedNode(name, exchange, links);
+    return {
+      name,
+      exchange,
+      links,
+      status: () => links.status(),
+      /** The status of its only link. */
+      get only() {
+        return must(links.status()[0], `${name} has no link`);
+      },
+    };
   }
 
   /** Connects a silent listener to a node. */
@@ -85,11 +73,15 @@ export class LinkedNodes {
   }
 }
 
-/** Two nodes, of which `a` dials `b`. */
-export function pair() {
+/** Starts the named nodes in order. Each dials the peers in its list. */
+export function linked<Name extends string>(dials: Record<Name, string[]>) {
   const nodes = new LinkedNodes();
-  return { nodes, a: nodes.node("a", { peers: ["b"] }), b: nodes.node("b") };
+  const started = {} as Record<Name, LinkedNode>;
+  for (const name in dials) started[name] = nodes.node(name, { peers: dials[name] });
+  return { nodes, ...started };
 }
+
+export const pair = () => linked({ a: ["b"], b: [] });
 
 /** A pair whose link is up, with the link's ends: `near` at `a`, `far` at `b`. */
 export async function linkedPair() {

@@ -5,12 +5,20 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../../src/base/limits.ts";
 import { must } from "../../../src/base/assert.ts";
-import { LinkedNodes, idsOf, pair } from "./linked-nodes.ts";
+import { LinkedNodes, idsOf, pair, linked } from "./linked-nodes.ts";
+
+/** The link that has carried transactions. */
+function carrierOf({ network }: LinkedNodes) {
+  return must(
+    network.links.find(({ near, far }) =>
+      [...near.sentTexts, ...far.sentTexts].some((text) => text[0] === "["),
+    ),
+  );
+}
 
 suite("links between two Truba nodes", () => {
   test("what either has, before and after they are linked, comes to the other, in order for each source", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a");
+    const { nodes, a } = linked({ a: [] });
     a.exchange.write(3);
     const b = nodes.node("b", { peers: ["a"] });
     b.exchange.write(2);
@@ -33,8 +41,7 @@ suite("links between two Truba nodes", () => {
   });
 
   test("all documents go over one link, also those that are made later", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a");
+    const { nodes, a } = linked({ a: [] });
     a.exchange.write(1, "notes");
     const b = nodes.node("b", { peers: ["a"] });
     await nodes.pass(100);
@@ -61,8 +68,7 @@ suite("links between two Truba nodes", () => {
   });
 
   test("a peer becomes a member of every document of both, and says its clock and what it holds", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a");
+    const { nodes, a } = linked({ a: [] });
     a.exchange.write(1);
     const b = nodes.node("b", { peers: ["a"] });
     b.exchange.write(1, "notes");
@@ -75,9 +81,7 @@ suite("links between two Truba nodes", () => {
   });
 
   test("whom one node has met, all know before they hear its clocks", async () => {
-    const nodes = new LinkedNodes();
-    const far = nodes.node("far");
-    nodes.node("middle", { peers: ["far"] });
+    const { nodes, far } = linked({ far: [], middle: ["far"] });
     await nodes.pass(1_200);
     nodes.node("late", { peers: ["middle"] });
     await nodes.pass(1_200);
@@ -85,10 +89,7 @@ suite("links between two Truba nodes", () => {
   });
 
   test("a clock that only a node two links away can tell is asked for through the one between", async () => {
-    const nodes = new LinkedNodes();
-    const far = nodes.node("far");
-    nodes.node("middle", { peers: ["far"] });
-    const near = nodes.node("near", { peers: ["middle"] });
+    const { nodes, far, near } = linked({ far: [], middle: ["far"], near: ["middle"] });
     await nodes.pass(3_000);
     near.exchange.tentative = true;
     far.exchange.write(1);
@@ -126,20 +127,14 @@ suite("links between two Truba nodes", () => {
   });
 
   test("both name each other: two links, transactions go over one, and over the other when that is lost", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b"] });
-    const b = nodes.node("b", { peers: ["a"] });
+    const { nodes, a, b } = linked({ a: ["b"], b: ["a"] });
     await nodes.pass(2_000);
     assert.equal(a.status().filter(({ state }) => state === "up").length, 2);
     a.exchange.write(5);
     await nodes.pass(100);
     assert.equal(b.exchange.duplicateCount, 0);
     assert.deepEqual(b.exchange.log(), idsOf("a", 5));
-    const carrier = must(
-      nodes.network.links.find(({ near, far }) =>
-        [near, far].some(({ sentTexts }) => sentTexts.some((text) => text[0] === "[")),
-      ),
-    );
+    const carrier = carrierOf(nodes);
     nodes.network.forget(carrier.to);
     carrier.near.break();
     a.exchange.write(5);
@@ -148,18 +143,12 @@ suite("links between two Truba nodes", () => {
   });
 
   test("what the lost one of two links had not sent goes over the other at once", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b"] });
-    const b = nodes.node("b", { peers: ["a"] });
+    const { nodes, a, b } = linked({ a: ["b"], b: ["a"] });
     await nodes.pass(2_000);
     for (const { near, far } of nodes.network.links) near.stuck = far.stuck = true;
     a.exchange.write(5);
     await nodes.pass(10);
-    const carrier = must(
-      nodes.network.links.find(({ near, far }) =>
-        [near, far].some(({ sentTexts }) => sentTexts.some((text) => text[0] === "[")),
-      ),
-    );
+    const carrier = carrierOf(nodes);
     for (const { near, far } of nodes.network.links) near.stuck = far.stuck = false;
     nodes.network.forget("a");
     nodes.network.forget("b");
@@ -223,8 +212,7 @@ suite("who is who", () => {
   });
 
   test("two peers of one name: the second is refused", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b", "c"] });
+    const { nodes, a } = linked({ a: ["b", "c"] });
     nodes.node("b", { source: "same" });
     nodes.node("c", { source: "same" });
     await nodes.pass(1_000);
@@ -236,8 +224,7 @@ suite("who is who", () => {
   });
 
   test("a node that has restarted replaces its old links at once", async () => {
-    const nodes = new LinkedNodes();
-    const b = nodes.node("b");
+    const { nodes, b } = linked({ b: [] });
     const first = nodes.node("a", { peers: ["b"], nodeId: 9 });
     await nodes.pass(500);
     // It dies silently, and comes back with its data.
@@ -254,10 +241,7 @@ suite("who is who", () => {
 
 suite("three nodes", () => {
   test("in a chain: what either end has comes to the other through the middle, clocks too", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a");
-    const b = nodes.node("b", { peers: ["a"] });
-    const c = nodes.node("c", { peers: ["b"] });
+    const { nodes, a, b, c } = linked({ a: [], b: ["a"], c: ["b"] });
     a.exchange.tentative = b.exchange.tentative = c.exchange.tentative = true;
     a.exchange.write(3);
     c.exchange.write(3);
@@ -270,11 +254,7 @@ suite("three nodes", () => {
   });
 
   test("in a chain nobody gets back what it has sent", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a");
-    const b = nodes.node("b", { peers: ["a"] });
-    const c = nodes.node("c", { peers: ["b"] });
-    const d = nodes.node("d", { peers: ["c"] });
+    const { nodes, a, b, c, d } = linked({ a: [], b: ["a"], c: ["b"], d: ["c"] });
     await nodes.pass(500);
     a.exchange.write(5);
     d.exchange.write(5);
@@ -287,9 +267,7 @@ suite("three nodes", () => {
   });
 
   test("a link that comes later is known to those that were there: what goes over it is not relayed", async () => {
-    const nodes = new LinkedNodes();
-    const b = nodes.node("b");
-    const c = nodes.node("c", { peers: ["b"] });
+    const { nodes, b, c } = linked({ b: [], c: ["b"] });
     await nodes.pass(500);
     const a = nodes.node("a", { peers: ["b", "c"] });
     await nodes.pass(500);
@@ -302,10 +280,7 @@ suite("three nodes", () => {
   });
 
   test("in a triangle nobody relays what a peer gets first hand", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a");
-    const b = nodes.node("b", { peers: ["a"] });
-    const c = nodes.node("c", { peers: ["a", "b"] });
+    const { nodes, a, b, c } = linked({ a: [], b: ["a"], c: ["a", "b"] });
     await nodes.pass(500);
     a.exchange.write(50);
     await nodes.pass(5_000);
@@ -316,10 +291,7 @@ suite("three nodes", () => {
   });
 
   test("a first-hand link that brings nothing is helped out by the others after two heartbeats", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a");
-    nodes.node("b", { peers: ["a"] });
-    const c = nodes.node("c", { peers: ["a", "b"] });
+    const { nodes, a, c } = linked({ a: [], b: ["a"], c: ["a", "b"] });
     await nodes.pass(500);
     const [direct] = nodes.network.between("a", "c");
     // Transactions of a never come to c over their own link.

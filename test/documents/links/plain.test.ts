@@ -5,7 +5,7 @@ import { must } from "../../../src/base/assert.ts";
 import { TrubaError } from "../../../src/base/errors.ts";
 import { limits } from "../../../src/base/limits.ts";
 import type { MemoryLink } from "./memory-links.ts";
-import { LinkedNodes, idsOf } from "./linked-nodes.ts";
+import { LinkedNodes, idsOf, linked } from "./linked-nodes.ts";
 
 /** A scripted plain peer at an address. */
 function plainPeer(nodes: LinkedNodes, name = "p") {
@@ -46,9 +46,7 @@ const transaction = (id: number, payload = "[]", source = "p"): string =>
 
 suite("whoever listens (D12)", () => {
   test("gets everything in the order in which this node took it, then what comes", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a");
-    const b = nodes.node("b", { peers: ["a"] });
+    const { nodes, a, b } = linked({ a: [], b: ["a"] });
     a.exchange.write(2);
     await nodes.pass(100);
     b.exchange.write(2);
@@ -63,9 +61,7 @@ suite("whoever listens (D12)", () => {
   });
 
   test("gets of each source what is behind the count that it names, also of sources that it does not know", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a");
-    const b = nodes.node("b", { peers: ["a"] });
+    const { nodes, a, b } = linked({ a: [], b: ["a"] });
     a.exchange.write(3);
     b.exchange.write(2);
     await nodes.pass(100);
@@ -75,8 +71,7 @@ suite("whoever listens (D12)", () => {
   });
 
   test("may wait for a document that there is not yet", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a");
+    const { nodes, a } = linked({ a: [] });
     const listener = nodes.listen(a, {}, "later");
     await nodes.pass(100);
     a.exchange.write(1);
@@ -86,8 +81,7 @@ suite("whoever listens (D12)", () => {
   });
 
   test("takes nothing for a while: a bounded part is buffered, and the cursor waits (P8)", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a");
+    const { nodes, a } = linked({ a: [] });
     a.exchange.write(5_000, "default", "x".repeat(1_000));
     const listener = nodes.listen(a);
     const { far } = listener;
@@ -104,8 +98,7 @@ suite("whoever listens (D12)", () => {
   });
 
   test("is not sent what is longer than 32 KiB as a message; the link says so, and goes on", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a");
+    const { nodes, a } = linked({ a: [] });
     const around = Buffer.byteLength(transaction(2, "", "a"));
     const room = limits.documentPlainMaxBytes - around;
     a.exchange.write(1);
@@ -123,8 +116,7 @@ suite("whoever listens (D12)", () => {
   });
 
   test("is believed nothing that it says", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a");
+    const { nodes, a } = linked({ a: [] });
     const listener = nodes.listen(a);
     await nodes.pass(10);
     listener.link.send(transaction(1));
@@ -135,8 +127,7 @@ suite("whoever listens (D12)", () => {
   });
 
   test("is let go when the node stops", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a");
+    const { nodes, a } = linked({ a: [] });
     const listener = nodes.listen(a);
     await nodes.pass(10);
     a.links.stop();
@@ -263,9 +254,7 @@ suite("plain peers that we dial (D12)", () => {
   });
 
   test("a relay between two nodes: neither gets its own back, nor anything twice", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["p"] });
-    const b = nodes.node("b", { peers: ["p"] });
+    const { nodes, a, b } = linked({ a: ["p"], b: ["p"] });
     const subscribers: MemoryLink[] = [];
     const wal: string[] = [];
     const seen = new Set<string>();

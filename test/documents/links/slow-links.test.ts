@@ -3,12 +3,11 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
-import { LinkedNodes, idsOf, linkedPair, pair } from "./linked-nodes.ts";
+import { idsOf, linkedPair, pair, linked } from "./linked-nodes.ts";
 
 suite("peers that are away or slow", () => {
   test("a peer that is down is dialed again with full jitter up to 30 s, for ever, and nothing is final meanwhile", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a", { peers: ["b"] });
+    const { nodes, a } = linked({ a: ["b"] });
     await nodes.pass(120_000);
     const { dials } = nodes.network;
     assert.ok(dials > 8 && dials < 60, `${dials} dials in two minutes`);
@@ -37,8 +36,7 @@ suite("peers that are away or slow", () => {
   });
 
   test("a link that breaks in the middle of catching up goes on behind what was durable", async () => {
-    const nodes = new LinkedNodes();
-    const a = nodes.node("a");
+    const { nodes, a } = linked({ a: [] });
     a.exchange.write(5_000, "default", "x".repeat(1_000));
     const b = nodes.node("b", { peers: ["a"] });
     b.exchange.durableMs = 100;

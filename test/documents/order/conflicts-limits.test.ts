@@ -7,15 +7,15 @@ import { limits } from "../../../src/base/limits.ts";
 import { findConflicts } from "../../../src/documents/order/conflicts.ts";
 import type { PlacedTransaction } from "../../../src/documents/vocabulary.ts";
 import type { Json } from "../../../src/base/json.ts";
-import { brief, conflicts, placed, type Step } from "./conflicts-world.ts";
+import { brief, conflicts, placed, type Step, by } from "./conflicts-world.ts";
 
 suite("conflicts: limits (P8)", () => {
   test("large values are left out, and the last 1,000 conflicts count", () => {
     const large = "x".repeat(5_000);
     const found = conflicts({}, [
-      { by: "a:1", seen: {}, does: eightHundred(large) },
-      { by: "b:1", seen: {}, does: eightHundred(1) },
-      { by: "c:1", seen: {}, does: eightHundred(2) },
+      by("a:1", {}, ...eightHundred(large)),
+      by("b:1", {}, ...eightHundred(1)),
+      by("c:1", {}, ...eightHundred(2)),
     ]);
     assert.equal(found.length, limits.documentHistoryMaxCount);
     assert.deepEqual([found.at(0)?.path, found.at(0)?.loser.source], ["/k600", "a"]);

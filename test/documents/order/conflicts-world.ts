@@ -13,23 +13,21 @@ import { Tree } from "../../../src/patch/tree.ts";
 
 export type Step = readonly [op: string, path: string, valueOrFrom?: Json];
 
-export interface Given {
-  readonly by: string;
-  readonly seen?: VectorClock;
-  readonly does: readonly Step[];
+/** The transaction `source:id`, whose author had seen `seen`. A plain peer does not tell that. */
+export function by(name: string, seen: VectorClock | undefined, ...steps: Step[]) {
+  return placed(name, steps.map(operationOf), seen);
 }
 
 /** Runs them in this order, and returns their conflicts. */
-export function conflicts(start: Json, given: readonly Given[]): readonly Conflict[] {
+export function conflicts(start: Json, given: readonly PlacedTransaction[]): readonly Conflict[] {
   const tree = new Tree(start);
-  const transactions = given.map(({ by, seen, does }): PlacedTransaction => {
-    const operations = does.map(operationOf);
-    const failure = tree.apply(decodePatch(operations), undefined, {
+  const transactions = given.map((transaction): PlacedTransaction => {
+    const failure = tree.apply(decodePatch(transaction.operations), undefined, {
       upsert: false,
       maxWeight: limits.documentMaxBytes,
     });
     return {
-      ...placed(by, operations, seen),
+      ...transaction,
       verdict: failure === undefined ? { kind: "ok" } : rejectionOf(failure),
     };
   });
@@ -45,11 +43,11 @@ function operationOf([op, path, more]: Step): Json {
 }
 
 export function placed(
-  by: string,
+  name: string,
   operations: readonly Json[],
   seen?: VectorClock,
 ): PlacedTransaction {
-  const [source = "", id = ""] = by.split(":");
+  const [source = "", id = ""] = name.split(":");
   return {
     source,
     id: Number(id),
@@ -65,7 +63,7 @@ export function placed(
 
 export function brief(found: readonly Conflict[]): string[] {
   return found.map(({ kind, path, loser, winner }) => {
-    const by = winner === undefined ? "" : ` by ${winner.source}:${winner.id}`;
-    return `${kind} ${path} ${loser.source}:${loser.id}${by}`;
+    const blamed = winner === undefined ? "" : ` by ${winner.source}:${winner.id}`;
+    return `${kind} ${path} ${loser.source}:${loser.id}${blamed}`;
   });
 }

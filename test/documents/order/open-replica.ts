@@ -16,16 +16,12 @@ interface Settings {
 }
 
 export function open(source: string, settings: Settings = {}): Replica {
-  const { wallMs = 1_000, lenient = false, ...rest } = settings;
-  const replica = unrestored(source, { wallMs, lenient, ...rest });
+  const replica = unrestored(source, settings);
   replica.restored();
   return replica;
 }
 
-export function unrestored(
-  source: string,
-  { wallMs = 1_000, lenient = false, ...rest }: Settings,
-): Replica {
+export function unrestored(source: string, { wallMs = 1_000, lenient = false, ...rest }: Settings) {
   return new Replica({
     name: "d",
     source,

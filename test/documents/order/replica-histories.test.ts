@@ -11,52 +11,25 @@ import { sameEverywhere } from "./replica-invariants.ts";
 /** `SEED=n` runs one history only, `HISTORIES=n` so many of each kind. */
 const seedGiven = process.env["SEED"];
 const histories = Number(process.env["HISTORIES"] ?? 25);
+const defaults = { nodes: 3, plain: 1, steps: 60, lenient: false, known: false };
 
 suite("random histories of replicas (P6)", () => {
-  kind("members known to each other", {
-    nodes: 3,
-    plain: 0,
-    steps: 60,
-    lenient: false,
-    known: true,
-  });
-  kind("with plain peers, in a lenient document", {
-    nodes: 3,
-    plain: 2,
-    steps: 60,
-    lenient: true,
-    known: true,
-  });
-  kind("writers who meet late", { nodes: 4, plain: 1, steps: 60, lenient: false, known: false });
-  kind("with a short tail", {
-    nodes: 2,
-    plain: 1,
-    steps: 60,
-    lenient: true,
-    known: true,
-    maxTail: 5,
-  });
-  kind("a member that is evicted and returns", {
-    nodes: 3,
-    plain: 1,
-    steps: 60,
-    lenient: false,
-    known: false,
-    evicted: 1,
-  });
+  kind("members known to each other", { plain: 0, known: true });
+  kind("with plain peers, in a lenient document", { plain: 2, lenient: true, known: true });
+  kind("writers who meet late", { nodes: 4 });
+  kind("with a short tail", { nodes: 2, lenient: true, known: true, maxTail: 5 });
+  kind("a member that is evicted and returns", { evicted: 1 });
   kind("two of five that are evicted and return", {
     nodes: 5,
-    plain: 1,
     steps: 80,
     lenient: true,
-    known: false,
     evicted: 2,
     maxTail: 20,
   });
-  kind("five nodes", { nodes: 5, plain: 2, steps: 80, lenient: false, known: true });
+  kind("five nodes", { nodes: 5, plain: 2, steps: 80, known: true });
 });
 
-function kind(title: string, options: Omit<WorldOptions, "seed">): void {
+function kind(title: string, options: Partial<WorldOptions>): void {
   test(title, () => {
     const seeds =
       seedGiven === undefined
@@ -64,7 +37,7 @@ function kind(title: string, options: Omit<WorldOptions, "seed">): void {
         : [Number(seedGiven)];
     for (const seed of seeds) {
       try {
-        runOne({ ...options, seed });
+        runOne({ ...defaults, ...options, seed });
       } catch (error) {
         throw new Error(`history ${seed} of "${title}": ${(error as Error).message}`, {
           cause: error,

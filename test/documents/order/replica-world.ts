@@ -281,10 +281,7 @@ interface Simple {
 }
 
 /** A reference model of order, verdicts and document. It shares only patch and payload code. */
-export function expected(
-  stored: readonly StoredTransaction[],
-  lenient: boolean,
-): { readonly order: string[]; readonly text: string } {
+export function expected(stored: readonly StoredTransaction[], lenient: boolean) {
   const all: Simple[] = [];
   for (const { source, id, payload } of [...stored].sort((a, b) => a.id - b.id)) {
     const stamp = decodePayload(payload).metadata?.stamp;

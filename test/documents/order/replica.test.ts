@@ -8,6 +8,7 @@ import type { ReplicaBase } from "../../../src/documents/order/replica-base.ts";
 import type { Json } from "../../../src/base/json.ts";
 import { add, issue, open, plain, replace } from "./open-replica.ts";
 import { orderText, sameEverywhere } from "./replica-invariants.ts";
+import { pluck } from "../../lists.ts";
 
 suite("a replica's own transactions", () => {
   test("Ids count from 1, and the payload is the patch with Truba's member in its first operation", () => {
@@ -253,15 +254,9 @@ suite("what comes from peers", () => {
       { source: "b", from: 3, to: 3 },
     ]);
     assert.deepEqual([received.accepted.length, a.text()], [0, "{}"]);
-    assert.deepEqual(
-      a.receive([one], "truba").accepted.map(({ id }) => id),
-      [1, 2],
-    );
+    assert.deepEqual(pluck(a.receive([one], "truba").accepted, "id"), [1, 2]);
     assert.deepEqual(a.missing(), [{ source: "b", from: 3, to: 3 }]);
-    assert.deepEqual(
-      a.receive([three], "truba").accepted.map(({ id }) => id),
-      [3, 4],
-    );
+    assert.deepEqual(pluck(a.receive([three], "truba").accepted, "id"), [3, 4]);
     assert.deepEqual([a.missing(), a.text()], [[], b.text()]);
   });
 

@@ -7,24 +7,18 @@ suite("batches of the documents' journal", () => {
     const batch = new JournalBatch();
     const transaction = { source: "ä", id: 7, payload: "[]", zeroBased: true, arrivedMs: 1 };
     batch.add({ kind: "transaction", document: "notes", transaction });
-    batch.add({ kind: "ceiling", clock: { ms: 5, counter: 1 } });
-    batch.add({ kind: "node", source: "a" });
-    batch.add({ kind: "author", document: "notes", source: "a~1" });
-    batch.add({ kind: "known", sources: ["b", "c"] });
-    batch.add({
-      kind: "frontier",
-      document: "notes",
-      frontier: { ms: 2 ** 47, counter: 2 ** 32 - 1 },
-    });
-    batch.add({ kind: "files", document: "notes", checkpoint: 12 });
-    assert.deepEqual(decodeBatch(Buffer.from(batch.seal(3)), "it"), [
-      { kind: "transaction", document: "notes", transaction: { ...transaction, arrivedMs: 3 } },
+    const others = [
       { kind: "ceiling", clock: { ms: 5, counter: 1 } },
       { kind: "node", source: "a" },
       { kind: "author", document: "notes", source: "a~1" },
       { kind: "known", sources: ["b", "c"] },
       { kind: "frontier", document: "notes", frontier: { ms: 2 ** 47, counter: 2 ** 32 - 1 } },
       { kind: "files", document: "notes", checkpoint: 12 },
+    ] as const;
+    for (const record of others) batch.add(structuredClone(record));
+    assert.deepEqual(decodeBatch(Buffer.from(batch.seal(3)), "it"), [
+      { kind: "transaction", document: "notes", transaction: { ...transaction, arrivedMs: 3 } },
+      ...others,
     ]);
   });
 
