@@ -1,4 +1,4 @@
-/** Certificates for tests, made by openssl on elliptic curves: an authority, what it has signed, and another authority that nobody trusts. */
+/** Certificates made by openssl: a trusted authority, a stranger, and some that they signed. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

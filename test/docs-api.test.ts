@@ -1,13 +1,13 @@
-/** docs/api.md: every public name is on it and nothing else, its examples compile and print what they say, and every public name has a docstring. */
+/** docs/api.md lists exactly the public names, and its examples run. Each name has a docstring. */
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { session } from "../src/client/definitions.ts";
 import { TestNode } from "./client/test-node.ts";
 import { ExampleFolder, examplesOf } from "./docs-examples.ts";
 import { exportsOf, undocumented } from "./docs-exports.ts";
+import { TemporaryFolder } from "./resources.ts";
 
 const root = join(import.meta.dirname, "..");
 const page = readFileSync(join(root, "docs", "api.md"), "utf8");
@@ -54,27 +54,22 @@ suite("docs/api.md", () => {
   test("its examples compile under the strictest settings, run, and print what they say", async (t) => {
     const examples = examplesOf(page);
     assert.ok(examples.length >= 10, `${examples.length} examples`);
-    const node = await TestNode.start({ sessions: [session("checkout")] });
-    const folder = mkdtempSync(join(tmpdir(), "truba-docs-"));
-    try {
-      // The page has the well-known ports; these are free ones.
-      const ran = new ExampleFolder(folder, examples, {
-        "127.0.0.1:8765": node.address,
-        "http://127.0.0.1:8080": await node.httpUrl(),
+    await using node = await TestNode.start({ sessions: [session("checkout")] });
+    using folder = new TemporaryFolder();
+    // The page has the well-known ports; these are free ones.
+    const ran = new ExampleFolder(folder.path, examples, {
+      "127.0.0.1:8765": node.address,
+      "http://127.0.0.1:8080": await node.httpUrl(),
+    });
+    const [typeErrors, outcomes] = await Promise.all([ran.typeErrors(), ran.outcomes()]);
+    assert.equal(typeErrors, "");
+    for (const [i, { line, expected }] of examples.entries())
+      await t.test(`line ${line}`, () => {
+        const { printed, error } = outcomes[i] ?? { printed: [], error: "did not run" };
+        assert.equal(error, undefined);
+        assert.ok(expected.length > 0, "an example shows what comes of it");
+        assert.deepEqual(printed, expected);
       });
-      const [typeErrors, outcomes] = await Promise.all([ran.typeErrors(), ran.outcomes()]);
-      assert.equal(typeErrors, "");
-      for (const [i, { line, expected }] of examples.entries())
-        await t.test(`line ${line}`, () => {
-          const { printed, error } = outcomes[i] ?? { printed: [], error: "did not run" };
-          assert.equal(error, undefined);
-          assert.ok(expected.length > 0, "an example shows what comes of it");
-          assert.deepEqual(printed, expected);
-        });
-    } finally {
-      rmSync(folder, { recursive: true, force: true });
-      await node.stop();
-    }
   });
 });
 

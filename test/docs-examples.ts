@@ -1,6 +1,6 @@
 /**
- * The examples of a page: each block of TypeScript is a program of its own, compiled under the strictest settings and run in a folder of its own; one that is marked
- * `ts continued` goes on where the block before it ended. What a program prints must be what stands behind `// →` in it, line by line.
+ * Compiles and runs each TypeScript block of a page as a program, in its own folder. A block marked
+ * `ts continued` extends the one before. The output must equal the `// →` comments.
  */
 import { spawn } from "node:child_process";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
@@ -46,7 +46,7 @@ export class ExampleFolder {
   readonly #path: string;
   readonly #examples: readonly Example[];
 
-  /** `replaced`: what stands for each of these texts when the examples run, such as a free port for a well-known one. */
+  /** `replaced`: substitutions in the examples, such as a free port for a well-known one. */
   constructor(
     path: string,
     examples: readonly Example[],
@@ -123,7 +123,7 @@ const settings = {
   include: ["example-*.ts"],
 };
 
-/** Runs each in its place. What they leave behind in the process, such as a timer, must not keep it from ending. */
+/** Runs each example in its folder. A leftover timer must not keep the process alive. */
 function runner(count: number): string {
   return `
 for (let i = 0; i < ${count}; i++) {

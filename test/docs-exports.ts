@@ -31,7 +31,7 @@ export function exportsOf(root: string, door: string): Exported[] {
   });
 }
 
-/** `file: name` or `file: name.method` for all that a door exports and that has no docstring directly before it. */
+/** The exports without a docstring, as `file: name` or `file: name.method`. */
 export function undocumented(root: string, door: string): string[] {
   const silent: string[] = [];
   for (const { name, file } of exportsOf(root, door)) {
@@ -61,7 +61,7 @@ export function undocumented(root: string, door: string): string[] {
   return silent;
 }
 
-/** Methods without a docstring. Data may speak for itself by its name, and a constructor needs none where users do not construct. */
+/** Methods without a docstring. Fields and constructors need none. */
 function silentMembers(
   { body }: Class | TSInterfaceDeclaration,
   text: string,

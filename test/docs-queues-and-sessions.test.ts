@@ -1,4 +1,4 @@
-/** docs/queues-and-sessions.md says what the machines do: every cell of its two tables is played, and every guarantee names tests that are there. */
+/** Plays both tables of docs/queues-and-sessions.md, and finds the tests of its guarantees. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -37,7 +37,7 @@ function tableBehind(heading: string): readonly (readonly string[])[] {
   return rows.filter((row) => row[0] !== "---");
 }
 
-/** Plays each cell: a thing in the column's state, to which the row's event happens. The page and what is known here must name the same. */
+/** Plays the row's event in the column's state. Page and test must have the same cells. */
 function play(
   heading: string,
   known: { states: readonly string[]; events: readonly string[] },
@@ -69,7 +69,7 @@ interface TaskStory {
 
 const taskStates = ["gone", "waiting", "delayed", "leased", "leased, last delivery", "dead"];
 
-/** A task in a state of the table, with the lease of its last delivery, which in all states there was. */
+/** A task in a state of the table, with the lease of its last delivery. */
 function taskThatIs(state: string, event: string): TaskStory {
   const world = new QueueWorld();
   const ms = (words: string): number => (event === words ? shortMs : longMs);
@@ -136,10 +136,8 @@ function settle(
 }
 
 function pass({ world }: TaskStory): void {
-  world.pass(shortMs - 1);
-  world.due();
-  world.pass(1);
-  world.due();
+  world.advance(shortMs - 1);
+  world.advance(1);
 }
 
 interface SessionStory {
@@ -176,18 +174,19 @@ function sessionState({ replica, handle: { session } }: SessionStory): string {
 const epoch = "with its last epoch";
 const data = bytes("x");
 
+function write(verb: Parameters<SessionReplica["outcome"]>[0], epochsAhead = 0) {
+  return ({ replica, handle }: SessionStory) =>
+    replica.outcome(verb, { ...handle, epoch: handle.epoch + epochsAhead, data });
+}
+
 const sessionEvents: Readonly<Record<string, (story: SessionStory) => Outcome | void>> = {
-  [`\`append\` ${epoch}`]: ({ replica, handle: { session, epoch: last } }) =>
-    replica.outcome("session.append", { session, epoch: last, data }),
-  [`\`replace\` ${epoch}`]: ({ replica, handle: { session, epoch: last } }) =>
-    replica.outcome("session.replace", { session, epoch: last, data }),
-  [`\`touch\` ${epoch}`]: ({ replica, handle }) => replica.outcome("session.touch", handle),
-  [`\`store\` ${epoch}`]: ({ replica, handle }) => replica.outcome("session.store", handle),
-  [`\`delete\` ${epoch}`]: ({ replica, handle }) => replica.outcome("session.delete", handle),
-  "`append` with another epoch": ({ replica, handle: { session, epoch: last } }) =>
-    replica.outcome("session.append", { session, epoch: last + 1, data }),
-  "`delete` with another epoch": ({ replica, handle: { session, epoch: last } }) =>
-    replica.outcome("session.delete", { session, epoch: last + 1 }),
+  [`\`append\` ${epoch}`]: write("session.append"),
+  [`\`replace\` ${epoch}`]: write("session.replace"),
+  [`\`touch\` ${epoch}`]: write("session.touch"),
+  [`\`store\` ${epoch}`]: write("session.store"),
+  [`\`delete\` ${epoch}`]: write("session.delete"),
+  "`append` with another epoch": write("session.append", 1),
+  "`delete` with another epoch": write("session.delete", 1),
   "`take` before its time": ({ replica }) => {
     replica.pass(shortMs - 1);
     replica.take(["k"]);

@@ -1,11 +1,12 @@
 /** The examples of the pages about tasks compile, run, and print what they say. */
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { pluck } from "./checks.ts";
 import { TestNode } from "./client/test-node.ts";
 import { ExampleFolder, examplesOf } from "./docs-examples.ts";
+import { TemporaryFolder } from "./resources.ts";
 
 const pages = ["tasks.md", "from-bullmq.md", "from-sqs.md"];
 
@@ -15,21 +16,16 @@ test(`the examples of ${pages.join(", ")}`, async () => {
   );
   const examples = examplesOf(texts.join("\n"));
   assert.ok(examples.length >= pages.length);
-  const node = await TestNode.start({ sessions: [] });
-  const folder = mkdtempSync(join(tmpdir(), "truba-docs-"));
-  try {
-    const ran = new ExampleFolder(folder, examples, {
-      "127.0.0.1:8765": node.address,
-      "http://127.0.0.1:8080": await node.httpUrl(),
-    });
-    const [typeErrors, outcomes] = await Promise.all([ran.typeErrors(), ran.outcomes()]);
-    assert.equal(typeErrors, "");
-    assert.deepEqual(
-      outcomes.map(({ error, printed }) => error ?? printed),
-      examples.map(({ expected }) => expected),
-    );
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-    await node.stop();
-  }
+  await using node = await TestNode.start({ sessions: [] });
+  using folder = new TemporaryFolder();
+  const ran = new ExampleFolder(folder.path, examples, {
+    "127.0.0.1:8765": node.address,
+    "http://127.0.0.1:8080": await node.httpUrl(),
+  });
+  const [typeErrors, outcomes] = await Promise.all([ran.typeErrors(), ran.outcomes()]);
+  assert.equal(typeErrors, "");
+  assert.deepEqual(
+    outcomes.map(({ error, printed }) => error ?? printed),
+    pluck(examples, "expected"),
+  );
 });

@@ -1,4 +1,4 @@
-/** The reference pages say what the code does: the tables of errors and limits, checked both ways. */
+/** The tables of errors and limits agree with the code, in both directions. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";

@@ -1,5 +1,5 @@
 /**
- * The engine under the library's suites and the acceptance tests: the own log, or the PostgreSQL that
+ * The engine of the library's suites and acceptance tests: the own log, or the PostgreSQL that
  * TRUBA_TEST_LOG names. A test with a clock of its own always runs on the own log.
  */
 import type { EmbeddedTruba } from "../src/embedded/embedded-truba.ts";

@@ -1,4 +1,4 @@
-/** P9: names that a released version had are there. What they do is held by the tests of each; their stored data by stored.test.ts. */
+/** P9: every name of a released version still exists. Stored data is in stored.test.ts. */
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";

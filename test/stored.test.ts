@@ -1,4 +1,4 @@
-/** Data folders that released versions have left behind (scripts/store-sample.ts): each opens whole, and its log is applied as it was then (P10). */
+/** P10: each data folder of a release (scripts/store-sample.ts) opens whole and as it was. */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -6,11 +6,11 @@ import { suite, test } from "node:test";
 import { brotliDecompressSync } from "node:zlib";
 import { limits } from "../src/base/limits.ts";
 import { MemoryFileSystem } from "../src/base/memory-file-system.ts";
-import { ProcessHold } from "../src/base/process-hold.ts";
 import { SystemClock } from "../src/base/system-clock.ts";
 import { session } from "../src/client/definitions.ts";
 import { ProcessClock } from "../simulator/process-clock.ts";
 import { TestNode } from "./client/test-node.ts";
+import { keepAlive } from "./node-builder.ts";
 import { Client, textOf } from "./processes/fixtures/client.ts";
 
 /** Commands sent in one piece, and the answer to the last. */
@@ -51,9 +51,8 @@ async function withStored(
   atMs: number,
   task: (node: TestNode, client: Client) => Promise<void>,
 ): Promise<void> {
-  const hold = new ProcessHold();
-  hold.take();
-  const node = await TestNode.start({
+  using _ = keepAlive();
+  await using node = await TestNode.start({
     files: storedFiles(name),
     clock: new ProcessClock(new SystemClock(), { wallOffsetMs: atMs - Date.now() }),
     partitions: 1,
@@ -72,8 +71,6 @@ async function withStored(
     await task(node, client);
   } finally {
     client.close();
-    await node.stop();
-    hold.end();
   }
 }
 

@@ -1,4 +1,4 @@
-/** The style of the repository, as a test: floors, import cycles, seams, names, lengths. And the checker itself. */
+/** The style of the repository (floors, cycles, seams, names, lengths), and its checker. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -79,21 +79,13 @@ suite("the style of the repository", () => {
   });
 });
 
-interface Planted {
-  readonly title: string;
-  readonly path: string;
-  readonly text: string;
-  /** `line: rule` of what must be found, nothing else; none for what is fine. */
-  readonly finds: readonly string[];
-}
-
 /** Breakable prose of so many columns. */
 const words = (columns: number): string => "a ".padEnd(columns, "b");
 
-const planted: readonly Planted[] = [
+/** `finds`: all expected findings, as `line: rule`. */
+const planted = [
   {
     title: "a comment beyond column 100 is found, also after code; drawings and strings are fine",
-    path: "src/base/a.ts",
     text: [
       "/**",
       ` * ${words(97)}`,
@@ -109,11 +101,9 @@ const planted: readonly Planted[] = [
     title: "an import of a lower floor is fine",
     path: "src/wal/a.ts",
     text: `/** A. */\nimport { x } from "../base/x.ts";\nexport const y = x;\n`,
-    finds: [],
   },
   {
     title: "an import of a higher floor is found",
-    path: "src/base/a.ts",
     text: `/** A. */\nimport { x } from "../wal/x.ts";\nexport const y = x;\n`,
     finds: ["2: floor"],
   },
@@ -169,7 +159,6 @@ const planted: readonly Planted[] = [
     title: "a test imports anything",
     path: "test/a.test.ts",
     text: `/** A. */\nimport { a } from "../src/cli/a.ts";\nconsole.log(a, Date.now());\n`,
-    finds: [],
   },
   {
     title: "the clock, randomness and timers are for the seams",
@@ -181,13 +170,11 @@ const planted: readonly Planted[] = [
     title: "a date from a number, a key and a member with a banned name are fine",
     path: "src/wal/a.ts",
     text: `/** A. */\nexport const a = new Date(5);\nexport const b = { process: 1, performance: 2 };\nexport const c = b.process;\nexport interface D { setTimeout(): void; fetch: number }\n`,
-    finds: [],
   },
   {
     title: "banned words in strings and comments are fine",
     path: "src/wal/a.ts",
     text: "/** Date.now() */\nexport const a = `Math.random() ${1}` + 'process.exit';\n// setTimeout(\n",
-    finds: [],
   },
   {
     title: "files, the network and drawing from crypto are for the seams",
@@ -209,7 +196,6 @@ const planted: readonly Planted[] = [
   },
   {
     title: "what TypeScript offers and we do without is found",
-    path: "src/base/a.ts",
     text: `/** A. */\nexport const a = 1 as any;\nexport const b = [1][0]!;\nexport enum C { D }\nexport class E { constructor(private f: number) {} }\nexport default a;\nlet g = 1;\nexport let h = g;\n`,
     finds: [
       "2: construct",
@@ -223,21 +209,17 @@ const planted: readonly Planted[] = [
   },
   {
     title: "words that put work off, and silenced checks, are found",
-    path: "src/base/a.ts",
     text: `/** A. */\n// TODO later\n// @ts-ignore\nexport const a = 1; // oxlint-disable-line\n`,
     finds: ["2: comment", "3: comment", "4: comment"],
   },
   {
     title: "a file without a header is found; a comment after the imports is one",
-    path: "src/base/a.ts",
     text: `export const a = 1;\n/** too late */\n`,
     finds: ["1: header"],
   },
   {
     title: "a header may stand after the imports",
-    path: "src/base/a.ts",
     text: `import { b } from "./b.ts";\n/** A. */\nexport const a = b;\n`,
-    finds: [],
   },
   {
     title: "a file that is not kebab-case is found",
@@ -253,19 +235,15 @@ const planted: readonly Planted[] = [
   },
   {
     title: "an import without .ts is found",
-    path: "src/base/a.ts",
     text: `/** A. */\nimport { b } from "./b";\nexport const a = b;\n`,
     finds: ["2: import"],
   },
   {
     title: "a file of 400 lines is fine",
-    path: "src/base/a.ts",
     text: `/** A. */\n${"// a\n".repeat(399)}`,
-    finds: [],
   },
   {
     title: "a file of 401 lines is found",
-    path: "src/base/a.ts",
     text: `/** A. */\n${"// a\n".repeat(400)}`,
     finds: ["401: length"],
   },
@@ -277,26 +255,22 @@ const planted: readonly Planted[] = [
   },
   {
     title: "a function of 90 lines of code is fine, comments and blank lines not counted",
-    path: "src/base/a.ts",
     text: `/** A. */\nexport function a() {\n${"  a();\n  // b\n\n".repeat(88)}}\nexport function c() {\n${"  c();\n".repeat(88)}}\n`,
-    finds: [],
   },
   {
     title: "a method of 91 lines of code is found",
-    path: "src/base/a.ts",
     text: `/** A. */\nexport class A {\n  b() {\n${"    this.b();\n".repeat(89)}  }\n}\n`,
     finds: ["3: length"],
   },
   {
     title: "a file that does not parse is found",
-    path: "src/base/a.ts",
     text: `/** A. */\nexport const = 1;\n`,
     finds: ["1: syntax"],
   },
 ];
 
 suite("the checker of the style", () => {
-  for (const { title, path, text, finds } of planted) {
+  for (const { title, path = "src/base/a.ts", text, finds = [] } of planted) {
     test(title, () => {
       const found = checkAll([new Source(path, text)]);
       assert.deepEqual(

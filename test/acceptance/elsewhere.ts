@@ -1,6 +1,6 @@
 /**
- * Where the checks and defects of the sources are tested that are not in this folder: by the number or name of the check, a file and a word of the titles there. A test holds that
- * they are there. What needs several real nodes comes with the cluster; the consensus under it is tested already.
+ * The checks and defects of the sources that other folders test. Each names a file and a word of a
+ * title there. A test verifies that these exist.
  */
 export interface Elsewhere {
   readonly what: string;

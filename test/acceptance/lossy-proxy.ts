@@ -1,6 +1,7 @@
-/** Between a client and a node: passes everything on until told to lose the answer to one request, and the connection with it. */
+/** A proxy before a node. It can lose one answer with its connection, or hang. */
 import { connect as dial, createServer, type Server, type Socket } from "node:net";
 import type { AddressInfo } from "node:net";
+import { listenLocally } from "../resources.ts";
 
 export class LossyProxy implements AsyncDisposable {
   readonly #server: Server;
@@ -8,6 +9,8 @@ export class LossyProxy implements AsyncDisposable {
   #word: string | undefined;
   /** Answers lost so far. */
   lost = 0;
+  /** Drops all bytes, and keeps the connections. */
+  hangs = false;
 
   private constructor(port: number) {
     this.#server = createServer((client) => this.#pass(client, dial(port, "127.0.0.1")));
@@ -16,7 +19,7 @@ export class LossyProxy implements AsyncDisposable {
   /** `address`: HOST:PORT of the node. */
   static async before(address: string): Promise<LossyProxy> {
     const proxy = new LossyProxy(Number(address.split(":").at(-1)));
-    await new Promise<void>((resolve) => void proxy.#server.listen(0, "127.0.0.1", resolve));
+    await listenLocally(proxy.#server);
     return proxy;
   }
 
@@ -24,7 +27,7 @@ export class LossyProxy implements AsyncDisposable {
     return `127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
-  /** The next request with this word reaches the node; its answer reaches nobody, and the connection breaks. */
+  /** The next request with this word arrives. Its answer is lost and the connection breaks. */
   loseAnswerTo(word: string): void {
     this.#word = word;
   }
@@ -51,11 +54,11 @@ export class LossyProxy implements AsyncDisposable {
         this.#word = undefined;
         losing = true;
       }
-      node.write(bytes);
+      if (!this.hangs) node.write(bytes);
     });
     node.on("data", (bytes) => {
       if (!losing) {
-        client.write(bytes);
+        if (!this.hangs) client.write(bytes);
         return;
       }
       // The node has done it.

@@ -5,9 +5,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect, session, TrubaError, VirtualClock } from "../../src/index.ts";
+import { connect, session, VirtualClock } from "../../src/index.ts";
 import { errorTable } from "../../src/base/errors.ts";
 import { kindDefaults } from "../../src/machines/sessions/kinds.ts";
+import { assertAscending, refusal } from "../checks.ts";
 import { TestNode } from "../client/test-node.ts";
 import { open } from "../engine.ts";
 import { request, TestServer } from "../server/test-server.ts";
@@ -19,13 +20,8 @@ const sessions = [theme];
 
 /** The code, and the number that it has in mpy6a. */
 async function refusalOf(refused: Promise<unknown>): Promise<[string, number | undefined]> {
-  try {
-    await refused;
-  } catch (error) {
-    if (error instanceof TrubaError) return [error.code, errorTable[error.code].mpy6a];
-    throw error;
-  }
-  return ["done", 200];
+  const { code } = await refusal(refused);
+  return [code, errorTable[code].mpy6a];
 }
 
 /** Id and epoch in an answer. */
@@ -75,14 +71,14 @@ suite("mpy6a: acceptance, through the library", () => {
     const kinds = [{ ...kindDefaults, name: "theme", number: 1 }];
     await using server = await TestServer.start({ kinds });
     const client = server.connect();
-    const opened = await server.exchange(client, request("SESSION.NEW", "theme", "DATA", "first"));
+    const opened = await client.call("SESSION.NEW", "theme", "DATA", "first");
     const { id, epoch } = handleIn(opened);
     client.send(request("SESSION.APPEND", id, epoch, "second"));
     client.hangUp();
     await server.clock.settle();
     const other = server.connect();
-    assert.match(await server.exchange(other, request("SESSION.GET", id)), /stored/);
-    const taken = await server.exchange(other, request("SESSION.TAKE", "theme"));
+    assert.match(await other.call("SESSION.GET", id), /stored/);
+    const taken = await other.call("SESSION.TAKE", "theme");
     assert.match(taken, /first[\s\S]*second/);
   });
 
@@ -149,14 +145,14 @@ suite("mpy6a: acceptance, through the library", () => {
     const kinds = [{ ...kindDefaults, name: "theme", number: 1, maxRepeats: 1 }];
     await using server = await TestServer.start({ kinds });
     const client = server.connect();
-    const opened = await server.exchange(client, request("SESSION.NEW", "theme"));
+    const opened = await client.call("SESSION.NEW", "theme");
     const { id, epoch } = handleIn(opened);
-    await server.exchange(client, request("SESSION.STORE", id, epoch, "AFTER", "0"));
-    const taken = handleIn(await server.exchange(client, request("SESSION.TAKE", "theme")));
+    await client.call("SESSION.STORE", id, epoch, "AFTER", "0");
+    const taken = handleIn(await client.call("SESSION.TAKE", "theme"));
     assert.equal(taken.id, id);
     const last = request("SESSION.STORE", id, taken.epoch, "AFTER", "0");
-    assert.match(await server.exchange(client, last), /dead/);
-    const late = await server.exchange(client, request("SESSION.APPEND", id, taken.epoch, "x"));
+    assert.match(await client.ask(last), /dead/);
+    const late = await client.call("SESSION.APPEND", id, taken.epoch, "x");
     assert.match(late, /^-REPEATLIMIT /);
     assert.equal(errorTable.REPEATLIMIT.mpy6a, 2001);
   });
@@ -236,10 +232,7 @@ suite("mpy6a: promises of its documents", () => {
     await handling.stop();
     assert.equal(order.length, 30);
     assert.equal(most, 3);
-    assert.deepEqual(
-      order,
-      [...order].sort((a, b) => a - b),
-    );
+    assertAscending(order);
   });
 
   test("repeat.md: the handler is asked again after each operation until it deletes or stores", async () => {

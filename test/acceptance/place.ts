@@ -1,12 +1,10 @@
-/** Where acceptance tests take place: a directory of their own on the real disk, and what a process leaves there when it dies. */
-import { cpSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+/** The data folder of an acceptance test, on the real disk. */
+import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { copiedFrom } from "../engine.ts";
+import { TemporaryFolder } from "../resources.ts";
 
-/** Removed at the end of the block with `using`. */
-export class Place implements Disposable {
-  readonly path = mkdtempSync(join(tmpdir(), "truba-acceptance-"));
+export class Place extends TemporaryFolder {
   #deaths = 0;
 
   /** The data directory of the database. */
@@ -14,16 +12,12 @@ export class Place implements Disposable {
     return join(this.path, "data");
   }
 
-  /** What the process, were it killed now, would leave behind, as a directory that can be opened. Whoever has the original open keeps it. */
+  /** A copy of the data as a kill would leave it now. The original stays open. */
   killed(): string {
     const copy = join(this.path, `killed-${++this.#deaths}`);
     cpSync(this.data, copy, { recursive: true });
     copiedFrom.set(copy, this.data);
     return copy;
-  }
-
-  [Symbol.dispose](): void {
-    rmSync(this.path, { recursive: true, force: true });
   }
 }
 

@@ -3,7 +3,7 @@
  * surfaces. `elsewhere.ts` lists the rest.
  */
 import assert from "node:assert/strict";
-import { closeSync, openSync, readdirSync, readSync, statSync, writeSync } from "node:fs";
+import { closeSync, openSync, readdirSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -73,20 +73,20 @@ suite("TaskFlux: acceptance", () => {
   test("an unacknowledged record survives snapshot + restart", async () => {
     await using server = await TestServer.start();
     const client = server.connect();
-    await server.exchange(client, request("QUEUE.PUSH", "default", "held"));
-    await server.exchange(client, request("QUEUE.POP", "default"));
-    await server.exchange(client, request("QUEUE.PUSH", "default", "waits"));
+    await client.call("QUEUE.PUSH", "default", "held");
+    await client.call("QUEUE.POP", "default");
+    await client.call("QUEUE.PUSH", "default", "waits");
     assert.equal(await server.clock.drive(server.node.checkpoint()), true);
     await server.restart();
     const again = server.connect();
-    const both = await server.exchange(again, request("QUEUE.POP", "default", "COUNT", "5"));
+    const both = await again.call("QUEUE.POP", "default", "COUNT", "5");
     assert.match(both, /held[\s\S]*waits/);
   });
 
   test("a bad packet does not stop the node, nor disturb others (defect 12)", async () => {
     await using server = await TestServer.start();
     const good = server.connect();
-    await server.exchange(good, request("QUEUE.PUSH", "default", "x"));
+    await good.call("QUEUE.PUSH", "default", "x");
     const bad = [
       "C\x7f\xff\xff\xff",
       "*2147483647\r\n",
@@ -98,10 +98,10 @@ suite("TaskFlux: acceptance", () => {
     ];
     for (const bytes of bad) {
       const wire = server.connect();
-      await server.exchange(wire, bytes);
+      await wire.ask(bytes);
       wire.hangUp();
     }
-    assert.match(await server.exchange(good, request("QUEUE.COUNT", "default")), /waiting\r\n:1/);
+    assert.match(await good.call("QUEUE.COUNT", "default"), /waiting\r\n:1/);
   });
 
   test("corrupt tail: what was not acknowledged is dropped, and all that was is there (defect 16)", async () => {
@@ -215,14 +215,13 @@ suite("TaskFlux: defects that are not ours", () => {
     assert.deepEqual(await drain(after.queue("limited")), ["a", "b"]);
   });
 
-  test("10: nothing waits without an end: a pop by its time, a request by the client's", async (t) => {
+  test("10: nothing waits without an end: a pop by its time, a request by the client's", async () => {
     const clock = new VirtualClock();
     await using db = await open({ memory: true, clock });
     const waiting = db.queue("default").pop({ wait: "20s" });
     await clock.advance(20_000);
     assert.equal(await waiting, undefined);
-    const node = await TestNode.start();
-    t.after(() => node.stop());
+    await using node = await TestNode.start();
     await using client = await connect(node.address, { timeout: "300ms" });
     await node.cut();
     const started = Date.now();
@@ -301,10 +300,7 @@ function lastBytes(data: string): { file: string; end: number; text: string } {
   for (const name of readdirSync(data, { recursive: true, encoding: "utf8" })) {
     if (!name.endsWith(".wal")) continue;
     const file = join(data, name);
-    const bytes = Buffer.alloc(statSync(file).size);
-    const handle = openSync(file, "r");
-    readSync(handle, bytes, 0, bytes.length, 0);
-    closeSync(handle);
+    const bytes = readFileSync(file);
     let end = bytes.length;
     while (end > 0 && bytes[end - 1] === 0) end--;
     const text = bytes.toString("latin1");

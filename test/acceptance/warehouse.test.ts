@@ -26,13 +26,13 @@ suite("Warehouse 13: acceptance, as far as one node goes", () => {
       [`GET ${key}`, "Not found"],
     ];
     for (const [command, answer] of story)
-      assert.equal(await server.exchange(client, `${command}\n`), `${answer}\n`, command);
+      assert.equal(await client.ask(`${command}\n`), `${answer}\n`, command);
   });
 
   test("RF 3 with fewer nodes shows the warning in all clients", async () => {
     await using server = await TestServer.start({ replicationFactor: 3 });
     for (const client of [server.connect(), server.connect()]) {
-      const answer = await server.exchange(client, "HEARTBEAT\n");
+      const answer = await client.ask("HEARTBEAT\n");
       const { replicationFactor, nodes, warning } = JSON.parse(answer) as {
         replicationFactor: number;
         nodes: unknown[];
@@ -93,7 +93,7 @@ suite("Warehouse 13: acceptance, as far as one node goes", () => {
       "0d5d38075fbf4228a6575a091c4e497f",
     ];
     for (const each of wrong) {
-      const answer = await server.exchange(client, `SET ${each} x\n`);
+      const answer = await client.ask(`SET ${each} x\n`);
       assert.equal(answer, "Error: Key is not a proper UUID4\n", each);
     }
   });

@@ -1,4 +1,4 @@
-/** Who owns a data folder: beside earlier versions, other folders of the same path, and other machines. What needs processes is in test/processes/handover.test.ts. */
+/** Ownership of a data folder. Real processes are in test/processes/handover.test.ts. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { once } from "node:events";

@@ -1,4 +1,4 @@
-/** Paths as people give them: what clings to them goes, what cannot be meant is refused with its reason. */
+/** Paths as people type them are cleaned, or refused with a reason. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { pathToFileURL } from "node:url";

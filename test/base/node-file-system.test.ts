@@ -7,6 +7,7 @@ import { suite, test } from "node:test";
 import { silentLogger } from "../../src/base/logger.ts";
 import { NodeFileSystem } from "../../src/base/node-file-system.ts";
 import { fileSystemContract } from "../contract/file-system.ts";
+import { TemporaryFolder } from "../resources.ts";
 
 function temporary(): { root: string; dispose: () => void } {
   const root = fs.mkdtempSync(join(tmpdir(), "truba-files-"));
@@ -28,17 +29,14 @@ fileSystemContract("NodeFileSystem with locks as on macOS", () => ({
 
 suite("NodeFileSystem", () => {
   test("one directory under two names is one lock", async () => {
-    const { root, dispose } = temporary();
-    try {
-      const files = new NodeFileSystem();
-      files.makeDirectorySync(`${root}/data`);
-      fs.symlinkSync(`${root}/data`, `${root}/link`);
-      const lock = await files.lock(`${root}/data`);
-      await assert.rejects(files.lock(`${root}/link`), { code: "DATALOCKED" });
-      lock.release();
-    } finally {
-      dispose();
-    }
+    using folder = new TemporaryFolder();
+    const root = folder.path;
+    const files = new NodeFileSystem();
+    files.makeDirectorySync(`${root}/data`);
+    fs.symlinkSync(`${root}/data`, `${root}/link`);
+    const lock = await files.lock(`${root}/data`);
+    await assert.rejects(files.lock(`${root}/link`), { code: "DATALOCKED" });
+    lock.release();
   });
 
   const skip = fs.existsSync("/proc/self") ? false : "there is no /proc";
@@ -53,62 +51,54 @@ suite("NodeFileSystem", () => {
   );
 
   test("a file system without sync of directories is warned of once, by path; other errors are thrown", async () => {
-    const { root, dispose } = temporary();
+    using folder = new TemporaryFolder();
+    const root = folder.path;
     const warned: object[] = [];
     const logger = { ...silentLogger, warn: (fields: object) => void warned.push(fields) };
     const files = new NodeFileSystem(undefined, logger);
     let code = "EINVAL";
-    const undo = replaced({
+    using _ = replaced({
       fsyncSync: () => {
         throw Object.assign(new Error(`${code}: fsync`), { code });
       },
     });
-    try {
-      files.syncDirectorySync(root);
-      files.syncDirectorySync(root);
-      assert.deepEqual(warned, [{ path: root, error: "EINVAL: fsync" }]);
-      code = "EIO";
-      assert.throws(() => files.syncDirectorySync(root), { message: `EIO: fsync '${root}'` });
-    } finally {
-      undo();
-      dispose();
-    }
+    files.syncDirectorySync(root);
+    files.syncDirectorySync(root);
+    assert.deepEqual(warned, [{ path: root, error: "EINVAL: fsync" }]);
+    code = "EIO";
+    assert.throws(() => files.syncDirectorySync(root), { message: `EIO: fsync '${root}'` });
   });
 
   test("free space is counted in the blocks of the file system, not in transfers", () => {
     const told = { bavail: 10_000, bsize: 1_048_576, frsize: 4_096 };
-    let undo = replaced({ statfsSync: () => told });
-    assert.equal(new NodeFileSystem().freeBytesSync("/"), 40_960_000);
-    undo();
+    {
+      using _ = replaced({ statfsSync: () => told });
+      assert.equal(new NodeFileSystem().freeBytesSync("/"), 40_960_000);
+    }
     // As Node tells it before version 24.21: `stat` knows the blocks.
     const { bsize } = fs.statfsSync("/");
-    undo = replaced({ statfsSync: () => ({ bavail: 10_000, bsize: 1_048_576 }) });
+    using _ = replaced({ statfsSync: () => ({ bavail: 10_000, bsize: 1_048_576 }) });
     const expected = process.platform === "linux" ? 10_000 * bsize : 10_000 * 1_048_576;
     assert.equal(new NodeFileSystem().freeBytesSync("/"), expected);
-    undo();
   });
 
   test("an error of an open file names its path", () => {
-    const { root, dispose } = temporary();
+    using folder = new TemporaryFolder();
+    const root = folder.path;
     const handle = new NodeFileSystem().openSync(`${root}/file`, "create");
-    const undo = replaced({
+    using _ = replaced({
       fdatasyncSync: () => {
         throw Object.assign(new Error("EIO: i/o error, fdatasync"), { code: "EIO" });
       },
     });
-    try {
-      const message = `EIO: i/o error, fdatasync '${root}/file'`;
-      assert.throws(() => handle.syncDataSync(), { code: "EIO", message });
-    } finally {
-      undo();
-      handle.closeSync();
-      dispose();
-    }
+    const message = `EIO: i/o error, fdatasync '${root}/file'`;
+    assert.throws(() => handle.syncDataSync(), { code: "EIO", message });
+    handle.closeSync();
   });
 });
 
-/** Puts other functions into the place of Node's; returns how to undo it. */
-function replaced(functions: object): () => void {
+/** Puts other functions into the place of Node's, until the end of the block. */
+function replaced(functions: object): Disposable {
   const all: object = builtin;
   const before = Object.fromEntries(
     Object.keys(functions).map((name) => [name, Reflect.get(all, name) as unknown]),
@@ -118,5 +108,5 @@ function replaced(functions: object): () => void {
     syncBuiltinESMExports();
   };
   put(functions);
-  return () => put(before);
+  return { [Symbol.dispose]: () => put(before) };
 }

@@ -1,6 +1,7 @@
-/** TLS on a port that also takes plain connections (docs/security.md#tls): what is accepted, what is not, and that encrypted connections keep the contract of connections. */
+/** TLS on a port that also takes plain connections (docs/security.md#tls). */
 import assert from "node:assert/strict";
-import { connect as connectSocket } from "node:net";
+import { once } from "node:events";
+import { connect as connectSocket, createServer } from "node:net";
 import type { Socket } from "node:net";
 import { after, suite, test } from "node:test";
 import { setTimeout as wait } from "node:timers/promises";
@@ -15,33 +16,27 @@ import { NodeTls } from "../../src/base/node-tls.ts";
 import { Certificates, noOpenssl } from "../certificates.ts";
 import type { Issued } from "../certificates.ts";
 import { networkContract, RecordingEnd } from "../contract/network.ts";
+import { listenLocally } from "../resources.ts";
 
-/** Listens in the clear and encrypts what comes from its first bytes on, as the client port does; connects by TLS. */
+/** Listens in the clear and starts TLS at the first bytes, as the client port does. */
 class EncryptedNetwork implements Network {
   readonly #plain = new NodeNetwork();
   readonly #encryption: NodeTls;
   readonly #outward: NodeTlsNetwork;
-  /** How much of the handshake arrives before TLS takes over. */
-  readonly #firstBytes: number;
 
-  constructor(parts: { server: Issued; clients?: Issued; trust: TlsTrust; firstBytes?: number }) {
+  constructor(parts: { server: Issued; clients?: Issued; trust: TlsTrust }) {
     this.#encryption = new NodeTls({
       certificate: parts.server.certificate,
       key: parts.server.key,
       clientAuthorities: parts.clients?.certificate,
     });
     this.#outward = new NodeTlsNetwork(parts.trust);
-    this.#firstBytes = parts.firstBytes ?? 1;
   }
 
   listen(address: Address, accept: (connection: Connection) => void): Promise<Listener> {
     return this.#plain.listen(address, (connection) => {
-      let first = Buffer.alloc(0);
       connection.bind({
-        data: (chunk) => {
-          first = Buffer.concat([first, chunk]);
-          if (first.length >= this.#firstBytes) accept(this.#encryption.accept(connection, first));
-        },
+        data: (first) => accept(this.#encryption.accept(connection, Buffer.from(first))),
         drained() {},
         ended: () => connection.destroy(),
         closed() {},
@@ -76,21 +71,16 @@ suite("TLS", { skip: noOpenssl }, () => {
     let listener: Listener;
     let accepted: RecordingEnd[];
 
-    const listen = async (clients?: Issued): Promise<void> => {
+    const listen = async (clients?: Issued) => {
       accepted = [];
-      const network = new EncryptedNetwork({
-        server,
-        trust,
-        ...(clients === undefined ? {} : { clients }),
-      });
+      const network = new EncryptedNetwork({ server, trust, ...(clients && { clients }) });
       listener = await network.listen({ host: "127.0.0.1", port: 0 }, (connection) => {
         accepted.push(new RecordingEnd(connection));
       });
+      return { [Symbol.asyncDispose]: () => listener.close() };
     };
     /** Connects, sends a word, and tells what came of it at both ends. */
-    const attempt = async (
-      options: ConnectionOptions,
-    ): Promise<{ error: string; heard: string }> => {
+    const attempt = async (options: ConnectionOptions) => {
       const socket = connectTls({ host: "127.0.0.1", port: listener.address.port, ...options });
       let error = "";
       socket.on(
@@ -104,29 +94,26 @@ suite("TLS", { skip: noOpenssl }, () => {
     };
 
     test("accepts a client that trusts its authority", async () => {
-      await listen();
+      await using _ = await listen();
       const { error, heard } = await attempt({ ca: authority.certificate });
       assert.deepEqual({ error, heard }, { error: "", heard: "hello" });
-      await listener.close();
     });
 
     test("is refused by a client that trusts another authority, and its owner is told closed", async () => {
-      await listen();
+      await using _ = await listen();
       const { error, heard } = await attempt({ ca: stranger.certificate });
       assert.equal(error, "UNABLE_TO_VERIFY_LEAF_SIGNATURE");
       assert.equal(heard, "");
       assert.deepEqual(must(accepted[0]).told.slice(-1), ["closed"]);
-      await listener.close();
     });
 
     test("speaks TLS 1.2 and 1.3, nothing older", async () => {
       for (const version of ["TLSv1.2", "TLSv1.3"] as const) {
-        await listen();
+        await using _ = await listen();
         const { heard } = await attempt({ ca: authority.certificate, maxVersion: version });
         assert.equal(heard, "hello", version);
-        await listener.close();
       }
-      await listen();
+      await using _old = await listen();
       // The default level of OpenSSL has given up what is older.
       const old = {
         minVersion: "TLSv1",
@@ -136,7 +123,6 @@ suite("TLS", { skip: noOpenssl }, () => {
       const { error, heard } = await attempt({ ca: authority.certificate, ...old });
       assert.match(error, /PROTOCOL_VERSION|UNSUPPORTED_PROTOCOL|ECONNRESET/);
       assert.equal(heard, "");
-      await listener.close();
     });
 
     test("with authorities for clients: takes their certificates, and no other, and not none", async () => {
@@ -146,28 +132,23 @@ suite("TLS", { skip: noOpenssl }, () => {
         { of: undefined, heard: "" },
       ];
       for (const { of, heard } of shown) {
-        await listen(authority);
+        await using _ = await listen(authority);
         const own = of === undefined ? {} : { cert: of.certificate, key: of.key };
         const result = await attempt({ ca: authority.certificate, ...own });
         assert.equal(result.heard, heard);
         assert.equal(must(accepted[0]).told.includes("ended"), heard !== "");
-        await listener.close();
       }
     });
 
     test("takes a handshake that arrives byte by byte", async () => {
-      await listen();
+      await using _ = await listen();
       const slow = await slowRelay(listener.address.port);
       const socket = connectTls({ host: "127.0.0.1", port: slow.port, ca: authority.certificate });
-      await new Promise((resolve, reject) => {
-        socket.once("secureConnect", resolve);
-        socket.once("error", reject);
-      });
+      await once(socket, "secureConnect");
       socket.write("hello");
       await must(accepted[0]).untilReceived("hello");
       socket.destroy();
       await slow.close();
-      await listener.close();
     });
 
     test("what is no handshake, or only the start of one, ends in closed and nothing else", async () => {
@@ -175,19 +156,18 @@ suite("TLS", { skip: noOpenssl }, () => {
         Buffer.from([0x16]),
         Buffer.from("\x16 no handshake at all, I am afraid", "latin1"),
       ]) {
-        await listen();
+        await using _ = await listen();
         const socket = connectSocket(listener.address.port, "127.0.0.1");
         socket.on("error", () => {});
         socket.end(bytes);
         while (accepted.length === 0) await wait(1);
         await must(accepted[0]).untilTold("closed");
         assert.deepEqual(must(accepted[0]).told, ["closed"]);
-        await listener.close();
       }
     });
 
     test("destroyed in the middle of a handshake: the socket closes", async () => {
-      await listen();
+      await using _ = await listen();
       const socket = connectSocket(listener.address.port, "127.0.0.1");
       socket.on("error", () => {});
       const closed = new Promise((resolve) => socket.once("close", resolve));
@@ -196,7 +176,6 @@ suite("TLS", { skip: noOpenssl }, () => {
       must(accepted[0]).connection.destroy();
       await closed;
       await must(accepted[0]).untilTold("closed");
-      await listener.close();
     });
   });
 
@@ -224,7 +203,6 @@ suite("TLS", { skip: noOpenssl }, () => {
 
 /** Passes everything on, towards the server one byte at a time. */
 async function slowRelay(port: number): Promise<{ port: number; close(): Promise<void> }> {
-  const { createServer } = await import("node:net");
   const sockets: Socket[] = [];
   const relay = createServer((inward) => {
     const outward = connectSocket({ host: "127.0.0.1", port, noDelay: true });
@@ -241,11 +219,8 @@ async function slowRelay(port: number): Promise<{ port: number; close(): Promise
       });
     });
   });
-  await new Promise<void>((resolve) => relay.listen(0, "127.0.0.1", resolve));
-  const address = relay.address();
-  assert.ok(address !== null && typeof address === "object");
   return {
-    port: address.port,
+    port: await listenLocally(relay),
     close: () => {
       for (const socket of sockets) socket.destroy();
       return new Promise((resolve) => relay.close(() => resolve()));

@@ -1,4 +1,4 @@
-/** Certificates and keys as people save and join them; OpenSSL itself says what the right ones are. */
+/** Certificates and keys as people save and join them, compared with OpenSSL. */
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";

@@ -1,5 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
@@ -9,23 +8,22 @@ import { crc32 } from "node:zlib";
 
 import { BareServer, BATCH_HEADER_BYTES, Log } from "../../bench/bare-server.ts";
 import { command, ReplyError, RespClient } from "../../bench/resp-client.ts";
+import { TemporaryFolder } from "../resources.ts";
 
 const LOG_BYTES = 64 * 1024;
 
-async function withServer(
-  body: (client: RespClient, log: () => Buffer, port: number) => Promise<void>,
-): Promise<void> {
-  const data = mkdtempSync(join(tmpdir(), "truba-bare-"));
-  const server = new BareServer(new Log(join(data, "wal"), LOG_BYTES));
+async function start() {
+  const folder = new TemporaryFolder();
+  const path = join(folder.path, "wal");
+  const server = new BareServer(new Log(path, LOG_BYTES));
   const port = await server.listen(0);
   const client = await RespClient.connect(port);
-  try {
-    await body(client, () => readFileSync(join(data, "wal")), port);
-  } finally {
+  const stop = async () => {
+    using _ = folder;
     client.close();
     await server.close();
-    rmSync(data, { recursive: true });
-  }
+  };
+  return { client, port, log: () => readFileSync(path), [Symbol.asyncDispose]: stop };
 }
 
 /** Sends `text` from a thread of its own, and counts up `seen[0]` when the first answer arrives. */
@@ -36,7 +34,7 @@ const OUTSIDE_CLIENT = `
 `;
 const COMMIT_DELAY_MS = 150;
 
-/** Holds the commit up and notes whether a client sees an answer meanwhile, before anything is written. */
+/** Delays the commit, and notes whether a client sees an answer meanwhile. */
 class WatchedLog extends Log {
   readonly seen = new Int32Array(new SharedArrayBuffer(4));
   early = 0;
@@ -66,31 +64,29 @@ function replay(log: Buffer): string[] {
 
 suite("the bare server, the floor of the benchmark", () => {
   test("a pipeline is answered in order, a GET behind its SET too", async () => {
-    await withServer(async (client) => {
-      const text =
-        command("SET", "k", "v\xff\r\n") +
-        command("GET", "k") +
-        command("PING") +
-        command("GET", "none");
-      assert.deepEqual(await client.pipeline(text, 4), ["OK", "v\xff\r\n", "PONG", null]);
-    });
+    await using bare = await start();
+    const text =
+      command("SET", "k", "v\xff\r\n") +
+      command("GET", "k") +
+      command("PING") +
+      command("GET", "none");
+    assert.deepEqual(await bare.client.pipeline(text, 4), ["OK", "v\xff\r\n", "PONG", null]);
   });
 
   test("when a SET is answered its command is in the log, and nothing but the SETs is", async () => {
-    await withServer(async (client, log) => {
-      const first = command("SET", "a", "1");
-      const second = command("set", "b", "2");
-      const third = command("SET", "c", "3");
-      await client.pipeline(first + second + command("GET", "a") + third, 4);
-      assert.deepEqual(replay(log()), [first + second + third]);
-      await client.ask("SET", "a", "4");
-      assert.deepEqual(replay(log()), [first + second + third, command("SET", "a", "4")]);
-    });
+    await using bare = await start();
+    const first = command("SET", "a", "1");
+    const second = command("set", "b", "2");
+    const third = command("SET", "c", "3");
+    await bare.client.pipeline(first + second + command("GET", "a") + third, 4);
+    assert.deepEqual(replay(bare.log()), [first + second + third]);
+    await bare.client.ask("SET", "a", "4");
+    assert.deepEqual(replay(bare.log()), [first + second + third, command("SET", "a", "4")]);
   });
 
   test("no answer to a SET, nor to a GET behind it, leaves before the commit", async () => {
-    const data = mkdtempSync(join(tmpdir(), "truba-bare-"));
-    const log = new WatchedLog(join(data, "wal"), LOG_BYTES);
+    using folder = new TemporaryFolder();
+    const log = new WatchedLog(join(folder.path, "wal"), LOG_BYTES);
     const server = new BareServer(log);
     try {
       const port = await server.listen(0);
@@ -105,63 +101,63 @@ suite("the bare server, the floor of the benchmark", () => {
       assert.equal(log.seen[0], 1);
     } finally {
       await server.close();
-      rmSync(data, { recursive: true });
     }
   });
 
   test("SETs of several connections that arrive together share one batch", async () => {
-    await withServer(async (client, log, port) => {
-      const others = await Promise.all(Array.from({ length: 20 }, () => RespClient.connect(port)));
-      // A client may count as connected before the server has accepted it; an answer shows that it has.
-      await Promise.all(others.map((other) => other.ask("PING")));
-      await Promise.all(others.map((other, i) => other.ask("SET", `k${i}`, "v")));
-      for (const other of others) other.close();
-      assert.equal(await client.ask("GET", "k19"), "v");
-      const batches = replay(log());
-      assert.equal(batches.join("").split("*3\r\n").length - 1, 20);
-      assert.ok(batches.length <= 5, `${batches.length} batches for 20 SETs`);
-    });
+    await using bare = await start();
+    const others = await Promise.all(
+      Array.from({ length: 20 }, () => RespClient.connect(bare.port)),
+    );
+    // Only an answer shows that the server has accepted a connection.
+    await Promise.all(others.map((other) => other.ask("PING")));
+    await Promise.all(others.map((other, i) => other.ask("SET", `k${i}`, "v")));
+    for (const other of others) other.close();
+    assert.equal(await bare.client.ask("GET", "k19"), "v");
+    const batches = replay(bare.log());
+    assert.equal(batches.join("").split("*3\r\n").length - 1, 20);
+    assert.ok(batches.length <= 5, `${batches.length} batches for 20 SETs`);
   });
 
   test("a command may arrive one byte at a time", async () => {
-    await withServer(async (client) => {
-      const text = command("SET", "key", "value") + command("GET", "key");
-      const replies = client.pipeline(text.slice(0, 1), 2);
-      for (const byte of text.slice(1)) {
-        await new Promise((resolve) => setImmediate(resolve));
-        client.send(byte);
-      }
-      assert.deepEqual(await replies, ["OK", "value"]);
-    });
+    await using bare = await start();
+    const text = command("SET", "key", "value") + command("GET", "key");
+    const replies = bare.client.pipeline(text.slice(0, 1), 2);
+    for (const byte of text.slice(1)) {
+      await new Promise((resolve) => setImmediate(resolve));
+      bare.client.send(byte);
+    }
+    assert.deepEqual(await replies, ["OK", "value"]);
   });
 
   test("a full log starts over at its front and the answers stay right", async () => {
-    await withServer(async (client, log) => {
-      const value = "x".repeat(1000);
-      for (let i = 0; i < 200; i++) assert.equal(await client.ask("SET", `k${i}`, value + i), "OK");
-      assert.equal(await client.ask("GET", "k0"), `${value}0`);
-      assert.equal(await client.ask("GET", "k199"), `${value}199`);
-      assert.equal(log().length, LOG_BYTES);
-    });
+    await using bare = await start();
+    const value = "x".repeat(1000);
+    for (let i = 0; i < 200; i++)
+      assert.equal(await bare.client.ask("SET", `k${i}`, value + i), "OK");
+    assert.equal(await bare.client.ask("GET", "k0"), `${value}0`);
+    assert.equal(await bare.client.ask("GET", "k199"), `${value}199`);
+    assert.equal(bare.log().length, LOG_BYTES);
   });
 
   test("bytes that are no RESP end the connection with an error, after the answers due before them", async () => {
-    await withServer(async (client, _log, port) => {
-      const replies = await client.pipeline(`${command("SET", "a", "1")}GET / HTTP/1.1\r\n\r\n`, 2);
-      assert.equal(replies[0], "OK");
-      assert.ok(replies[1] instanceof ReplyError);
-      await assert.rejects(client.pipeline("", 1), /closed the connection/);
-      const next = await RespClient.connect(port);
-      assert.equal(await next.ask("GET", "a"), "1");
-      next.close();
-    });
+    await using bare = await start();
+    const replies = await bare.client.pipeline(
+      `${command("SET", "a", "1")}GET / HTTP/1.1\r\n\r\n`,
+      2,
+    );
+    assert.equal(replies[0], "OK");
+    assert.ok(replies[1] instanceof ReplyError);
+    await assert.rejects(bare.client.pipeline("", 1), /closed the connection/);
+    const next = await RespClient.connect(bare.port);
+    assert.equal(await next.ask("GET", "a"), "1");
+    next.close();
   });
 
   test("CONFIG GET answers what redis-benchmark asks, unknown commands get an error", async () => {
-    await withServer(async (client) => {
-      assert.deepEqual(await client.ask("CONFIG", "GET", "save"), ["save", ""]);
-      assert.ok((await client.ask("FLUSHALL")) instanceof ReplyError);
-      assert.ok((await client.ask("SET", "a")) instanceof ReplyError);
-    });
+    await using bare = await start();
+    assert.deepEqual(await bare.client.ask("CONFIG", "GET", "save"), ["save", ""]);
+    assert.ok((await bare.client.ask("FLUSHALL")) instanceof ReplyError);
+    assert.ok((await bare.client.ask("SET", "a")) instanceof ReplyError);
   });
 });

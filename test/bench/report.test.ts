@@ -18,6 +18,7 @@ import {
   TARGETS,
 } from "../../bench/table.ts";
 import type { RecordCell, Sample } from "../../bench/table.ts";
+import { pluck } from "../checks.ts";
 
 const UUID4 = /^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/;
 
@@ -199,10 +200,7 @@ suite("this build beside an earlier one", () => {
       cell("slower", { truba: [sample(90), sample(94)], earlier: [sample(100), sample(100)] }),
     ];
     const judged = judgeAgainst(cells);
-    assert.deepEqual(
-      judged.map(({ verdict }) => verdict),
-      ["met", "missed"],
-    );
+    assert.deepEqual(pluck(judged, "verdict"), ["met", "missed"]);
     assert.match(againstReport(cells, judged), /slower .* 0\.92 \[0\.90-0\.94\] .* missed/);
   });
 });

@@ -5,6 +5,7 @@ import { Command } from "@commander-js/extra-typings";
 import { configurationFlags, flagTexts } from "../../src/cli/configuration-flags.ts";
 import { loadConfiguration } from "../../src/cli/configuration.ts";
 import { environmentNameOf, keyOf, optionNames } from "../../src/cli/options.ts";
+import { pluck } from "../checks.ts";
 
 function command(): Command {
   const serve = new Command("serve").exitOverride().allowUnknownOption().allowExcessArguments();
@@ -35,10 +36,7 @@ suite("configuration flags", () => {
       environment: {},
       files: { read: () => undefined },
     });
-    assert.deepEqual(
-      problems.map(({ source }) => source),
-      ["--partitions", "--log-levl"],
-    );
+    assert.deepEqual(pluck(problems, "source"), ["--partitions", "--log-levl"]);
   });
 
   test("the help names every flag, its environment name, and the default where there is one", () => {

@@ -2,9 +2,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
-import { loadConfiguration } from "../../src/cli/configuration.ts";
 import { checkKinds } from "../../src/machines/sessions/kinds.ts";
-import { filesOf, load, problems, refuses } from "./configuration-fixture.ts";
+import { load, problems, refuses } from "./configuration-fixture.ts";
 
 const hash = "0123456789abcdef".repeat(4);
 const otherHash = "fedcba9876543210".repeat(4);
@@ -27,13 +26,6 @@ function tokensFile(count: number): string {
 /** A file with so many kinds. */
 function kindsFile(count: number): string {
   return `sessions:\n${Array.from({ length: count }, (_, at) => line(at)).join("")}`;
-}
-
-/** The problems that these flags and files have. */
-function loadWith(flags: Record<string, string>, files: Record<string, string>): string[] {
-  return loadConfiguration({ flags, environment: {}, files: filesOf(files) }).problems.map(
-    ({ source, text }) => `${source}: ${text}`,
-  );
 }
 
 suite("tokens in the file", () => {
@@ -255,38 +247,33 @@ suite("kinds of sessions in the file", () => {
 
 suite("TLS files", () => {
   test("certificate and key come together, and clients' authorities with them", () => {
-    assert.deepEqual(loadWith({ tlsCert: "a" }, {}), [
+    assert.deepEqual(problems({ flags: { tlsCert: "a" } }), [
       "--tls-cert: tls-cert needs tls-key, the private key of the certificate",
     ]);
-    assert.deepEqual(loadWith({ tlsKey: "a" }, {}), [
+    assert.deepEqual(problems({ flags: { tlsKey: "a" } }), [
       "--tls-key: tls-key needs tls-cert, the certificate of the key",
     ]);
     assert.match(
-      loadWith({ tlsClientCa: "a" }, {}).join(),
+      problems({ flags: { tlsClientCa: "a" } }).join(),
       /^--tls-client-ca: .* needs tls-cert and tls-key/,
     );
   });
 
   test("files that are missing or hold nothing in PEM are problems that name them", () => {
-    assert.deepEqual(
-      loadWith(
-        { tlsCert: "a.crt", tlsKey: "a.key", tlsClientCa: "ca" },
-        { "a.key": "secret", ca: "" },
-      ),
-      [
-        "--tls-cert: a.crt does not exist",
-        "--tls-key: a.key holds nothing in PEM",
-        "--tls-client-ca: ca holds nothing in PEM",
-      ],
-    );
+    const flags = { tlsCert: "a.crt", tlsKey: "a.key", tlsClientCa: "ca" };
+    assert.deepEqual(problems({ flags, others: { "a.key": "secret", ca: "" } }), [
+      "--tls-cert: a.crt does not exist",
+      "--tls-key: a.key holds nothing in PEM",
+      "--tls-client-ca: ca holds nothing in PEM",
+    ]);
   });
 
   test("a file of broken certificates is a problem, not an empty list of authorities", () => {
     const broken = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
-    const found = loadWith(
-      { tlsCert: "a", tlsKey: "b", tlsClientCa: "c" },
-      { a: broken, b: broken, c: "-----BEGIN X-----" },
-    );
+    const found = problems({
+      flags: { tlsCert: "a", tlsKey: "b", tlsClientCa: "c" },
+      others: { a: broken, b: broken, c: "-----BEGIN X-----" },
+    });
     assert.match(found[0] ?? "", /^--tls-cert: a holds a certificate that cannot be read: /);
     assert.equal(
       found[2],

@@ -6,10 +6,12 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { before, suite, test } from "node:test";
 import { z } from "zod";
+import { must } from "../../src/base/assert.ts";
 import type { TrubaError } from "../../src/base/errors.ts";
 import { queue, records, session } from "../../src/client/definitions.ts";
 import type { Group } from "../../src/client/group.ts";
-import { noTasks, suiteWorld, until, ways } from "./ways.ts";
+import { until } from "../checks.ts";
+import { noTasks, suiteWorld, ways } from "./ways.ts";
 
 const orders = records({ schema: z.object({ total: z.number() }) });
 const checkout = session("checkout", { record: z.object({ step: z.string() }) });
@@ -47,8 +49,7 @@ for (const way of ways) {
       const key = `{order}${randomUUID()}`;
       const own = await db.sessions(checkout).new({ step: "a" }, { tag: "order" });
       await db.queue(jobs).push("old");
-      const task = await db.queue(jobs).pop();
-      assert.ok(task !== undefined);
+      const task = must(await db.queue(jobs).pop());
       const result = await db.atomic((group) => {
         group.ack(task);
         group.session(own).append({ step: "b" });
@@ -81,8 +82,7 @@ for (const way of ways) {
       const { db } = here;
       const key = `{order}${randomUUID()}`;
       await db.queue(jobs).push("one");
-      const task = await db.queue(jobs).pop();
-      assert.ok(task !== undefined);
+      const task = must(await db.queue(jobs).pop());
       const own = await db.sessions(checkout).new(undefined, { tag: "order" });
       await assert.rejects(
         db.atomic((group) => {
@@ -107,8 +107,7 @@ for (const way of ways) {
       const brief = db.queue(queue("{order}brief", { lease: "100ms" }));
       await brief.create();
       await brief.push("x");
-      const task = await brief.pop();
-      assert.ok(task !== undefined);
+      const task = must(await brief.pop());
       await until(async () => (await brief.count()).waiting === 1, "the lease is over");
       if (!task.settled)
         await assert.rejects(

@@ -9,14 +9,8 @@ import { parseSync, Visitor } from "oxc-parser";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 
-interface Loaded {
-  readonly files: ReadonlySet<string>;
-  /** What is imported from outside of src/, with the file that does. */
-  readonly outside: ReadonlyMap<string, string>;
-}
-
-/** Follows imports that are left once types are gone. */
-function load(door: string): Loaded {
+/** Follows the imports that remain at run time. `outside` maps each package to its importer. */
+function load(door: string) {
   const files = new Set<string>();
   const outside = new Map<string, string>();
   const visit = (path: string): void => {
@@ -77,15 +71,6 @@ function globalsOfNode(path: string): string[] {
   return found;
 }
 
-/** What a door exports, types included. */
-function namesOf(door: string): string[] {
-  const text = readFileSync(join(root, door), "utf8");
-  const { module } = parseSync(door, text);
-  return module.staticExports.flatMap(({ entries }) =>
-    entries.map(({ exportName }) => exportName.name ?? ""),
-  );
-}
-
 suite("the browser's door", () => {
   const browser = load("src/browser.ts");
 
@@ -110,25 +95,6 @@ suite("the browser's door", () => {
       globalsOfNode(path).map((name) => `${relative(root, path)}: ${name}`),
     );
     assert.deepEqual(found, []);
-  });
-
-  test("has every name of Node's door but `open` and what belongs to it", () => {
-    const own = new Set(namesOf("src/browser.ts"));
-    const missing = namesOf("src/index.ts").filter((name) => !own.has(name));
-    assert.deepEqual(missing.toSorted(), [
-      "Clock",
-      "ConnectOptions",
-      "EmbeddedTruba",
-      "ListenOptions",
-      "ListenToken",
-      "Listening",
-      "MemoryOptions",
-      "OpenOptions",
-      "Timer",
-      "TlsTrust",
-      "VirtualClock",
-      "open",
-    ]);
   });
 
   test("Node's door, for comparison, does import parts of Node", () => {

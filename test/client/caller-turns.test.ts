@@ -1,4 +1,4 @@
-/** More writes at once than a client sends: they are done whole and in order, and one that is given up meanwhile is not done. */
+/** Writes over the client's limit are sent later and in order, unless they are aborted. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { limits } from "../../src/base/limits.ts";

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { suite, test } from "node:test";
+import { must } from "../../src/base/assert.ts";
 import { browserFetch } from "../../src/base/browser-fetch.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import { NodeNetwork } from "../../src/base/node-network.ts";
@@ -14,26 +15,21 @@ import { RespChannel } from "../../src/client/resp-channel.ts";
 import type { Task } from "../../src/client/task.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { open } from "../../src/embedded/open.ts";
+import { Gate } from "../checks.ts";
 import { TestNode } from "./test-node.ts";
-import { type Way, ways } from "./ways.ts";
+import { noTasks, type Way, ways } from "./ways.ts";
 
 const hourMs = 3_600_000;
 const jobsDefinition = queue("jobs", { lease: "30s" });
 const checkout = session("checkout", { delay: "1s", spread: 0, silence: "30s" });
 
 /** Node and client on one machine, whose clock the test moves. */
-interface Machine extends AsyncDisposable {
-  readonly db: Truba;
-  /** Sets the wall clock forward or back, or lets the machine sleep. */
-  jump(ms: number): void;
-  /** Advances the clock in steps, so that messages can cross the sockets. */
-  pass(ms: number): Promise<void>;
-}
-
-async function machine(way: Way): Promise<Machine> {
+async function machine(way: Way) {
   const clock = new VirtualClock();
   const random = new SystemRandom();
+  /** Sets the wall clock forward or back, or lets the machine sleep. */
   const jump = (ms: number): void => clock.shiftWall(ms);
+  /** Advances the clock in steps, so that messages can cross the sockets. */
   const pass = async (ms: number): Promise<void> => {
     for (let left = ms; left > 0; left -= 500) {
       await clock.advance(Math.min(left, 500));
@@ -61,12 +57,8 @@ async function machine(way: Way): Promise<Machine> {
     jump,
     pass,
     async [Symbol.asyncDispose]() {
-      const closed = db.close();
-      await pass(2_000);
-      await closed;
-      const stopped = node.stop();
-      await pass(2_000);
-      await stopped;
+      await Promise.all([db.close(), pass(2_000)]);
+      await Promise.all([node.stop(), pass(2_000)]);
     },
   };
 }
@@ -75,9 +67,7 @@ function textOf(task: Task<Uint8Array> | undefined): string {
   return Buffer.from(task?.value ?? []).toString();
 }
 
-function isLost(error: unknown): boolean {
-  return error instanceof TrubaError && error.code === "LEASELOST";
-}
+const isLost = (error: unknown) => error instanceof TrubaError && error.code === "LEASELOST";
 
 for (const way of ways) {
   suite(`clocks that jump, ${way}`, () => {
@@ -87,8 +77,7 @@ for (const way of ways) {
       const jobs = db.queue(jobsDefinition);
       await jobs.create();
       await jobs.push("in hand");
-      const task = await jobs.pop();
-      assert.ok(task !== undefined);
+      const task = must(await jobs.pop());
       const own = await db.sessions(checkout).new("a");
       const later = db.queue(queue("later"));
       await later.create();
@@ -115,28 +104,24 @@ for (const way of ways) {
       await jobs.push("first");
       await jobs.push("second");
       const begun: string[] = [];
-      let finish: (() => void) | undefined;
+      const gate = new Gate();
       const worker = jobs.work({ prefetch: 2 }, async (task, { signal }) => {
         begun.push(`${textOf(task)} ${task.deliveries}`);
         if (begun.length > 1) return;
-        await new Promise<void>((resolve) => {
-          finish = resolve;
-        });
+        await gate.opened;
         assert.equal(signal.aborted, true);
       });
       await here.pass(1_000);
       here.jump(8 * hourMs);
       await here.pass(1_500);
-      finish?.();
+      gate.open();
       await here.pass(1_500);
       // The prefetched task went back uncounted.
       assert.deepEqual(begun.toSorted(), ["first 1", "first 2", "second 1"]);
       const counted = jobs.count();
       await here.pass(500);
-      assert.deepEqual(await counted, { waiting: 0, delayed: 0, leased: 0, dead: 0 });
-      const stopped = worker.stop();
-      await here.pass(500);
-      await stopped;
+      assert.deepEqual(await counted, noTasks);
+      await Promise.all([worker.stop(), here.pass(500)]);
     });
 
     test("a clock that was a day ahead is set right: leases and delays last their length, writes are accepted", async () => {
@@ -153,8 +138,7 @@ for (const way of ways) {
       const later = db.queue(queue("later"));
       await later.create();
       await later.push("in half a minute", { delay: "30s" });
-      const task = await jobs.pop();
-      assert.ok(task !== undefined);
+      const task = must(await jobs.pop());
       await here.pass(28_000);
       assert.equal(task.signal.aborted, false);
       assert.equal(await later.pop(), undefined);
@@ -169,12 +153,10 @@ for (const way of ways) {
       await jobs.create();
       await jobs.push("a job of minutes");
       let begun = 0;
-      let finish: (() => void) | undefined;
+      const gate = new Gate();
       const worker = jobs.work({}, async (_task, { signal }) => {
         begun++;
-        await new Promise<void>((resolve) => {
-          finish = resolve;
-        });
+        await gate.opened;
         assert.equal(signal.aborted, false);
       });
       for (const jumpMs of [15_000, -hourMs, 10_000, -5_000]) {
@@ -182,10 +164,8 @@ for (const way of ways) {
         here.jump(jumpMs);
       }
       await here.pass(40_000);
-      finish?.();
-      const stopped = worker.stop();
-      await here.pass(1_000);
-      await stopped;
+      gate.open();
+      await Promise.all([worker.stop(), here.pass(1_000)]);
       assert.equal(begun, 1);
       assert.equal((await jobs.count()).leased, 0);
     });

@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { queue, session } from "../../src/client/definitions.ts";
 import { open } from "../../src/embedded/open.ts";
 import { silentLogger } from "../../src/base/logger.ts";
-import { until } from "./ways.ts";
+import { until } from "../checks.ts";
 
 const backoff = { first: "1ms", max: "1ms" } as const;
 
@@ -37,18 +37,10 @@ suite("failures without onError", () => {
   test("the end of a worker and of a handling is told always", async () => {
     const { lines, logger } = kept();
     await using db = await open({ memory: true, logger });
-    await assert.rejects(
-      db
-        .queue("jbos")
-        .work({}, () => {})
-        .finished(),
-    );
-    await assert.rejects(
-      db
-        .sessions("chekout")
-        .handle(() => {})
-        .finished(),
-    );
+    const worker = db.queue("jbos").work({}, () => {});
+    await assert.rejects(worker.finished());
+    const handling = db.sessions("chekout").handle(() => {});
+    await assert.rejects(handling.finished());
     const ended = lines.filter((line) => line.includes("has ended"));
     assert.match(
       ended[0] ?? "",

@@ -1,7 +1,7 @@
 /** Addresses, tokens and TLS of the client, and its retries over HTTP. */
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
 import { after, before, suite, test } from "node:test";
+import { must } from "../../src/base/assert.ts";
 import type { TrubaError } from "../../src/base/errors.ts";
 import { SystemRandom } from "../../src/base/system-random.ts";
 import { parseAddress } from "../../src/client/addresses.ts";
@@ -10,14 +10,17 @@ import { connect } from "../../src/client/connect.ts";
 import { EventStreamDecoder } from "../../src/client/event-stream.ts";
 import { RequestIds } from "../../src/client/request-ids.ts";
 import { Certificates, noOpenssl } from "../certificates.ts";
+import { pluck, until } from "../checks.ts";
+import { closedPort } from "../resources.ts";
+import { tokenOf } from "../server/ports.ts";
 import { TestNode } from "./test-node.ts";
-import { until } from "./ways.ts";
 
-const token = (name: string, role: "admin" | "write" | "read") => ({
-  name,
-  role,
-  sha256: createHash("sha256").update(`secret-of-${name}`).digest("hex"),
-});
+const token = (name: string, role: "write" | "read") => tokenOf(name, role, `secret-of-${name}`);
+
+/** A request that the test can break. */
+function breakable(address: string, init: RequestInit, { signal }: AbortController) {
+  return fetch(address, { ...init, signal: AbortSignal.any([signal, must(init.signal)]) });
+}
 
 suite("connect", () => {
   let node: TestNode;
@@ -39,20 +42,16 @@ suite("connect", () => {
       await using bob = await enter({ token: "secret-of-bob" });
       assert.equal((await bob.queue("default").count()).leased, 0);
       await assert.rejects(bob.queue("default").push("x"), { code: "NOPERM" });
-      await assert.rejects(
-        bob
-          .queue("default")
-          .work({}, () => {})
-          .finished(),
-        { code: "NOPERM" },
-      );
+      const worker = bob.queue("default").work({}, () => {});
+      await assert.rejects(worker.finished(), { code: "NOPERM" });
     }
   });
 
   test("nobody at the address, and nothing that is one, have their codes", async () => {
+    const nobody = `127.0.0.1:${await closedPort()}`;
     const timeout = "50ms";
-    await assert.rejects(connect("127.0.0.1:1", { timeout }), { code: "NOCONNECTION" });
-    await assert.rejects(connectHttp("http://127.0.0.1:1", { timeout }), { code: "NOCONNECTION" });
+    await assert.rejects(connect(nobody, { timeout }), { code: "NOCONNECTION" });
+    await assert.rejects(connectHttp(`http://${nobody}`, { timeout }), { code: "NOCONNECTION" });
     await assert.rejects(connect([]), { code: "BADVALUE" });
     await assert.rejects(connect("http://x"), { code: "BADVALUE" });
     await assert.rejects(connectHttp("127.0.0.1:8080"), { code: "BADVALUE" });
@@ -106,15 +105,12 @@ suite("over HTTP", () => {
     await using node = await TestNode.start();
     const streams: AbortController[] = [];
     const url = await node.httpUrl();
-    const db = await connectHttp(url, {
+    await using db = await connectHttp(url, {
       fetch(address, init) {
         if (!address.endsWith("/v1/streams")) return fetch(address, init);
         const breaking = new AbortController();
         streams.push(breaking);
-        return fetch(address, {
-          ...init,
-          signal: AbortSignal.any([breaking.signal, init.signal as AbortSignal]),
-        });
+        return breakable(address, init, breaking);
       },
     });
     const jobs = db.queue("default");
@@ -132,7 +128,6 @@ suite("over HTTP", () => {
     );
     await again.value.ack();
     await consumer.return();
-    await db.close();
   });
 
   test("a group that is answered after its task was taken for lost frees one credit, not two", async () => {
@@ -142,10 +137,7 @@ suite("over HTTP", () => {
       async fetch(address, init) {
         if (address.endsWith("/v1/streams")) {
           breaking = new AbortController();
-          return fetch(address, {
-            ...init,
-            signal: AbortSignal.any([breaking.signal, init.signal as AbortSignal]),
-          });
+          return breakable(address, init, breaking);
         }
         const response = await fetch(address, init);
         if (address.endsWith("/v1/batch")) {
@@ -184,9 +176,8 @@ suite("over HTTP", () => {
       const [first = 0, second = 0] = sentMs;
       assert.ok(second - first >= 199, `after ${status} it waited ${second - first} ms`);
     }
-    const web = await connectHttp(url);
+    await using web = await connectHttp(url);
     assert.equal((await web.queue("default").count()).waiting, 4);
-    await web.close();
   });
 
   test("P3 a page that goes offline keeps its patch, and sends it once, whether the request or its answer was lost", async () => {
@@ -194,7 +185,7 @@ suite("over HTTP", () => {
     for (const lost of ["request", "answer"]) {
       let sent = 0;
       let offline = false;
-      const db = await connectHttp(await node.httpUrl(), {
+      await using db = await connectHttp(await node.httpUrl(), {
         timeout: "10s",
         async fetch(address, init) {
           if (init?.method === "PATCH" && sent++ === 0) {
@@ -212,7 +203,6 @@ suite("over HTTP", () => {
       assert.deepEqual([verdict.kind, id], ["ok", 2]);
       assert.deepEqual((await list.get()).value, { items: ["bread", "milk"] });
       assert.equal(sent, lost === "answer" ? 1 : 2);
-      await db.close();
     }
   });
 
@@ -220,7 +210,7 @@ suite("over HTTP", () => {
     await using node = await TestNode.start();
     const url = await node.httpUrl();
     let broken = 0;
-    const db = await connectHttp(url, {
+    await using db = await connectHttp(url, {
       async fetch(address, init) {
         const response = await fetch(address, init);
         if (address.endsWith("queue.push") && broken++ < 2) throw new TypeError("connection reset");
@@ -229,11 +219,7 @@ suite("over HTTP", () => {
     });
     const pushed = await db.queue("default").push("x");
     assert.equal(broken, 3);
-    assert.deepEqual(
-      (await db.queue("default").peek()).map(({ task }) => task),
-      [pushed.task],
-    );
-    await db.close();
+    assert.deepEqual(pluck(await db.queue("default").peek(), "task"), [pushed.task]);
   });
 
   test("events are read however they are cut: HTML standard §9.2.6", () => {

@@ -1,47 +1,20 @@
-/** Documents when connections break and nodes restart: subscriptions go on, and no change is made twice. */
+/** Documents over broken connections: subscriptions go on, and no change is made twice. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
-import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { Json } from "../../src/base/json.ts";
-import { RespChannel } from "../../src/client/resp-channel.ts";
-import { Truba } from "../../src/client/truba.ts";
 import { canonicalText } from "../../src/patch/canonical.ts";
-import { ClientPort } from "../../src/server/client-port.ts";
-import { CommandIndex } from "../../src/server/command-index.ts";
-import { commandTable } from "../../src/server/command-table.ts";
-import { TestServer } from "../server/test-server.ts";
+import { until } from "../checks.ts";
 import { documentWorld } from "./document-ways.ts";
-import { until } from "./ways.ts";
-
-async function pair(seed: number) {
-  const server = await TestServer.start({ seed });
-  const random = new SeededRandom(seed + 1);
-  const { clock } = server;
-  const port = new ClientPort(server.context, new CommandIndex(commandTable()));
-  await clock.drive(port.listen(server.network.host("node"), { host: "node", port: 8_765 }));
-  const network = server.network.host("client");
-  const addresses = [{ host: "node", port: 8_765 }];
-  const db = new Truba(new RespChannel({ network, clock, random, addresses }), { clock, random });
-  return {
-    db,
-    clock,
-    random,
-    cut: () => server.network.cut("client", "node"),
-    end: async () => {
-      await clock.drive(db.close(), { maxMs: 60_000 });
-      await clock.drive(port.close());
-      await server.stop();
-    },
-  };
-}
+import { simulatedPair } from "./simulated-pair.ts";
 
 suite("documents over RESP, when connections break", () => {
   for (const seed of [1, 2, 3, 4, 5]) {
     test(`P3 no patch is made twice; of those whose answer was lost it is said that this is not known (P7) (seed ${seed})`, async () => {
-      const { db, clock, random, cut, end } = await pair(seed);
+      await using pair = await simulatedPair(seed);
+      const { db, clock, random, cut } = pair;
       const doc = db.document("default");
       await clock.drive(doc.put({ list: [] }));
       const told = new Map<number, string>();
@@ -67,11 +40,11 @@ suite("documents over RESP, when connections break", () => {
       }
       const lost = [...told.values()].filter((what) => what === "UNKNOWNOUTCOME").length;
       assert.ok(lost > 0 && lost < 150, `${lost} answers were lost`);
-      await end();
     });
 
     test(`a subscription goes on after every break, and ends with what the node holds (seed ${seed})`, async () => {
-      const { db, clock, random, cut, end } = await pair(seed + 100);
+      await using pair = await simulatedPair(seed + 100);
+      const { db, clock, random, cut } = pair;
       const doc = db.document("default");
       let last: Json = null;
       let snapshots = 0;
@@ -94,7 +67,6 @@ suite("documents over RESP, when connections break", () => {
       await clock.drive(following, { maxMs: 60_000 });
       assert.ok(snapshots > 1, `${snapshots} snapshots`);
       assert.equal(canonicalText(last), canonicalText((await clock.drive(doc.get())).value));
-      await end();
     });
   }
 });

@@ -1,4 +1,4 @@
-/** A node, and a client of it in each of the three ways; the node is at hand, to play what other nodes do. */
+/** A client by each way, with access to its node so that a test can play the peers. */
 import { SystemClock } from "../../src/base/system-clock.ts";
 import { SystemRandom } from "../../src/base/system-random.ts";
 import { connect as connectHttp } from "../../src/client/connect-http.ts";
@@ -9,15 +9,7 @@ import { LocalChannel } from "../../src/node/local-channel.ts";
 import { TestNode } from "./test-node.ts";
 import type { Way } from "./ways.ts";
 
-export interface DocumentWorld extends AsyncDisposable {
-  readonly db: Truba;
-  readonly node: TestNode;
-  readonly documents: Documents;
-  /** How many follow a document of the node now. */
-  watching(): number;
-}
-
-export async function documentWorld(way: Way): Promise<DocumentWorld> {
+export async function documentWorld(way: Way) {
   const node = await TestNode.start();
   const { documents } = node.node;
   let watching = 0;
@@ -40,6 +32,7 @@ export async function documentWorld(way: Way): Promise<DocumentWorld> {
     db,
     node,
     documents,
+    /** The number of open watches at the node. */
     watching: () => watching,
     async [Symbol.asyncDispose]() {
       clearInterval(alive);

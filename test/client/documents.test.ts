@@ -1,12 +1,13 @@
 /** Documents through the client, in each of the three ways to a node. */
 import assert from "node:assert/strict";
-import { suite, test } from "node:test";
+import { afterEach, beforeEach, suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Caller } from "../../src/client/caller.ts";
+import { pluck, refusal, until } from "../checks.ts";
 import { mutate } from "../mutate.ts";
 import { z } from "zod";
 import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { must } from "../../src/base/assert.ts";
-import { TrubaError } from "../../src/base/errors.ts";
 import type { SharedDocument } from "../../src/client/document.ts";
 import type {
   DocumentSubscription,
@@ -18,16 +19,7 @@ import { decodePatch } from "../../src/patch/patch.ts";
 import { Tree } from "../../src/patch/tree.ts";
 import type { Rejection } from "../../src/protocol/documents.ts";
 import { documentWorld, fromPeer } from "./document-ways.ts";
-import { until, ways } from "./ways.ts";
-
-async function refusal(work: Promise<unknown>): Promise<TrubaError> {
-  const error: unknown = await work.then(
-    () => assert.fail("it was not refused"),
-    (reason: unknown) => reason,
-  );
-  assert.ok(error instanceof TrubaError, String(error));
-  return error;
-}
+import { ways } from "./ways.ts";
 
 async function next<T>(subscription: DocumentSubscription<T>): Promise<DocumentUpdate<T>> {
   const { value, done } = await subscription.next();
@@ -37,14 +29,20 @@ async function next<T>(subscription: DocumentSubscription<T>): Promise<DocumentU
 
 for (const way of ways) {
   suite(`documents ${way}`, () => {
+    let world: Awaited<ReturnType<typeof documentWorld>>;
+    let doc: SharedDocument<unknown, Json>;
+    beforeEach(async () => {
+      world = await documentWorld(way);
+      doc = world.db.document("default");
+    });
+    afterEach(() => world[Symbol.asyncDispose]());
+
     test("a patch as in RFC 6902 changes the document; what is read back is what was written, and what was", async () => {
-      await using world = await documentWorld(way);
-      const doc = world.db.document("default");
       const made = await doc.patch([{ op: "add", path: "/a", value: 1 }]);
       assert.deepEqual(made.verdict, { kind: "ok" });
       assert.equal(made.id, 1);
       // Times are told apart by milliseconds.
-      await new Promise((resolve) => setTimeout(resolve, 3));
+      await sleep(3);
       await doc.patch(`[{"op":"replace","path":"/a","value":[true,null,1.5,"é"]}]`);
       const now = await doc.get();
       assert.deepEqual(now.value, { a: [true, null, 1.5, "é"] });
@@ -63,8 +61,7 @@ for (const way of ways) {
     });
 
     test("any JSON comes through exactly: member names of ours, of objects' own, nothing, numbers, other scripts", async () => {
-      await using world = await documentWorld(way);
-      const doc = world.db.document("any");
+      doc = world.db.document("any");
       const text =
         '{"":0,"__proto__":{"value":"x"},"payload":[[],{}],"records":-0.5,"text":1e21,"verdict":null,"труба":"\\u0000\\r\\n\\ud83d\\ude00"}';
       await doc.put(JSON.parse(text));
@@ -88,8 +85,6 @@ for (const way of ways) {
     });
 
     test("a patch that fails makes nothing, and says which operation, where and why", async () => {
-      await using world = await documentWorld(way);
-      const doc = world.db.document("default");
       const failed = await refusal(
         doc.patch([
           { op: "add", path: "/a", value: 1 },
@@ -103,8 +98,7 @@ for (const way of ways) {
     });
 
     test("conditions and dry runs: only this version, only if there is one, only if there is none", async () => {
-      await using world = await documentWorld(way);
-      const doc = world.db.document("conditions");
+      doc = world.db.document("conditions");
       assert.equal((await refusal(doc.put(1, { ifHash: "*" }))).code, "HASHCONFLICT");
       const { hash = "" } = await doc.put({ n: 1 }, { ifHash: "none" });
       assert.equal((await refusal(doc.put(1, { ifHash: "none" }))).code, "HASHCONFLICT");
@@ -117,7 +111,6 @@ for (const way of ways) {
     });
 
     test("documents are listed by name", async () => {
-      await using world = await documentWorld(way);
       const { db } = world;
       assert.deepEqual(await db.documents(), ["default"]);
       for (const name of ["b", "a", "c"]) await db.document(name).put(name);
@@ -125,24 +118,21 @@ for (const way of ways) {
     });
 
     test("with a schema what is read and put fits it, and what is read is what it makes of it", async () => {
-      await using world = await documentWorld(way);
       const schema = z.object({ n: z.number().transform((n) => n * 2) });
-      const doc = world.db.document("typed", schema);
-      await doc.put({ n: 4 });
-      assert.deepEqual((await doc.get()).value, { n: 8 });
-      const wrong = doc.put({ n: "4" } as unknown as { n: number });
+      const typed = world.db.document("typed", schema);
+      await typed.put({ n: 4 });
+      assert.deepEqual((await typed.get()).value, { n: 8 });
+      const wrong = typed.put({ n: "4" } as unknown as { n: number });
       assert.equal((await refusal(wrong)).code, "BADVALUE");
-      const subscription = doc.subscribe();
+      const subscription = typed.subscribe();
       assert.deepEqual((await next(subscription)).value, { n: 8 });
-      await doc.patch([{ op: "replace", path: "/n", value: "no number" }]);
-      assert.match((await refusal(doc.get())).message, /schema of document "typed": n:/);
+      await typed.patch([{ op: "replace", path: "/n", value: "no number" }]);
+      assert.match((await refusal(typed.get())).message, /schema of document "typed": n:/);
       assert.equal((await refusal(subscription.next())).code, "BADVALUE");
       assert.equal((await subscription.next()).done, true);
     });
 
     test("a subscription tells the document first, then each change, which leads from one to the next; leaving the loop ends it", async () => {
-      await using world = await documentWorld(way);
-      const doc = world.db.document("default");
       await doc.put({ list: [] });
       const seen: string[] = [];
       let tree: Tree | undefined;
@@ -163,8 +153,6 @@ for (const way of ways) {
     });
 
     test("a subscription ends with its signal and with the database", async () => {
-      await using world = await documentWorld(way);
-      const doc = world.db.document("default");
       const abort = new AbortController();
       const first = doc.subscribe({ signal: abort.signal });
       await next(first);
@@ -180,11 +168,9 @@ for (const way of ways) {
     });
 
     test("another node's patches come too; when one comes before ours, the verdict that changed is told", async () => {
-      await using world = await documentWorld(way);
       const { documents } = world;
       // A second node is expected and still silent, so nothing is final.
       documents.expect(1);
-      const doc = world.db.document("default");
       await doc.put({ a: 1 });
       const subscription = doc.subscribe();
       await next(subscription);
@@ -193,10 +179,7 @@ for (const way of ways) {
       await fromPeer(documents, 1, { op: "add", path: "/b", value: 2 });
       const update = await next(subscription);
       assert.deepEqual(update.value, { b: 2 });
-      assert.equal(
-        update.verdicts.some(({ source }) => source === "peer"),
-        true,
-      );
+      assert.ok(pluck(update.verdicts, "source").includes("peer"));
       await subscription.return();
       const status = await doc.status();
       assert.deepEqual(
@@ -206,9 +189,7 @@ for (const way of ways) {
     });
 
     test("until final: it resolves when nothing can come before it any more, and not earlier", async () => {
-      await using world = await documentWorld(way);
       world.documents.expect(1);
-      const doc = world.db.document("default");
       const durable = await doc.patch([{ op: "add", path: "/a", value: 1 }]);
       assert.equal(durable.final, false);
       let resolved = false;
@@ -226,10 +207,8 @@ for (const way of ways) {
     });
 
     test("until final can be given up", async () => {
-      await using world = await documentWorld(way);
       world.documents.expect(1);
       const abort = new AbortController();
-      const doc = world.db.document("default");
       const waiting = doc.put(1, { until: "final", signal: abort.signal });
       await until(async () => (await doc.get()).transactions === 1, "it is durable");
       abort.abort(new Error("enough"));
@@ -242,7 +221,6 @@ for (const way of ways) {
     });
 
     test("until final ends with CLOSED, also while it asks the node for the verdict", async () => {
-      await using world = await documentWorld(way);
       world.documents.expect(1);
       let closing: Promise<void> | undefined;
       const undo = mutate(
@@ -262,8 +240,6 @@ for (const way of ways) {
     });
 
     test("P8 a loop that is slower than what comes keeps little, and is told a snapshot", async () => {
-      await using world = await documentWorld(way);
-      const doc = world.db.document("default");
       await doc.put({});
       const subscription = doc.subscribe();
       await next(subscription);
@@ -279,8 +255,6 @@ for (const way of ways) {
     });
 
     test("history by page, source and verdict; conflicts", async () => {
-      await using world = await documentWorld(way);
-      const doc = world.db.document("default");
       for (let i = 0; i < 5; i++) await doc.patch([{ op: "add", path: "/n", value: i }]);
       const page = await doc.history({ from: 2, count: 2 });
       assert.deepEqual(
@@ -306,8 +280,6 @@ for (const way of ways) {
     });
 
     test("a member that is gone for good is evicted; nobody else is", async () => {
-      await using world = await documentWorld(way);
-      const doc: SharedDocument<unknown, Json> = world.db.document("default");
       await doc.put(1);
       assert.equal((await refusal(doc.evict("stranger"))).code, "NOMEMBER");
       world.documents.met("default", "gone");

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
-import { TrubaError } from "../../src/base/errors.ts";
 import { queue, records, session } from "../../src/client/definitions.ts";
 import { jsonText } from "../../src/client/json-value.ts";
 import { open } from "../../src/embedded/open.ts";
+import { refusal } from "../checks.ts";
 
 const anything = {
   "~standard": { version: 1 as const, vendor: "own", validate: (value: unknown) => ({ value }) },
@@ -22,12 +22,6 @@ const changed: readonly (readonly [unknown, RegExp])[] = [
   [Promise.resolve(1), /Promise/],
   [new Date(NaN), /Date without a time/],
 ];
-
-function isRefused(error: unknown): boolean {
-  return (
-    error instanceof TrubaError && error.code === "BADVALUE" && /price.* is NaN/.test(error.message)
-  );
-}
 
 suite("values as JSON", () => {
   test("what JSON would change is refused with its place, wherever it stands", () => {
@@ -72,7 +66,11 @@ suite("values as JSON", () => {
       () => db.document("other", anything).put(value),
       () => doc.patch([{ op: "add", path: "/a", value }]),
     ];
-    for (const write of writes) await assert.rejects(write, isRefused);
+    for (const write of writes) {
+      const { code, message } = await refusal(write());
+      assert.equal(code, "BADVALUE");
+      assert.match(message, /price.* is NaN/);
+    }
     assert.deepEqual((await doc.get()).value, {});
   });
 });

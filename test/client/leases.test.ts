@@ -1,6 +1,6 @@
-/** What the client does about leases as time passes, by a clock that stands still until it is told to go on. */
+/** The client's handling of leases, in virtual time. */
 import assert from "node:assert/strict";
-import { suite, test } from "node:test";
+import { afterEach, beforeEach, suite, test } from "node:test";
 import { z } from "zod";
 import { TrubaError } from "../../src/base/errors.ts";
 import { VirtualClock } from "../../src/base/virtual-clock.ts";
@@ -8,24 +8,24 @@ import { queue, session } from "../../src/client/definitions.ts";
 import type { Task } from "../../src/client/task.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import { open } from "../../src/embedded/open.ts";
+import { Gate, pluck } from "../checks.ts";
+import { noTasks } from "./ways.ts";
 
 const jobsDefinition = queue("jobs", { schema: z.number(), lease: "30s", maxDeliveries: 5 });
 const checkout = session("checkout", { delay: "1m", spread: 0, silence: "30s" });
 
-async function still(): Promise<{ clock: VirtualClock; db: Truba }> {
-  const clock = new VirtualClock();
-  const db = await open({ memory: true, clock, sessions: [checkout] });
-  return { clock, db };
-}
-
-function isLost(reason: unknown): boolean {
-  return reason instanceof TrubaError && reason.code === "LEASELOST";
-}
+const isLost = (error: unknown) => error instanceof TrubaError && error.code === "LEASELOST";
 
 suite("the client and time: leases and silence", () => {
+  let clock: VirtualClock;
+  let db: Truba;
+  beforeEach(async () => {
+    clock = new VirtualClock();
+    db = await open({ memory: true, clock, sessions: [checkout] });
+  });
+  afterEach(() => db.close());
+
   test("a task that a slow loop holds is lost at the end of its lease, not before, and its signal says so", async () => {
-    const { clock, db } = await still();
-    await using _ = db;
     const jobs = db.queue(jobsDefinition);
     await jobs.create();
     await jobs.push(1);
@@ -47,8 +47,6 @@ suite("the client and time: leases and silence", () => {
   });
 
   test("what is fetched ahead and not handed out for long is never counted as delivered, nor dies of it (P4)", async () => {
-    const { clock, db } = await still();
-    await using _ = db;
     const jobs = db.queue(jobsDefinition);
     await jobs.create();
     for (let i = 0; i < 3; i++) await jobs.push(i);
@@ -68,34 +66,25 @@ suite("the client and time: leases and silence", () => {
   });
 
   test("a worker keeps the lease of what it works on, however long that takes", async () => {
-    const { clock, db } = await still();
-    await using _ = db;
     const jobs = db.queue(jobsDefinition);
     await jobs.create();
     await jobs.push(1);
     const signals: AbortSignal[] = [];
-    let finish: (() => void) | undefined;
+    const gate = new Gate();
     const worker = jobs.work({}, async (task, { signal }) => {
       assert.equal(task.deliveries, 1);
       signals.push(signal);
-      await new Promise<void>((resolve) => {
-        finish = resolve;
-      });
+      await gate.opened;
     });
     for (let minute = 0; minute < 8; minute++) await clock.advance(60_000);
-    assert.deepEqual(
-      signals.map((signal) => signal.aborted),
-      [false],
-    );
+    assert.deepEqual(pluck(signals, "aborted"), [false]);
     assert.deepEqual(await jobs.count(), { waiting: 0, delayed: 0, leased: 1, dead: 0 });
-    finish?.();
+    gate.open();
     await worker.stop();
-    assert.deepEqual(await jobs.count(), { waiting: 0, delayed: 0, leased: 0, dead: 0 });
+    assert.deepEqual(await jobs.count(), noTasks);
   });
 
   test("back-off doubles from the first to the last, and half of it is random", async () => {
-    const { clock, db } = await still();
-    await using _ = db;
     const jobs = db.queue(queue("failing", { maxDeliveries: 0 }));
     await jobs.create();
     await jobs.push("x");
@@ -115,26 +104,22 @@ suite("the client and time: leases and silence", () => {
   });
 
   test("a handler keeps its session alive; without signs of life it is handed out again after the silence", async () => {
-    const { clock, db } = await still();
-    await using _ = db;
     const sessions = db.sessions(checkout);
     const own = await sessions.new("a");
     await clock.advance(31_000);
     assert.equal(own.signal.aborted, false, "nobody has asked yet");
     const repeats: number[] = [];
-    let finish: (() => void) | undefined;
+    const gate = new Gate();
     const handling = sessions.handle({}, async (one, { signal }) => {
       repeats.push(one.repeats);
-      await new Promise<void>((resolve) => {
-        finish = resolve;
-      });
+      await gate.opened;
       assert.equal(signal.aborted, false);
       return { delete: true };
     });
     // Put off by its silence, for the delay of its kind; then worked on for minutes.
     for (let minute = 0; minute < 8; minute++) await clock.advance(60_000);
     assert.deepEqual(repeats, [1]);
-    finish?.();
+    gate.open();
     await handling.stop();
     await assert.rejects(own.touch(), /FENCED|NOSESSION|no session|there is/);
     assert.equal((await sessions.list()).length, 0);

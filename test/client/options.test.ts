@@ -1,26 +1,17 @@
-/** Programs in plain JavaScript: names that are nearly right, variables that were never set. Every call refuses them by name. */
+/** Calls from plain JavaScript: misspelt options and missing arguments are refused by name. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { TrubaError } from "../../src/base/errors.ts";
 import { connect as connectHttp } from "../../src/client/connect-http.ts";
 import { connect } from "../../src/client/connect.ts";
 import { queue, records, session } from "../../src/client/definitions.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import { open } from "../../src/embedded/open.ts";
+import { refusal } from "../checks.ts";
+import { closedPort } from "../resources.ts";
 
 /** As a program without types has it. */
 type Anything = Record<string, (...given: unknown[]) => unknown>;
 const untyped = (value: unknown): Anything => value as Anything;
-
-async function errorOf(call: () => unknown): Promise<TrubaError> {
-  try {
-    await call();
-  } catch (error) {
-    assert.ok(error instanceof TrubaError, String(error));
-    return error;
-  }
-  return assert.fail(`nobody refused ${call.toString()}`);
-}
 
 /** Calls with an option that is nearly right, and the one that is meant. */
 async function nearlyRight(db: Truba): Promise<readonly (readonly [string, () => unknown])[]> {
@@ -33,6 +24,7 @@ async function nearlyRight(db: Truba): Promise<readonly (readonly [string, () =>
   await db.queue("default").push("x");
   const task = await db.queue("default").pop();
   const key = crypto.randomUUID();
+  const nobody = `127.0.0.1:${await closedPort()}`;
   const misspelt = { signla: 1 };
   const inGroup = (record: (group: Anything) => unknown): unknown =>
     db.atomic((group) => void record(untyped(group)));
@@ -93,12 +85,9 @@ async function nearlyRight(db: Truba): Promise<readonly (readonly [string, () =>
     ["min", () => untyped({ queue })["queue"]?.("jobs", { priorities: { mn: 0, max: 1 } })],
     ["silence", () => untyped({ session })["session"]?.("steps", { silent: "1s" })],
     ["schema", () => untyped({ records })["records"]?.({ scheme: {} })],
-    ["timeout", () => untyped({ connect })["connect"]?.("127.0.0.1:1", { timeuot: 1 })],
-    [
-      "authorities",
-      () => untyped({ connect })["connect"]?.("127.0.0.1:1", { tls: { authority: "" } }),
-    ],
-    ["token", () => untyped({ connectHttp })["connectHttp"]?.("http://127.0.0.1:1", { tokn: "" })],
+    ["timeout", () => untyped({ connect })["connect"]?.(nobody, { timeuot: 1 })],
+    ["authorities", () => untyped({ connect })["connect"]?.(nobody, { tls: { authority: "" } })],
+    ["token", () => untyped({ connectHttp })["connectHttp"]?.(`http://${nobody}`, { tokn: "" })],
   ];
 }
 
@@ -106,7 +95,7 @@ suite("what programs without types give", () => {
   test("every call refuses an option that it does not have, and names the one that is meant", async () => {
     await using db = await open({ memory: true, sessions: [session("steps")] });
     for (const [meant, call] of await nearlyRight(db)) {
-      const { code, message } = await errorOf(call);
+      const { code, message } = await refusal(call);
       assert.equal(code, "BADVALUE", call.toString());
       assert.match(
         message,
@@ -114,7 +103,7 @@ suite("what programs without types give", () => {
         call.toString(),
       );
     }
-    const text = (await errorOf(() => untyped(db.records())["set"]?.("a", "x", { ttl: 60 })))
+    const text = (await refusal(() => untyped(db.records())["set"]?.("a", "x", { ttl: 60 })))
       .message;
     assert.equal(
       text,
@@ -125,7 +114,7 @@ suite("what programs without types give", () => {
 
   test("open refuses them as what is no configuration", async () => {
     const wrong = untyped({ open });
-    const { code, message } = await errorOf(() => wrong["open"]?.({ memory: true, partition: 4 }));
+    const { code, message } = await refusal(() => wrong["open"]?.({ memory: true, partition: 4 }));
     assert.deepEqual(
       [code, message],
       ["BADCONFIG", '"partition" is no option of open; did you mean partitions?'],
@@ -157,7 +146,7 @@ suite("what programs without types give", () => {
       ],
       [/the options of push are 5/, () => untyped(db.queue("default"))["push"]?.("x", 5)],
     ];
-    for (const [text, call] of named) assert.match((await errorOf(call)).message, text);
+    for (const [text, call] of named) assert.match((await refusal(call)).message, text);
   });
 
   test("an option that is undefined is one that is left out", async () => {

@@ -1,9 +1,12 @@
 /** Queues of the library, each promise in process, over RESP and over HTTP. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
+import { must } from "../../src/base/assert.ts";
 import { queue } from "../../src/client/definitions.ts";
-import { suiteWorld, until, ways } from "./ways.ts";
+import { until } from "../checks.ts";
+import { suiteWorld, ways } from "./ways.ts";
 
 const numbers = queue("numbers", { schema: z.number(), lease: "10s" });
 
@@ -47,8 +50,7 @@ for (const way of ways) {
       const first = await jobs.push("later", { priority: 9_223_372_036_854_775_807n });
       const second = await jobs.push("sooner", { priority: -9_223_372_036_854_775_808n });
       assert.ok(second.task > first.task);
-      const task = await jobs.pop();
-      assert.ok(task !== undefined);
+      const task = must(await jobs.pop());
       assert.deepEqual(
         [task.value, task.task, task.priority, task.deliveries],
         ["sooner", second.task, -9_223_372_036_854_775_808n, 1],
@@ -67,8 +69,7 @@ for (const way of ways) {
     test("settling a task twice is refused with the reason", async () => {
       const jobs = here.db.queue("default");
       await jobs.push("x");
-      const task = await jobs.pop();
-      assert.ok(task !== undefined);
+      const task = must(await jobs.pop());
       await task.ack();
       await assert.rejects(task.nack(), /task \d+ of queue "default" was acknowledged before/);
       await assert.rejects(task.ack(), { code: "LEASELOST" });
@@ -107,7 +108,7 @@ for (const way of ways) {
       const jobs = await here.queue(numbers);
       const giveUp = new AbortController();
       const waiting = jobs.pop({ wait: "5s", signal: giveUp.signal });
-      await new Promise((resolve) => setTimeout(resolve, 30));
+      await sleep(30);
       giveUp.abort(new Error("enough"));
       await assert.rejects(waiting, /enough/);
       await jobs.push(1);

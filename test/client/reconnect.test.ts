@@ -7,65 +7,22 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import type { TrubaError } from "../../src/base/errors.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
-import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { RespChannel } from "../../src/client/resp-channel.ts";
 import type { Task } from "../../src/client/task.ts";
-import { Truba } from "../../src/client/truba.ts";
 import { kindDefaults } from "../../src/machines/sessions/kinds.ts";
-import { ClientPort } from "../../src/server/client-port.ts";
-import { CommandIndex } from "../../src/server/command-index.ts";
-import { commandTable } from "../../src/server/command-table.ts";
-import { TestServer } from "../server/test-server.ts";
+import { assertAscending, Gate, refusal } from "../checks.ts";
+import { simulatedPair } from "./simulated-pair.ts";
 import { noTasks } from "./ways.ts";
 
-interface Pair {
-  readonly server: TestServer;
-  readonly db: Truba;
-  readonly channel: RespChannel;
-  readonly random: SeededRandom;
-  /** Breaks all connections of the client. */
-  readonly cut: () => void;
-  readonly end: () => Promise<void>;
-}
-
-async function pair(
-  seed: number,
-  options: { timeout?: number; addresses?: readonly string[] } = {},
-): Promise<Pair> {
-  const kind = { ...kindDefaults, name: "checkout", number: 1, delayMs: 0, spreadMs: 0 };
-  const server = await TestServer.start({ seed, kinds: [kind] });
-  const random = new SeededRandom(seed + 1);
-  const { clock } = server;
-  const port = new ClientPort(server.context, new CommandIndex(commandTable()));
-  await clock.drive(port.listen(server.network.host("node"), { host: "node", port: 8_765 }));
-  const channel = new RespChannel({
-    network: server.network.host("client"),
-    clock,
-    random,
-    addresses: (options.addresses ?? ["node"]).map((host) => ({ host, port: 8_765 })),
-  });
-  const db = new Truba(channel, { clock, random }, { timeout: options.timeout ?? "10m" });
-  return {
-    server,
-    db,
-    channel,
-    random,
-    cut: () => server.network.cut("client", "node"),
-    async end() {
-      await clock.drive(db.close(), { maxMs: 60_000 });
-      await clock.drive(port.close());
-      await server.stop();
-    },
-  };
-}
+const kinds = [{ ...kindDefaults, name: "checkout", number: 1, delayMs: 0, spreadMs: 0 }];
+const start = (seed: number, options = {}) =>
+  simulatedPair(seed, { kinds, timeout: 600_000, ...options });
 
 suite("the client over RESP, when connections break", () => {
   for (const seed of [1, 2, 3, 4, 5]) {
     test(`P3 every push takes effect once, however often its connection breaks (seed ${seed})`, async () => {
-      const { server, db, random, cut, end } = await pair(seed);
-      const { clock } = server;
-      const jobs = db.queue("jobs");
-      await clock.drive(jobs.create());
+      await using pair = await start(seed);
+      const { clock, random, cut } = pair;
+      const jobs = await pair.jobs();
       const pushes: Promise<number>[] = [];
       for (let i = 0; i < 200; i++) {
         pushes.push(jobs.push(`task ${i}`).then(({ task }) => task));
@@ -76,14 +33,12 @@ suite("the client over RESP, when connections break", () => {
       assert.equal(new Set(tasks).size, 200, `seed ${seed}`);
       const { waiting } = await clock.drive(jobs.count());
       assert.equal(waiting, 200, `seed ${seed}`);
-      await end();
     });
 
     test(`P4 a consumer goes on after every break, and each task is done in the end (seed ${seed})`, async () => {
-      const { server, db, random, cut, end } = await pair(seed);
-      const { clock } = server;
-      const jobs = db.queue("jobs");
-      await clock.drive(jobs.create());
+      await using pair = await start(seed);
+      const { clock, random, cut } = pair;
+      const jobs = await pair.jobs();
       await clock.drive(Promise.all(Array.from({ length: 150 }, (_, i) => jobs.push(`${i}`))));
       const acknowledged = new Map<number, number>();
       const consumed = (async () => {
@@ -108,15 +63,13 @@ suite("the client over RESP, when connections break", () => {
         `seed ${seed}`,
       );
       assert.deepEqual(await clock.drive(jobs.count()), noTasks);
-      await end();
     });
   }
 
   test("what is held when a connection breaks is lost at once: signals abort, and it is delivered again", async () => {
-    const { server, db, cut, end } = await pair(9);
-    const { clock } = server;
-    const jobs = db.queue("jobs");
-    await clock.drive(jobs.create());
+    await using pair = await start(9);
+    const { clock, db, cut } = pair;
+    const jobs = await pair.jobs();
     await clock.drive(jobs.push("x"));
     const popped: Task<Uint8Array> = must(await clock.drive(jobs.pop()));
     const own = await clock.drive(db.sessions("checkout").new("a"));
@@ -132,14 +85,12 @@ suite("the client over RESP, when connections break", () => {
     assert.equal(again.task, popped.task);
     await assert.rejects(popped.ack(), { code: "LEASELOST" });
     await assert.rejects(own.append("d"), { code: "FENCED" });
-    await end();
   });
 
   test("a pop that waits when the connection breaks waits on, and loses nothing", async () => {
-    const { server, db, cut, end } = await pair(10);
-    const { clock } = server;
-    const jobs = db.queue("jobs");
-    await clock.drive(jobs.create());
+    await using pair = await start(10);
+    const { clock, cut } = pair;
+    const jobs = await pair.jobs();
     const waiting = jobs.pop({ wait: "50s" });
     await clock.advanceSettled(1_000);
     cut();
@@ -147,22 +98,19 @@ suite("the client over RESP, when connections break", () => {
     await clock.drive(jobs.push("x"));
     const task = await clock.drive(waiting, { maxMs: 60_000 });
     assert.equal(task?.deliveries, 1);
-    await end();
   });
 
   test("a handler goes on after a break; what it had in hand is fenced and handled again", async () => {
-    const { server, db, cut, end } = await pair(11);
-    const { clock } = server;
+    await using pair = await start(11);
+    const { clock, db, cut } = pair;
     const seen: number[] = [];
     const fenced: unknown[] = [];
-    let release: (() => void) | undefined;
+    const gate = new Gate();
     const handling = db.sessions("checkout").handle({}, async (one, { signal }) => {
       seen.push(one.repeats);
       if (one.repeats > 1) return { delete: true };
-      await new Promise<void>((resolve) => {
-        release = resolve;
-        signal.addEventListener("abort", () => void fenced.push(signal.reason));
-      });
+      signal.addEventListener("abort", () => void fenced.push(signal.reason));
+      await gate.opened;
       return { delete: true };
     });
     const own = await clock.drive(db.sessions("checkout").new("a"));
@@ -172,19 +120,17 @@ suite("the client over RESP, when connections break", () => {
     cut();
     await clock.advanceSettled(5_000);
     assert.equal((fenced[0] as TrubaError).code, "FENCED");
-    release?.();
+    gate.open();
     await clock.advanceSettled(5_000);
     assert.deepEqual(seen, [1, 2]);
     assert.equal((await clock.drive(db.sessions("checkout").list())).length, 0);
     await clock.drive(handling.stop());
-    await end();
   });
 
   test("P7 without a node in the time it has, what was never sent is NOCONNECTION and what was sent is UNKNOWNOUTCOME", async () => {
-    const { server, db, end } = await pair(12, { timeout: 5_000 });
-    const { clock, network } = server;
-    const jobs = db.queue("jobs");
-    await clock.drive(jobs.create());
+    await using pair = await start(12, { timeout: 5_000 });
+    const { clock, network } = pair;
+    const jobs = await pair.jobs();
     // The request arrives, the answer does not.
     network.partitionOneWay("node", "client");
     const sent = assert.rejects(jobs.push("sent"), { code: "UNKNOWNOUTCOME" });
@@ -200,14 +146,12 @@ suite("the client over RESP, when connections break", () => {
       (await clock.drive(jobs.peek())).map(({ value }) => Buffer.from(value).toString()),
       ["sent"],
     );
-    await end();
   });
 
   test("a node that is silent is left, and its consumers come back when it speaks again", async () => {
-    const { server, db, end } = await pair(13);
-    const { clock, network } = server;
-    const jobs = db.queue("jobs");
-    await clock.drive(jobs.create());
+    await using pair = await start(13);
+    const { clock, network } = pair;
+    const jobs = await pair.jobs();
     const got: number[] = [];
     const consumer = jobs.consume();
     const consumed = (async () => {
@@ -224,21 +168,19 @@ suite("the client over RESP, when connections break", () => {
     await clock.drive(jobs.push("x"));
     await clock.advanceSettled(1_000);
     assert.equal(got.length, 1);
-    assert.ok(server.context.counters.connectionsReceived > 1, "over another connection");
+    assert.ok(pair.server.context.counters.connectionsReceived > 1, "over another connection");
     await clock.drive(consumer.return());
     await clock.drive(consumed);
-    await end();
   });
 
   test("the next address is tried when one does not answer", async () => {
-    const { server, db, end } = await pair(14, { addresses: ["nobody", "node"] });
-    await server.clock.drive(db.queue("default").push("x"));
-    await end();
+    await using pair = await start(14, { hosts: ["nobody", "node"] });
+    await pair.clock.drive(pair.db.queue("default").push("x"));
   });
 
   test("close refuses what comes after it, and leaves no timer behind", async () => {
-    const { server, db, end } = await pair(15);
-    const { clock } = server;
+    await using pair = await start(15);
+    const { clock, db } = pair;
     await clock.drive(db.queue("default").push("x"));
     const before = clock.timerCount;
     const worker = db.queue("default").work({}, () => new Promise(() => {}));
@@ -249,32 +191,24 @@ suite("the client over RESP, when connections break", () => {
     await assert.rejects(db.queue("default").pop({ wait: "5s" }), { code: "CLOSED" });
     await clock.advanceSettled(5_000);
     assert.ok(clock.timerCount <= before, `${clock.timerCount} timers, ${before} before`);
-    await end();
   });
 
   test("requests at once share one connection and few writes, and answers come to whom they belong", async () => {
-    const { server, db, end } = await pair(16);
-    const { clock } = server;
+    await using pair = await start(16);
+    const { clock, db } = pair;
     await clock.drive(db.queue("jobs").create());
     const results = await clock.drive(
       Promise.all([
         ...Array.from({ length: 50 }, (_, i) => db.queue("jobs").push(`${i}`)),
         db.queue("jobs").stats(),
-        db
-          .queue("none")
-          .push("x")
-          .catch((error: unknown) => error),
+        refusal(db.queue("none").push("x")),
         db.queue("jobs").count(),
       ]),
     );
     const numbers = results.slice(0, 50).map((one) => (one as { task: number }).task);
-    assert.deepEqual(
-      numbers,
-      numbers.toSorted((a, b) => a - b),
-    );
+    assertAscending(numbers);
     assert.equal((results[51] as TrubaError).code, "NOQUEUE");
     assert.equal((results[52] as { waiting: number }).waiting, 50);
-    assert.equal(server.context.counters.connectionsReceived, 1);
-    await end();
+    assert.equal(pair.server.context.counters.connectionsReceived, 1);
   });
 });

@@ -167,32 +167,21 @@ suite("requests over RESP", () => {
   test("records have the words of Redis", () => {
     const key = "{t}0d5d3807-5fbf-4228-a657-5a091c4e497f";
     const value = Buffer.from("v");
-    assert.deepEqual(write({ verb: "record.get", request: { key } }), ["RECORD.GET", key]);
-    assert.deepEqual(
-      write({ verb: "record.set", request: { key, value, ifAbsent: true, expiryMs: 1_500 } }, "i"),
-      ["RECORD.SET", key, "v", "NX", "PX", "1500", "REQUEST", "i"],
-    );
-    assert.deepEqual(write({ verb: "record.set", request: { key, value, ifVersion: 0 } }), [
-      "RECORD.SET",
-      key,
-      "v",
-      "IFVERSION",
-      "0",
-    ]);
-    assert.deepEqual(write({ verb: "record.delete", request: { key, ifVersion: 9 } }, "i"), [
-      "RECORD.DELETE",
-      key,
-      "IFVERSION",
-      "9",
-      "REQUEST",
-      "i",
-    ]);
-    assert.deepEqual(write({ verb: "record.check", request: { key, ifVersion: 9 } }), [
-      "RECORD.CHECK",
-      key,
-      "IFVERSION",
-      "9",
-    ]);
+    for (const [verb, fields, words, id] of [
+      ["record.get", {}, []],
+      [
+        "record.set",
+        { value, ifAbsent: true, expiryMs: 1_500 },
+        ["v", "NX", "PX", "1500", "REQUEST", "i"],
+        "i",
+      ],
+      ["record.set", { value, ifVersion: 0 }, ["v", "IFVERSION", "0"]],
+      ["record.delete", { ifVersion: 9 }, ["IFVERSION", "9", "REQUEST", "i"], "i"],
+      ["record.check", { ifVersion: 9 }, ["IFVERSION", "9"]],
+    ] as const) {
+      const asked = { verb, request: { key, ...fields } } as AnyRequest;
+      assert.deepEqual(write(asked, id), [verb.toUpperCase(), key, ...words]);
+    }
   });
 
   test("seconds have no exponent and no more decimals than there are milliseconds", () => {

@@ -1,4 +1,4 @@
-/** `retryable` is true only where the same call, sent again, cannot be done twice (P3, P7): for each error of the table, alone and after an attempt without an answer. */
+/** An error is `retryable` only if a repeat of the call cannot take effect twice (P3, P7). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
@@ -9,7 +9,7 @@ import { VirtualClock } from "../../src/base/virtual-clock.ts";
 import { Caller, type WriteOptions } from "../../src/client/caller.ts";
 import type { CallOptions, Channel } from "../../src/client/channel.ts";
 
-/** The codes after which a program may make the same call again, and what its node has done by then. */
+/** The codes after which a program may repeat its call. */
 const retryable: readonly ErrorCode[] = [
   // The queue has taken nothing.
   "QUEUEFULL",
@@ -52,15 +52,7 @@ class FailingChannel implements Channel {
   readonly document = (): Promise<never> => this.call("", "");
 }
 
-interface Told {
-  readonly error: TrubaError;
-  readonly requestIds: readonly (string | undefined)[];
-}
-
-async function errorOf(
-  codes: readonly ErrorCode[],
-  ask: (caller: Caller) => Promise<unknown>,
-): Promise<Told> {
+async function errorOf(codes: readonly ErrorCode[], ask: (caller: Caller) => Promise<unknown>) {
   const clock = new VirtualClock();
   const channel = new FailingChannel(codes);
   const caller = new Caller({ channel, clock, random: new SeededRandom(3), timeoutMs: 5_000 });

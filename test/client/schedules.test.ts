@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { z } from "zod";
 import { queue, session } from "../../src/client/definitions.ts";
-import { suiteWorld, until, ways } from "./ways.ts";
+import { until } from "../checks.ts";
+import { suiteWorld, ways } from "./ways.ts";
 
 const schema = z.object({ due: z.string() });
 const reports = queue("reports", { schema, priorities: "any" });

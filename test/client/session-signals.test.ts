@@ -4,7 +4,8 @@ import { suite, test } from "node:test";
 import { z } from "zod";
 import { must } from "../../src/base/assert.ts";
 import { session } from "../../src/client/definitions.ts";
-import { suiteWorld, until, ways } from "./ways.ts";
+import { pluck, until } from "../checks.ts";
+import { suiteWorld, ways } from "./ways.ts";
 
 const waiting = session("waiting", { record: z.string() });
 const listed = session("listed", { record: z.string(), repeats: 1 });
@@ -61,10 +62,7 @@ for (const way of ways) {
         [{ failed: true }, [bad]],
         [{ createdBefore }, [bad]],
       ] as const)
-        assert.deepEqual(
-          (await sessions.list(filter)).map((one) => one.session),
-          ids,
-        );
+        assert.deepEqual(pluck(await sessions.list(filter), "session"), ids);
       const [dead] = await sessions.list({ state: "dead", steps: true });
       assert.deepEqual([dead?.records, dead?.lastError], [["bad"], "€".repeat(341)]);
     });

@@ -1,10 +1,12 @@
 /** Sessions of the library and their handlers, in process, over RESP and over HTTP. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { suite, test } from "node:test";
 import { z } from "zod";
 import type { TrubaError } from "../../src/base/errors.ts";
 import { session } from "../../src/client/definitions.ts";
-import { suiteWorld, until, ways } from "./ways.ts";
+import { pluck, until } from "../checks.ts";
+import { suiteWorld, ways } from "./ways.ts";
 
 const step = z.object({ step: z.string() });
 const kindOf = (name: string, repeats = 20) =>
@@ -35,10 +37,7 @@ suite("the client: sessions", { concurrency: true }, () => {
         await own.replace({ step: "c" });
         await own.touch();
         assert.deepEqual((await sessions.get(own.id)).records, [{ step: "c" }]);
-        assert.deepEqual(
-          (await sessions.list({ state: "active" })).map((one) => one.session),
-          [own.id],
-        );
+        assert.deepEqual(pluck(await sessions.list({ state: "active" }), "session"), [own.id]);
         const names = (await sessions.kinds()).map((one) => one.kind);
         assert.deepEqual(names.toSorted(), kinds.map((one) => one.kind).toSorted());
         await own.delete();
@@ -132,9 +131,7 @@ suite("the client: sessions", { concurrency: true }, () => {
           { timeout: "40ms", backoff: quick },
           async (one, { signal }) => {
             if (one.repeats > 1) return { delete: true };
-            await new Promise<void>((resolve) => {
-              signal.addEventListener("abort", () => resolve());
-            });
+            await once(signal, "abort");
             reasons.push(signal.reason);
             await one.append({ step: "late" }).catch((error: unknown) => void late.push(error));
             return { delete: true };

@@ -1,8 +1,9 @@
-/** The library of a page: all its subscriptions are on one connection, and a document of many authors has its vector clock. */
+/** All subscriptions of a page share one connection. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SystemClock } from "../../src/base/system-clock.ts";
 import { HttpChannel } from "../../src/client/http-channel.ts";
+import { until } from "../checks.ts";
 import { HttpWorld } from "../server/http/http-world.ts";
 
 suite("a page's streams of events", () => {
@@ -12,7 +13,7 @@ suite("a page's streams of events", () => {
         ? "a node without shared connections is asked for each"
         : "ten subscriptions have one connection, which ends with the last",
       async () => {
-        const world = await HttpWorld.start();
+        await using world = await HttpWorld.start();
         const { host, port } = await world.listen();
         const url = `http://${host}:${port}`;
         const streams: string[] = [];
@@ -42,15 +43,15 @@ suite("a page's streams of events", () => {
           assert.equal(shared, isOlder ? 10 : 0);
           assert.equal(streams.filter((path) => path === "/v1/streams").length, 1);
           for (const watch of watches) watch.close();
-          for (let i = 0; i < 300; i++) {
-            const { bytes } = await world.ask({ method: "GET", path: "/metrics" });
-            if (/^truba_http_event_streams 0$/m.test(bytes.toString())) return;
-            await new Promise((resolve) => setTimeout(resolve, 10));
-          }
-          assert.fail("streams are open still");
+          const metrics = async () =>
+            String((await world.ask({ method: "GET", path: "/metrics" })).bytes);
+          await until(
+            async () => /^truba_http_event_streams 0$/m.test(await metrics()),
+            "the streams end",
+            3_000,
+          );
         } finally {
           await channel.close();
-          await world.stop();
         }
       },
     );

@@ -4,7 +4,8 @@ import { suite, test } from "node:test";
 import { z } from "zod";
 import { must } from "../../src/base/assert.ts";
 import { queue, type QueueOptions } from "../../src/client/definitions.ts";
-import { suiteWorld, until, ways } from "./ways.ts";
+import { until } from "../checks.ts";
+import { suiteWorld, ways } from "./ways.ts";
 
 const schema = z.string();
 const trace = (digit: number): string => `00-${String(digit).repeat(32)}-${"a".repeat(16)}-01`;

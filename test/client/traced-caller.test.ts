@@ -8,8 +8,9 @@ import { connect } from "../../src/client/connect.ts";
 import { session } from "../../src/client/definitions.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import { open } from "../../src/embedded/open.ts";
+import { pluck, until } from "../checks.ts";
 import { TestNode } from "./test-node.ts";
-import { until, ways, world } from "./ways.ts";
+import { ways, world } from "./ways.ts";
 
 const { context, trace } = opentelemetry;
 const exporter = new sdk.InMemorySpanExporter();
@@ -87,9 +88,8 @@ suite("OpenTelemetry", () => {
     });
   }
 
-  test("P3: a request id holds when the write is repeated from another trace, or from none", async (t) => {
-    const node = await TestNode.start({ sessions: [job] });
-    t.after(() => node.stop());
+  test("P3: a request id holds when the write is repeated from another trace, or from none", async () => {
+    await using node = await TestNode.start({ sessions: [job] });
     await using traced = await connect(node.address, { opentelemetry });
     await using plain = await connect(node.address);
     const write = async (db: Truba): Promise<unknown[]> => {
@@ -109,10 +109,7 @@ suite("OpenTelemetry without an SDK", () => {
   test("nothing is stored with a task", async () => {
     await using db = await open({ memory: true, opentelemetry });
     await db.queue("default").push("a");
-    assert.deepEqual(
-      (await db.queue("default").peek()).map((task) => task.traceparent),
-      [undefined],
-    );
+    assert.deepEqual(pluck(await db.queue("default").peek(), "traceparent"), [undefined]);
   });
 
   test("anything but the API package is refused, with the import to write", async () => {

@@ -81,15 +81,3 @@ export function suiteWorld(way: Way, options?: WorldOptions) {
 
 /** The counts of an empty queue. */
 export const noTasks = { waiting: 0, delayed: 0, leased: 0, dead: 0 };
-
-/** Resolves when `condition` holds; rejects after five seconds. */
-export async function until(
-  condition: () => boolean | Promise<boolean>,
-  what: string,
-): Promise<void> {
-  const endMs = Date.now() + 5_000;
-  while (!(await condition())) {
-    if (Date.now() > endMs) throw new Error(`waited in vain until ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 2));
-  }
-}

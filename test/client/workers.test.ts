@@ -1,10 +1,13 @@
 /** Workers: a handler for each task, in process, over RESP and over HTTP. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 import { TrubaError } from "../../src/base/errors.ts";
 import { queue } from "../../src/client/definitions.ts";
-import { noTasks, suiteWorld, until, ways } from "./ways.ts";
+import { until } from "../checks.ts";
+import { noTasks, suiteWorld, ways } from "./ways.ts";
 
 const numbers = queue("numbers", { schema: z.number(), lease: "10s" });
 const quick = { first: "1ms", max: "5ms" } as const;
@@ -22,7 +25,7 @@ for (const way of ways) {
       await using worker = jobs.work({ concurrency: 5 }, async (task) => {
         most = Math.max(most, ++running);
         assert.ok(worker.inHand <= 5);
-        await new Promise((resolve) => setTimeout(resolve, 1));
+        await sleep(1);
         done.add(task.value);
         running--;
       });
@@ -62,12 +65,8 @@ for (const way of ways) {
         async (task, { signal }) => {
           deliveries.push(task.deliveries);
           if (task.deliveries > 1) return;
-          await new Promise<void>((resolve) => {
-            signal.addEventListener("abort", () => {
-              reasons.push(signal.reason);
-              resolve();
-            });
-          });
+          await once(signal, "abort");
+          reasons.push(signal.reason);
         },
       );
       await until(async () => {
@@ -88,7 +87,7 @@ for (const way of ways) {
       const worker = jobs.work({ concurrency: 2, prefetch: 6 }, async (task) => {
         begun.push(task.value);
         await until(() => isStopping, "the worker is told to stop");
-        await new Promise((resolve) => setTimeout(resolve, 40));
+        await sleep(40);
         finished.push(task.value);
       });
       await until(() => begun.length === 2, "two have begun");
@@ -135,7 +134,7 @@ for (const way of ways) {
       await using worker = jobs.work({ onError }, async () => {
         // It computes, so that the lease cannot be extended.
         for (const endMs = performance.now() + 250; performance.now() < endMs;);
-        await new Promise((resolve) => setTimeout(resolve, 5));
+        await sleep(5);
       });
       await until(async () => (await jobs.count()).dead === 1, "it is dead");
       await until(() => told.length === 2, "both are told");

@@ -6,7 +6,7 @@ import { Webhook } from "standardwebhooks";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { Certificates, noOpenssl } from "../certificates.ts";
-import { until } from "../client/ways.ts";
+import { until } from "../checks.ts";
 import { deliveryWorld } from "./delivery-world.ts";
 
 const secretOf = (fill: string): string => `whsec_${Buffer.alloc(32, fill).toString("base64")}`;

@@ -1,9 +1,7 @@
 /** A node in memory that delivers, by a real configuration, to a real HTTP server of the test. */
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import * as http from "node:http";
 import * as https from "node:https";
-import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
@@ -15,6 +13,7 @@ import { LocalChannel } from "../../src/node/local-channel.ts";
 import { load } from "../cli/configuration-fixture.ts";
 import { openNode } from "../node-builder.ts";
 import { eventually } from "../processes/fixtures/eventually.ts";
+import { listenLocally } from "../resources.ts";
 
 /** A request that waits for the test's answer. */
 export interface Received {
@@ -51,8 +50,7 @@ export async function deliveryWorld({ kind, files = {}, tls }: WorldOptions = {}
       () => {},
     );
   const server = tls === undefined ? http.createServer(receive) : https.createServer(tls, receive);
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  const { port } = server.address() as AddressInfo;
+  const port = await listenLocally(server);
   const common = {
     handler: `${tls === undefined ? "http" : "https"}://127.0.0.1:${port}/`,
     delay: 0,

@@ -5,18 +5,13 @@ import { createServer } from "node:net";
 import { suite, test } from "node:test";
 import { connect as connectHttp } from "../../src/client/connect-http.ts";
 import { connect } from "../../src/client/connect.ts";
-import type { EmbeddedTruba, ListenOptions } from "../../src/embedded/embedded-truba.ts";
+import type { ListenOptions } from "../../src/embedded/embedded-truba.ts";
 import { open } from "../../src/embedded/open.ts";
+import { refusal } from "../checks.ts";
+import { noTasks } from "../client/ways.ts";
+import { listenLocally } from "../resources.ts";
 
 const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? "").toString();
-
-async function refusal(db: EmbeddedTruba, options: object): Promise<string> {
-  const failed = await db.listen({ port: 0, ...options }).then(
-    () => "listens",
-    (error: { code: string; message: string }) => `${error.code} ${error.message}`,
-  );
-  return failed;
-}
 
 suite("listen", () => {
   test("one database by HTTP, its pages, RESP and the program itself", async () => {
@@ -39,12 +34,7 @@ suite("listen", () => {
     const second = await waiting;
     assert.equal(text(second?.value), "from inside");
     await Promise.all([task?.ack(), second?.ack()]);
-    assert.deepEqual(await db.queue("default").count(), {
-      waiting: 0,
-      delayed: 0,
-      leased: 0,
-      dead: 0,
-    });
+    assert.deepEqual(await db.queue("default").count(), noTasks);
     const page = await fetch(listening.url, { headers: { accept: "text/html" } });
     assert.match(page.headers.get("content-type") ?? "", /^text\/html/);
     assert.match(await page.text(), /<title>/);
@@ -72,12 +62,7 @@ suite("listen", () => {
   test("a port that is taken is refused by its number, and nothing stays open", async () => {
     await using db = await open({ memory: true });
     const other = createServer();
-    const port = await new Promise<number>((resolve) =>
-      other.listen(0, "127.0.0.1", () => {
-        const address = other.address();
-        resolve(typeof address === "object" && address !== null ? address.port : 0);
-      }),
-    );
+    const port = await listenLocally(other);
     await assert.rejects(db.listen({ port, clientPort: 0 }), {
       code: "EADDRINUSE",
       message: new RegExp(String(port)),
@@ -105,10 +90,10 @@ suite("listen", () => {
       [{ tokens: [token, token] }, /token "a" is there twice/],
     ];
     for (const [options, expected] of refused) {
-      const found = await refusal(db, options);
-      assert.match(found, /^BADCONFIG /);
-      assert.match(found, expected);
-      assert.doesNotMatch(found, /secret/);
+      const { code, message } = await refusal(db.listen({ port: 0, ...options }));
+      assert.equal(code, "BADCONFIG");
+      assert.match(message, expected);
+      assert.doesNotMatch(message, /secret/);
     }
   });
 

@@ -1,7 +1,6 @@
-/** open(): what it refuses, and that a loop of reads lets others live. What the database does is tested with the client. */
+/** open(): its refusals and its fairness. The database itself is tested in test/client/. */
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { pathToFileURL } from "node:url";
@@ -15,17 +14,13 @@ import { SystemRandom } from "../../src/base/system-random.ts";
 import { VirtualClock } from "../../src/base/virtual-clock.ts";
 import { Node } from "../../src/node/node.ts";
 import { open } from "../../src/embedded/open.ts";
+import { assertAscending } from "../checks.ts";
+import { TemporaryFolder } from "../resources.ts";
 
-async function refusal(options: object): Promise<string> {
-  try {
-    await open({ memory: true, clock: new VirtualClock(), ...options });
-  } catch (error) {
-    return String(error);
-  }
-  return "opened";
-}
+const refuses = (options: object, message: RegExp) =>
+  assert.rejects(open({ memory: true, clock: new VirtualClock(), ...options }), message);
 
-/** Its syncs take so long that the log leaves them to the thread pool, and they end between any two steps. */
+/** Its syncs are so slow that the log moves them to the thread pool. */
 class SlowFileSystem extends MemoryFileSystem {
   override openSync(path: string, mode: "read" | "write" | "create"): FileHandle {
     const file = super.openSync(path, mode);
@@ -39,37 +34,30 @@ class SlowFileSystem extends MemoryFileSystem {
 
 suite("open", () => {
   test("refuses options that are out of range, by name, value and range", async () => {
-    assert.match(await refusal({ partitions: 0 }), /partitions is 0; it must be .* 1 to 1024/);
-    assert.match(await refusal({ partitions: 1.5 }), /partitions is 1.5/);
-    assert.match(await refusal({ segmentBytes: 1_000 }), /segmentBytes is 1000; .* 16777216/);
+    await refuses({ partitions: 0 }, /partitions is 0; it must be .* 1 to 1024/);
+    await refuses({ partitions: 1.5 }, /partitions is 1.5/);
+    await refuses({ segmentBytes: 1_000 }, /segmentBytes is 1000; .* 16777216/);
     const number = { sessions: [{ kind: "a", settings: { number: -1 } }] };
-    assert.match(await refusal(number), /kinds of sessions/);
+    await refuses(number, /kinds of sessions/);
   });
 
   test("opens in memory for { memory: true } only; a folder is a path or a file: URL, and all else is refused", async () => {
-    const root = mkdtempSync(join(tmpdir(), "truba-open-"));
-    try {
-      const folder = join(root, "my data");
-      const task = await open(pathToFileURL(folder)).then(async (db) => {
-        await using first = db;
-        return (await first.queue("default").push("kept")).task;
-      });
-      await using again = await open(` "${folder}"\r`);
-      assert.equal((await again.queue("default").pop())?.task, task);
-      // As a program in JavaScript may call it.
-      const call = open as (...given: unknown[]) => Promise<unknown>;
-      const wrong: unknown[][] = [[], [null], [""], [{}], [{ path: folder }], [{ memory: false }]];
-      wrong.push([{ clock: new VirtualClock() }], [":memory:"], [new URL("http://a.example/b")]);
-      wrong.push([join(root, "other"), { memory: true }]);
-      for (const given of wrong) await assert.rejects(call(...given), { code: "BADCONFIG" });
-      await assert.rejects(
-        call({ path: folder }),
-        /folder to open is an object; it must be a path/,
-      );
-      assert.deepEqual(readdirSync(root), ["my data"]);
-    } finally {
-      rmSync(root, { recursive: true, force: true });
-    }
+    using root = new TemporaryFolder();
+    const folder = join(root.path, "my data");
+    const task = await open(pathToFileURL(folder)).then(async (db) => {
+      await using first = db;
+      return (await first.queue("default").push("kept")).task;
+    });
+    await using again = await open(` "${folder}"\r`);
+    assert.equal((await again.queue("default").pop())?.task, task);
+    // As a program in JavaScript may call it.
+    const call = open as (...given: unknown[]) => Promise<unknown>;
+    const wrong: unknown[][] = [[], [null], [""], [{}], [{ path: folder }], [{ memory: false }]];
+    wrong.push([{ clock: new VirtualClock() }], [":memory:"], [new URL("http://a.example/b")]);
+    wrong.push([join(root.path, "other"), { memory: true }]);
+    for (const given of wrong) await assert.rejects(call(...given), { code: "BADCONFIG" });
+    await assert.rejects(call({ path: folder }), /folder to open is an object; it must be a path/);
+    assert.deepEqual(readdirSync(root.path), ["my data"]);
   });
 
   test("begins on a disk whose syncs take long, whenever they end", async () => {
@@ -88,10 +76,7 @@ suite("open", () => {
     const jobs = db.queue("default");
     const pushes = await Promise.all(Array.from({ length: 3_000 }, (_, i) => jobs.push(String(i))));
     const tasks = pushes.map(({ task }) => task);
-    assert.deepEqual(
-      tasks,
-      tasks.toSorted((a, b) => a - b),
-    );
+    assertAscending(tasks);
   });
 
   test("a loop of reads that are answered at once does not keep timers out", async () => {

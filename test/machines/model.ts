@@ -1,5 +1,5 @@
 /**
- * What one partition must do, written as plainly as can be: maps that are copied, lists that are sorted. It knows of the real machines
+ * A plain model of one partition, made of maps and lists. It knows of the real machines
  * only how many bytes a stored outcome has.
  */
 import { must } from "../../src/base/assert.ts";
@@ -116,7 +116,7 @@ export class Model {
       return { kind: "done" };
     }
     if (body.kind === "forget") {
-      // Nobody here repeats what Truba's library has settled, so what becomes of its ids is not seen.
+      // No test repeats a settled request of the library, so the model keeps those ids.
       this.once = this.once.filter(({ id, number }) => number > body.upTo || id.startsWith("~"));
       return { kind: "count", count: 0 };
     }

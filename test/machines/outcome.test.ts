@@ -16,72 +16,39 @@ import { decodeOutcome, encodeOutcome } from "../../src/machines/outcome-codec.t
 const version = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
 const code = fc.constantFrom(...errorCodes);
 const text = fc.string({ unit: "grapheme", maxLength: 200 });
-/** Objects as the code makes them. */
-const plain = { noNullPrototype: true } as const;
-const record: fc.Arbitrary<Outcome> = fc.record(
-  {
-    kind: fc.constant("record" as const),
-    status: fc.constantFrom(...recordStatuses),
-    version,
-  },
-  plain,
-);
-/** As a stored one is: without what was read. */
-const value: fc.Arbitrary<Outcome> = fc.constant({ kind: "value", version: 0, value: undefined });
-const error: fc.Arbitrary<Outcome> = fc
-  .tuple(code, text, fc.option(fc.nat(), { nil: undefined }))
-  .map(([errorCode, why, retryAfterMs]) => errorOutcome(errorCode, why, retryAfterMs));
-const aborted: fc.Arbitrary<Outcome> = fc.record(
-  {
-    kind: fc.constant("aborted" as const),
-    index: fc.integer({ min: 0, max: 65_535 }),
-    code,
-    text,
-  },
-  plain,
-);
-const ofQueues: fc.Arbitrary<Outcome> = fc.oneof(
-  fc.record({ kind: fc.constant("queue" as const), changed: fc.boolean() }, plain),
-  fc.record(
-    { kind: fc.constant("pushed" as const), task: version, duplicate: fc.boolean() },
-    plain,
-  ),
-  fc.record(
-    {
-      kind: fc.constant("settled" as const),
+
+/** Outcomes of one kind, as plain objects like those of the code. */
+function outcomes(kind: Outcome["kind"], fields: Record<string, fc.Arbitrary<unknown>>) {
+  return fc.record(fields).map((drawn) => ({ kind, ...drawn }) as Outcome);
+}
+
+const flat = fc.oneof(
+  outcomes("record", { status: fc.constantFrom(...recordStatuses), version }),
+  // A stored read has no value.
+  fc.constant<Outcome>({ kind: "value", version: 0, value: undefined }),
+  fc.tuple(code, text, fc.option(fc.nat(), { nil: undefined })).map((all) => errorOutcome(...all)),
+  outcomes("aborted", { index: fc.integer({ min: 0, max: 65_535 }), code, text }),
+  fc.oneof(
+    outcomes("queue", { changed: fc.boolean() }),
+    outcomes("pushed", { task: version, duplicate: fc.boolean() }),
+    outcomes("settled", {
       settled: fc.nat(),
       lost: fc.array(version, { maxLength: 20 }),
       leaseEndsAtMs: version,
-    },
-    plain,
+    }),
+    outcomes("count", { count: version }),
   ),
-  fc.record({ kind: fc.constant("count" as const), count: version }, plain),
-);
-const ofSessions: fc.Arbitrary<Outcome> = fc.record(
-  {
-    kind: fc.constant("session" as const),
+  outcomes("session", {
     status: fc.constantFrom(...sessionStatuses),
     session: fc.constantFrom("{a}0000000000000001", "{tag of some length}00000000000000ff"),
     epoch: version,
     dueAtMs: version,
     recordsCount: version,
     bytes: version,
-  },
-  plain,
-);
-const flat = fc.oneof(
-  record,
-  value,
-  error,
-  aborted,
-  ofQueues,
-  ofSessions,
+  }),
   fc.constant<Outcome>(done),
 );
-const group: fc.Arbitrary<Outcome> = fc.record(
-  { kind: fc.constant("group" as const), outcomes: fc.array(flat, { maxLength: 30 }) },
-  plain,
-);
+const group = outcomes("group", { outcomes: fc.array(flat, { maxLength: 30 }) });
 
 function hex(outcome: Outcome): string {
   return encodeOutcome(outcome).toString("hex");

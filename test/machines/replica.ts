@@ -12,35 +12,12 @@ import type { SetFields } from "../../src/machines/records/record-encoding.ts";
 import type { Slab } from "../../src/state/slab.ts";
 import { BaseReplica } from "./base-replica.ts";
 
-export interface SetRequest {
-  readonly kind: "set";
-  readonly key: string;
-  readonly value: string;
-  readonly options: SetFields;
-}
-export interface DeleteRequest {
-  readonly kind: "delete";
-  readonly key: string;
-  readonly version?: number;
-}
-export interface GetRequest {
-  readonly kind: "get";
-  readonly key: string;
-}
-export type SimpleRequest = SetRequest | DeleteRequest | GetRequest;
+export type SimpleRequest = ReturnType<typeof set | typeof remove | typeof get>;
 export interface GroupRequest {
   readonly kind: "group";
   readonly requests: readonly SimpleRequest[];
 }
-export interface DueRequest {
-  readonly kind: "due";
-}
-/** Ids of operations up to this number are forgotten. */
-export interface ForgetRequest {
-  readonly kind: "forget";
-  readonly upTo: number;
-}
-export type Body = SimpleRequest | GroupRequest | DueRequest | ForgetRequest;
+export type Body = SimpleRequest | GroupRequest | typeof due | ReturnType<typeof forget>;
 /** `id`: request id. */
 export type Request = Body & { readonly id?: string };
 
@@ -49,16 +26,16 @@ export interface Batch {
   readonly requests: readonly Request[];
 }
 
-export function set(key: string, value: string, options: Partial<SetFields> = {}): SetRequest {
-  return { kind: "set", key, value, options: { ...plainSet, ...options } };
+export function set(key: string, value: string, options: Partial<SetFields> = {}) {
+  return { kind: "set", key, value, options: { ...plainSet, ...options } } as const;
 }
 
-export function remove(key: string, version?: number): DeleteRequest {
-  return version === undefined ? { kind: "delete", key } : { kind: "delete", key, version };
+export function remove(key: string, version?: number) {
+  return { kind: "delete", key, version } as const;
 }
 
-export function get(key: string): GetRequest {
-  return { kind: "get", key };
+export function get(key: string) {
+  return { kind: "get", key } as const;
 }
 
 export function group(...requests: SimpleRequest[]): GroupRequest {
@@ -73,10 +50,11 @@ export function codeOf(outcome: Outcome): string | undefined {
   return outcome.kind === "error" ? outcome.code : undefined;
 }
 
-export const due: DueRequest = { kind: "due" };
+export const due = { kind: "due" } as const;
 
-export function forget(upTo: number): ForgetRequest {
-  return { kind: "forget", upTo };
+/** Forgets the ids of operations up to this number. */
+export function forget(upTo: number) {
+  return { kind: "forget", upTo } as const;
 }
 
 /** Keys of 16 bytes from short names, some with a tag behind. */
@@ -92,11 +70,7 @@ export function versionSeven(ms: number, number: number): string {
   return `${time.slice(0, 8)}-${time.slice(8)}-7abc-8def-${rest}`;
 }
 
-function writeSimple(
-  writer: OperationWriter,
-  request: SimpleRequest,
-  id: Buffer | undefined,
-): void {
+function writeSimple(writer: OperationWriter, request: SimpleRequest, id?: Buffer): void {
   const key = keyOf(request.key);
   switch (request.kind) {
     case "set": {

@@ -1,4 +1,4 @@
-/** The index under queues, deadlines and holders: compared with sorted arrays, whatever comes and goes. */
+/** The index of queues, deadlines and holders, compared with sorted arrays. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";

@@ -6,6 +6,8 @@ import { OperationReader, OperationWriter } from "../../src/machines/operation.t
 import { CheckedSlab } from "../state/checked-slab.ts";
 import { Replica, due, get, group, remove, set, writeRequest } from "./replica.ts";
 
+const gets = (key: string, length: number) => Array.from({ length }, () => get(key));
+
 function newReplica(): Replica {
   return new Replica({ indexSeed: 5 });
 }
@@ -25,17 +27,8 @@ suite("machine stack", () => {
       [remove("b", 1), "VERSIONCONFLICT", "the record has version 2"],
     ] as const;
     for (const [last, code, text] of failing) {
-      const outcome = replica.one(
-        1,
-        group(
-          set("a", "new"),
-          remove("a"),
-          set("c", "new", { expiryMs: 5 }),
-          get("a"),
-          last,
-          remove("b"),
-        ),
-      );
+      const first = [set("a", "new"), remove("a"), set("c", "new", { expiryMs: 5 }), get("a")];
+      const outcome = replica.one(1, group(...first, last, remove("b")));
       assert.deepEqual(outcome, { kind: "aborted", index: 4, code, text });
       assert.equal(replica.state.digest, digest);
       assert.equal(replica.state.liveBytes, liveBytes);
@@ -50,19 +43,16 @@ suite("machine stack", () => {
     const replica = newReplica();
     replica.one(1, set("big", "x".repeat(limits.valueMaxBytes)));
     const reads = Math.floor(limits.answerMaxBytes / limits.valueMaxBytes);
-    const allowed = replica.one(1, group(...Array.from({ length: reads }, () => get("big"))));
+    const allowed = replica.one(1, group(...gets("big", reads)));
     assert.equal(allowed.kind, "group");
-    const outcome = replica.one(
-      1,
-      group(set("a", "1"), ...Array.from({ length: reads + 1 }, () => get("big"))),
-    );
+    const outcome = replica.one(1, group(set("a", "1"), ...gets("big", reads + 1)));
     const text = `the group reads more than ${limits.answerMaxBytes} bytes`;
     assert.deepEqual(outcome, { kind: "aborted", index: reads + 1, code: "TOOLARGE", text });
     assert.equal(replica.read("a"), undefined);
 
     replica.one(1, set("small", "x"));
     const repeated = {
-      ...group(...Array.from({ length: reads + 1 }, () => get("small"))),
+      ...group(...gets("small", reads + 1)),
       id: "reads",
     };
     assert.equal(replica.one(1, repeated).kind, "group");

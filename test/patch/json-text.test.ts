@@ -1,4 +1,4 @@
-/** JSON that somebody sends: what is refused before it is parsed, and numbers that a double does not hold. */
+/** JSON text from outside: checks before parsing, and numbers that a double cannot hold. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";

@@ -1,24 +1,23 @@
-/** Patches that ask for more than they bring: copies of copies, depth, work without end. Each is refused as a whole, on all nodes alike. */
+/** Small patches that ask for great size, depth or work are refused as a whole. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
 import { limits } from "../../src/base/limits.ts";
 import { canonicalText } from "../../src/patch/canonical.ts";
-import type { PatchFailure } from "../../src/patch/failure.ts";
 import type { Json } from "../../src/base/json.ts";
 import { decodePatch } from "../../src/patch/patch.ts";
-import { Tree } from "../../src/patch/tree.ts";
-
-const options = { upsert: false, maxWeight: limits.documentMaxBytes };
+import { add, applyTo, copy, expect, failing, move, replace, treeOf } from "./trees.ts";
 
 suite("hostile patches: limits (P8)", () => {
   test("30 copies of the document into itself fail at once, and change nothing", () => {
     const tree = treeOf('{"a":"0123456789"}');
-    const patch = decodePatch(
-      Array.from({ length: 30 }, (_, at) => ({ op: "copy", from: "", path: `/c${at}` })),
-    );
+    const patch = Array.from({ length: 30 }, (_, at) => ({
+      op: "copy",
+      from: "",
+      path: `/c${at}`,
+    }));
     const started = performance.now();
-    const failure = tree.apply(patch, undefined, options);
+    const failure = applyTo(tree, patch);
     assert.equal(failure?.reason, "too-large");
     assert.equal(canonicalText(tree.value), '{"a":"0123456789"}');
     assert.ok(performance.now() - started < 5_000);
@@ -26,40 +25,34 @@ suite("hostile patches: limits (P8)", () => {
 
   test("thousands of copies over one and the same place fail, though the document stays small", () => {
     const tree = treeOf(JSON.stringify({ a: "x".repeat(1_000_000), b: 0 }));
-    const again = Array.from({ length: 10_000 }, () => ({ op: "copy", from: "/a", path: "/b" }));
-    const failure = tree.apply(decodePatch(again), undefined, options);
+    const again = Array.from({ length: 10_000 }, () => copy("/a", "/b"));
+    const failure = applyTo(tree, again);
     assert.equal(failure?.reason, "too-large");
     assert.equal(failure?.operation, Math.floor(limits.documentMaxBytes / 1_000_002));
   });
 
   test("each patch has its own bound: what was copied before does not count", () => {
     const tree = treeOf(JSON.stringify({ a: "x".repeat(1_000_000), b: 0 }));
-    const copy = decodePatch([{ op: "copy", from: "/a", path: "/b" }]);
-    for (let patches = 0; patches < 40; patches++)
-      assert.equal(tree.apply(copy, undefined, options), undefined);
+    const patch = [copy("/a", "/b")];
+    for (let patches = 0; patches < 40; patches++) assert.equal(applyTo(tree, patch), undefined);
   });
 
   test("thousands of elements at the front of a huge array fail; at its end they do not", () => {
     const array = JSON.stringify(Array.from({ length: 1_000_000 }, () => 0));
     assert.equal(failing(array, thousandAt("/0")).reason, "too-large");
-    assert.equal(treeOf(array).apply(decodePatch(thousandAt("/-")), undefined, options), undefined);
+    assert.equal(applyTo(treeOf(array), thousandAt("/-")), undefined);
   });
 
   test("thousands of moves of something large deeper and back fail", () => {
     const tree = treeOf(JSON.stringify({ a: { x: "y".repeat(1_000_000) }, b: {} }));
     const moves = Array.from({ length: 1_000 }, (_, at) =>
-      at % 2 === 0
-        ? { op: "move", from: "/a", path: "/b/a" }
-        : { op: "move", from: "/b/a", path: "/a" },
+      at % 2 === 0 ? move("/a", "/b/a") : move("/b/a", "/a"),
     );
-    assert.equal(tree.apply(decodePatch(moves), undefined, options)?.reason, "too-large");
+    assert.equal(applyTo(tree, moves)?.reason, "too-large");
   });
 
   test("the operation that makes the document too large fails, not the one before", () => {
-    const grow = [
-      { op: "add", path: "/a", value: "x".repeat(90) },
-      { op: "add", path: "/b", value: "x".repeat(90) },
-    ];
+    const grow = [add("/a", "x".repeat(90)), add("/b", "x".repeat(90))];
     const tree = treeOf("{}");
     const failure = tree.apply(decodePatch(grow), undefined, { upsert: false, maxWeight: 110 });
     assert.deepEqual([failure?.operation, failure?.reason, failure?.path], [1, "too-large", "/b"]);
@@ -68,35 +61,32 @@ suite("hostile patches: limits (P8)", () => {
 
   test("what is too large already may shrink, and stay", () => {
     const tree = treeOf(JSON.stringify({ a: "x".repeat(200), b: 1 }));
-    const shrink = [
-      { op: "replace", path: "/b", value: 2 },
-      { op: "replace", path: "/a", value: "x".repeat(190) },
-    ];
+    const shrink = [replace("/b", 2), replace("/a", "x".repeat(190))];
     const tight = { upsert: false, maxWeight: 100 };
     assert.equal(tree.apply(decodePatch(shrink), undefined, tight), undefined);
-    const grow = [{ op: "add", path: "/c", value: 1 }];
+    const grow = [add("/c", 1)];
     assert.equal(tree.apply(decodePatch(grow), undefined, tight)?.reason, "too-large");
   });
 
   test("a document nests 256 levels, by add, copy and move, and not one more", () => {
     const max = limits.documentDepthMaxCount;
-    const add = (levels: number): unknown => [{ op: "add", path: "/x", value: nested(levels) }];
-    assert.equal(treeOf("{}").apply(decodePatch(add(max - 1)), undefined, options), undefined);
-    assert.equal(failing("{}", add(max)).reason, "too-deep");
+    const nest = (levels: number): unknown => [add("/x", nested(levels))];
+    assert.equal(applyTo(treeOf("{}"), nest(max - 1)), undefined);
+    assert.equal(failing("{}", nest(max)).reason, "too-deep");
     const half = JSON.stringify({ a: nested(max - 1), b: { c: {} } });
-    assert.equal(failing(half, [{ op: "copy", from: "/a", path: "/b/d" }]).reason, "too-deep");
-    assert.equal(failing(half, [{ op: "move", from: "/a", path: "/b/d" }]).reason, "too-deep");
-    assert.equal(failing(half, [{ op: "move", from: "/a", path: "/b/c/d" }]).reason, "too-deep");
+    assert.equal(failing(half, [copy("/a", "/b/d")]).reason, "too-deep");
+    assert.equal(failing(half, [move("/a", "/b/d")]).reason, "too-deep");
+    assert.equal(failing(half, [move("/a", "/b/c/d")]).reason, "too-deep");
     const upsert = { upsert: true, maxWeight: limits.documentMaxBytes };
-    const deep = decodePatch([{ op: "replace", path: "/b/d", value: nested(max - 1) }]);
+    const deep = decodePatch([replace("/b/d", nested(max - 1))]);
     assert.equal(treeOf(half).apply(deep, undefined, upsert)?.reason, "too-deep");
   });
 
   test("a value of a patch nests 256 levels and not one more", () => {
     const max = limits.documentDepthMaxCount;
-    assert.equal(decodePatch([{ op: "add", path: "", value: nested(max) }]).length, 1);
+    assert.equal(decodePatch([add("", nested(max))]).length, 1);
     assert.throws(
-      () => decodePatch([{ op: "add", path: "", value: nested(max + 1) }]),
+      () => decodePatch([add("", nested(max + 1))]),
       (error) => error instanceof TrubaError && error.code === "TOOLARGE",
     );
   });
@@ -104,25 +94,17 @@ suite("hostile patches: limits (P8)", () => {
   test("what is said of a failed test is short, however large the values are", () => {
     const tree = treeOf(JSON.stringify({ big: Array.from({ length: 100_000 }, () => "x") }));
     const path = `/${"p".repeat(100_000)}`;
-    const failed = tree.apply(
-      decodePatch([{ op: "test", path: "/big", value: "y".repeat(100_000) }]),
-      undefined,
-      options,
-    );
+    const failed = applyTo(tree, [expect("/big", "y".repeat(100_000))]);
     assert.equal(failed?.reason, "test-failed");
     assert.ok(JSON.stringify(failed).length < 1_000);
-    const missing = tree.apply(decodePatch([{ op: "remove", path }]), undefined, options);
+    const missing = applyTo(tree, [{ op: "remove", path }]);
     assert.ok(missing !== undefined && missing.text.length < 1_000);
   });
 
   test("a failed test says what it wanted and what was there, as it was then", () => {
     const tree = treeOf('{"a":{"b":[1]}}');
-    const [wrong, change] = [
-      decodePatch([{ op: "test", path: "/a", value: 7 }]),
-      decodePatch([{ op: "add", path: "/a/b/-", value: 2 }]),
-    ];
-    const failure = tree.apply(wrong, undefined, options);
-    tree.apply(change, undefined, options);
+    const failure = applyTo(tree, [expect("/a", 7)]);
+    applyTo(tree, [add("/a/b/-", 2)]);
     assert.deepEqual(failure, {
       operation: 0,
       op: "test",
@@ -132,7 +114,7 @@ suite("hostile patches: limits (P8)", () => {
       expected: 7,
       actual: { b: [1] },
     });
-    assert.deepEqual(failing('{"a":1}', [{ op: "test", path: "/b", value: 1 }]), {
+    assert.deepEqual(failing('{"a":1}', [expect("/b", 1)]), {
       operation: 0,
       op: "test",
       path: "/b",
@@ -142,18 +124,6 @@ suite("hostile patches: limits (P8)", () => {
     });
   });
 });
-
-function treeOf(text: string): Tree {
-  return new Tree(JSON.parse(text) as Json);
-}
-
-function failing(document: string, patch: unknown): PatchFailure {
-  const tree = treeOf(document);
-  const failure = tree.apply(decodePatch(patch), undefined, options);
-  assert.ok(failure !== undefined, "the patch must fail");
-  assert.equal(canonicalText(tree.value), canonicalText(JSON.parse(document) as Json));
-  return failure;
-}
 
 function nested(levels: number): Json {
   let value: Json = 0;

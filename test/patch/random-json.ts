@@ -1,4 +1,4 @@
-/** Values and patches from a seed, with all names that are dangerous in JavaScript and all tokens that are no index; most operations can be done on the document they are made for. */
+/** Seeded values and patches, with dangerous names and false indexes. Most operations apply. */
 import { chance, randomBelow, type Random } from "../../src/base/random.ts";
 import type { Json } from "../../src/base/json.ts";
 import type { ParsedOperation, Patch } from "../../src/patch/patch.ts";
@@ -68,7 +68,7 @@ export function randomPatch(random: Random, document: Json, most = 5, shape = an
   return operations;
 }
 
-/** `JSON.parse` keeps own members that are called `__proto__`; `structuredClone` does too, but is slower. */
+/** `JSON.parse` keeps own members named `__proto__`, and is faster than `structuredClone`. */
 export function structuredCloneOf(value: Json): Json {
   return JSON.parse(JSON.stringify(value)) as Json;
 }

@@ -1,4 +1,4 @@
-/** The tests that JSON Patch libraries share (json-patch/json-patch-tests), all that are not disabled. */
+/** The enabled cases of the shared suite json-patch/json-patch-tests. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -45,7 +45,7 @@ for (const file of ["tests.json", "spec_tests.json"]) {
   });
 }
 
-/** With `replace` as `add` all holds, too: the suite never has a `replace` of a missing member that it wants to fail. */
+/** The suite also passes with upserts: no case expects `replace` of a missing member to fail. */
 function run({ doc, patch, expected, error }: Case, upsert: boolean): void {
   const before = canonicalText(doc);
   const tree = new Tree(JSON.parse(JSON.stringify(doc)) as Json);

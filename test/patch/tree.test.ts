@@ -1,4 +1,4 @@
-/** Patches on random documents: all or nothing, taken back exactly, the same everywhere, and as another library does them. */
+/** Random patches are atomic, reversible and deterministic, and agree with another library. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import * as rfc6902 from "rfc6902";
@@ -160,9 +160,12 @@ suite("patches on random documents (RFC 6902, P6)", () => {
 
 suite("patches as another library does them (RFC 6902)", () => {
   /*
-   * rfc6902 passes over the names that are dangerous in JavaScript, so there are none of them here. Of what cannot be done it does some (`replace` of `/list/x`, members of strings, removing the root, which
-   * here is a member of another object since it cannot replace one), so failures are compared where a member is missing and where a test fails. It goes on behind a failure, so its first one counts. Of a move it looks up the target before it takes the source
-   * out, where RFC 6902 §4.4 says after: which element that is differs if the source stood before it in an array on the way.
+   * The library rfc6902 differs from the RFC. It skips names that are dangerous in JavaScript, so
+   * none is used. It cannot replace the root, so the document is wrapped in an object.
+   * It accepts some invalid operations, so only missing members and failed tests are compared. It
+   * goes on after a failure, so its first one counts.
+   * Against §4.4, it finds the target of a move before it removes the source. That matters if the
+   * source stands earlier in an array on the target's path.
    */
   const shape = { names: plainNames };
 

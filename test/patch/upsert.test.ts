@@ -9,60 +9,32 @@ import type { Json } from "../../src/base/json.ts";
 import { decodePatch, type Patch } from "../../src/patch/patch.ts";
 import { Tree } from "../../src/patch/tree.ts";
 import { upsertPatch } from "../../src/patch/upsert.ts";
+import { pluck } from "../checks.ts";
 import { randomJson, randomPatch, structuredCloneOf } from "./random-json.ts";
+import { add, copy, remove, replace } from "./trees.ts";
 
 const strict = { upsert: false, maxWeight: limits.documentMaxBytes };
 const lenient = { ...strict, upsert: true };
 
 suite("replace that makes what is missing (the exercise)", () => {
   const example: readonly (readonly [title: string, document: Json, patch: Json, gives: Json])[] = [
-    [
-      "the exercise's own example",
-      {},
-      [
-        { op: "replace", path: "/0", value: [] },
-        { op: "add", path: "/0/-", value: "Hello" },
-      ],
-      ["add", "add"],
-    ],
-    [
-      "what is there stays a replace",
-      { a: 1 },
-      [{ op: "replace", path: "/a", value: 2 }],
-      ["replace"],
-    ],
+    ["the exercise's own example", {}, [replace("/0", []), add("/0/-", "Hello")], ["add", "add"]],
+    ["what is there stays a replace", { a: 1 }, [replace("/a", 2)], ["replace"]],
     [
       "what an operation before it took away is made again",
       { a: 1 },
-      [
-        { op: "remove", path: "/a" },
-        { op: "replace", path: "/a", value: 2 },
-        { op: "replace", path: "/a", value: 3 },
-      ],
+      [remove("/a"), replace("/a", 2), replace("/a", 3)],
       ["remove", "add", "replace"],
     ],
-    [
-      "only the last token may be missing",
-      {},
-      [{ op: "replace", path: "/a/b", value: 2 }],
-      ["replace"],
-    ],
-    ["no element is made", [], [{ op: "replace", path: "/0", value: 2 }], ["replace"]],
-    [
-      "an inherited member is missing",
-      {},
-      [{ op: "replace", path: "/toString", value: 2 }],
-      ["add"],
-    ],
+    ["only the last token may be missing", {}, [replace("/a/b", 2)], ["replace"]],
+    ["no element is made", [], [replace("/0", 2)], ["replace"]],
+    ["an inherited member is missing", {}, [replace("/toString", 2)], ["add"]],
   ];
   for (const [title, document, patch, ops] of example) {
     test(title, () => {
       const tree = new Tree(document);
       const made = upsertPatch(tree, decodePatch(patch));
-      assert.deepEqual(
-        made.map(({ op }) => op),
-        ops,
-      );
+      assert.deepEqual(pluck(made, "op"), ops);
     });
   }
 
@@ -89,8 +61,8 @@ suite("replace that makes what is missing (the exercise)", () => {
   test("a patch that would fill the memory does not (P8)", () => {
     const tree = new Tree({ a: "0123456789" });
     const patch = decodePatch([
-      { op: "replace", path: "/b", value: 1 },
-      ...Array.from({ length: 60 }, (_, at) => ({ op: "copy", from: "", path: `/c${at}` })),
+      replace("/b", 1),
+      ...Array.from({ length: 60 }, (_, at) => copy("", `/c${at}`)),
     ]);
     assert.equal(upsertPatch(tree, patch).length, 61);
     assert.equal(canonicalText(tree.value), '{"a":"0123456789"}');

@@ -5,15 +5,13 @@ import * as fc from "fast-check";
 import { limits } from "../../src/base/limits.ts";
 import { LineDecoder } from "../../src/protocol/line-decoder.ts";
 import { LineRequest } from "../../src/protocol/line-request.ts";
+import { assertAscending } from "../checks.ts";
 import { anyCuts, cutAt, cutEvery } from "./streams.ts";
 
 const latin1 = (text: string) => Buffer.from(text, "latin1");
 const tooLong = Symbol("too long");
 
-function decodeAll(
-  decoder: LineDecoder,
-  chunks: readonly Uint8Array[],
-): (string | typeof tooLong)[] {
+function decodeAll(decoder: LineDecoder, chunks: readonly Uint8Array[]) {
   const lines: (string | typeof tooLong)[] = [];
   for (const chunk of chunks) {
     decoder.push(chunk);
@@ -107,15 +105,8 @@ suite("lines", () => {
   });
 });
 
-interface Split {
-  readonly id: string;
-  readonly verb: string;
-  readonly key: string;
-  readonly rest: string | undefined;
-}
-
 /** The parts of a line that stands in the middle of a buffer. */
-function split(line: string): Split | "empty" | "malformed" {
+function split(line: string) {
   const buffer = latin1(`x x${line}y y`);
   const request = new LineRequest();
   const shape = request.split(buffer, 3, buffer.length - 3);
@@ -131,7 +122,7 @@ function split(line: string): Split | "empty" | "malformed" {
 
 suite("requests of the line protocol", () => {
   const plain = { id: "", verb: "SET", key: "k", rest: undefined };
-  const cases: readonly (readonly [string, Split | "empty" | "malformed"])[] = [
+  const cases: readonly (readonly [string, ReturnType<typeof split>])[] = [
     ["", "empty"],
     ["   ", "empty"],
     ["heartbeat", { ...plain, verb: "HEARTBEAT", key: "" }],
@@ -172,10 +163,7 @@ suite("requests of the line protocol", () => {
         if (request.split(Buffer.from(bytes), 0, bytes.length) !== "request") return;
         const { idStart, idEnd, keyStart, keyEnd, restStart, restEnd } = request;
         const places = [0, idStart, idEnd, keyStart, keyEnd, restStart, restEnd, bytes.length];
-        assert.deepEqual(
-          places.toSorted((a, b) => a - b),
-          places,
-        );
+        assertAscending(places);
       }),
     );
   });

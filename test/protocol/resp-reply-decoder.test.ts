@@ -9,12 +9,7 @@ import type { RespReply } from "../../src/protocol/resp-reply.ts";
 import { anyCuts, cutAt, cutEvery } from "./streams.ts";
 
 /** Replies, and after them the text of the error if there was one. */
-interface Decoded {
-  readonly replies: readonly RespReply[];
-  readonly errorText: string;
-}
-
-function decodeAll(chunks: readonly Uint8Array[], decoder = new RespReplyDecoder()): Decoded {
+function decodeAll(chunks: readonly Uint8Array[], decoder = new RespReplyDecoder()) {
   const replies: RespReply[] = [];
   for (const chunk of chunks) {
     decoder.push(chunk);

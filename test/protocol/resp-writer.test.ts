@@ -43,6 +43,10 @@ function reread(resp3: boolean, answer: (writer: RespWriter) => void): RespReply
   return value;
 }
 
+function rereads(resp3: boolean, answer: (writer: RespWriter) => void, expected: RespReply): void {
+  assert.deepEqual(reread(resp3, answer), expected);
+}
+
 /** Writes down what it is told. */
 class RecordingConnection implements Connection {
   readonly remote = { host: "127.0.0.1", port: 1 };
@@ -74,34 +78,29 @@ class RecordingConnection implements Connection {
 const abc = Buffer.from("xabcx");
 
 suite("RESP answers", () => {
-  const answers: readonly (readonly [string, (writer: RespWriter) => void, string, string])[] = [
-    ["ok", (w) => w.ok(), "+OK\r\n", "+OK\r\n"],
-    ["a status", (w) => w.simple("QUEUED"), "+QUEUED\r\n", "+QUEUED\r\n"],
-    ["an error", (w) => w.error("ERR", "no"), "-ERR no\r\n", "-ERR no\r\n"],
-    ["an integer", (w) => w.integer(-7), ":-7\r\n", ":-7\r\n"],
-    [
-      "a 64-bit integer",
-      (w) => w.integer(2n ** 63n - 1n),
-      ":9223372036854775807\r\n",
-      ":9223372036854775807\r\n",
-    ],
+  const answers: readonly (readonly [string, (writer: RespWriter) => void, string, string?])[] = [
+    ["ok", (w) => w.ok(), "+OK\r\n"],
+    ["a status", (w) => w.simple("QUEUED"), "+QUEUED\r\n"],
+    ["an error", (w) => w.error("ERR", "no"), "-ERR no\r\n"],
+    ["an integer", (w) => w.integer(-7), ":-7\r\n"],
+    ["a 64-bit integer", (w) => w.integer(2n ** 63n - 1n), ":9223372036854775807\r\n"],
     ["a double", (w) => w.double(1.5), "$3\r\n1.5\r\n", ",1.5\r\n"],
     ["infinity", (w) => w.double(-Infinity), "$4\r\n-inf\r\n", ",-inf\r\n"],
     ["not a number", (w) => w.double(Number.NaN), "$3\r\nnan\r\n", ",nan\r\n"],
     ["true", (w) => w.boolean(true), ":1\r\n", "#t\r\n"],
     ["false", (w) => w.boolean(false), ":0\r\n", "#f\r\n"],
-    ["bytes", (w) => w.bulk(abc, 1, 4), "$3\r\nabc\r\n", "$3\r\nabc\r\n"],
-    ["no bytes", (w) => w.bulk(abc, 1, 1), "$0\r\n\r\n", "$0\r\n\r\n"],
-    ["text", (w) => w.bulkText("a\r\nb"), "$4\r\na\r\nb\r\n", "$4\r\na\r\nb\r\n"],
+    ["bytes", (w) => w.bulk(abc, 1, 4), "$3\r\nabc\r\n"],
+    ["no bytes", (w) => w.bulk(abc, 1, 1), "$0\r\n\r\n"],
+    ["text", (w) => w.bulkText("a\r\nb"), "$4\r\na\r\nb\r\n"],
     ["text for people", (w) => w.verbatim("txt", "hi"), "$2\r\nhi\r\n", "=6\r\ntxt:hi\r\n"],
     ["no value", (w) => w.nullBulk(), "$-1\r\n", "_\r\n"],
     ["no array", (w) => w.nullArray(), "*-1\r\n", "_\r\n"],
-    ["an array", (w) => w.array(2), "*2\r\n", "*2\r\n"],
+    ["an array", (w) => w.array(2), "*2\r\n"],
     ["a map", (w) => w.map(2), "*4\r\n", "%2\r\n"],
     ["a set", (w) => w.set(2), "*2\r\n", "~2\r\n"],
     ["a push", (w) => w.push(2), "*2\r\n", ">2\r\n"],
   ];
-  for (const [title, answer, resp2, resp3] of answers) {
+  for (const [title, answer, resp2, resp3 = resp2] of answers) {
     test(`${title} is ${JSON.stringify(resp2)}, in RESP3 ${JSON.stringify(resp3)}`, () => {
       assert.deepEqual(both(answer), [resp2, resp3]);
     });
@@ -117,22 +116,10 @@ suite("RESP answers", () => {
 
   test("text goes as UTF-8, and its length is that of its bytes", () => {
     for (const text of ["é", "труба 🐟"]) {
-      assert.deepEqual(
-        reread(false, (w) => w.bulkText(text)),
-        Buffer.from(text),
-      );
-      assert.equal(
-        reread(true, (w) => w.verbatim("txt", text)),
-        text,
-      );
-      assert.equal(
-        reread(false, (w) => w.simple(text)),
-        text,
-      );
-      assert.deepEqual(
-        reread(false, (w) => w.error("ERR", text)),
-        new RespError(`ERR ${text}`),
-      );
+      rereads(false, (w) => w.bulkText(text), Buffer.from(text));
+      rereads(true, (w) => w.verbatim("txt", text), text);
+      rereads(false, (w) => w.simple(text), text);
+      rereads(false, (w) => w.error("ERR", text), new RespError(`ERR ${text}`));
     }
   });
 
@@ -146,10 +133,7 @@ suite("RESP answers", () => {
       fc.property(fc.uint8Array(), fc.nat(20), (bytes, before) => {
         const source = Buffer.concat([Buffer.alloc(before, "x"), bytes, Buffer.from("y")]);
         const end = before + bytes.length;
-        assert.deepEqual(
-          reread(true, (w) => w.bulk(source, before, end)),
-          Buffer.from(bytes),
-        );
+        rereads(true, (w) => w.bulk(source, before, end), Buffer.from(bytes));
       }),
     );
   });

@@ -1,4 +1,4 @@
-/** What the tests of the codecs share: streams of bytes cut into chunks, and what the decoders made of them. */
+/** Cuts streams of bytes into chunks, and collects the output of a decoder. */
 import * as fc from "fast-check";
 import type { RespDecoder } from "../../src/protocol/resp-decoder.ts";
 

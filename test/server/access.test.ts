@@ -1,25 +1,23 @@
 /** Tokens and roles on the client port (docs/security.md#tokens). */
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
 import { inspect } from "node:util";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { Access, allows, hashOf } from "../../src/server/access.ts";
-import type { Role, TokenSettings } from "../../src/server/access.ts";
+import type { Role } from "../../src/server/access.ts";
 import { commandTable } from "../../src/server/command-table.ts";
+import { tokenOf } from "./ports.ts";
 import { keyOf, request, TestServer } from "./test-server.ts";
 
-function tokenOf(name: string, role: Role, secret = `secret of ${name}`): TokenSettings {
-  return { name, role, sha256: createHash("sha256").update(secret).digest("hex") };
-}
+const named = (name: string, role: Role) => tokenOf(name, role, `secret of ${name}`);
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 
 const all = [
-  tokenOf("reader", "read"),
-  tokenOf("app", "write"),
-  tokenOf("boss", "admin"),
-  tokenOf("node-2", "peer"),
+  named("reader", "read"),
+  named("app", "write"),
+  named("boss", "admin"),
+  named("node-2", "peer"),
 ];
 
 suite("Access", () => {
@@ -93,7 +91,7 @@ suite("a stranger on the client port", () => {
       const words = Array.from({ length: Math.abs(command.arity) }, (_, at) =>
         at === 0 ? command.name : "1",
       );
-      const answer = await server.exchange(wire, request(...words));
+      const answer = await wire.call(...words);
       // The answer to AUTH is kept back.
       const starts = { HELLO: "-NOAUTH HELLO must be called", RESET: "+RESET\r\n", AUTH: "" };
       const expected = Object.entries(starts).find(([name]) => name === command.name)?.[1];
@@ -116,7 +114,7 @@ suite("a stranger on the client port", () => {
       ["hello", "3", "setname", "me", "auth", "default", "secret of app"],
     ]) {
       const wire = server.connect();
-      const answer = await server.exchange(wire, request(...words) + request("ACL", "WHOAMI"));
+      const answer = await wire.ask(request(...words) + request("ACL", "WHOAMI"));
       assert.match(answer, /^(\+OK|%9|\*18)\r\n/);
       assert.ok(answer.endsWith("$3\r\napp\r\n"), answer);
     }
@@ -133,7 +131,7 @@ suite("a stranger on the client port", () => {
       set("as reader"),
       request("GET", keyOf(1)),
     ];
-    const answer = await server.exchange(wire, sent.join(""));
+    const answer = await wire.ask(sent.join(""));
     const refused =
       "-NOPERM User reader has no permissions to run the 'set' command; its token has the role read, and write is needed\r\n";
     assert.equal(answer, `${noAuth}+OK\r\n+OK\r\n+OK\r\n${refused}$6\r\nas app\r\n`);
@@ -143,9 +141,7 @@ suite("a stranger on the client port", () => {
     await using server = await startServer();
     const wire = server.connect();
     const wrong = "-WRONGPASS invalid username-password pair or user is disabled.\r\n";
-    wire.send(request("AUTH", "guess 1"));
-    await server.clock.settle();
-    assert.equal(wire.take(), "");
+    assert.equal(await wire.call("AUTH", "guess 1"), "");
     await server.clock.advanceSettled(limits.authenticationFailureDelayMs);
     assert.equal(wire.take(), wrong);
     const tries = limits.authenticationFailuresMaxCount;
@@ -164,13 +160,13 @@ suite("a stranger on the client port", () => {
   test("is not let in by the right token behind its last chance, and loses none that it had by a wrong one", async () => {
     await using server = await startServer();
     const wire = server.connect();
-    await server.exchange(wire, request("AUTH", "secret of app"));
+    await wire.call("AUTH", "secret of app");
     wire.send(request("AUTH", "wrong"));
     wire.send(request("ACL", "WHOAMI"));
     await server.clock.advanceSettled(limits.authenticationFailureDelayMs);
     assert.match(wire.take(), /^-WRONGPASS .*\r\n\$3\r\napp\r\n$/);
     assert.equal(
-      await server.exchange(wire, request("RESET") + request("ACL", "WHOAMI")),
+      await wire.ask(request("RESET") + request("ACL", "WHOAMI")),
       `+RESET\r\n${noAuth}`,
     );
   });
@@ -188,17 +184,16 @@ suite("a stranger on the client port", () => {
   test("may send few requests, and hold little of one that does not arrive (P8)", async () => {
     await using server = await startServer();
     const wire = server.connect();
-    wire.send(request("PING").repeat(limits.unauthenticatedMaxRequests + 10));
-    await server.clock.settle();
-    assert.equal(wire.take(), noAuth.repeat(limits.unauthenticatedMaxRequests));
+    assert.equal(
+      await wire.ask(request("PING").repeat(limits.unauthenticatedMaxRequests + 10)),
+      noAuth.repeat(limits.unauthenticatedMaxRequests),
+    );
     assert.equal(wire.state, "ended");
     for (const start of ["*2\r\n$3\r\nGET\r\n$1000000\r\n", "SET key "]) {
       const holder = server.connect();
-      holder.send(start + "x".repeat(limits.unauthenticatedHeldMaxBytes / 4));
-      await server.clock.settle();
+      await holder.deliver(start + "x".repeat(limits.unauthenticatedHeldMaxBytes / 4));
       assert.equal(holder.state, "open");
-      holder.send("x".repeat(limits.unauthenticatedHeldMaxBytes));
-      await server.clock.settle();
+      await holder.deliver("x".repeat(limits.unauthenticatedHeldMaxBytes));
       assert.equal(holder.state, "destroyed");
     }
   });
@@ -207,16 +202,15 @@ suite("a stranger on the client port", () => {
     await using server = await startServer();
     const wire = server.connect();
     const large = request("SET", keyOf(2), "x".repeat(1_000_000));
-    wire.send(request("AUTH", "secret of app") + large.slice(0, 500_000));
-    await server.clock.settle();
-    assert.equal(await server.exchange(wire, large.slice(500_000)), "+OK\r\n+OK\r\n");
+    await wire.deliver(request("AUTH", "secret of app") + large.slice(0, 500_000));
+    assert.equal(await wire.ask(large.slice(500_000)), "+OK\r\n+OK\r\n");
   });
 
   test("who shows nothing for long is closed; who has shown a token stays", async () => {
     await using server = await startServer();
     const [silent, talker, friend] = [server.connect(), server.connect(), server.connect()];
-    await server.exchange(talker, request("PING"));
-    await server.exchange(friend, request("AUTH", "secret of reader"));
+    await talker.call("PING");
+    await friend.call("AUTH", "secret of reader");
     await server.clock.advanceSettled(limits.authenticationMaxMs - 6_000);
     assert.deepEqual([silent.state, talker.state], ["open", "open"]);
     await server.clock.advanceSettled(12_000);
@@ -231,10 +225,10 @@ suite("a stranger on the client port", () => {
     const wire = server.connect();
     const key = keyOf(3);
     assert.equal(
-      await server.exchange(wire, `SET ${key} x\nPING\nNOSUCH\nREQUEST\n`),
+      await wire.ask(`SET ${key} x\nPING\nNOSUCH\nREQUEST\n`),
       "Error: Authentication required.\n".repeat(4),
     );
-    assert.equal(await server.exchange(wire, `AUTH secret\n`), "");
+    assert.equal(await wire.ask(`AUTH secret\n`), "");
     await server.clock.advanceSettled(limits.authenticationFailureDelayMs);
     assert.match(wire.take(), /^Error: invalid username-password pair/);
   });
@@ -245,11 +239,8 @@ suite("a stranger on the client port", () => {
     });
     const wire = server.connect();
     const key = keyOf(3);
-    assert.equal(
-      await server.exchange(wire, `AUTH w\nSET ${key} x\n`),
-      "OK\nCreated (1 replicas)\n",
-    );
-    const answer = await server.exchange(wire, `AUTH r\nGET ${key}\nDELETE ${key}\n`);
+    assert.equal(await wire.ask(`AUTH w\nSET ${key} x\n`), "OK\nCreated (1 replicas)\n");
+    const answer = await wire.ask(`AUTH r\nGET ${key}\nDELETE ${key}\n`);
     assert.match(
       answer,
       /^OK\nx\nError: User reader has no permissions to run the 'delete' command/,
@@ -259,10 +250,7 @@ suite("a stranger on the client port", () => {
   test("a token of a peer opens nothing here", async () => {
     await using server = await startServer();
     const wire = server.connect();
-    const answer = await server.exchange(
-      wire,
-      request("AUTH", "secret of node-2") + request("PING"),
-    );
+    const answer = await wire.ask(request("AUTH", "secret of node-2") + request("PING"));
     assert.match(answer, /^\+OK\r\n-NOPERM User node-2 .* 'ping' /);
   });
 });

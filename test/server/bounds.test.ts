@@ -1,6 +1,7 @@
 /** Bad input and greedy clients (P8) get an error or lose the connection. Memory stays bounded. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
@@ -18,12 +19,12 @@ suite("bad input", () => {
     await using server = await TestServer.start();
     const wire = server.connect();
     const largest = "v".repeat(limits.valueMaxBytes);
-    assert.equal(await server.exchange(wire, request("SET", key, largest)), "+OK\r\n");
+    assert.equal(await wire.call("SET", key, largest), "+OK\r\n");
     assert.equal(
-      await server.exchange(wire, request("SET", key, `${largest}v`)),
+      await wire.call("SET", key, `${largest}v`),
       "-TOOLARGE the value is 1048577 bytes; the limit is 1048576\r\n",
     );
-    assert.equal(await server.exchange(wire, request("STRLEN", key)), ":1048576\r\n");
+    assert.equal(await wire.call("STRLEN", key), ":1048576\r\n");
   });
 
   test("a command that is far too large is skipped, refused, and the next one is answered", async () => {
@@ -36,7 +37,7 @@ suite("bad input", () => {
       wire.send(piece.slice(0, Math.min(piece.length, bytes - sent)));
       assert.ok(server.context.heldBytes < 200_000, `${server.context.heldBytes} bytes are held`);
     }
-    const answer = await server.exchange(wire, `\r\n${request("EXISTS", key)}`);
+    const answer = await wire.ask(`\r\n${request("EXISTS", key)}`);
     assert.match(answer, /^-TOOLARGE the command is \d+ bytes; a value may be 1048576\r\n:0\r\n$/);
   });
 
@@ -48,7 +49,7 @@ suite("bad input", () => {
     for (let sent = 0; sent < 2 * limits.lineMaxBytes; sent += piece.length) wire.send(piece);
     assert.ok(server.context.heldBytes < 2_500_000, `${server.context.heldBytes} bytes are held`);
     assert.equal(
-      await server.exchange(wire, `\nGET ${key}\n`),
+      await wire.ask(`\nGET ${key}\n`),
       `Error: the line is longer than ${limits.lineMaxBytes} bytes\nNot found\n`,
     );
   });
@@ -59,8 +60,7 @@ suite("bad input", () => {
     const tagged = `{a}${key}`;
     const set = request("SET", tagged, "x");
     const over = limits.groupMaxOperations + 1;
-    let answer = await server.exchange(
-      wire,
+    let answer = await wire.ask(
       request("MULTI") + set.repeat(over) + request("EXEC") + request("EXISTS", tagged),
     );
     assert.match(
@@ -68,8 +68,7 @@ suite("bad input", () => {
       /-TOOLARGE the group has more than 1024 operations\r\n-EXECABORT .*\r\n:0\r\n$/,
     );
     const large = request("SET", tagged, "x".repeat(limits.valueMaxBytes));
-    answer = await server.exchange(
-      wire,
+    answer = await wire.ask(
       request("MULTI") + large.repeat(5) + request("EXEC") + request("EXISTS", tagged),
     );
     assert.match(
@@ -94,7 +93,7 @@ suite("bad input", () => {
     line.shut();
     await server.clock.settle();
     line.hangUp();
-    assert.equal(await server.exchange(server.connect(), `GET ${key}\n`), "Not found\n");
+    assert.equal(await server.connect().ask(`GET ${key}\n`), "Not found\n");
     assert.equal(server.context.heldBytes, 0);
   });
 
@@ -140,7 +139,7 @@ suite("bad input", () => {
       wire.hangUp();
       assert.equal(server.node.condition, "serving", `seed ${seed}`);
     }
-    assert.equal(await server.exchange(server.connect(), request("PING")), "+PONG\r\n");
+    assert.equal(await server.connect().call("PING"), "+PONG\r\n");
     assert.equal(server.context.heldBytes, 0);
     assert.equal(server.context.sessions.size, 1);
   });
@@ -152,7 +151,7 @@ suite("slow and greedy clients (P8)", () => {
     const { clock } = server;
     const [idle, half, firstBytes, line, drip] = [1, 2, 3, 4, 5].map(() => server.connect());
     assert.ok(idle && half && firstBytes && line && drip);
-    assert.equal(await server.exchange(idle, request("PING")), "+PONG\r\n");
+    assert.equal(await idle.call("PING"), "+PONG\r\n");
     await clock.advanceSettled(300_000);
     half.send("*2\r\n$3\r\nGET\r\n");
     firstBytes.send("GE");
@@ -165,7 +164,7 @@ suite("slow and greedy clients (P8)", () => {
     for (const wire of [idle, half, firstBytes, line, drip]) assert.equal(wire.state, "open");
     await clock.advanceSettled(11_000);
     for (const wire of [half, firstBytes, line, drip]) assert.equal(wire.state, "destroyed");
-    assert.equal(await server.exchange(idle, request("PING")), "+PONG\r\n");
+    assert.equal(await idle.call("PING"), "+PONG\r\n");
     assert.equal(server.port.connections, 1);
   });
 
@@ -173,11 +172,10 @@ suite("slow and greedy clients (P8)", () => {
     await using server = await TestServer.start();
     const wire = server.connect();
     const value = "v".repeat(100_000);
-    await server.exchange(wire, request("SET", key, value));
+    await wire.call("SET", key, value);
     wire.stalled = true;
     const count = 200;
-    wire.send(request("GET", key).repeat(count));
-    await server.clock.settle();
+    await wire.deliver(request("GET", key).repeat(count));
     assert.equal(wire.paused, true);
     assert.ok(wire.bufferedBytes < 2 * limits.connectionOutputPauseBytes);
     let received = wire.take().length;
@@ -201,8 +199,7 @@ suite("slow and greedy clients (P8)", () => {
           ? [request("SET", key, value), request("GET", key)]
           : [`SET ${key} ${value}\n`, `GET ${key}\n`];
       wire.stalled = true;
-      wire.send(set + get.repeat(300));
-      await server.clock.settle();
+      await wire.deliver(set + get.repeat(300));
       assert.equal(wire.state, "open", mode);
       assert.ok(wire.bufferedBytes < 3 * limits.connectionOutputPauseBytes, mode);
       let received = wire.take().length;
@@ -221,11 +218,11 @@ suite("slow and greedy clients (P8)", () => {
   test("one answer has a limit", async () => {
     await using server = await TestServer.start();
     const wire = server.connect();
-    await server.exchange(wire, request("SET", key, "v".repeat(limits.valueMaxBytes)));
+    await wire.call("SET", key, "v".repeat(limits.valueMaxBytes));
     const many = (count: number): string => request("MGET", ...Array<string>(count).fill(key));
-    assert.equal((await server.exchange(wire, many(32))).length, 32 * (1_048_576 + 12) + 5);
+    assert.equal((await wire.ask(many(32))).length, 32 * (1_048_576 + 12) + 5);
     assert.equal(
-      await server.exchange(wire, many(33)),
+      await wire.ask(many(33)),
       "-TOOLARGE the values are 34603008 bytes; one answer may have 33554432\r\n",
     );
   });
@@ -234,7 +231,7 @@ suite("slow and greedy clients (P8)", () => {
     await using server = await TestServer.start();
     for (const quit of [request("QUIT"), "QUIT\n"]) {
       const wire = server.connect();
-      await server.exchange(wire, quit);
+      await wire.ask(quit);
       assert.equal(wire.state, "ended");
       for (let i = 0; i < 20; i++) wire.send("x".repeat(65_536));
       assert.ok(server.context.heldBytes < 100_000, `${server.context.heldBytes} bytes are held`);
@@ -248,13 +245,12 @@ suite("slow and greedy clients (P8)", () => {
     const wires = Array.from({ length: limits.connectionsMaxCount }, () => server.connect());
     const refused = server.connect();
     assert.match(refused.take(), /^-MAXCONNECTIONS .* the limit is 12000\r\n$/);
-    refused.send(request("SET", key, "evil"));
-    await server.clock.settle();
-    assert.equal(await server.exchange(wires[0] as Wire, request("EXISTS", key)), ":0\r\n");
+    await refused.deliver(request("SET", key, "evil"));
+    assert.equal(await must(wires[0]).call("EXISTS", key), ":0\r\n");
     await server.clock.advanceSettled(6_000);
     assert.equal(refused.state, "destroyed");
     wires[1]?.hangUp();
-    assert.equal(await server.exchange(server.connect(), request("PING")), "+PONG\r\n");
+    assert.equal(await server.connect().call("PING"), "+PONG\r\n");
   });
 
   test("what a peer or a browser sends behind its refusal is not done", async () => {
@@ -262,10 +258,9 @@ suite("slow and greedy clients (P8)", () => {
     for (const first of ["PEER 1 cluster node\n", "POST / HTTP/1.1\r\n"]) {
       const wire = server.connect();
       wire.send(first);
-      wire.send(request("SET", key, "evil"));
-      await server.clock.settle();
+      await wire.deliver(request("SET", key, "evil"));
     }
-    assert.equal(await server.exchange(server.connect(), request("EXISTS", key)), ":0\r\n");
+    assert.equal(await server.connect().call("EXISTS", key), ":0\r\n");
   });
 
   test("unfinished requests of all connections together have a limit", async () => {
@@ -276,8 +271,7 @@ suite("slow and greedy clients (P8)", () => {
     while (wires.length < 50 && wires.every(({ state }) => state === "open")) {
       const wire = server.connect();
       wires.push(wire);
-      wire.send(unfinished);
-      await server.clock.settle();
+      await wire.deliver(unfinished);
     }
     assert.ok(wires.length < 50, "nobody was closed");
     assert.equal(wires.filter(({ state }) => state === "destroyed").length, 1);

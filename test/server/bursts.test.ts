@@ -105,8 +105,8 @@ suite("a burst is slowed, not refused (P8)", () => {
     const server = await TestServer.start();
     leaveRoomFor(server, -1);
     const [writer, reader] = [server.connect(), server.connect()];
-    assert.equal(await server.exchange(writer, request("SET", keyOf(1), "x")), "");
-    assert.equal(await server.exchange(reader, request("GET", keyOf(1))), "$-1\r\n");
+    assert.equal(await writer.call("SET", keyOf(1), "x"), "");
+    assert.equal(await reader.call("GET", keyOf(1)), "$-1\r\n");
     const call = server.node.requests.call(
       "queue.push",
       { queue: "default", payload: Buffer.from("x") },
@@ -126,14 +126,14 @@ suite("answers that are not read (P8)", () => {
 
   async function start(): Promise<TestServer> {
     const server = await TestServer.start({ unreadMaxBytes });
-    await server.exchange(server.connect(), request("SET", keyOf(1), value));
+    await server.connect().call("SET", keyOf(1), value);
     return server;
   }
 
   test("many who do not read share one bound; who reads is served meanwhile; in the end the greediest are closed", async () => {
     await using server = await start();
     const reader = server.connect();
-    await server.exchange(reader, request("PING"));
+    await reader.call("PING");
     const sleepers = times(40, () => server.connect());
     for (const wire of sleepers) {
       wire.stalled = true;
@@ -142,7 +142,7 @@ suite("answers that are not read (P8)", () => {
     await server.clock.settle();
     assert.ok(buffered(sleepers) <= unreadMaxBytes, `${buffered(sleepers)} bytes are not read`);
     for (let second = 0; second < 60; second++) {
-      const answer = await server.exchange(reader, get);
+      const answer = await reader.ask(get);
       assert.equal(answer.length, value.length + 12, `second ${second}`);
       await server.clock.advanceSettled(1_000);
       const open = sleepers.filter(({ state }) => state === "open");

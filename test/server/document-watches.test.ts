@@ -35,8 +35,7 @@ suite("DOC.WATCH and a client that does not read", () => {
       clock.drive(documents.put("default", JSON.stringify(value)));
     const wire = server.connect();
     wire.send(request("HELLO", "3"));
-    wire.send(request("DOC.WATCH", "default"));
-    await clock.settle();
+    await wire.deliver(request("DOC.WATCH", "default"));
     assert.deepEqual(pushed(wire.take()).kinds, ["snapshot"]);
     wire.stalled = true;
     const bytes = 500_000;
@@ -63,9 +62,7 @@ suite("DOC.WATCH and a client that does not read", () => {
     const { documents } = server.context.node;
     const [slow, quick] = [server.connect(), server.connect()];
     for (const wire of [slow, quick]) {
-      wire.send(request("HELLO", "3") + request("DOC.WATCH", "default"));
-      await clock.settle();
-      wire.take();
+      await wire.ask(request("HELLO", "3") + request("DOC.WATCH", "default"));
     }
     must(slow).stalled = true;
     for (let n = 0; n < 10; n++) {
@@ -84,17 +81,15 @@ suite("DOC.WATCH and a client that does not read", () => {
       wire.send(request("DOC.WATCH", `d${n}`));
     await server.clock.settle();
     wire.take();
-    wire.send(request("DOC.WATCH", "more"));
-    await server.clock.settle();
-    assert.match(wire.take(), /-OVERLOADED /);
-    wire.send(request("SUBSCRIPTION.CLOSE", "1") + request("DOC.WATCH", "more"));
-    await server.clock.settle();
-    assert.match(wire.take(), /^:1\r\n:\d+\r\n>3/);
+    assert.match(await wire.call("DOC.WATCH", "more"), /-OVERLOADED /);
+    assert.match(
+      await wire.ask(request("SUBSCRIPTION.CLOSE", "1") + request("DOC.WATCH", "more")),
+      /^:1\r\n:\d+\r\n>3/,
+    );
     wire.hangUp();
     await server.clock.settle();
     const other = server.connect();
-    other.send(request("HELLO", "3") + request("DOC.WATCH", "default"));
-    await server.clock.settle();
+    await other.deliver(request("HELLO", "3") + request("DOC.WATCH", "default"));
     assert.deepEqual(pushed(other.take()).kinds, ["snapshot"]);
   });
 });

@@ -31,12 +31,8 @@ export async function withFollower(
     const wire = new Wire(advertised, clock);
     must(network.accept)(wire);
     const ask = async (commands: string, ms = 100): Promise<string> => {
-      wire.send(
-        commands
-          .split("; ")
-          .map((each) => request(...each.split(" ")))
-          .join(""),
-      );
+      const requests = commands.split("; ").map((each) => request(...each.split(" ")));
+      wire.send(requests.join(""));
       await cluster.run(ms);
       return wire
         .take()

@@ -1,16 +1,13 @@
 /** INFO, TRUBA.DIGEST and the command table. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { commandTable } from "../../src/server/command-table.ts";
 import { readUsage } from "../../src/server/command-usage.ts";
 import { TestServer, type Wire, keyOf, request } from "./test-server.ts";
 
-async function info(
-  server: TestServer,
-  wire: Wire,
-  ...sections: readonly string[]
-): Promise<Map<string, string>> {
-  const answer = await server.exchange(wire, request("INFO", ...sections));
+async function info(wire: Wire, ...sections: readonly string[]): Promise<Map<string, string>> {
+  const answer = await wire.call("INFO", ...sections);
   const lines = answer.split("\r\n").slice(1);
   return new Map(
     lines
@@ -22,7 +19,7 @@ async function info(
 suite("INFO", () => {
   test("has what clients and tools for Redis look for", async () => {
     await using server = await TestServer.start();
-    const found = await info(server, server.connect());
+    const found = await info(server.connect());
     const wanted: Readonly<Record<string, string>> = {
       redis_version: "7.2.4",
       truba_version: "0.1.0",
@@ -44,9 +41,9 @@ suite("INFO", () => {
     const wire = server.connect();
     for (let i = 0; i < 10; i++) wire.send(request("SET", keyOf(i), "value", "REQUEST", `id-${i}`));
     await server.clock.settle();
-    await server.exchange(wire, request("NONSENSE"));
+    await wire.call("NONSENSE");
     server.connect().send(request("PING"));
-    let found = await info(server, wire);
+    let found = await info(wire);
     assert.equal(found.get("connected_clients"), "2");
     assert.equal(found.get("total_connections_received"), "2");
     assert.equal(found.get("total_commands_processed"), "13");
@@ -58,8 +55,8 @@ suite("INFO", () => {
     assert.equal(found.get("truba_checkpoint_changed_rows"), "20");
     assert.ok(Number(found.get("truba_log_bytes")) > 0);
     assert.ok(Number(found.get("used_memory")) > 1_000_000);
-    assert.equal(await server.exchange(wire, request("SAVE")), "+OK\r\n");
-    found = await info(server, wire, "truba");
+    assert.equal(await wire.call("SAVE"), "+OK\r\n");
+    found = await info(wire, "truba");
     assert.equal(found.get("truba_checkpoint_changed_rows"), "0");
     assert.ok(Number(found.get("truba_checkpoint_bytes")) > 0);
     assert.equal(found.has("redis_version"), false);
@@ -68,12 +65,12 @@ suite("INFO", () => {
   test("tells how late the event loop was since it was last asked", async () => {
     await using server = await TestServer.start();
     const wire = server.connect();
-    await info(server, wire, "truba");
-    await new Promise((resolve) => setTimeout(resolve, 30));
+    await info(wire, "truba");
+    await sleep(30);
     const end = performance.now() + 60;
     while (performance.now() < end);
-    await new Promise((resolve) => setTimeout(resolve, 30));
-    const found = await info(server, wire, "truba");
+    await sleep(30);
+    const found = await info(wire, "truba");
     assert.ok(
       Number(found.get("truba_event_loop_delay_max_ms")) >= 40,
       String(found.get("truba_event_loop_delay_max_ms")),
@@ -86,7 +83,7 @@ suite("TRUBA.DIGEST", () => {
     await using server = await TestServer.start({ partitions: 3 });
     /** Partition, number and digest. The position is left out: a new leader's entry moves it. */
     const digests = async (): Promise<readonly string[]> => {
-      const answer = await server.exchange(server.connect(), request("TRUBA.DIGEST"));
+      const answer = await server.connect().call("TRUBA.DIGEST");
       assert.match(answer, /^\*3\r\n(\*4\r\n:[0-2]\r\n:\d+\r\n:\d+\r\n:\d+\r\n){3}$/);
       return answer
         .split("*4\r\n")
@@ -136,7 +133,7 @@ suite("the command table", () => {
       for (const each of subcommands) calls.push([name, each.name], [name, each.name, "x", "x"]);
       for (const call of calls) {
         const wire = server.connect();
-        const answer = await server.exchange(wire, request(...call));
+        const answer = await wire.call(...call);
         assert.notEqual(answer, "", call.join(" "));
         wire.hangUp();
       }

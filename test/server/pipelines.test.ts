@@ -59,12 +59,7 @@ function randomRequest(random: SeededRandom): readonly string[] {
 }
 
 /** Sends text in random pieces, sometimes letting the node work between them. */
-async function sendCut(
-  server: TestServer,
-  wire: Wire,
-  text: string,
-  random: SeededRandom,
-): Promise<void> {
+async function sendCut(server: TestServer, wire: Wire, text: string, random: SeededRandom) {
   for (let at = 0; at < text.length;) {
     const length = 1 + randomBelow(random, 200);
     wire.send(text.slice(at, at + length));
@@ -124,15 +119,12 @@ suite("pipelines", () => {
     await using server = await TestServer.start({ partitions: 16 });
     const wire = server.connect();
     const keys = Array.from({ length: 500 }, (_, i) => keyOf(i));
-    wire.send(keys.map((key) => request("SET", key, "value")).join(""));
-    await server.clock.settle();
+    await wire.deliver(keys.map((key) => request("SET", key, "value")).join(""));
     assert.deepEqual(wire.writes.splice(0), ["+OK\r\n".repeat(500)]);
-    wire.send(keys.map((key) => request("GET", key)).join(""));
-    await server.clock.settle();
+    await wire.deliver(keys.map((key) => request("GET", key)).join(""));
     assert.deepEqual(wire.writes.splice(0), ["$5\r\nvalue\r\n".repeat(500)]);
     const mixed = keys.map((key) => request("SET", key, "x") + request("GET", key)).join("");
-    wire.send(mixed);
-    await server.clock.settle();
+    await wire.deliver(mixed);
     assert.deepEqual(wire.writes.splice(0), ["+OK\r\n$1\r\nx\r\n".repeat(500)]);
   });
 
@@ -154,11 +146,8 @@ suite("pipelines", () => {
       '-ERR unknown command "NONSENSE"\r\n';
     for (let cut = 0; cut <= pipeline.length; cut++) {
       const wire = server.connect();
-      wire.send(pipeline.slice(0, cut));
-      await server.clock.settle();
-      wire.send(pipeline.slice(cut));
-      await server.clock.settle();
-      assert.equal(wire.take(), wanted, `cut at ${cut}`);
+      await wire.deliver(pipeline.slice(0, cut));
+      assert.equal(await wire.ask(pipeline.slice(cut)), wanted, `cut at ${cut}`);
       wire.hangUp();
     }
   });
@@ -181,7 +170,6 @@ suite("pipelines", () => {
     const count = limits.connectionPendingMaxCount * 2 + 5;
     const connection = await clock.drive(network.connect({ host: "127.0.0.1", port: 8765 }));
     let received = 0;
-    const state = { closed: false };
     const closed = new Promise<void>((resolve) => {
       connection.bind({
         data: (chunk) => {
@@ -189,10 +177,7 @@ suite("pipelines", () => {
         },
         drained() {},
         ended: () => connection.end(),
-        closed: () => {
-          state.closed = true;
-          resolve();
-        },
+        closed: () => resolve(),
       });
     });
     connection.writeText(`PING\nSET ${keyOf(1)} x\n${`GET ${keyOf(1)}\n`.repeat(count)}`);

@@ -1,4 +1,5 @@
 /** The server parts that go on top of a node from `openNode`. */
+import { createHash } from "node:crypto";
 import type { Clock } from "../../src/base/clock.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import type { Encryption } from "../../src/base/network.ts";
@@ -17,6 +18,10 @@ export interface ContextOptions extends Partial<
 > {
   /** Without tokens, every client may do everything. */
   readonly tokens?: readonly TokenSettings[];
+}
+
+export function tokenOf<R extends TokenSettings["role"]>(name: string, role: R, secret = name) {
+  return { name, role, sha256: createHash("sha256").update(secret).digest("hex") };
 }
 
 export const advertised = { host: "127.0.0.1", port: 8765 };

@@ -21,16 +21,16 @@ suite("keys of records", () => {
         await using server = await TestServer.start({ partitions: 3 });
         const wire = server.connect();
         const sets = keys.map((each, i) => request("SET", each, `value ${i}`)).join("");
-        assert.equal(await server.exchange(wire, sets), "+OK\r\n".repeat(keys.length));
+        assert.equal(await wire.ask(sets), "+OK\r\n".repeat(keys.length));
         await server.restart();
         const again = server.connect();
         const values = keys.map((_, i) => bulk(`value ${i}`)).join("");
-        const got = await server.exchange(again, request("MGET", ...keys));
+        const got = await again.call("MGET", ...keys);
         assert.equal(got, `*${keys.length}\r\n${values}`);
-        const scanned = await server.exchange(again, request("SCAN", "0", "COUNT", "1000"));
+        const scanned = await again.call("SCAN", "0", "COUNT", "1000");
         for (const each of keys) assert.ok(scanned.includes(bulk(each)), JSON.stringify(each));
         assert.ok(scanned.startsWith(`*2\r\n$1\r\n0\r\n*${keys.length}\r\n`));
-        assert.equal(await server.exchange(again, request("DEL", ...keys)), `:${keys.length}\r\n`);
+        assert.equal(await again.call("DEL", ...keys), `:${keys.length}\r\n`);
       }),
       { numRuns: 25, seed: 15 },
     );
@@ -41,8 +41,7 @@ suite("keys of records", () => {
     const wire = server.connect();
     for (const length of lengths) {
       const key = "k".repeat(length);
-      const answers = await server.exchange(
-        wire,
+      const answers = await wire.ask(
         [
           request("SET", key, "mine"),
           request("EXPIRE", key, "9"),
@@ -62,7 +61,7 @@ suite("keys of records", () => {
     const wire = server.connect();
     for (const key of ["", "x".repeat(limits.recordKeyMaxBytes + 1)])
       assert.equal(
-        await server.exchange(wire, request("SET", key, "x")),
+        await wire.call("SET", key, "x"),
         `-BADKEY the key is ${key.length} bytes; it must be 1 to 512\r\n`,
       );
   });
@@ -79,10 +78,10 @@ suite("keys of records", () => {
     ];
     const keys = [uuid, ...others, ...others.map((key) => key.toUpperCase())];
     const sets = keys.map((key, i) => request("SET", key, String(i))).join("");
-    assert.equal(await server.exchange(wire, sets), "+OK\r\n".repeat(keys.length));
+    assert.equal(await wire.ask(sets), "+OK\r\n".repeat(keys.length));
     const values = keys.map((_, i) => bulk(String(i))).join("");
     assert.equal(
-      await server.exchange(wire, request("MGET", ...keys, uuid.toUpperCase())),
+      await wire.call("MGET", ...keys, uuid.toUpperCase()),
       `*${keys.length + 1}\r\n${values}${bulk("0")}`,
     );
   });

@@ -55,17 +55,18 @@ suite("habits of Redis' users", () => {
       assert.equal(follower.wire.state, "ended");
     }));
 
-  test("after an inline AUTH the next request tells the protocol", async (t) => {
+  test("after an inline AUTH the next request tells the protocol", async () => {
     const sha256 = hashOf(Buffer.from("secret")).toString("hex");
-    const server = await TestServer.start({ tokens: [{ name: "check", role: "read", sha256 }] });
-    t.after(() => server.stop());
+    await using server = await TestServer.start({
+      tokens: [{ name: "check", role: "read", sha256 }],
+    });
     for (const [next, answer] of [
       ["PING\r\n", /^\+OK\r\n\+PONG\r\n$/],
       [`GET ${keyOf(1)}\r\n`, /^\+OK\r\nNot found\n$/],
       [`SET ${keyOf(1)} v\r\n`, /^\+OK\r\nError: .*role read/],
     ] as const) {
       const text = `AUTH secret\r\n${next}`;
-      assert.match(await server.exchange(server.connect(), text), answer);
+      assert.match(await server.connect().ask(text), answer);
       const slow = server.connect();
       for (const byte of text) slow.send(byte);
       assert.match(slow.take(), answer);

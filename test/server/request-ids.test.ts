@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createConnection } from "node:net";
 import { suite, test } from "node:test";
-import { ProcessHold } from "../../src/base/process-hold.ts";
 import { connect as connectHttp } from "../../src/client/connect-http.ts";
 import { connect } from "../../src/client/connect.ts";
 import { queue, session } from "../../src/client/definitions.ts";
 import { readTypedLine } from "../../src/cli/repl/typed-line.ts";
 import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { TestNode } from "../client/test-node.ts";
+import { keepAlive } from "../node-builder.ts";
 import { Client, fieldsOf, textOf } from "../processes/fixtures/client.ts";
 
 const id = "0190a0b0-0000-4abc-8def-00000000000a";
@@ -29,18 +29,15 @@ async function withNode(
   task: (world: World) => Promise<void>,
   requestIdsBytes?: number,
 ): Promise<void> {
-  const hold = new ProcessHold();
-  hold.take();
+  using _ = keepAlive();
   const room = requestIdsBytes === undefined ? {} : { requestIdsBytes };
-  const node = await TestNode.start({ sessions: [payment], ...room });
+  await using node = await TestNode.start({ sessions: [payment], ...room });
   const port = Number(node.address.split(":")[1]);
   const client = await Client.connect(port);
   try {
     await task({ node, client, port, http: await node.httpUrl() });
   } finally {
     client.close();
-    await node.stop();
-    hold.end();
   }
 }
 
@@ -68,8 +65,8 @@ suite("request ids on every surface (P3)", () => {
   test("a task is pushed once over RESP, HTTP and the library, in every spelling", () =>
     withNode(async ({ node, client, http }) => {
       const tasks = new Set<number>();
-      const resp = await connect(node.address);
-      const overHttp = await connectHttp(http);
+      await using resp = await connect(node.address);
+      await using overHttp = await connectHttp(http);
       for (const spelled of spellings) {
         const pushed = await client.call("QUEUE.PUSH", "default", "pay", "REQUEST", spelled);
         tasks.add(Number(textOf(fieldsOf(pushed).get("task") as never)));
@@ -87,8 +84,6 @@ suite("request ids on every surface (P3)", () => {
       }
       assert.equal(tasks.size, 1);
       assert.equal((await resp.queue(jobs).count()).waiting, 1);
-      await resp.close();
-      await overHttp.close();
     }));
 
   test("a record is set once over the line protocol, at a prompt and over RESP", () =>

@@ -5,13 +5,8 @@ import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { TestServer, type Wire, keyOf, request } from "./test-server.ts";
 
-interface Page {
-  readonly cursor: string;
-  readonly keys: readonly string[];
-}
-
-async function page(server: TestServer, wire: Wire, ...words: readonly string[]): Promise<Page> {
-  const answer = await server.exchange(wire, request("SCAN", ...words));
+async function page(wire: Wire, ...words: readonly string[]) {
+  const answer = await wire.call("SCAN", ...words);
   const lines = answer.split("\r\n");
   assert.equal(lines[0], "*2", answer);
   return { cursor: lines[2] ?? "", keys: lines.slice(4).filter((_, i) => i % 2 === 1) };
@@ -26,18 +21,12 @@ suite("SCAN", () => {
       const staying = Array.from({ length: 300 }, (_, i) => keyOf(i));
       const others = Array.from({ length: 300 }, (_, i) => keyOf(1_000 + i));
       const sets = [...staying, ...others.slice(0, 150)].map((key) => request("SET", key, "x"));
-      await server.exchange(wire, sets.join(""));
+      await wire.ask(sets.join(""));
       const seen: string[] = [];
       let cursor = "0";
       let pages = 0;
       do {
-        const found = await page(
-          server,
-          wire,
-          cursor,
-          "COUNT",
-          String(1 + randomBelow(random, 20)),
-        );
+        const found = await page(wire, cursor, "COUNT", String(1 + randomBelow(random, 20)));
         seen.push(...found.keys);
         cursor = found.cursor;
         pages++;
@@ -47,7 +36,7 @@ suite("SCAN", () => {
           if (randomBelow(random, 3) === 0) return request("DEL", key);
           return request("SET", randomBelow(random, 2) === 0 ? key : stays, "y".repeat(pages));
         });
-        await server.exchange(wire, changes.join(""));
+        await wire.ask(changes.join(""));
       } while (cursor !== "0");
       const counts = new Map<string, number>();
       for (const key of seen) counts.set(key, (counts.get(key) ?? 0) + 1);
@@ -72,7 +61,7 @@ suite("SCAN", () => {
     await server.clock.settle();
     await server.clock.advanceSettled(200);
     wire.take();
-    const { cursor, keys } = await page(server, wire, "0", "COUNT", "1000");
+    const { cursor, keys } = await page(wire, "0", "COUNT", "1000");
     assert.equal(cursor, "0");
     assert.deepEqual(
       [...keys].sort(),
@@ -86,7 +75,7 @@ suite("SCAN", () => {
     for (let i = 0; i < 30; i++) wire.send(request("SET", `{user-${i}}${keyOf(i)}`, "x"));
     await server.clock.settle();
     wire.take();
-    const { keys } = await page(server, wire, "0", "MATCH", "{user-1[0-4]}*", "COUNT", "1000");
+    const { keys } = await page(wire, "0", "MATCH", "{user-1[0-4]}*", "COUNT", "1000");
     assert.equal(keys.length, 5);
   });
 });

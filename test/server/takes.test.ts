@@ -11,25 +11,16 @@ const kinds = [{ ...kindDefaults, name: "payment", number: 1, spreadMs: 0 }];
 const mebibyte = "x".repeat(1_048_576);
 
 /** The counts of QUEUE.COUNT, over RESP2. */
-async function counts(
-  server: TestServer,
-  queue: string,
-): Promise<{ waiting: number; leased: number }> {
-  const answer = await server.exchange(server.connect(), request("QUEUE.COUNT", queue));
+async function counts(server: TestServer, queue: string) {
+  const answer = await server.connect().call("QUEUE.COUNT", queue);
   const [, waiting, , , leased] = /waiting\r\n:(\d+)(.*)(.*)leased\r\n:(\d+)/s.exec(answer) ?? [];
   return { waiting: Number(waiting), leased: Number(leased) };
 }
 
-async function pushed(
-  server: TestServer,
-  queue: string,
-  count: number,
-  payload: string,
-): Promise<void> {
+async function pushed(server: TestServer, queue: string, count: number, payload: string) {
   const wire = server.connect();
-  await server.exchange(wire, request("QUEUE.CREATE", queue));
-  for (let i = 0; i < count; i++)
-    await server.exchange(wire, request("QUEUE.PUSH", queue, payload));
+  await wire.call("QUEUE.CREATE", queue);
+  for (let i = 0; i < count; i++) await wire.call("QUEUE.PUSH", queue, payload);
 }
 
 suite("what a connection holds goes back when it ends (P4)", () => {
@@ -58,11 +49,11 @@ suite("what a connection holds goes back when it ends (P4)", () => {
     ];
     for (const [index, words] of opened.entries()) {
       const wire = server.connect();
-      assert.match(await server.exchange(wire, words.join("")), /epoch/);
+      assert.match(await wire.ask(words.join("")), /epoch/);
       const list = request("SESSION.LIST", "STATE", "stored");
       wire.hangUp();
       await server.clock.settle();
-      const answer = await server.exchange(server.connect(), list);
+      const answer = await server.connect().ask(list);
       assert.equal(answer.split("stored\r\n").length - 1, index + 1, answer);
     }
   });
@@ -120,7 +111,7 @@ suite("what a connection holds goes back when it ends (P4)", () => {
   });
 });
 
-async function comparePipeline(seed: number, how: { tag: string; waits: boolean }): Promise<void> {
+async function comparePipeline(seed: number, how: { tag: string; waits: boolean }) {
   const random = new SeededRandom(seed);
   const story = await TestServer.start({ kinds });
   const wire = story.connect();
@@ -130,7 +121,7 @@ async function comparePipeline(seed: number, how: { tag: string; waits: boolean 
   const waiting = new Map<string, number>();
   for (let i = 0; i < 120; i++) {
     const next = randomRequest(random, { ...how, leased, waiting });
-    const answer = await story.exchange(wire, request(...next));
+    const answer = await wire.call(...next);
     words.push(request(...next));
     answers.push(answer);
     note(next, answer, { leased, waiting });
@@ -243,7 +234,7 @@ function note(
 
 async function subscribed(server: TestServer, credit: number): Promise<Wire> {
   const wire = server.connect();
-  await server.exchange(wire, request("HELLO", "3"));
+  await wire.call("HELLO", "3");
   wire.send(request("QUEUE.SUBSCRIBE", "jobs", "CREDIT", String(credit)));
   return wire;
 }
@@ -263,7 +254,7 @@ suite("subscriptions (P8)", () => {
   test("pushes stand between answers, never inside one, and the id comes first", async () => {
     await using server = await TestServer.start();
     await pushed(server, "jobs", 1, "first");
-    await server.exchange(server.connect(), request("SET", keyOf(1), mebibyte));
+    await server.connect().call("SET", keyOf(1), mebibyte);
     const wire = await subscribed(server, 1_000);
     for (let i = 0; i < 30; i++) {
       wire.send(request("GET", keyOf(1)) + request("QUEUE.PUSH", "jobs", `task-${i}`));
@@ -286,20 +277,14 @@ suite("subscriptions (P8)", () => {
     await pushed(server, "jobs", 0, "");
     const wire = await subscribed(server, 0);
     const more = limits.connectionSubscriptionsMaxCount;
-    const answer = await server.exchange(
-      wire,
-      request("QUEUE.SUBSCRIBE", "jobs", "CREDIT", "0").repeat(more),
-    );
+    const answer = await wire.ask(request("QUEUE.SUBSCRIBE", "jobs", "CREDIT", "0").repeat(more));
     assert.match(
       answer,
       /:1024\r\n-TOOMANY the connection has 1024 subscriptions; the limit is 1024\r\n$/,
     );
-    await server.exchange(wire, request("SUBSCRIPTION.CLOSE", "7"));
-    assert.equal(
-      await server.exchange(wire, request("QUEUE.SUBSCRIBE", "jobs", "CREDIT", "0")),
-      ":1025\r\n",
-    );
-    assert.equal(await server.exchange(wire, request("RESET")), "+RESET\r\n");
+    await wire.call("SUBSCRIPTION.CLOSE", "7");
+    assert.equal(await wire.call("QUEUE.SUBSCRIBE", "jobs", "CREDIT", "0"), ":1025\r\n");
+    assert.equal(await wire.call("RESET"), "+RESET\r\n");
     assert.equal(server.node.requests.takes.waiting, 0);
   });
 
@@ -309,8 +294,7 @@ suite("subscriptions (P8)", () => {
     const wire = await subscribed(server, 1);
     await server.clock.settle();
     wire.take();
-    const answer = await server.exchange(
-      wire,
+    const answer = await wire.ask(
       request("SET", keyOf(1), "x") + request("SUBSCRIPTION.CREDIT", "1", "1"),
     );
     assert.match(answer, /\+OK\r\n/);
@@ -325,8 +309,9 @@ suite("a node that stops", () => {
     const [popper, waiter, subscriber] = [server.connect(), server.connect(), server.connect()];
     popper.send(request("QUEUE.POP", "jobs", "WAIT", "60"));
     waiter.send(request("SESSION.TAKE", "payment", "WAIT", "60"));
-    subscriber.send(request("HELLO", "3") + request("QUEUE.SUBSCRIBE", "jobs", "CREDIT", "1"));
-    await server.clock.settle();
+    await subscriber.deliver(
+      request("HELLO", "3") + request("QUEUE.SUBSCRIBE", "jobs", "CREDIT", "1"),
+    );
     const began = server.clock.monotonicMs();
     await server.stop();
     assert.ok(server.clock.monotonicMs() - began < 5_000);

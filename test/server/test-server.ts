@@ -1,6 +1,5 @@
 /** A node with its client port in virtual time. The test sees every write to a connection. */
 import { must } from "../../src/base/assert.ts";
-import type { Clock } from "../../src/base/clock.ts";
 import type {
   Address,
   Connection,
@@ -22,7 +21,7 @@ import { advertised, clientPort, type ContextOptions, serverContext } from "./po
 /** The server's end of a connection whose other end is the test. */
 export class Wire implements Connection {
   readonly remote: Address;
-  readonly #clock: Clock;
+  readonly #clock: SimulatedClock;
   /** Each write of the server, corked ones as one. */
   readonly writes: string[] = [];
   /** The client does not read. */
@@ -33,7 +32,7 @@ export class Wire implements Connection {
   #events: ConnectionEvents | undefined;
   #corked: string[] | undefined;
 
-  constructor(remote: Address, clock: Clock) {
+  constructor(remote: Address, clock: SimulatedClock) {
     this.remote = remote;
     this.#clock = clock;
   }
@@ -47,6 +46,23 @@ export class Wire implements Connection {
   send(text: string): void {
     if (this.state === "open" || this.state === "ended")
       must(this.#events).data(Buffer.from(text, "latin1"));
+  }
+
+  /** Sends, and lets the node work without time passing. */
+  async deliver(text: string): Promise<void> {
+    this.send(text);
+    await this.#clock.settle();
+  }
+
+  /** Delivers, and takes the answer. */
+  async ask(text: string): Promise<string> {
+    await this.deliver(text);
+    return this.take();
+  }
+
+  /** The answer to one RESP command. */
+  call(...words: readonly string[]): Promise<string> {
+    return this.ask(request(...words));
   }
 
   /** The client shuts its sending side. */
@@ -175,13 +191,6 @@ export class TestServer {
     const wire = new Wire({ host: "127.0.0.1", port: this.#nextPort++ }, this.clock);
     must(this.#wires.accept)(wire);
     return wire;
-  }
-
-  /** Sends, lets the node work without time passing, and takes the answer. */
-  async exchange(wire: Wire, text: string): Promise<string> {
-    wire.send(text);
-    await this.clock.settle();
-    return wire.take();
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -1,9 +1,9 @@
 /**
- * Golden transcripts: what clients send and what exactly comes back, byte by byte, readable as a story.
+ * Golden transcripts: the requests of clients and the exact bytes of the answers.
  *
  *     # text              a comment
- *     @resp @line @raw    how requests that follow are written: RESP arrays of the words, lines, or bytes in a JSON string
- *     @values             from here on answers of RESP stand as values, one to a line: {task: 2, duplicate: #f}
+ *     @resp @line @raw    the form of later requests: RESP arrays, lines, or bytes as JSON text
+ *     @values             later answers stand as values, one to a line: {task: 2, duplicate: #f}
  *     @advance 1000       so many ms pass
  *     @hangup b           the client of this connection is gone
  *     @restart            the node stops and starts on the same disk; connections are gone
@@ -22,7 +22,7 @@ import { request, type TestServer, type Wire } from "./test-server.ts";
 type Mode = "resp" | "line" | "raw";
 
 export interface Play {
-  /** Sends requests that follow each other on one connection, with no comment or order between them, as one pipeline. */
+  /** Sends adjacent requests of one connection as one pipeline. */
   readonly pipelined: boolean;
   /** Cuts what is sent: how it arrives. */
   readonly pieces: (bytes: string) => Iterable<string>;
@@ -117,7 +117,7 @@ function answerLines(text: string): readonly string[] {
   return shown;
 }
 
-/** Answers as values: a name in a map stands bare, a bulk in quotation marks, what was simple as it came. */
+/** Answers as values: keys of maps bare, bulk strings in quotes, simple strings as they came. */
 function valueLines(text: string): readonly string[] {
   const decoder = new RespReplyDecoder();
   decoder.push(Buffer.from(`${text}+(end)\r\n`, "latin1"));

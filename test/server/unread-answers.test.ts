@@ -6,6 +6,8 @@ import { limits } from "../../src/base/limits.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { UnreadAnswers } from "../../src/server/unread-answers.ts";
 
+const ignore = (): void => {};
+
 class Client {
   unreadBytes = 0;
   closed = false;
@@ -35,14 +37,8 @@ suite("answers that clients do not take (P8)", () => {
     const { unread } = newWorld();
     holds(unread, 800_000);
     assert.equal(unread.bytes, 800_000);
-    assert.equal(
-      unread.admits(true, () => {}),
-      true,
-    );
-    assert.equal(
-      unread.admits(false, () => {}),
-      false,
-    );
+    assert.equal(unread.admits(true, ignore), true);
+    assert.equal(unread.admits(false, ignore), false);
   });
 
   test("while others wait, the greediest who takes nothing for long is closed; who takes slowly stays", () => {

@@ -1,6 +1,7 @@
-/** The parts of the documents' page that need no browser: patches, differences, mistakes, rows of the tree, events. What it looks like is tested in processes/. */
+/** The logic of the documents' page. Tests with a browser are in test/processes/. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { must } from "../../src/base/assert.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { canonicalText } from "../../src/patch/canonical.ts";
@@ -21,6 +22,7 @@ import {
 import { TreeRows, childrenStep } from "../../web/documents/tree-rows.js";
 import { briefJson } from "../../web/documents/words.js";
 
+const strict = { upsert: false, maxWeight: 1e9 };
 const names = ["a", "b", "__proto__", "constructor", "x/y", "~", "", "0", "ü"];
 
 function randomValue(random: SeededRandom, depth = 0): Json {
@@ -40,9 +42,7 @@ function randomValue(random: SeededRandom, depth = 0): Json {
 }
 
 function pick<T>(random: SeededRandom, among: readonly T[]): T {
-  const picked = among[randomBelow(random, among.length)];
-  assert.ok(picked !== undefined);
-  return picked;
+  return must(among[randomBelow(random, among.length)]);
 }
 
 const copy = (value: Json): Json => JSON.parse(JSON.stringify(value)) as Json;
@@ -75,10 +75,7 @@ suite("the documents' page without a browser", () => {
       const value = randomValue(random);
       const operation = randomOperation(random, value);
       const tree = new Tree(copy(value));
-      const failure = tree.apply(decodePatch([operation]), undefined, {
-        upsert: false,
-        maxWeight: 1e9,
-      });
+      const failure = tree.apply(decodePatch([operation]), undefined, strict);
       if (failure !== undefined) continue;
       done++;
       const here = applied(copy(value), [operation]);
@@ -97,10 +94,7 @@ suite("the documents' page without a browser", () => {
       const [from, to] = [randomValue(random), randomValue(random)];
       const operations = differenceOf(from, to);
       const tree = new Tree(copy(from));
-      const failure = tree.apply(decodePatch(operations), undefined, {
-        upsert: false,
-        maxWeight: 1e9,
-      });
+      const failure = tree.apply(decodePatch(operations), undefined, strict);
       const what = `seed ${seed}, round ${round}: ${JSON.stringify(operations)}`;
       assert.equal(failure, undefined, what);
       assert.equal(canonicalText(tree.value), canonicalText(to), what);

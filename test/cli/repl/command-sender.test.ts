@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
 import { SimulatedNetwork } from "../../../simulator/simulated-network.ts";
+import { must } from "../../../src/base/assert.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { plainText } from "../../../src/cli/repl/answer-text.ts";
 import { ClusterNews } from "../../../src/cli/repl/cluster-news.ts";
@@ -15,6 +16,7 @@ import { ScriptedCluster, ScriptedNode } from "./scripted-node.ts";
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
 const patience = { beatMs: 20, silentBeats: 8, connectMs: 150, unreachableMs: 300, outcomeMs: 600 };
 const never = new AbortController().signal;
+const set = (client: CommandSender) => client.call(request(`SET ${key} v`), never);
 
 /** A client, and all that it tells. */
 class World {
@@ -58,10 +60,14 @@ class World {
     return client;
   }
 
+  /** Starts the nodes, and connects a client to the first. */
+  async connected(count: number, replicationFactor = 1): Promise<CommandSender> {
+    await this.start(count, replicationFactor);
+    return this.connect();
+  }
+
   node(at: number): ScriptedNode {
-    const node = this.nodes[at];
-    assert.ok(node !== undefined);
-    return node;
+    return must(this.nodes[at]);
   }
 
   /** Names of the nodes that got a command, in order. */
@@ -123,8 +129,7 @@ suite("the client of a cluster", () => {
   });
 
   it("a lost node is listed again once the cluster has dropped it and taken it back", async () => {
-    await world.start(2);
-    await world.connect();
+    await world.connected(2);
     await world.node(0).die();
     await world.hears("reconnected node 1");
     const both = [...world.cluster.nodes];
@@ -138,17 +143,15 @@ suite("the client of a cluster", () => {
   });
 
   it("a node that is silent is lost, though its connections stay", async () => {
-    await world.start(2);
-    const client = await world.connect();
+    const client = await world.connected(2);
     world.node(0).frozen = true;
     // It waits behind no heartbeat: it is asked again of the other node.
-    assert.equal(statusOf(await client.call(request(`SET ${key} v`), never)), "created");
+    assert.equal(statusOf(await set(client)), "created");
     assert.deepEqual(world.told, ["reconnected node 1"]);
   });
 
   it("a command that waits does not make the node look lost", async () => {
-    await world.start(2);
-    const client = await world.connect();
+    const client = await world.connected(2);
     const ending = new AbortController();
     const popped = client.call(request("queue pop emails WAIT 60"), ending.signal);
     popped.catch(() => {});
@@ -159,8 +162,7 @@ suite("the client of a cluster", () => {
   });
 
   it("what Tab asks for does not wait behind a command that waits", async () => {
-    await world.start(1);
-    const client = await world.connect();
+    const client = await world.connected(1);
     const ending = new AbortController();
     const popped = client.call(request("queue pop emails WAIT 60"), ending.signal);
     popped.catch(() => {});
@@ -172,14 +174,13 @@ suite("the client of a cluster", () => {
   });
 
   it("what is interrupted is over for the node as well, and the client goes on", async () => {
-    await world.start(1);
-    const client = await world.connect();
+    const client = await world.connected(1);
     const ending = new AbortController();
     const popped = client.call(request("queue pop emails WAIT 60"), ending.signal);
     await world.until(() => world.whoGot("QUEUE.POP").length === 1);
     ending.abort();
     await assert.rejects(popped, { reason: "interrupted" });
-    assert.equal(statusOf(await client.call(request(`SET ${key} v`), never)), "created");
+    assert.equal(statusOf(await set(client)), "created");
     await world.until(() => world.node(0).connectionsCount === 2);
     assert.deepEqual(world.told, [], "nothing was lost, so nothing is told");
   });
@@ -187,10 +188,9 @@ suite("the client of a cluster", () => {
   for (const afterDoing of [false, true]) {
     const when = afterDoing ? "after it has done it" : "before it does it";
     it(`a write whose node dies ${when} is sent again with its request id and done once (P3)`, async () => {
-      await world.start(2);
-      const client = await world.connect();
+      const client = await world.connected(2);
       world.node(0).diesOf = { command: "RECORD.SET", afterDoing };
-      const reply = await client.call(request(`SET ${key} v`), never);
+      const reply = await set(client);
       assert.equal(statusOf(reply), "created");
       assert.deepEqual(world.whoGot("RECORD.SET"), ["node 0", "node 1"]);
       const ids = world.cluster.requests
@@ -202,20 +202,18 @@ suite("the client of a cluster", () => {
   }
 
   it("two writes have two request ids, and reads have none", async () => {
-    await world.start(1);
-    const client = await world.connect();
-    await client.call(request(`SET ${key} v`), never);
-    await client.call(request(`SET ${key} v`), never);
+    const client = await world.connected(1);
+    await set(client);
+    await set(client);
     await client.call(request(`GET ${key}`), never);
     assert.equal(world.cluster.outcomes.size, 2);
     assert.deepEqual(world.cluster.requests.at(-1)?.slice(1), ["RECORD.GET", key]);
   });
 
   it("the same node is taken back when it is the only one, and what was on its way is done", async () => {
-    await world.start(1);
-    const client = await world.connect();
+    const client = await world.connected(1);
     world.node(0).diesOf = { command: "RECORD.SET", afterDoing: true };
-    const writing = client.call(request(`SET ${key} v`), never);
+    const writing = set(client);
     await world.until(() => world.node(0).connectionsCount === 0);
     await world.node(0).listen();
     assert.equal(statusOf(await writing), "created");
@@ -224,8 +222,7 @@ suite("the client of a cluster", () => {
   });
 
   it("a command fails when no known node answers, and says whether it was sent (P7)", async () => {
-    await world.start(2);
-    const client = await world.connect();
+    const client = await world.connected(2);
     await world.node(1).die();
     world.node(0).diesOf = { command: "RECORD.SET", afterDoing: false };
     for (const [line, wasSent, patienceMs] of [
@@ -244,14 +241,13 @@ suite("the client of a cluster", () => {
   });
 
   it("what passes is asked again, with the same request id; what does not is the answer", async () => {
-    await world.start(1);
-    const client = await world.connect();
+    const client = await world.connected(1);
     world.cluster.replies.set("RECORD.SET", [
       "-NOTLEADER this node does not lead\r\n",
       "-UNKNOWNOUTCOME nobody knows\r\n",
       "-QUEUEFULL it stays so\r\n",
     ]);
-    const reply = await client.call(request(`SET ${key} v`), never);
+    const reply = await set(client);
     assert.ok(reply instanceof RespError && reply.code === "QUEUEFULL");
     const ids = world.cluster.requests.filter(([, word]) => word === "RECORD.SET");
     assert.equal(ids.length, 3);
@@ -259,44 +255,39 @@ suite("the client of a cluster", () => {
   });
 
   it("what does not pass in time is the answer", async () => {
-    await world.start(1);
-    const client = await world.connect();
+    const client = await world.connected(1);
     const refusals = Array.from({ length: 100 }, () => "-OVERLOADED not now\r\n");
     world.cluster.replies.set("RECORD.SET", refusals);
-    const reply = await client.call(request(`SET ${key} v`), never);
+    const reply = await set(client);
     assert.ok(reply instanceof RespError && reply.code === "OVERLOADED");
   });
 
   it("a missing majority is told at once, and hides no earlier attempt (P7)", async () => {
-    await world.start(2);
-    const client = await world.connect();
+    const client = await world.connected(2);
     for (const code of ["NOQUORUM", "UNKNOWNOUTCOME"]) {
       world.cluster.replies.set("RECORD.SET", ["-NOQUORUM no majority\r\n"]);
-      const reply = await client.call(request(`SET ${key} v`), never);
+      const reply = await set(client);
       assert.match(plainText(reply), new RegExp(`^${code} .*no majority$`));
       world.node(0).diesOf = { command: "RECORD.SET", afterDoing: false };
     }
   });
 
   it("a node that is stopping is left for another", async () => {
-    await world.start(2);
-    const client = await world.connect();
+    const client = await world.connected(2);
     world.cluster.replies.set("RECORD.SET", ["-SHUTTINGDOWN the node is stopping\r\n"]);
-    assert.equal(statusOf(await client.call(request(`SET ${key} v`), never)), "created");
+    assert.equal(statusOf(await set(client)), "created");
     assert.deepEqual(world.whoGot("RECORD.SET"), ["node 0", "node 1"]);
   });
 
   it("a request that ends every node that gets it is not sent for ever", async () => {
-    await world.start(1);
-    const client = await world.connect();
+    const client = await world.connected(1);
     world.node(0).diesOf = { command: "RECORD.SET", afterDoing: false, again: true };
-    await assert.rejects(client.call(request(`SET ${key} v`), never), isNoNode(true));
+    await assert.rejects(set(client), isNoNode(true));
     assert.equal(world.whoGot("RECORD.SET").length, 8);
   });
 
   it("a warning that comes up is told once", async () => {
-    await world.start(2, 2);
-    await world.connect();
+    await world.connected(2, 2);
     const both = world.cluster.nodes;
     world.cluster.nodes = both.slice(0, 1);
     const warning = "WARNING: cluster size (1) is smaller than a replication factor (2)!";
@@ -313,12 +304,11 @@ suite("the client of a cluster", () => {
     const client = await world.connect("secret");
     await world.node(0).die();
     await world.hears("reconnected node 1");
-    assert.equal(statusOf(await client.call(request(`SET ${key} v`), never)), "created");
+    assert.equal(statusOf(await set(client)), "created");
   });
 
   it("a token that is named later stands for the connections to come", async () => {
-    await world.start(2);
-    const client = await world.connect();
+    const client = await world.connected(2);
     assert.equal(await client.authenticate("secret", never), "OK");
     world.cluster.token = "secret";
     await world.node(0).die();

@@ -1,18 +1,13 @@
 /** The history: a file of the user's own, bounded, without secrets. */
 import assert from "node:assert/strict";
 import * as fs from "node:fs";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
 import { historyPath, isKept, LineHistory } from "../../../src/cli/repl/line-history.ts";
+import { TemporaryFolder } from "../../resources.ts";
 
-class Place implements Disposable {
-  readonly directory = fs.mkdtempSync(join(tmpdir(), "truba-history-"));
-  readonly path = historyPath({ XDG_STATE_HOME: this.directory });
-
-  [Symbol.dispose](): void {
-    fs.rmSync(this.directory, { recursive: true, force: true });
-  }
+class Place extends TemporaryFolder {
+  readonly file = historyPath({ XDG_STATE_HOME: this.path });
 }
 
 suite("the history of the REPL", () => {
@@ -24,14 +19,14 @@ suite("the history of the REPL", () => {
 
   test("lives on, for its owner only, also when the file was open to others", () => {
     using place = new Place();
-    LineHistory.open(place.path).add("GET a");
-    fs.chmodSync(place.path, 0o644);
-    const history = LineHistory.open(place.path);
+    LineHistory.open(place.file).add("GET a");
+    fs.chmodSync(place.file, 0o644);
+    const history = LineHistory.open(place.file);
     history.add("queue list");
     assert.deepEqual(history.lines, ["GET a"]);
-    assert.deepEqual(LineHistory.open(place.path).lines, ["GET a", "queue list"]);
-    assert.equal(fs.statSync(place.path).mode & 0o777, 0o600);
-    assert.equal(fs.statSync(dirname(place.path)).mode & 0o777, 0o700);
+    assert.deepEqual(LineHistory.open(place.file).lines, ["GET a", "queue list"]);
+    assert.equal(fs.statSync(place.file).mode & 0o777, 0o600);
+    assert.equal(fs.statSync(dirname(place.file)).mode & 0o777, 0o700);
   });
 
   test("keeps no secrets, nothing behind a blank, nothing that is not plain text, nothing long", () => {
@@ -48,26 +43,26 @@ suite("the history of the REPL", () => {
     for (const line of ["SET a authority", "queue push emails труба", "author"])
       assert.equal(isKept(line), true, line);
     using place = new Place();
-    const history = LineHistory.open(place.path);
+    const history = LineHistory.open(place.file);
     history.add("AUTH secret");
     history.add("GET a");
-    assert.equal(fs.readFileSync(place.path, "utf8"), "GET a\n");
+    assert.equal(fs.readFileSync(place.file, "utf8"), "GET a\n");
   });
 
   test("is bounded: the last thousand lines are offered, and a file that has grown is written anew", () => {
     using place = new Place();
     const lines = Array.from({ length: 12_000 }, (_, at) => `line ${at} ${"x".repeat(90)}`);
-    fs.mkdirSync(dirname(place.path), { recursive: true });
-    fs.writeFileSync(place.path, `AUTH secret\n${lines.join("\n")}\n`);
-    assert.deepEqual(LineHistory.open(place.path).lines, lines.slice(-1_000));
-    assert.equal(fs.readFileSync(place.path, "utf8"), `${lines.slice(-1_000).join("\n")}\n`);
-    assert.deepEqual(fs.readdirSync(dirname(place.path)), ["repl_history"]);
+    fs.mkdirSync(dirname(place.file), { recursive: true });
+    fs.writeFileSync(place.file, `AUTH secret\n${lines.join("\n")}\n`);
+    assert.deepEqual(LineHistory.open(place.file).lines, lines.slice(-1_000));
+    assert.equal(fs.readFileSync(place.file, "utf8"), `${lines.slice(-1_000).join("\n")}\n`);
+    assert.deepEqual(fs.readdirSync(dirname(place.file)), ["repl_history"]);
   });
 
   test("a place that cannot be written is no reason not to work", () => {
     using place = new Place();
-    fs.writeFileSync(join(place.directory, "truba"), "a file");
-    const history = LineHistory.open(place.path);
+    fs.writeFileSync(join(place.path, "truba"), "a file");
+    const history = LineHistory.open(place.file);
     history.add("GET a");
     assert.deepEqual(history.lines, []);
   });

@@ -1,6 +1,6 @@
 /**
- * What a person sees of the bytes that are sent to a terminal: printable characters, CR, LF, backspace, and the sequences that Node's line editor uses (ECMA-48:
- * CUU, CUD, CUF, CUB, CHA, ED 0, EL; colours are passed over). Throws on any other, so that nothing unknown passes for nothing.
+ * The screen of a terminal. It knows CR, LF, backspace and the sequences of Node's line editor
+ * (ECMA-48: CUU, CUD, CUF, CUB, CHA, ED 0, EL). It ignores colours and throws on other sequences.
  */
 import { must } from "../../../src/base/assert.ts";
 

@@ -17,7 +17,7 @@ const ctrlD = "\u0004";
 const left = "\u001b[D";
 const up = "\u001b[A";
 
-/** A person at a terminal of so many columns. Lines are answered with `done: LINE`, but those that begin with `wait`. */
+/** A person at a terminal. A line is answered with `done: LINE`; `wait` waits for `finish`. */
 class Desk implements Disposable {
   readonly screen: Screen;
   readonly lines: string[] = [];

@@ -1,4 +1,4 @@
-/** What typed lines mean: records as in Warehouse, queues and sessions by their table, words as in a shell. */
+/** The meaning of typed lines: records, the table of verbs, and quoting as in a shell. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import * as fc from "fast-check";
@@ -83,8 +83,7 @@ suite("a typed line", () => {
       "",
       '"a" \\n',
     ]) {
-      const typed = readTypedLine(Buffer.from(`  set   ${key} ${value}`));
-      assert.ok(typed.kind === "request");
+      const typed = requestOf(`  set   ${key} ${value}`);
       assert.deepEqual(typed.words.map(String), ["RECORD.SET", key, value]);
       assert.ok(typed.writes && typed.takesRequestId);
     }
@@ -96,9 +95,7 @@ suite("a typed line", () => {
       [`\tREQUEST\tr1 set \t${key}\t\t`, ["RECORD.SET", key, "\t", "REQUEST", "r1"]],
       [`GET\t${key}\t`, ["RECORD.GET", key]],
     ] as const) {
-      const typed = readTypedLine(Buffer.from(line));
-      assert.ok(typed.kind === "request", JSON.stringify(typed));
-      assert.deepEqual(typed.words.map(String), words);
+      assert.deepEqual(requestOf(line).words.map(String), words);
     }
   });
 
@@ -115,10 +112,10 @@ suite("a typed line", () => {
   });
 
   test("a request id of the user's own stands", () => {
-    const typed = readTypedLine(Buffer.from(`REQUEST r1 SET ${key} v`));
+    const typed = read(`REQUEST r1 SET ${key} v`);
     assert.ok(typed.kind === "request" && !typed.takesRequestId);
     assert.deepEqual(typed.words.map(String), ["RECORD.SET", key, "v", "REQUEST", "r1"]);
-    const pushed = readTypedLine(Buffer.from("queue push emails hello request r2"));
+    const pushed = read("queue push emails hello request r2");
     assert.ok(pushed.kind === "request" && !pushed.takesRequestId);
     assert.equal(pushed.words.map(String).join(" "), "QUEUE.PUSH emails hello REQUEST r2");
   });
@@ -138,16 +135,14 @@ suite("a typed line", () => {
     ["session kinds", "SESSION.KINDS"],
   ] as const) {
     test(`${line} asks the node ${words}`, () => {
-      const typed = readTypedLine(Buffer.from(line));
-      assert.ok(typed.kind === "request", JSON.stringify(typed));
-      assert.equal(typed.words.map(String).join(" "), words);
+      assert.equal(requestOf(line).words.map(String).join(" "), words);
     });
   }
 
   test("every verb of the table is understood, written in both ways", () => {
     for (const verb of wordVerbNames) {
       for (const name of [verb.toUpperCase(), verb.replace(".", " ")]) {
-        const typed = readTypedLine(Buffer.from(`${name} a 1 2 3 4 5`));
+        const typed = read(`${name} a 1 2 3 4 5`);
         const isVerb = typed.kind === "request" && typed.verb === verb;
         const isUsage = typed.kind === "refused" && typed.text.includes("usage: ");
         assert.ok(isVerb || isUsage, `${name}: ${JSON.stringify(typed)}`);
@@ -180,7 +175,7 @@ suite("a typed line", () => {
     ["\u001b[2J", /^unknown command "\\u001b\[2J"/],
   ] as const) {
     test(`${JSON.stringify(line)} is refused: ${text.source}`, () => {
-      const typed = readTypedLine(Buffer.from(line));
+      const typed = read(line);
       assert.ok(typed.kind === "refused", JSON.stringify(typed));
       assert.match(typed.text, text);
     });
@@ -204,6 +199,12 @@ function wordsOf(line: string): readonly string[] {
 
 function hexEscaped(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => `\\x${byte.toString(16).padStart(2, "0")}`).join("");
+}
+
+function requestOf(line: string) {
+  const typed = read(line);
+  assert.ok(typed.kind === "request", JSON.stringify(typed));
+  return typed;
 }
 
 function read(line: string): TypedLine {

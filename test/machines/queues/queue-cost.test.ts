@@ -1,9 +1,9 @@
-/** What handles many tasks costs as many looks at rows as there are tasks, however many those are (P8). */
+/** Bulk work reads a constant number of rows for each task (P8). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Owner } from "../../../src/machines/owner.ts";
 import { Slab } from "../../../src/state/slab.ts";
-import { QueueWorld } from "./queue-world.ts";
+import { newWorld, QueueWorld } from "./queue-world.ts";
 
 class CountingSlab extends Slab {
   looks = 0;
@@ -16,14 +16,6 @@ class CountingSlab extends Slab {
 
 const owner: Owner = { node: 1, run: 1, connection: 1 };
 const queue = "jobs";
-
-interface Case {
-  readonly name: string;
-  /** Makes the tasks what they must be. */
-  readonly prepare?: (world: QueueWorld, count: number) => void;
-  /** Handles some of them; says how many, 0 = none is left. */
-  readonly slice: (world: QueueWorld) => number;
-}
 
 function countOf(world: QueueWorld, step: Parameters<QueueWorld["step"]>[0]): number {
   const outcome = world.step(step);
@@ -42,57 +34,30 @@ function due(world: QueueWorld): number {
   return 1;
 }
 
-const cases: readonly Case[] = [
-  { name: "purge", slice: (world) => countOf(world, { verb: "queue.purge", request: { queue } }) },
-  {
-    name: "purge of what came back",
-    prepare: (world, count) => {
-      popAll(world, count);
-      while (countOf(world, { verb: "disconnected", owner }) > 0);
-    },
-    slice: (world) => countOf(world, { verb: "queue.purge", request: { queue } }),
-  },
-  {
-    name: "revive",
-    prepare: (world, count) => {
-      world.do("queue.alter", { queue, maxDeliveries: 1 });
-      popAll(world, count);
-      while (countOf(world, { verb: "disconnected", owner }) > 0);
-    },
-    slice: (world) => countOf(world, { verb: "queue.revive", request: { queue } }),
-  },
-  {
-    name: "what a connection held",
-    prepare: popAll,
-    slice: (world) => countOf(world, { verb: "disconnected", owner }),
-  },
-  {
-    name: "what an earlier run held",
-    prepare: popAll,
-    slice: (world) => countOf(world, { verb: "restarted", node: 1, run: 2 }),
-  },
-  {
-    name: "leases that end at once",
-    prepare: (world, count) => {
-      popAll(world, count);
-      world.pass(60_000);
-    },
-    slice: due,
-  },
-  {
-    name: "tasks that expire at once",
-    prepare: (world) => world.pass(3_600_000),
-    slice: due,
-  },
-  {
-    name: "the tasks of a queue that was deleted",
-    prepare: (world) => void world.do("queue.delete", { queue }),
-    slice: due,
-  },
+const purge = (world: QueueWorld) => countOf(world, { verb: "queue.purge", request: { queue } });
+const revive = (world: QueueWorld) => countOf(world, { verb: "queue.revive", request: { queue } });
+const disconnect = (world: QueueWorld) => countOf(world, { verb: "disconnected", owner });
+const restart = (world: QueueWorld) => countOf(world, { verb: "restarted", node: 1, run: 2 });
+const deliverOnce = (world: QueueWorld) => world.do("queue.alter", { queue, maxDeliveries: 1 });
+
+function releaseAll(world: QueueWorld): void {
+  while (disconnect(world) > 0);
+}
+
+/** The steps that prepare the tasks, and one slice of the work, which returns 0 at the end. */
+const cases: [name: string, steps: (typeof popAll)[], slice: typeof due][] = [
+  ["purge", [], purge],
+  ["purge of what came back", [popAll, releaseAll], purge],
+  ["revive", [deliverOnce, popAll, releaseAll], revive],
+  ["what a connection held", [popAll], disconnect],
+  ["what an earlier run held", [popAll], restart],
+  ["leases that end at once", [popAll, (world) => world.pass(60_000)], due],
+  ["tasks that expire at once", [(world) => world.pass(3_600_000)], due],
+  ["the tasks of a queue that was deleted", [(world) => world.do("queue.delete", { queue })], due],
 ];
 
 suite("many tasks at once (P8)", () => {
-  for (const { name, prepare, slice } of cases) {
+  for (const [name, steps, slice] of cases) {
     for (const priorities of [1, 1_000]) {
       test(`${name}, of ${priorities === 1 ? "one priority" : "many priorities"}`, () => {
         const looks = [2_048, 16_384].map((count) => {
@@ -101,7 +66,7 @@ suite("many tasks at once (P8)", () => {
           world.create({ queue, implementation: priorities === 1 ? "fifo" : "priority" });
           for (let i = 0; i < count; i++)
             world.push({ queue, priority: (i * 7_919) % priorities, expiryMs: 3_600_000 });
-          prepare?.(world, count);
+          for (const step of steps) step(world, count);
           slab.looks = 0;
           while (slice(world) > 0);
           return slab.looks / count;
@@ -114,8 +79,7 @@ suite("many tasks at once (P8)", () => {
   }
 
   test("a deleted queue of many priorities goes on being emptied after a restart", () => {
-    const world = new QueueWorld();
-    world.create({ queue, implementation: "priority" });
+    const world = newWorld({ queue, implementation: "priority" });
     for (let i = 0; i < 1_500; i++) world.push({ queue, priority: i % 7 });
     world.do("queue.delete", { queue });
     world.restart();

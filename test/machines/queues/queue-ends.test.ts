@@ -1,33 +1,25 @@
-/** How tasks end other than by an acknowledgement: death and expiry; revival; and pushes that are none, because they were made before. */
+/** Death, revival, expiry and deduplication of tasks. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
+import { pluck } from "../../checks.ts";
 import { QueueWorld, codeOf, fail, newWorld } from "./queue-world.ts";
+
+const withDeadLetters = { implementation: "priority", deadLetter: "{jobs}.dead" } as const;
 
 suite("death after the last delivery (P4)", () => {
   test("by nack: the task is in the dead-letter queue in the same operation, with its number and payload, as never delivered", () => {
-    const world = newWorld({
-      implementation: "priority",
-      maxDeliveries: 2,
-      deadLetter: "{jobs}.dead",
-    });
+    const world = newWorld({ ...withDeadLetters, maxDeliveries: 2 });
     const number = world.push({ queue: "jobs", payload: "bad", priority: -7, expiryMs: 60_000 });
     fail(world);
     const before = world.replica.moment.number;
     fail(world);
     assert.equal(world.replica.moment.number, before + 2, "a pop and a nack");
     assert.deepEqual(world.counts("jobs"), [0, 0, 0, 0]);
-    const { tasks } = world.queues.read("queue.peek", { queue: "{jobs}.dead" });
-    assert.deepEqual(
-      tasks.map(({ task, priority, deliveries, expiresAtMs, payload }) => ({
-        task,
-        priority,
-        deliveries,
-        expiresAtMs,
-        payload: Buffer.from(payload).toString(),
-      })),
-      [{ task: number, priority: -7, deliveries: 0, expiresAtMs: 0, payload: "bad" }],
-    );
+    const tasks = world.peek("{jobs}.dead");
+    assert.deepEqual(pluck(tasks, "task"), [number]);
+    const { priority, deliveries, expiresAtMs, payload } = must(tasks[0]);
+    assert.deepEqual([priority, deliveries, expiresAtMs, String(payload)], [-7, 0, 0, "bad"]);
     world.restart();
     world.ack("{jobs}.dead", world.popOne("{jobs}.dead"));
   });
@@ -41,17 +33,12 @@ suite("death after the last delivery (P4)", () => {
     world.popOne("jobs", owner);
     world.step({ verb: "disconnected", owner });
     assert.deepEqual(world.counts("{jobs}.dead"), [1, 0, 0, 0]);
-    world.pass(1_000);
-    world.due();
+    world.advance(1_000);
     assert.deepEqual(world.drain("{jobs}.dead"), ["a", "b"]);
   });
 
   test("the dead-letter queue takes it whatever its own limits: size, payload; a priority that it does not take becomes one that it does", () => {
-    const world = newWorld({
-      implementation: "priority",
-      maxDeliveries: 1,
-      deadLetter: "{jobs}.dead",
-    });
+    const world = newWorld({ ...withDeadLetters, maxDeliveries: 1 });
     world.create({
       queue: "{jobs}.dead",
       implementation: "range",
@@ -64,19 +51,12 @@ suite("death after the last delivery (P4)", () => {
       world.push({ queue: "jobs", priority, payload: "x" });
       fail(world);
     }
-    const { tasks } = world.queues.read("queue.peek", { queue: "{jobs}.dead" });
-    assert.deepEqual(
-      tasks.map(({ priority }) => priority),
-      [3, 3, 4],
-    );
+    const tasks = world.peek("{jobs}.dead");
+    assert.deepEqual(pluck(tasks, "priority"), [3, 3, 4]);
   });
 
   test("a dead-letter queue of type fifo takes it with priority 0; one that was deleted is made again", () => {
-    const world = newWorld({
-      implementation: "priority",
-      maxDeliveries: 1,
-      deadLetter: "{jobs}.dead",
-    });
+    const world = newWorld({ ...withDeadLetters, maxDeliveries: 1 });
     world.create({ queue: "{jobs}.dead" });
     world.push({ queue: "jobs", priority: 4 });
     fail(world);
@@ -85,10 +65,7 @@ suite("death after the last delivery (P4)", () => {
     world.due();
     world.push({ queue: "jobs", priority: 4 });
     fail(world);
-    assert.equal(
-      world.queues.read("queue.stats", { queue: "{jobs}.dead" }).implementation,
-      "priority",
-    );
+    assert.equal(world.stats("{jobs}.dead").implementation, "priority");
     assert.equal(world.popOne("{jobs}.dead").priority, 4);
   });
 
@@ -98,10 +75,9 @@ suite("death after the last delivery (P4)", () => {
     fail(world);
     fail(world);
     assert.deepEqual(world.counts("jobs"), [0, 0, 0, 1]);
-    world.pass(5_000);
-    world.due();
+    world.advance(5_000);
     assert.deepEqual(world.pop("jobs"), []);
-    const { tasks } = world.queues.read("queue.peek", { queue: "jobs", state: "dead" });
+    const tasks = world.peek("jobs", { state: "dead" });
     assert.deepEqual(
       tasks.map(({ task, deliveries }) => [task, deliveries]),
       [[number, 2]],
@@ -141,17 +117,9 @@ suite("revive", () => {
     assert.deepEqual(world.do("queue.revive", one), { kind: "count", count: 0 });
     assert.deepEqual(world.counts("jobs"), [2, 0, 0, 2]);
     assert.deepEqual(world.do("queue.revive", { queue: "jobs" }), { kind: "count", count: 2 });
-    assert.deepEqual(
-      world
-        .pop("jobs", 9)
-        .map(({ deliveries, payload }) => [deliveries, Buffer.from(payload).toString()]),
-      [
-        [1, "a"],
-        [1, "b"],
-        [1, "c"],
-        [1, "d"],
-      ],
-    );
+    const tasks = world.pop("jobs", 9);
+    assert.deepEqual(pluck(tasks, "deliveries"), [1, 1, 1, 1]);
+    assert.deepEqual(pluck(tasks, "payload").map(String), ["a", "b", "c", "d"]);
   });
 
   test("they are not held back by the greatest size", () => {
@@ -177,8 +145,7 @@ suite("expiry", () => {
     world.pass(499);
     world.step({ verb: "due" });
     assert.deepEqual(world.counts("jobs"), [2, 1, 0, 0]);
-    world.pass(1);
-    world.due();
+    world.advance(1);
     assert.deepEqual(world.counts("jobs"), [1, 0, 0, 0]);
   });
 
@@ -196,8 +163,7 @@ suite("expiry", () => {
     world.push({ queue: "jobs", expiryMs: 500 });
     world.push({ queue: "jobs", expiryMs: 500 });
     const [a, b] = world.pop("jobs", 2);
-    world.pass(600);
-    world.due();
+    world.advance(600);
     assert.deepEqual(world.counts("jobs"), [0, 0, 2, 0]);
     world.ack("jobs", must(a));
     world.nack("jobs", must(b), { delayMs: 1 });
@@ -233,8 +199,7 @@ suite("dedup ids (P3)", () => {
       if (handles) world.due();
       world.push({ queue: "jobs", dedup: "x", payload: "3" });
       assert.deepEqual(world.drain("jobs"), ["1", "3"]);
-      world.pass(1_000);
-      world.due();
+      world.advance(1_000);
       assert.equal(world.replica.state.table(6)?.count, 0);
     }
   });

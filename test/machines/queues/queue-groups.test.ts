@@ -5,6 +5,7 @@ import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { type Draws, forSeeds } from "../../state/draws.ts";
 import {
+  ask,
   type AnyQueueRequest,
   QueueWorld,
   codeOf,
@@ -15,11 +16,10 @@ import {
 
 const empty = Buffer.alloc(0);
 /** Aborts whatever group it ends. */
-const refused: AnyQueueRequest = { verb: "queue.push", request: { queue: "none", payload: empty } };
+const refused: AnyQueueRequest = ask("queue.push", { queue: "none", payload: empty });
 
 function withTasks(): QueueWorld {
-  const world = new QueueWorld();
-  world.create({ queue: "jobs", implementation: "priority", leaseMs: 5_000, maxDeliveries: 2 });
+  const world = newWorld({ implementation: "priority", leaseMs: 5_000, maxDeliveries: 2 });
   world.create({ queue: "{jobs}.dead" });
   for (let i = 0; i < 12; i++)
     world.push({
@@ -38,14 +38,11 @@ suite("atomic groups", () => {
     world.create({ queue: "next" });
     world.push({ queue: "jobs", payload: "step 1" });
     const task = world.popOne("jobs");
-    const outcome = world.step({
-      verb: "group",
-      requests: [
-        { verb: "queue.check", request: { queue: "jobs", leases: [task] } },
-        { verb: "queue.push", request: { queue: "next", payload: Buffer.from("step 2") } },
-        { verb: "queue.ack", request: { queue: "jobs", leases: [task] } },
-      ],
-    });
+    const outcome = world.group(
+      ask("queue.check", { queue: "jobs", leases: [task] }),
+      ask("queue.push", { queue: "next", payload: Buffer.from("step 2") }),
+      ask("queue.ack", { queue: "jobs", leases: [task] }),
+    );
     assert.equal(codeOf(outcome), "group");
     assert.deepEqual(world.drain("next"), ["step 2"]);
     assert.deepEqual(world.counts("jobs"), [0, 0, 0, 0]);
@@ -57,7 +54,7 @@ suite("atomic groups", () => {
     const task = world.popOne("jobs");
     const before = textOf(pictureOf(world.replica));
     const leases = [task, { task: task.task, lease: task.lease + 1 }];
-    const push = { verb: "queue.push", request: { queue: "jobs", payload: empty } } as const;
+    const push = ask("queue.push", { queue: "jobs", payload: empty });
     for (const verb of ["queue.check", "queue.ack", "queue.nack", "queue.extend"] as const) {
       const requests = [push, { verb, request: { queue: "jobs", leases } }];
       assert.equal(codeOf(world.step({ verb: "group", requests })), "aborted 1 LEASELOST");
@@ -66,19 +63,15 @@ suite("atomic groups", () => {
   });
 
   test("`default` and a dead-letter queue that a failed group made are not there", () => {
-    const world = new QueueWorld();
-    world.create({ queue: "jobs", maxDeliveries: 1, deadLetter: "{jobs}.dead" });
+    const world = newWorld({ maxDeliveries: 1, deadLetter: "{jobs}.dead" });
     world.push({ queue: "jobs" });
     const task = world.popOne("jobs");
     const before = textOf(pictureOf(world.replica));
-    const outcome = world.step({
-      verb: "group",
-      requests: [
-        { verb: "queue.push", request: { queue: "default", payload: empty, dedup: "x" } },
-        { verb: "queue.nack", request: { queue: "jobs", leases: [task] } },
-        refused,
-      ],
-    });
+    const outcome = world.group(
+      ask("queue.push", { queue: "default", payload: empty, dedup: "x" }),
+      ask("queue.nack", { queue: "jobs", leases: [task] }),
+      refused,
+    );
     assert.equal(codeOf(outcome), "aborted 2 NOQUEUE");
     assert.equal(textOf(pictureOf(world.replica)), before);
     world.push({ queue: "default", dedup: "x" });
@@ -93,10 +86,7 @@ suite("atomic groups", () => {
     world.create({ queue: "{jobs}.dead", maxDeliveries: 1, deadLetter: "jobs" });
     const count = limits.sweepMaxRows + 1;
     for (let i = 1; i <= count; i++) world.push({ queue: "jobs", payload: `${i}`, priority: 5 });
-    world.step({
-      verb: "group",
-      requests: [{ verb: "queue.purge", request: { queue: "jobs" } }, refused],
-    });
+    world.group(ask("queue.purge", { queue: "jobs" }), refused);
     world.push({ queue: "jobs", payload: "middle", priority: 3 });
     world.ack("jobs", ...world.pop("jobs", count - 3));
     // It dies twice: the fifo between takes its priority away.
@@ -114,13 +104,11 @@ suite("atomic groups", () => {
       twin.pop("jobs", 4, { node: 1, run: 1, connection: 1 });
       const requests = Array.from({ length: 1 + draws.below(7) }, () => anyRequest(draws, leases));
       const before = textOf(pictureOf(world.replica));
-      const outcome = world.step({ verb: "group", requests: [...requests, refused] });
+      const outcome = world.group(...requests, refused);
       assert.ok(outcome.kind === "aborted", codeOf(outcome));
       assert.equal(textOf(pictureOf(world.replica)), before, "what is read");
-      world.pass(1_000);
-      world.due();
-      twin.pass(1_000);
-      twin.due();
+      world.advance(1_000);
+      twin.advance(1_000);
       for (const each of [world, twin])
         each.do("queue.nack", { queue: "jobs", leases: leases.slice(1, 3) });
       assert.deepEqual(world.drain("jobs"), twin.drain("jobs"), "the order");
@@ -141,37 +129,28 @@ function anyRequest(
   const queue = "jobs";
   switch (draws.below(9)) {
     case 0:
-      return { verb: "queue.ack", request: { queue, leases: [lease] } };
+      return ask("queue.ack", { queue, leases: [lease] });
     case 1:
-      return {
-        verb: "queue.nack",
-        request: { queue, leases: [lease], delayMs: draws.pick([0, 50]) },
-      };
+      return ask("queue.nack", { queue, leases: [lease], delayMs: draws.pick([0, 50]) });
     case 2:
-      return { verb: "queue.extend", request: { queue, leases: [lease], leaseMs: 77_000 } };
+      return ask("queue.extend", { queue, leases: [lease], leaseMs: 77_000 });
     case 3:
-      return { verb: "queue.pop", request: { queue, count: 1 + draws.below(3) } };
+      return ask("queue.pop", { queue, count: 1 + draws.below(3) });
     case 4:
-      return { verb: "queue.purge", request: { queue } };
+      return ask("queue.purge", { queue });
     case 5:
-      return { verb: "queue.delete", request: { queue: draws.pick(["jobs", "{jobs}.dead"]) } };
+      return ask("queue.delete", { queue: draws.pick(["jobs", "{jobs}.dead"]) });
     case 6:
-      return {
-        verb: "queue.alter",
-        request: { queue, maxDeliveries: 1, deadLetter: "{jobs}.dead" },
-      };
+      return ask("queue.alter", { queue, maxDeliveries: 1, deadLetter: "{jobs}.dead" });
     case 7:
-      return { verb: "queue.pause", request: { queue } };
+      return ask("queue.pause", { queue });
     default:
-      return {
-        verb: "queue.push",
-        request: {
-          queue: draws.pick(["jobs", "jobs", "default"]),
-          payload: Buffer.from("new"),
-          priority: draws.below(5),
-          dedup: `${draws.below(3)}`,
-          ...(draws.oneIn(3) ? { delayMs: 10 } : {}),
-        },
-      };
+      return ask("queue.push", {
+        queue: draws.pick(["jobs", "jobs", "default"]),
+        payload: Buffer.from("new"),
+        priority: draws.below(5),
+        dedup: `${draws.below(3)}`,
+        ...(draws.oneIn(3) ? { delayMs: 10 } : {}),
+      });
   }
 }

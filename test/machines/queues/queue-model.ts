@@ -1,5 +1,5 @@
 /**
- * What the queues of a partition must do, written as plainly as can be: lists that are filtered and sorted, copies for groups. It shares no code with the machine but the
+ * A plain model of a partition's queues, made of lists. It shares nothing with the machine but the
  * words of requests. Priorities are bigints throughout.
  */
 import { must } from "../../../src/base/assert.ts";

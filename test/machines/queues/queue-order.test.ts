@@ -6,7 +6,8 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import type { QueueSettings } from "../../../src/protocol/requests.ts";
-import { QueueWorld, edges } from "./queue-world.ts";
+import { pluck } from "../../checks.ts";
+import { edges, newWorld, type QueueWorld } from "./queue-world.ts";
 
 const kinds: readonly (QueueSettings & { readonly implementation: string })[] = [
   { implementation: "fifo" },
@@ -17,8 +18,7 @@ const kinds: readonly (QueueSettings & { readonly implementation: string })[] = 
 ];
 
 function withFive(settings: QueueSettings): QueueWorld {
-  const world = new QueueWorld();
-  world.create({ queue: "q", leaseMs: 1_000, ...settings });
+  const world = newWorld({ queue: "q", leaseMs: 1_000, ...settings });
   for (const payload of ["a", "b", "c", "d", "e"]) world.push({ queue: "q", payload });
   return world;
 }
@@ -44,21 +44,18 @@ suite("strict FIFO inside one priority", () => {
       const tasks = world.pop("q", 3);
       world.pass(500);
       world.do("queue.extend", { queue: "q", leases: [must(tasks[1])] });
-      world.pass(500);
-      world.due();
+      world.advance(500);
       assert.deepEqual(world.drain("q"), ["a", "c", "d", "e"]);
     });
 
     test(`and one whose delay is over, pushed or given back with it: ${name}`, () => {
-      const world = new QueueWorld();
-      world.create({ queue: "q", ...settings });
+      const world = newWorld({ queue: "q", ...settings });
       world.push({ queue: "q", payload: "a", delayMs: 300 });
       world.push({ queue: "q", payload: "b" });
       world.push({ queue: "q", payload: "c" });
       world.nack("q", world.popOne("q"), { delayMs: 100 });
       world.push({ queue: "q", payload: "d" });
-      world.pass(300);
-      world.due();
+      world.advance(300);
       assert.deepEqual(world.drain("q"), ["a", "b", "c", "d"]);
     });
 
@@ -70,11 +67,9 @@ suite("strict FIFO inside one priority", () => {
       world.push({ queue: "q", payload: "f" });
       world.nack("q", must(tasks[0]), { delayMs: 10 });
       world.restart();
-      world.pass(10);
-      world.due();
+      world.advance(10);
       assert.deepEqual(world.drain("q"), ["a", "b", "d", "e", "f"]);
-      world.pass(1_000);
-      world.due();
+      world.advance(1_000);
       assert.deepEqual(world.drain("q"), ["c"]);
     });
   }
@@ -86,23 +81,18 @@ suite("priorities", () => {
 
   for (const order of ["lowest", "highest"] as const) {
     test(`signed 64 bits are exact at the edges, numbers where they are, bigints beyond: ${order} first`, () => {
-      const world = new QueueWorld();
-      world.create({ queue: "q", implementation: "priority", order });
+      const world = newWorld({ queue: "q", implementation: "priority", order });
       for (const priority of shuffled) world.push({ queue: "q", priority });
       world.restart();
       const got = world.pop("q", 100).map(({ priority }) => priority);
       assert.deepEqual(got, order === "lowest" ? edges : edges.toReversed());
       const peeked = world.queues.read("queue.peek", { queue: "q", state: "leased", count: 100 });
-      assert.deepEqual(
-        peeked.tasks.map(({ priority }) => priority),
-        shuffled,
-      );
+      assert.deepEqual(pluck(peeked.tasks, "priority"), shuffled);
     });
   }
 
   test("5 and 5n are one priority, and so is -0", () => {
-    const world = new QueueWorld();
-    world.create({ queue: "q", implementation: "priority" });
+    const world = newWorld({ queue: "q", implementation: "priority" });
     world.push({ queue: "q", priority: 5, payload: "a" });
     world.push({ queue: "q", priority: 5n, payload: "b" });
     world.push({ queue: "q", priority: -0, payload: "zero" });
@@ -118,8 +108,12 @@ suite("priorities", () => {
       [Number.MAX_SAFE_INTEGER - 1, 2n ** 53n],
       [-(2n ** 53n), -Number.MAX_SAFE_INTEGER + 1],
     ] as const) {
-      const world = new QueueWorld();
-      world.create({ queue: "q", implementation: "range", priorityMin: min, priorityMax: max });
+      const world = newWorld({
+        queue: "q",
+        implementation: "range",
+        priorityMin: min,
+        priorityMax: max,
+      });
       world.push({ queue: "q", priority: max, payload: "max" });
       world.push({ queue: "q", priority: min, payload: "min" });
       const middle = BigInt(min) + 1n;
@@ -129,8 +123,7 @@ suite("priorities", () => {
   });
 
   test("a higher priority overtakes what waits, at once", () => {
-    const world = new QueueWorld();
-    world.create({ queue: "q", implementation: "priority", order: "highest" });
+    const world = newWorld({ queue: "q", implementation: "priority", order: "highest" });
     world.push({ queue: "q", priority: 1, payload: "low" });
     const low = world.popOne("q");
     world.push({ queue: "q", priority: 2, payload: "high" });
@@ -139,15 +132,13 @@ suite("priorities", () => {
   });
 
   test("priorities that come and go leave nothing behind", () => {
-    const world = new QueueWorld();
-    world.create({ queue: "q", implementation: "priority" });
+    const world = newWorld({ queue: "q", implementation: "priority" });
     for (let i = 0; i < 800; i++) {
       world.push({ queue: "q", priority: (i * 37) % 500, payload: `${i}` });
       world.push({ queue: "q", priority: 1_000_000 + i, expiryMs: 1 });
       world.ack("q", world.popOne("q"));
       if (i % 100 !== 99) continue;
-      world.pass(1);
-      world.due();
+      world.advance(1);
     }
     assert.deepEqual(world.counts("q"), [0, 0, 0, 0]);
     assert.deepEqual(world.drain("q"), []);

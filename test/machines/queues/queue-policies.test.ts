@@ -8,7 +8,7 @@ import { detached } from "../../../src/machines/owner.ts";
 import { type QueueVerb, queueOperation } from "../../../src/machines/queues/queue-operation.ts";
 import { Slab } from "../../../src/state/slab.ts";
 import type { Int64, RequestOf } from "../../../src/protocol/requests.ts";
-import { QueueWorld, changed, codeOf } from "./queue-world.ts";
+import { changed, codeOf, newWorld, QueueWorld } from "./queue-world.ts";
 
 const payload = Buffer.from("payload");
 
@@ -150,40 +150,28 @@ suite("what a queue refuses", () => {
     const leases = [{ task: 1, lease: 1 }];
     const none = /there is no queue "none"/;
     refusedBy(world, "queue.push", { queue, payload }, "NOQUEUE", none);
-    refusedBy(world, "queue.pop", { queue }, "NOQUEUE", none);
-    refusedBy(world, "queue.ack", { queue, leases }, "NOQUEUE", none);
-    refusedBy(world, "queue.nack", { queue, leases }, "NOQUEUE", none);
-    refusedBy(world, "queue.extend", { queue, leases }, "NOQUEUE", none);
-    refusedBy(world, "queue.check", { queue, leases }, "NOQUEUE", none);
+    for (const verb of ["ack", "nack", "extend", "check"] as const)
+      refusedBy(world, `queue.${verb}`, { queue, leases }, "NOQUEUE", none);
     refusedBy(world, "queue.alter", { queue, maxSize: 1 }, "NOQUEUE", none);
-    refusedBy(world, "queue.pause", { queue }, "NOQUEUE", none);
-    refusedBy(world, "queue.resume", { queue }, "NOQUEUE", none);
-    refusedBy(world, "queue.purge", { queue }, "NOQUEUE", none);
-    refusedBy(world, "queue.revive", { queue }, "NOQUEUE", none);
+    for (const verb of ["pop", "pause", "resume", "purge", "revive"] as const)
+      refusedBy(world, `queue.${verb}`, { queue }, "NOQUEUE", none);
     assert.deepEqual(world.do("queue.delete", { queue }), changed(false));
   });
 
   test("a queue that is there already is QUEUEEXISTS; with ifAbsent only if it is of another type, order or range", () => {
-    const world = new QueueWorld();
-    world.create({
-      queue: "q",
-      implementation: "priority",
-      priorityMin: 0,
-      priorityMax: 9,
-      maxSize: 3,
-    });
     const same = {
       queue: "q",
       implementation: "priority",
       priorityMin: 0,
       priorityMax: 9,
     } as const;
+    const world = newWorld({ ...same, maxSize: 3 });
     refusedBy(world, "queue.create", same, "QUEUEEXISTS", /there is a queue "q" already/);
     assert.deepEqual(
       world.do("queue.create", { ...same, ifAbsent: true, maxSize: 7 }),
       changed(false),
     );
-    assert.equal(world.queues.read("queue.stats", { queue: "q" }).maxSize, 3, "it stays as it is");
+    assert.equal(world.stats("q").maxSize, 3, "it stays as it is");
     const other = /another type, order or priority range already: priority, lowest first, 0 to 9/;
     const ifAbsent = true;
     refusedBy(world, "queue.create", { queue: "q", ifAbsent }, "QUEUEEXISTS", other);
@@ -192,8 +180,7 @@ suite("what a queue refuses", () => {
   });
 
   test("greatest size counts what waits, is delayed and is leased, not the dead (QUEUEFULL)", () => {
-    const world = new QueueWorld();
-    world.create({ queue: "q", maxSize: 3, maxDeliveries: 1 });
+    const world = newWorld({ queue: "q", maxSize: 3, maxDeliveries: 1 });
     world.push({ queue: "q" });
     world.push({ queue: "q", delayMs: 50 });
     world.push({ queue: "q" });
@@ -211,8 +198,7 @@ suite("what a queue refuses", () => {
   });
 
   test("greatest payload (PAYLOADTOOLARGE)", () => {
-    const world = new QueueWorld();
-    world.create({ queue: "q", maxPayloadBytes: 6 });
+    const world = newWorld({ queue: "q", maxPayloadBytes: 6 });
     refusedBy(
       world,
       "queue.push",
@@ -227,8 +213,7 @@ suite("what a queue refuses", () => {
   });
 
   test("priorities outside the range, or other than 0 in a fifo (PRIORITYOUTOFRANGE)", () => {
-    const world = new QueueWorld();
-    world.create({ queue: "f" });
+    const world = newWorld({ queue: "f" });
     world.create({ queue: "r", implementation: "range", priorityMin: -2, priorityMax: 2 });
     world.create({
       queue: "p",
@@ -252,20 +237,19 @@ suite("what a queue refuses", () => {
   });
 
   test("an alteration changes what it names and nothing else, and what is structural not at all", () => {
-    const world = new QueueWorld();
-    world.create({
+    const world = newWorld({
       queue: "q",
       maxSize: 5,
       maxPayloadBytes: 9,
       leaseMs: 1_000,
       deadLetter: "{q}.dead",
     });
-    const before = world.queues.read("queue.stats", { queue: "q" });
+    const before = world.stats("q");
     world.do("queue.alter", { queue: "q", leaseMs: 2_000, deadLetter: null });
-    const after = world.queues.read("queue.stats", { queue: "q" });
+    const after = world.stats("q");
     assert.deepEqual(after, { ...before, leaseMs: 2_000, deadLetter: null });
     world.do("queue.alter", { queue: "q" });
-    assert.deepEqual(world.queues.read("queue.stats", { queue: "q" }), after);
+    assert.deepEqual(world.stats("q"), after);
   });
 
   test("there are not more queues than there may be (TOOMANY)", () => {

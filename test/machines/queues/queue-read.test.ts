@@ -12,13 +12,10 @@ suite("what is read", () => {
     const world = newWorld({ maxDeliveries: 1 });
     const numbers = Array.from({ length: 3 }, () => world.push({ queue: "jobs", delayMs: 10 }));
     const peek = (state: "delayed" | "leased" | "dead", after = 0): number[] =>
-      world.queues
-        .read("queue.peek", { queue: "jobs", state, after })
-        .tasks.map(({ task }) => task);
+      world.peek("jobs", { state, after }).map(({ task }) => task);
     assert.deepEqual(peek("delayed"), numbers);
     assert.deepEqual(peek("delayed", numbers[0]), numbers.slice(1));
-    world.pass(10);
-    world.due();
+    world.advance(10);
     const leased = world.pop("jobs", 3);
     assert.deepEqual(peek("leased", numbers[1]), numbers.slice(2));
     assert.deepEqual(peek("leased"), numbers);
@@ -33,12 +30,12 @@ suite("what is read", () => {
   test("a peek answers 4 MiB at most, but one task whatever its size (P8)", () => {
     const world = newWorld();
     for (let i = 0; i < 6; i++) world.push({ queue: "jobs", payload: "x".repeat(1_048_576) });
-    assert.equal(world.queues.read("queue.peek", { queue: "jobs" }).tasks.length, 4);
-    assert.equal(world.queues.read("queue.peek", { queue: "jobs", count: 1 }).tasks.length, 1);
+    assert.equal(world.peek("jobs").length, 4);
+    assert.equal(world.peek("jobs", { count: 1 }).length, 1);
   });
 
   test("stats tell settings, counts, bytes, and how old the next task is", () => {
-    const world = newWorld({
+    const settings = {
       implementation: "range",
       order: "highest",
       priorityMin: -5,
@@ -49,24 +46,17 @@ suite("what is read", () => {
       maxDeliveries: 0,
       deadLetter: "{jobs}.dead",
       dedupMs: 0,
-    });
+    } as const;
+    const world = newWorld(settings);
     world.pass(5);
     world.push({ queue: "jobs", payload: "four", priority: 8 });
     world.pass(5);
     world.push({ queue: "jobs", payload: "elevenbytes", priority: 1, delayMs: 1 });
     world.do("queue.pause", { queue: "jobs" });
-    assert.deepEqual(world.queues.read("queue.stats", { queue: "jobs" }), {
+    assert.deepEqual(world.stats("jobs"), {
+      ...settings,
       queue: "jobs",
-      implementation: "range",
-      order: "highest",
-      priorityMin: -5,
       priorityMax: 8,
-      maxSize: 10,
-      maxPayloadBytes: 64,
-      leaseMs: 1_000,
-      maxDeliveries: 0,
-      deadLetter: "{jobs}.dead",
-      dedupMs: 0,
       paused: true,
       createdAtMs: start,
       waiting: 1,
@@ -97,8 +87,8 @@ suite("the queue `default`", () => {
   test("it makes itself when it is first written to; until then it reads as empty", () => {
     const world = new QueueWorld();
     assert.deepEqual(world.counts("default"), [0, 0, 0, 0]);
-    assert.deepEqual(world.queues.read("queue.peek", { queue: "default" }).tasks, []);
-    assert.equal(world.queues.read("queue.stats", { queue: "default" }).implementation, "priority");
+    assert.deepEqual(world.peek("default"), []);
+    assert.equal(world.stats("default").implementation, "priority");
     assert.deepEqual(world.queues.read("queue.list", {}).queues, []);
     assert.deepEqual(world.pop("default"), []);
     assert.equal(world.queues.read("queue.list", {}).queues.length, 1);

@@ -6,13 +6,7 @@ import type { Outcome } from "../../../src/machines/outcome.ts";
 import { type Owner, detached } from "../../../src/machines/owner.ts";
 import { type QueueVerb, queueOperation } from "../../../src/machines/queues/queue-operation.ts";
 import type { MachineStack } from "../../../src/machines/stack.ts";
-import type {
-  DeliveredTask,
-  Int64,
-  Lease,
-  QueueSettings,
-  RequestOf,
-} from "../../../src/protocol/requests.ts";
+import type { DeliveredTask, Int64, Lease, RequestOf } from "../../../src/protocol/requests.ts";
 import type { Slab } from "../../../src/state/slab.ts";
 import { CheckedSlab } from "../../state/checked-slab.ts";
 import { RestlessClock } from "../../state/restless-clock.ts";
@@ -59,6 +53,10 @@ export type AnyQueueRequest = {
   };
 }[QueueVerb];
 
+export function ask<V extends QueueVerb>(verb: V, request: RequestOf<V>): AnyQueueRequest {
+  return { verb, request } as unknown as AnyQueueRequest;
+}
+
 export class QueueReplica extends BaseReplica {
   get queues(): MachineStack["queues"] {
     return this.stack.queues;
@@ -84,15 +82,8 @@ export class QueueReplica extends BaseReplica {
   load(runs: readonly (readonly RunRow[])[]): void {
     for (const { table, key, body } of runs.flat()) {
       const source = Buffer.concat([key, body ?? Buffer.alloc(0)]);
-      this.state.load(
-        table,
-        source,
-        0,
-        key.length,
-        key.length,
-        body?.length ?? 0,
-        body === undefined,
-      );
+      const at = key.length;
+      this.state.load(table, source, 0, at, at, source.length - at, body === undefined);
     }
     this.stack.loaded();
   }
@@ -133,7 +124,11 @@ export class QueueWorld {
   }
 
   do<V extends QueueVerb>(verb: V, request: RequestOf<V>, owner: Owner = detached): Outcome {
-    return this.step({ verb, request, owner } as unknown as AnyQueueRequest);
+    return this.step({ ...ask(verb, request), owner });
+  }
+
+  group(...requests: AnyQueueRequest[]): Outcome {
+    return this.step({ verb: "group", requests });
   }
 
   /** Applies `due` until no deadline has passed, as a leader does. */
@@ -142,6 +137,20 @@ export class QueueWorld {
       assert.ok(turns < 10_000, "what is due never ends");
       this.step({ verb: "due" });
     }
+  }
+
+  /** Time passes, and its deadlines are handled. */
+  advance(ms: number): void {
+    this.pass(ms);
+    this.due();
+  }
+
+  peek(queue: string, options: Omit<RequestOf<"queue.peek">, "queue"> = {}) {
+    return this.queues.read("queue.peek", { queue, ...options }).tasks;
+  }
+
+  stats(queue: string) {
+    return this.queues.read("queue.stats", { queue });
   }
 
   create(request: RequestOf<"queue.create">): void {
@@ -156,12 +165,7 @@ export class QueueWorld {
     return outcome.task;
   }
 
-  pop(
-    queue: string,
-    count = 1,
-    owner: Owner = detached,
-    leaseMs?: number,
-  ): readonly DeliveredTask[] {
+  pop(queue: string, count = 1, owner: Owner = detached, leaseMs?: number) {
     const request = leaseMs === undefined ? { queue, count } : { queue, count, leaseMs };
     const outcome = this.do("queue.pop", request, owner);
     if (outcome.kind !== "tasks") assert.fail(textOf(outcome));
@@ -189,11 +193,7 @@ export class QueueWorld {
     assert.deepEqual(outcome, settled(leases.length));
   }
 
-  nack(
-    queue: string,
-    lease: Lease,
-    options: { readonly delayMs?: number; readonly uncounted?: boolean } = {},
-  ): void {
+  nack(queue: string, lease: Lease, options: { delayMs?: number; uncounted?: boolean } = {}): void {
     const outcome = this.do("queue.nack", { queue, leases: [lease], ...options });
     assert.deepEqual(outcome, settled(1));
   }
@@ -209,8 +209,8 @@ export class QueueWorld {
   }
 }
 
-/** One with a queue `jobs`. */
-export function newWorld(settings: QueueSettings = {}): QueueWorld {
+/** A world with one queue, by default `jobs`. */
+export function newWorld(settings: Partial<RequestOf<"queue.create">> = {}): QueueWorld {
   const world = new QueueWorld();
   world.create({ queue: "jobs", ...settings });
   return world;

@@ -14,11 +14,13 @@ import type {
   QueueSettings,
   TaskState,
 } from "../../../src/protocol/requests.ts";
+import { pluck } from "../../checks.ts";
 import { type Draws, forSeedsAsync } from "../../state/draws.ts";
 import type { RunRow } from "../../state/table-world.ts";
 import { QueueModel } from "./queue-model.ts";
 import { short } from "./queue-model-content.ts";
 import {
+  ask,
   type AnyQueueRequest,
   QueueReplica,
   type Step,
@@ -94,19 +96,14 @@ class Callers {
       };
       return { verb: "queue.pop", request, ...this.#ownerOption() };
     }
-    return {
-      verb: "queue.push",
-      request: {
-        queue,
-        payload: Buffer.from(
-          `${++this.#pushed}${"x".repeat(draws.oneIn(8) ? draws.below(60) : 0)}`,
-        ),
-        ...(draws.oneIn(3) ? { priority: this.#priority() } : {}),
-        ...(draws.oneIn(5) ? { delayMs: draws.pick([0, 1, 500, 20_000]) } : {}),
-        ...(draws.oneIn(6) ? { expiryMs: draws.pick([1, 400, 30_000]) } : {}),
-        ...(draws.oneIn(5) ? { dedup: draws.pick(["a", "b", "é"]) } : {}),
-      },
-    };
+    return ask("queue.push", {
+      queue,
+      payload: Buffer.from(`${++this.#pushed}${"x".repeat(draws.oneIn(8) ? draws.below(60) : 0)}`),
+      ...(draws.oneIn(3) ? { priority: this.#priority() } : {}),
+      ...(draws.oneIn(5) ? { delayMs: draws.pick([0, 1, 500, 20_000]) } : {}),
+      ...(draws.oneIn(6) ? { expiryMs: draws.pick([1, 400, 30_000]) } : {}),
+      ...(draws.oneIn(5) ? { dedup: draws.pick(["a", "b", "é"]) } : {}),
+    });
   }
 
   #settle(): AnyQueueRequest {
@@ -125,17 +122,15 @@ class Callers {
     switch (draws.below(5)) {
       case 0:
       case 1:
-        return { verb: "queue.ack", request: { queue, leases } };
+        return ask("queue.ack", { queue, leases });
       case 2:
-        return {
-          verb: "queue.nack",
-          request: { queue, leases, uncounted: draws.oneIn(3), ...delay },
-        };
+        return ask("queue.nack", { queue, leases, uncounted: draws.oneIn(3), ...delay });
       case 3:
-        return {
-          verb: "queue.extend",
-          request: { queue, leases, ...(draws.oneIn(2) ? { leaseMs: 45_000 } : {}) },
-        };
+        return ask("queue.extend", {
+          queue,
+          leases,
+          ...(draws.oneIn(2) ? { leaseMs: 45_000 } : {}),
+        });
       default:
         return draws.oneIn(3)
           ? { verb: "queue.check", request: { queue, leases } }
@@ -151,24 +146,21 @@ class Callers {
       case 1:
         return this.create(queue);
       case 2:
-        return { verb: "queue.alter", request: { queue, ...this.#policies(queue) } };
+        return ask("queue.alter", { queue, ...this.#policies(queue) });
       case 3:
         return draws.oneIn(4)
           ? { verb: "queue.delete", request: { queue } }
-          : {
-              verb: "queue.purge",
-              request: { queue, state: draws.pick(["waiting", "dead"] as const) },
-            };
+          : ask("queue.purge", { queue, state: draws.pick(["waiting", "dead"] as const) });
       case 4:
-        return { verb: "queue.pause", request: { queue } };
+        return ask("queue.pause", { queue });
       case 5:
       case 6:
-        return { verb: "queue.resume", request: { queue } };
+        return ask("queue.resume", { queue });
       default:
-        return {
-          verb: "queue.revive",
-          request: { queue, ...(draws.oneIn(2) ? { task: 1 + draws.below(60) } : {}) },
-        };
+        return ask("queue.revive", {
+          queue,
+          ...(draws.oneIn(2) ? { task: 1 + draws.below(60) } : {}),
+        });
     }
   }
 
@@ -231,10 +223,7 @@ function textsApart(outcomes: readonly Outcome[]): string {
 function compareReads(replica: QueueReplica, model: QueueModel): void {
   const { queues } = replica;
   const { queues: listed } = queues.read("queue.list", { count: 1_000 });
-  assert.deepEqual(
-    listed.map(({ queue }) => queue),
-    model.content.queues.map(({ name }) => name).sort(),
-  );
+  assert.deepEqual(pluck(listed, "queue"), model.content.queues.map(({ name }) => name).sort());
   const totals = { waiting: 0, delayed: 0, leased: 0, dead: 0, queues: listed.length };
   for (const stats of listed) {
     const { queue } = stats;

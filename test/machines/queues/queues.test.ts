@@ -85,8 +85,7 @@ suite("push, pop, ack", () => {
       codeOf(world.do("queue.ack", { queue: "jobs", leases: [lease] }));
     world.push({ queue: "jobs" });
     const ended = world.popOne("jobs");
-    world.pass(limits.leaseDefaultMs);
-    world.due();
+    world.advance(limits.leaseDefaultMs);
     assert.equal(lost(ended), "LEASELOST");
     const given = world.popOne("jobs");
     world.nack("jobs", given);
@@ -112,8 +111,7 @@ suite("leases (P4)", () => {
     world.pass(4_999);
     world.step({ verb: "due" });
     assert.deepEqual(world.pop("jobs"), []);
-    world.pass(1);
-    world.due();
+    world.advance(1);
     const again = world.popOne("jobs");
     assert.deepEqual([again.task, again.deliveries], [number, 2]);
     assert.notEqual(again.lease, first.lease);
@@ -124,8 +122,7 @@ suite("leases (P4)", () => {
     world.push({ queue: "jobs" });
     const [task] = world.pop("jobs", 1, owner, 100);
     assert.equal(must(task).leaseEndsAtMs, start + 100);
-    world.pass(100);
-    world.due();
+    world.advance(100);
     assert.deepEqual(world.counts("jobs"), [1, 0, 0, 0]);
   });
 
@@ -137,8 +134,7 @@ suite("leases (P4)", () => {
     const extended = world.do("queue.extend", { queue: "jobs", leases: [task] });
     assert.deepEqual(extended, settled(1, [], start + 1_900));
     world.do("queue.extend", { queue: "jobs", leases: [task], leaseMs: 60_000 });
-    world.pass(50_000);
-    world.due();
+    world.advance(50_000);
     assert.equal(codeOf(world.do("queue.check", { queue: "jobs", leases: [task] })), "settled");
     assert.deepEqual(world.step({ verb: "disconnected", owner }), counted(1));
     assert.deepEqual(world.counts("jobs"), [1, 0, 0, 0]);
@@ -180,8 +176,7 @@ suite("nack", () => {
     world.pass(699);
     world.step({ verb: "due" });
     assert.deepEqual(world.pop("jobs"), []);
-    world.pass(1);
-    world.due();
+    world.advance(1);
     assert.equal(world.popOne("jobs").deliveries, 2);
   });
 
@@ -224,19 +219,15 @@ suite("onReady", () => {
     const told: string[] = [];
     world.queues.onReady = (queue) => told.push(queue);
     const queue = "jobs";
-    const after = (ms: number): void => {
-      world.pass(ms);
-      world.due();
-    };
     const steps: readonly (readonly [string, () => unknown, boolean])[] = [
       ["pushed", () => world.push({ queue }), true],
       ["given back", () => world.nack(queue, world.popOne(queue)), true],
       ["handed out", () => world.popOne(queue, owner), false],
       ["owner gone", () => world.step({ verb: "disconnected", owner }), true],
       ["delayed", () => world.push({ queue, delayMs: 10 }), false],
-      ["delay over", () => after(10), true],
+      ["delay over", () => world.advance(10), true],
       ["both handed out", () => world.pop(queue, 2), false],
-      ["leases over: one task waits, the other is dead", () => after(1_000), true],
+      ["leases over: one task waits, the other is dead", () => world.advance(1_000), true],
       ["revived", () => world.do("queue.revive", { queue }), true],
       ["paused", () => world.do("queue.pause", { queue }), false],
       ["pushed while paused", () => world.push({ queue }), false],

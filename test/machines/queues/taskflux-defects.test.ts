@@ -6,7 +6,7 @@ import { limits } from "../../../src/base/limits.ts";
 import { detached } from "../../../src/machines/owner.ts";
 import { queueOperation } from "../../../src/machines/queues/queue-operation.ts";
 import { CheckedSlab } from "../../state/checked-slab.ts";
-import { QueueReplica, QueueWorld, codeOf, start, textOf } from "./queue-world.ts";
+import { codeOf, newWorld, QueueReplica, QueueWorld, start, textOf } from "./queue-world.ts";
 
 /** Makes a range, or says why not. */
 function create(priorityMin: number | bigint, priorityMax: number | bigint): void {
@@ -16,8 +16,12 @@ function create(priorityMin: number | bigint, priorityMax: number | bigint): voi
 
 suite("defects of TaskFlux", () => {
   test("1: that a queue was made or deleted is durable: pushes that are applied again find it, or do not", () => {
-    const world = new QueueWorld();
-    world.create({ queue: "orders", implementation: "range", priorityMin: 0, priorityMax: 3 });
+    const world = newWorld({
+      queue: "orders",
+      implementation: "range",
+      priorityMin: 0,
+      priorityMax: 3,
+    });
     world.create({ queue: "old" });
     world.do("queue.delete", { queue: "old" });
     world.restart();
@@ -42,8 +46,7 @@ suite("defects of TaskFlux", () => {
   });
 
   test("2: a task is removed once: a second acknowledgement is LEASELOST, in life and when the log is applied again", () => {
-    const world = new QueueWorld();
-    world.create({ queue: "orders" });
+    const world = newWorld({ queue: "orders" });
     world.push({ queue: "orders" });
     const task = world.popOne("orders");
     world.ack("orders", task);
@@ -54,8 +57,7 @@ suite("defects of TaskFlux", () => {
   });
 
   test("3: a leased task survives a checkpoint: it is given back, or comes back by itself, after a restart from it", () => {
-    const world = new QueueWorld();
-    world.create({ queue: "orders", leaseMs: 1_000 });
+    const world = newWorld({ queue: "orders", leaseMs: 1_000 });
     world.push({ queue: "orders", payload: "a" });
     world.push({ queue: "orders", payload: "b" });
     const a = world.popOne("orders");
@@ -64,14 +66,12 @@ suite("defects of TaskFlux", () => {
     assert.deepEqual(world.counts("orders"), [0, 0, 2, 0]);
     world.nack("orders", a);
     assert.deepEqual(world.drain("orders"), ["a"]);
-    world.pass(1_000);
-    world.due();
+    world.advance(1_000);
     assert.deepEqual(world.drain("orders"), ["b"]);
   });
 
   test("3: leased tasks count in the greatest size, before and after a restart", () => {
-    const world = new QueueWorld();
-    world.create({ queue: "orders", maxSize: 1 });
+    const world = newWorld({ queue: "orders", maxSize: 1 });
     world.push({ queue: "orders" });
     const task = world.popOne("orders");
     const push = { queue: "orders", payload: Buffer.alloc(0) };
@@ -107,13 +107,11 @@ suite("defects of TaskFlux", () => {
   });
 
   test("15: what a queue took in memory is given back when its tasks are gone", () => {
-    const world = new QueueWorld();
-    world.create({ queue: "q", implementation: "priority" });
+    const world = newWorld({ queue: "q", implementation: "priority" });
     for (let round = 0; round < 2; round++) {
       for (let i = 0; i < 1_000; i++) world.push({ queue: "q", priority: i });
       while (world.pop("q", 500).length > 0);
-      world.pass(limits.leaseDefaultMs);
-      world.due();
+      world.advance(limits.leaseDefaultMs);
       for (let tasks = world.pop("q", 500); tasks.length > 0; tasks = world.pop("q", 500))
         world.ack("q", ...tasks);
     }
@@ -124,8 +122,7 @@ suite("defects of TaskFlux", () => {
   });
 
   test("16: a task pushed with nothing in it, and one of the greatest length, come back as they were after a restart", () => {
-    const world = new QueueWorld();
-    world.create({ queue: "q" });
+    const world = newWorld({ queue: "q" });
     const longest = "é".repeat(limits.valueMaxBytes / 2);
     world.push({ queue: "q", payload: "" });
     world.push({ queue: "q", payload: longest });

@@ -52,8 +52,7 @@ suite("groups of tasks", () => {
     pushAll(world, "a1 a2 a3");
     world.nack(queue, world.popOne(queue), { delayMs: 10 });
     assert.deepEqual(world.pop(queue), []);
-    world.pass(10);
-    world.due();
+    world.advance(10);
     world.nack(queue, world.popOne(queue));
     const second = world.popOne(queue);
     world.do("queue.revive", { queue });
@@ -70,8 +69,7 @@ suite("limits and events of a queue", () => {
     world.popOne(queue);
     const counts = [60, 39, 1, 59, 1].map((ms) => {
       world.restart();
-      world.pass(ms);
-      world.due();
+      world.advance(ms);
       return world.pop(queue, 9).length;
     });
     assert.deepEqual(counts, [2, 0, 1, 0, 2]);
@@ -82,14 +80,12 @@ suite("limits and events of a queue", () => {
     const task = world.push({ queue });
     for (let i = 0; i < 12; i++) {
       world.popOne(queue);
-      world.pass(100);
-      world.due();
+      world.advance(100);
     }
     const failures = must(world.queues.read("queue.task", { queue, task }).failures);
     assert.equal(failures.length, 10);
     assert.deepEqual(failures.at(-1), { delivery: 12, atMs: world.now, reason: "the lease ended" });
-    world.pass(2_000);
-    world.due();
+    world.advance(2_000);
     assert.deepEqual(world.queues.read("queue.events", { queue, after: 2 }), {
       events: [],
       last: 12,
@@ -102,8 +98,7 @@ suite("limits and events of a queue", () => {
     const task = world.push({ queue });
     world.do("queue.ack", { queue, leases: [world.popOne(queue)], result: Buffer.from("7") });
     assert.deepEqual(world.queues.read("queue.task", { queue, task }).result, Buffer.from("7"));
-    world.pass(3_600_000);
-    world.due();
+    world.advance(3_600_000);
     assert.throws(() => world.queues.read("queue.task", { queue, task }), { code: "NOTASK" });
   });
 });
@@ -150,7 +145,7 @@ suite("bulk push, move and dead letters", () => {
       world.push({ queue: name, payload: name });
       world.do("queue.nack", { queue: name, leases: [world.popOne(name)], dead: true });
       assert.equal(tasksOf(world, name, ["dead"]).length, 1);
-      assert.equal(world.queues.read("queue.stats", { queue: name }).deadLetters, 1);
+      assert.equal(world.stats(name).deadLetters, 1);
     }
     assert.deepEqual(world.do("queue.revive", { queue }), counted(1));
     assert.equal(world.popOne(queue).deliveries, 1);
@@ -161,9 +156,7 @@ suite("bulk push, move and dead letters", () => {
 const names = ["{q}a", "{q}b", "{q}dead"] as const;
 
 function tasksOf(world: QueueWorld, name: string, states: readonly TaskState[]): PeekedTask[] {
-  return states.flatMap(
-    (state) => world.queues.read("queue.peek", { queue: name, state, count: 1_000 }).tasks,
-  );
+  return states.flatMap((state) => world.peek(name, { state, count: 1_000 }));
 }
 
 function drawRequest(
@@ -249,8 +242,7 @@ test("P5: random requests, undone groups and restarts keep the rules, and leave 
     }
     for (const name of names) both({ verb: "queue.delete", request: { queue: name } });
     restarted.restart();
-    restarted.pass(2_000);
-    restarted.due();
+    restarted.advance(2_000);
     assert.equal(restarted.replica.state.rows, 1, "only the counter of queues is left");
   }
 });

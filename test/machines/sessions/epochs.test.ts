@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import type { SessionHandle } from "../../../src/protocol/requests.ts";
+import { pluck } from "../../checks.ts";
 import {
   SessionReplica,
   alice,
@@ -137,10 +138,7 @@ suite("epochs of sessions", () => {
     const { replica } = newScene(0);
     const sessions = [replica.stored(0), replica.stored(0)];
     const taken = replica.take(["mail"]);
-    assert.deepEqual(
-      taken.map(({ session }) => session),
-      sessions,
-    );
+    assert.deepEqual(pluck(taken, "session"), sessions);
     const [first, second] = [must(taken[0]), must(taken[1])];
     assert.equal(first.epoch, second.epoch);
     replica.call("session.delete", first);
@@ -151,7 +149,7 @@ suite("epochs of sessions", () => {
   test("a session deleted and one opened later never have one id", () => {
     const { replica, session, epochs } = newScene(0);
     replica.call("session.delete", { session, epoch: must(epochs.at(-1)) });
-    const next = replica.call("session.new", { kind: "mail" });
+    const next = replica.open();
     assert.notEqual(next.session, session);
   });
 });

@@ -19,6 +19,8 @@ import {
 
 const key = "{t}0d5d3807-5fbf-4228-a657-5a091c4e497f";
 const check = (ifVersion: number): Operation => recordOperation("record.check", { key, ifVersion });
+const staleTouch = (replica: SessionReplica, session: string) =>
+  replica.operation("session.touch", { session, epoch: 1 });
 
 /** The readable state of the sessions and their indexes. */
 function view(replica: SessionReplica): unknown {
@@ -47,7 +49,7 @@ function newScene() {
   const dead = replica.dead();
   const alsoDead = replica.dead();
   const stored = replica.stored(0, "bill");
-  const first = replica.call("session.new", { kind: "mail", data: bytes("a") });
+  const first = replica.open("a");
   const second = replica.call("session.new", { kind: "bill", data: bytes("b") });
   replica.call("session.append", { ...second, data: bytes("c") });
   return { replica, dead, alsoDead, stored, first, second };
@@ -84,34 +86,18 @@ suite("sessions in atomic groups", () => {
     assert.deepEqual(replica.get(session).texts, ["a"]);
   });
 
-  const failures: readonly (readonly [
-    string,
-    (scene: ReturnType<typeof newScene>) => Operation,
-  ])[] = [
-    ["FENCED", ({ replica, first }) => replica.operation("session.touch", { ...first, epoch: 1 })],
-    [
-      "REPEATLIMIT",
-      ({ replica, alsoDead }) =>
-        replica.operation("session.touch", { session: alsoDead, epoch: 1 }),
-    ],
-    [
-      "NOSESSION",
-      ({ replica }) =>
-        replica.operation("session.touch", { session: "{t}00000000000000ff", epoch: 1 }),
-    ],
-    ["NOKIND", ({ replica }) => replica.operation("session.new", { kind: "post" })],
-    [
-      "SESSIONTOOLONG",
-      ({ replica }) =>
-        replica.operation("session.new", { kind: "bill", data: bytes("12345678901") }),
-    ],
-    [
-      "NOTFOUND",
-      () => recordOperation("record.check", { key: key.replace("{t}", "{u}"), ifVersion: 7 }),
-    ],
-  ];
+  const failures: Record<string, (scene: ReturnType<typeof newScene>) => Operation> = {
+    FENCED: ({ replica, first }) => staleTouch(replica, first.session),
+    REPEATLIMIT: ({ replica, alsoDead }) => staleTouch(replica, alsoDead),
+    NOSESSION: ({ replica }) => staleTouch(replica, "{t}00000000000000ff"),
+    NOKIND: ({ replica }) => replica.operation("session.new", { kind: "post" }),
+    SESSIONTOOLONG: ({ replica }) =>
+      replica.operation("session.new", { kind: "bill", data: bytes("12345678901") }),
+    NOTFOUND: () =>
+      recordOperation("record.check", { key: key.replace("{t}", "{u}"), ifVersion: 7 }),
+  };
 
-  for (const [code, failing] of failures) {
+  for (const [code, failing] of Object.entries(failures)) {
     test(`a group that ends in ${code} leaves the digest and everything beside the tables as before`, () => {
       const scene = newScene();
       const { replica, dead, first, second } = scene;
@@ -146,7 +132,7 @@ suite("sessions in atomic groups", () => {
     const { replica, first, second } = newScene();
     const fails = replica.operation("session.new", { kind: "none" });
     const store = replica.operation("session.store", { ...first, afterMs: 1_000 });
-    const other = replica.call("session.new", { kind: "mail" });
+    const other = replica.open();
     assert.equal(replica.apply({ group: [store, fails] }).kind, "aborted");
     replica.call("session.store", { ...other, afterMs: 1_000 });
     replica.call("session.store", { ...second, afterMs: 1_000 });

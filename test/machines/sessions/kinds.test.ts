@@ -10,6 +10,7 @@ import {
   kindDefaults,
 } from "../../../src/machines/sessions/kinds.ts";
 import { kindsOperation } from "../../../src/machines/sessions/session-operation.ts";
+import { pluck } from "../../checks.ts";
 import { SessionReplica, kind } from "./session-replica.ts";
 
 const mail = kind("mail", { number: 1, delayMs: 1_000 });
@@ -103,7 +104,7 @@ suite("kinds of sessions in the state", () => {
     replica.refused("NOKIND", "session.closekind", { kind: "none" });
     assert.equal(replica.stack.sessions.kindsDiffer([mail, bill], 1), true);
     replica.apply(kindsOperation([mail, bill], 1));
-    replica.call("session.new", { kind: "mail" });
+    replica.open();
   });
 
   test("P10: kinds of a released log are all of a node's, which the next node to name some takes over", () => {
@@ -134,7 +135,7 @@ suite("kinds of sessions in the state", () => {
     replica.call("session.append", { session, epoch: taken?.epoch ?? 0, data: Buffer.from("x") });
     replica.call("session.store", { session, epoch: taken?.epoch ?? 0 });
     replica.apply(kindsOperation([bill, mail], 1));
-    replica.call("session.new", { kind: "mail" });
+    replica.open();
     assert.deepEqual(shown(replica), ["1 mail", "2 bill"]);
   });
 
@@ -179,7 +180,7 @@ suite("kinds of sessions in the state", () => {
 
   test("a changed setting counts for sessions that are there, from the next operation on", () => {
     const replica = new SessionReplica({ kinds: [mail] });
-    const handle = replica.call("session.new", { kind: "mail" });
+    const handle = replica.open();
     const before = replica.get(handle.session).dueAtMs;
     replica.apply(kindsOperation([{ ...mail, silenceMs: 99_000, maxBytes: 1, delayMs: 0 }], 1));
     assert.equal(replica.get(handle.session).dueAtMs, before);
@@ -232,10 +233,9 @@ suite("checkKinds", () => {
     const many = Array.from({ length: limits.kindsMaxCount + 1 }, (_, i) =>
       kind(`k${i}`, { number: i }),
     );
-    assert.deepEqual(
-      checkKinds(many).map(({ text }) => text),
-      ["there are 257 kinds of sessions; the limit is 256"],
-    );
+    assert.deepEqual(pluck(checkKinds(many), "text"), [
+      "there are 257 kinds of sessions; the limit is 256",
+    ]);
   });
 
   test("names are printable ASCII without blanks and commas, 1 to 64 characters", () => {

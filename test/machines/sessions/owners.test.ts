@@ -4,6 +4,7 @@ import { suite, test } from "node:test";
 import { limits } from "../../../src/base/limits.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import type { Owner } from "../../../src/machines/owner.ts";
+import { pluck } from "../../checks.ts";
 import {
   SessionReplica,
   alice,
@@ -28,8 +29,7 @@ function open(replica: SessionReplica, owner: Owner, detached = false): string {
 suite("owners of sessions", () => {
   test("a connection that ended gives back what it opened and what it took: stored, due at once, with all records", () => {
     const replica = newReplica();
-    const handle = replica.call("session.new", { kind: "mail", data: bytes("a") });
-    replica.call("session.append", { ...handle, data: bytes("b") });
+    const handle = replica.open("a", "b");
     const taken = replica.stored(0);
     replica.take(["mail"]);
     const other = open(replica, bob);
@@ -41,13 +41,9 @@ suite("owners of sessions", () => {
     }
     assert.equal(replica.get(other).state, "active");
     assert.deepEqual(replica.get(handle.session).texts, ["a", "b"]);
-    assert.deepEqual(
-      replica.take(["mail"], 10, bob).map(({ session, repeats }) => [session, repeats]),
-      [
-        [handle.session, 1],
-        [taken, 2],
-      ],
-    );
+    const again = replica.take(["mail"], 10, bob);
+    assert.deepEqual(pluck(again, "session"), [handle.session, taken]);
+    assert.deepEqual(pluck(again, "repeats"), [1, 2]);
   });
 
   test("what is detached, asked for so or opened by nobody, stays until it is silent", () => {
@@ -65,7 +61,7 @@ suite("owners of sessions", () => {
     const later = replica.stored(60_000);
     const first = replica.stored(0);
     replica.take(["mail"], 1, bob);
-    const gone = replica.call("session.new", { kind: "mail" });
+    const gone = replica.open();
     replica.call("session.delete", gone);
     const before = replica.state.digest;
     assert.deepEqual(replica.apply(disconnected(alice)), { kind: "count", count: 0 });
@@ -177,7 +173,7 @@ suite("request ids of sessions (P3)", () => {
 
   test("an append repeated with its id adds one record, also after the session is stored", () => {
     const replica = newReplica();
-    const handle = replica.call("session.new", { kind: "mail" });
+    const handle = replica.open();
     const append = (): Outcome =>
       replica.apply(
         replica.operation("session.append", { ...handle, data: bytes("a") }),

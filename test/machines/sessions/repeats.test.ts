@@ -7,7 +7,8 @@ import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { kindsOperation } from "../../../src/machines/sessions/session-operation.ts";
-import { SessionReplica, bob, bytes, kind } from "./session-replica.ts";
+import { pluck } from "../../checks.ts";
+import { SessionReplica, bob, kind } from "./session-replica.ts";
 
 function newReplica(maxRepeats: number): SessionReplica {
   return new SessionReplica({ kinds: [kind("mail", { maxRepeats })] });
@@ -59,8 +60,7 @@ suite("repeats of sessions (P4)", () => {
 
   test("the dead are listed, counted and shown with all they have", () => {
     const replica = newReplica(1);
-    const handle = replica.call("session.new", { kind: "mail", data: bytes("a") });
-    replica.call("session.append", { ...handle, data: bytes("b") });
+    const handle = replica.open("a", "b");
     replica.call("session.store", { ...handle, afterMs: 0 });
     repeat(replica, handle.session);
     const alive = replica.stored(60_000);
@@ -80,13 +80,8 @@ suite("repeats of sessions (P4)", () => {
     assert.deepEqual(response, { status: "stored", dueAtMs: replica.moment.timestamp });
     assert.deepEqual(replica.list({ state: "dead" }), []);
     const taken = replica.take(["mail"], 10, bob);
-    assert.deepEqual(
-      taken.map((each) => [each.session, each.repeats]),
-      [
-        [before, 1],
-        [session, 1],
-      ],
-    );
+    assert.deepEqual(pluck(taken, "session"), [before, session]);
+    assert.deepEqual(pluck(taken, "repeats"), [1, 1]);
     replica.refused("NOTDEAD", "session.revive", { session });
   });
 
@@ -136,9 +131,7 @@ suite("session.list", () => {
 
   test("a hundred unless more are asked for, pages without a gap while sessions come and go", () => {
     const replica = newReplica(0);
-    const handles = Array.from({ length: 3_000 }, () =>
-      replica.call("session.new", { kind: "mail" }),
-    );
+    const handles = Array.from({ length: 3_000 }, () => replica.open());
     assert.equal(replica.list().length, 100);
     const left = handles.filter((_, i) => i % 3 === 0);
     for (const [i, handle] of handles.entries())
@@ -150,10 +143,7 @@ suite("session.list", () => {
       if (page.length === 0) break;
       found.push(...page);
     }
-    assert.deepEqual(
-      found,
-      left.map(({ session }) => session),
-    );
+    assert.deepEqual(found, pluck(left, "session"));
   });
 
   test("what cannot be asked for is BADVALUE, a malformed id BADSESSION", () => {

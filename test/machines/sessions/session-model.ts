@@ -1,5 +1,5 @@
 /**
- * What the sessions of one partition must do, written as plainly as can be: a map of objects, filtered and sorted for each question. Of the real machine it knows only how the spread
+ * A plain model of a partition's sessions. Of the real machine it knows only how the spread
  * of a delay is drawn, which other tests check.
  */
 import { must } from "../../../src/base/assert.ts";

@@ -55,21 +55,17 @@ export class SessionReplica extends BaseReplica {
     return must(this.commit()[0]);
   }
 
-  operation<V extends SessionVerb>(
-    verb: V,
-    request: RequestOf<V>,
-    owner: Owner = alice,
-  ): Operation {
+  operation<V extends SessionVerb>(verb: V, request: RequestOf<V>, owner = alice): Operation {
     return sessionOperation(verb, request, { owner, tag: "t" });
   }
 
   /** The outcome of a verb. */
-  outcome<V extends SessionVerb>(verb: V, request: RequestOf<V>, owner: Owner = alice): Outcome {
+  outcome<V extends SessionVerb>(verb: V, request: RequestOf<V>, owner = alice): Outcome {
     return this.apply(this.operation(verb, request, owner));
   }
 
   /** The response to a verb, which must be none of an error. */
-  call<V extends SessionVerb>(verb: V, request: RequestOf<V>, owner: Owner = alice): ResponseOf<V> {
+  call<V extends SessionVerb>(verb: V, request: RequestOf<V>, owner = alice): ResponseOf<V> {
     const outcome = this.outcome(verb, request, owner);
     if (outcome.kind === "error") assert.fail(`${verb}: ${outcome.code} ${outcome.text}`);
     return sessionResponse(verb, outcome);
@@ -86,11 +82,7 @@ export class SessionReplica extends BaseReplica {
     return outcome.text;
   }
 
-  take(
-    kinds: readonly string[],
-    count = 10,
-    owner: Owner = alice,
-  ): ResponseOf<"session.take">["sessions"] {
+  take(kinds: readonly string[], count = 10, owner = alice) {
     return this.call("session.take", { kinds, count }, owner).sessions;
   }
 
@@ -106,6 +98,14 @@ export class SessionReplica extends BaseReplica {
 
   list(request: RequestOf<"session.list"> = {}): string[] {
     return this.stack.sessions.read("session.list", request).sessions.map(({ session }) => session);
+  }
+
+  /** Opens a session of kind `mail` for alice, with these records. */
+  open(first?: string, ...more: string[]) {
+    const data = first === undefined ? {} : { data: bytes(first) };
+    const handle = this.call("session.new", { kind: "mail", ...data });
+    for (const text of more) this.call("session.append", { ...handle, data: bytes(text) });
+    return handle;
   }
 
   /** A session that is stored, due `afterMs` from now. */

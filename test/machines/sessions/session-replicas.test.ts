@@ -11,6 +11,7 @@ import {
   kindsOperation,
   sessionOperation,
 } from "../../../src/machines/sessions/session-operation.ts";
+import { pluck } from "../../checks.ts";
 import { type Draws, forSeedsAsync } from "../../state/draws.ts";
 import { outcomesText } from "../replica.ts";
 import { DiskReplica } from "../disk-replica.ts";
@@ -202,7 +203,7 @@ function compareStates(replica: SessionReplica, model: SessionModel): void {
   for (const state of ["active", "stored", "dead"] as const)
     assert.deepEqual(
       replica.list({ state, count: 1_000 }),
-      model.ofState(state).map(({ id }) => id),
+      pluck(model.ofState(state), "id"),
       state,
     );
   const records = [...model.sessions.values()].reduce((sum, one) => sum + one.records.length, 0);

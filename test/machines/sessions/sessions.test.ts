@@ -13,7 +13,7 @@ function newReplica(settings: Parameters<typeof kind>[1] = {}): SessionReplica {
 suite("sessions: verbs", () => {
   test("new opens a session in the hands of who asked; id and epoch come from the number of the operation", () => {
     const replica = newReplica();
-    const opened = replica.call("session.new", { kind: "mail", data: bytes("one") });
+    const opened = replica.open("one");
     assert.deepEqual(opened, { session: "{t}0000000000000002", epoch: 2 });
     assert.deepEqual(replica.get(opened.session), {
       session: opened.session,
@@ -32,8 +32,8 @@ suite("sessions: verbs", () => {
 
   test("new without data has no record, with empty data an empty one", () => {
     const replica = newReplica();
-    const { session: bare } = replica.call("session.new", { kind: "mail" });
-    const { session: empty } = replica.call("session.new", { kind: "mail", data: bytes("") });
+    const { session: bare } = replica.open();
+    const { session: empty } = replica.open("");
     assert.deepEqual(replica.get(bare).texts, []);
     assert.deepEqual(replica.get(empty).texts, [""]);
   });
@@ -45,7 +45,7 @@ suite("sessions: verbs", () => {
 
   test("append adds a record behind the others and begins the silence anew", () => {
     const replica = newReplica();
-    const handle = replica.call("session.new", { kind: "mail", data: bytes("a") });
+    const handle = replica.open("a");
     replica.pass(700);
     assert.deepEqual(replica.call("session.append", { ...handle, data: bytes("bc") }), {
       recordsCount: 2,
@@ -60,9 +60,7 @@ suite("sessions: verbs", () => {
 
   test("replace drops what has gathered and keeps this one", () => {
     const replica = newReplica();
-    const handle = replica.call("session.new", { kind: "mail", data: bytes("a") });
-    for (const text of ["b", "c", "d"])
-      replica.call("session.append", { ...handle, data: bytes(text) });
+    const handle = replica.open("a", "b", "c", "d");
     replica.pass(700);
     assert.deepEqual(replica.call("session.replace", { ...handle, data: bytes("new") }), {
       recordsCount: 1,
@@ -76,14 +74,14 @@ suite("sessions: verbs", () => {
 
   test("replace of a session without records gives it one", () => {
     const replica = newReplica();
-    const handle = replica.call("session.new", { kind: "mail" });
+    const handle = replica.open();
     replica.call("session.replace", { ...handle, data: bytes("new") });
     assert.deepEqual(replica.get(handle.session).texts, ["new"]);
   });
 
   test("touch begins the silence anew and changes nothing else", () => {
     const replica = newReplica();
-    const handle = replica.call("session.new", { kind: "mail", data: bytes("a") });
+    const handle = replica.open("a");
     const before = replica.get(handle.session);
     replica.pass(700);
     const dueAtMs = start + 700 + silenceMs;
@@ -93,7 +91,7 @@ suite("sessions: verbs", () => {
 
   test("a signal to an active session outlives its owner's replace and store", () => {
     const replica = newReplica({ maxRepeats: 1 });
-    const handle = replica.call("session.new", { kind: "mail", data: bytes("a") });
+    const handle = replica.open("a");
     replica.call("session.signal", { session: handle.session, data: bytes("news") });
     replica.call("session.replace", { ...handle, data: bytes("b") });
     assert.equal(replica.call("session.store", { ...handle, afterMs: 60_000 }).dueAtMs, start);
@@ -104,8 +102,7 @@ suite("sessions: verbs", () => {
   test("delete leaves nothing of the session", () => {
     const replica = newReplica();
     const { digest, rows } = replica.state;
-    const handle = replica.call("session.new", { kind: "mail", data: bytes("a") });
-    replica.call("session.append", { ...handle, data: bytes("b") });
+    const handle = replica.open("a", "b");
     assert.deepEqual(replica.call("session.delete", handle), { deleted: true });
     assert.equal(replica.state.digest, digest);
     assert.equal(replica.state.rows, rows);
@@ -124,7 +121,7 @@ suite("sessions: verbs", () => {
     ] as const;
     for (const [afterMs, passedMs, dueAtMs] of cases) {
       const replica = newReplica();
-      const handle = replica.call("session.new", { kind: "mail" });
+      const handle = replica.open();
       replica.pass(passedMs);
       const response = replica.call("session.store", { ...handle, afterMs });
       assert.deepEqual(response, { status: "stored", dueAtMs }, `${afterMs} at ${passedMs}`);
@@ -137,14 +134,13 @@ suite("sessions: verbs", () => {
 
   test("store without a time takes the delay of the kind", () => {
     const replica = newReplica({ delayMs: 4_100 });
-    const handle = replica.call("session.new", { kind: "mail" });
+    const handle = replica.open();
     assert.equal(replica.call("session.store", handle).dueAtMs, start + 5_000);
   });
 
   test("take hands out what is due, with its records, to a new owner under a new epoch", () => {
     const replica = newReplica();
-    const handle = replica.call("session.new", { kind: "mail", data: bytes("a") });
-    replica.call("session.append", { ...handle, data: bytes("b") });
+    const handle = replica.open("a", "b");
     replica.call("session.store", { ...handle, afterMs: 2_000 });
     replica.pass(1_999);
     assert.deepEqual(replica.take(["mail"]), [], "a millisecond early");
@@ -179,7 +175,7 @@ suite("sessions: verbs", () => {
     const replica = newReplica({ maxBytes: limits.sessionMaxBytes });
     const mebibyte = Buffer.alloc(limits.valueMaxBytes);
     for (const size of [5, 3, 1, 1]) {
-      const handle = replica.call("session.new", { kind: "mail" });
+      const handle = replica.open();
       for (let i = 0; i < size; i++) replica.call("session.append", { ...handle, data: mebibyte });
       replica.call("session.store", { ...handle, afterMs: 0 });
     }
@@ -214,7 +210,7 @@ suite("sessions: verbs", () => {
 
   test("who is silent for as long as the kind says loses the session: it is stored with the kind's delay", () => {
     const replica = newReplica({ silenceMs: 1_500, delayMs: 5_000 });
-    const { session, epoch } = replica.call("session.new", { kind: "mail", data: bytes("a") });
+    const { session, epoch } = replica.open("a");
     assert.equal(replica.stack.sessions.nextDue(), start + 1_500);
     replica.pass(1_499);
     replica.apply(due);
@@ -230,7 +226,7 @@ suite("sessions: verbs", () => {
 
   test("one due operation handles a bounded number of silent sessions, the longest silent first", () => {
     const replica = newReplica();
-    for (let i = 0; i < limits.dueMaxRows + 3; i++) replica.call("session.new", { kind: "mail" });
+    for (let i = 0; i < limits.dueMaxRows + 3; i++) replica.open();
     replica.pass(silenceMs);
     replica.apply(due);
     assert.deepEqual(replica.stack.sessions.totals, {
@@ -245,7 +241,7 @@ suite("sessions: verbs", () => {
 
   test("an owner who is late and not yet handled keeps the session: it is alive", () => {
     const replica = newReplica();
-    const handle = replica.call("session.new", { kind: "mail" });
+    const handle = replica.open();
     replica.pass(silenceMs + 1);
     replica.call("session.touch", handle);
     replica.apply(due);
@@ -264,8 +260,8 @@ suite("sessions: what is refused, and changes nothing", () => {
 
   test("NOSESSION: a session that never was, that is deleted, or whose tag is another's", () => {
     const replica = newReplica();
-    const handle = replica.call("session.new", { kind: "mail" });
-    const gone = replica.call("session.new", { kind: "mail" });
+    const handle = replica.open();
+    const gone = replica.open();
     replica.call("session.delete", gone);
     const missing = [
       { session: "{t}00000000000000ff", epoch: 1 },
@@ -285,7 +281,7 @@ suite("sessions: what is refused, and changes nothing", () => {
 
   test("FENCED: another epoch", () => {
     const replica = newReplica();
-    const { session, epoch } = replica.call("session.new", { kind: "mail" });
+    const { session, epoch } = replica.open();
     for (const verb of held)
       for (const other of [0, epoch - 1, epoch + 1]) {
         const text = replica.refused("FENCED", verb, { session, epoch: other, data: bytes("x") });
@@ -296,7 +292,7 @@ suite("sessions: what is refused, and changes nothing", () => {
   test("NOTDEAD: only the dead are revived", () => {
     const replica = newReplica();
     const stored = replica.stored(60_000);
-    const { session: active } = replica.call("session.new", { kind: "mail" });
+    const { session: active } = replica.open();
     assert.equal(
       replica.refused("NOTDEAD", "session.revive", { session: stored }),
       `session ${stored} is stored, not dead`,
@@ -307,7 +303,7 @@ suite("sessions: what is refused, and changes nothing", () => {
   test("SESSIONTOOLONG: more bytes than the kind allows; the session stays with its owner", () => {
     const replica = newReplica({ maxBytes: 10 });
     replica.refused("SESSIONTOOLONG", "session.new", { kind: "mail", data: bytes("12345678901") });
-    const handle = replica.call("session.new", { kind: "mail", data: bytes("123456") });
+    const handle = replica.open("123456");
     const text = replica.refused("SESSIONTOOLONG", "session.append", {
       ...handle,
       data: bytes("12345"),
@@ -321,7 +317,7 @@ suite("sessions: what is refused, and changes nothing", () => {
 
   test("SESSIONTOOLONG: more records than there may be; replace makes room", () => {
     const replica = newReplica();
-    const handle = replica.call("session.new", { kind: "mail" });
+    const handle = replica.open();
     const data = bytes("");
     for (let i = 0; i < limits.sessionRecordsMaxCount; i++)
       replica.call("session.append", { ...handle, data });

@@ -119,7 +119,7 @@ suite("repeat times (P4: never early)", () => {
           }
         } else if (draws.oneIn(3))
           held.push({
-            ...replica.call("session.new", { kind: "mail" }),
+            ...replica.open(),
             until: moment.timestamp + silenceMs,
           });
         for (const { session, epoch } of replica.take(["mail"], 1_000)) {

@@ -1,17 +1,16 @@
 /** Tokens and origins on the HTTP port. */
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
 import { suite, test } from "node:test";
 import type { Role } from "../../../src/server/access.ts";
-import { type Asked, HttpWorld, keyOf } from "./http-world.ts";
-import { type Headers, get, http, suiteNode } from "./exchanges.ts";
+import { tokenOf } from "../ports.ts";
+import { keyOf } from "../test-server.ts";
+import { type Asked, HttpWorld } from "./http-world.ts";
+import { get, http, post, put, suiteNode, type Headers } from "./exchanges.ts";
 
 const secretOf = (role: Role): string => `secret-of-${role}`;
-const tokens = (["read", "write", "admin", "peer"] as const).map((role) => ({
-  name: `${role}er`,
-  role,
-  sha256: createHash("sha256").update(secretOf(role)).digest("hex"),
-}));
+const tokens = (["read", "write", "admin", "peer"] as const).map((role) =>
+  tokenOf(`${role}er`, role, secretOf(role)),
+);
 const bearer = (secret: string): Record<string, string> => ({ authorization: `Bearer ${secret}` });
 
 const listed = (headers: Headers) => get("/v1/queues", headers);
@@ -19,8 +18,8 @@ const listed = (headers: Headers) => get("/v1/queues", headers);
 suite("HTTP: tokens", () => {
   const { world, check } = suiteNode({ tokens });
 
-  const read: Asked = { method: "GET", path: "/v1/queues" };
-  const write: Asked = { method: "PUT", path: `/v1/records/${keyOf(1)}`, bytes: "x" };
+  const read: Asked = get("/v1/queues");
+  const write: Asked = put(`/v1/records/${keyOf(1)}`, "x");
 
   test("without one everything but the public pages and health is NOAUTH, with a challenge", async () => {
     for (const route of world().routes) {
@@ -78,7 +77,7 @@ suite("HTTP: tokens", () => {
   }
 
   test("the body of a request that may not be made is not read", async () => {
-    await world().problem({ method: "POST", path: "/v1/batch", bytes: "{" }, "NOAUTH", 401);
+    await world().problem(post("/v1/batch", "{"), "NOAUTH", 401);
     assert.equal(world().context.heldBytes, 0);
   });
 });
@@ -181,7 +180,7 @@ suite("HTTP: pages of other origins", () => {
       "/api",
       "/openapi.json",
     ]) {
-      const { headers } = await world().ask({ method: "GET", path });
+      const { headers } = await world().ask(get(path));
       assert.match(
         String(headers["content-security-policy"]),
         /default-src 'self'.*frame-ancestors 'none'/,

@@ -6,38 +6,34 @@ import { HttpWorld } from "./http-world.ts";
 
 suite("the page at /api", () => {
   test("each address has a line for curl, which a node takes", async () => {
-    const world = await HttpWorld.start();
-    try {
-      const page = (await world.good({ method: "GET", path: "/api" })).bytes.toString();
-      const lines = [...page.matchAll(/<pre><code>(curl [^<]*)<\/code>/g)].map(([, line = ""]) =>
-        line.replaceAll("&#39;", "'").replaceAll("&quot;", '"').replaceAll("&amp;", "&"),
-      );
-      assert.equal(lines.length, page.match(/<details /g)?.length);
-      const refused: string[] = [];
-      for (const line of lines) {
-        // The shell says what the words are; the request is then made here, as curl would make it.
-        const { stdout } = spawnSync("sh", ["-c", `printf '%s\\0' ${line}`], { encoding: "utf8" });
-        const words = stdout.split("\0").slice(1, -1);
-        if (words.includes("-N")) continue;
-        const after = (flag: string): string | undefined =>
-          words.includes(flag) ? words[words.indexOf(flag) + 1] : undefined;
-        const url = new URL(words.at(-1) ?? "");
-        const type = after("-H")?.replace("Content-Type: ", "");
-        const answered = await world.ask({
-          method: after("-X") ?? "GET",
-          path: url.pathname + url.search,
-          bytes: after("--data-binary") ?? "",
-          headers: type === undefined ? {} : { "content-type": type },
-        });
-        const { code = answered.headers["truba-error"] } = (answered.json ?? {}) as {
-          code?: string;
-        };
-        if (answered.status >= 400 && /^BAD|^NOROUTE|^ERR$/.test(String(code)))
-          refused.push(`${line}: ${answered.bytes.toString()}`);
-      }
-      assert.deepEqual(refused, []);
-    } finally {
-      await world.stop();
+    await using world = await HttpWorld.start();
+    const page = (await world.good({ method: "GET", path: "/api" })).bytes.toString();
+    const lines = [...page.matchAll(/<pre><code>(curl [^<]*)<\/code>/g)].map(([, line = ""]) =>
+      line.replaceAll("&#39;", "'").replaceAll("&quot;", '"').replaceAll("&amp;", "&"),
+    );
+    assert.equal(lines.length, page.match(/<details /g)?.length);
+    const refused: string[] = [];
+    for (const line of lines) {
+      // The shell says what the words are; the request is then made here, as curl would make it.
+      const { stdout } = spawnSync("sh", ["-c", `printf '%s\\0' ${line}`], { encoding: "utf8" });
+      const words = stdout.split("\0").slice(1, -1);
+      if (words.includes("-N")) continue;
+      const after = (flag: string): string | undefined =>
+        words.includes(flag) ? words[words.indexOf(flag) + 1] : undefined;
+      const url = new URL(words.at(-1) ?? "");
+      const type = after("-H")?.replace("Content-Type: ", "");
+      const answered = await world.ask({
+        method: after("-X") ?? "GET",
+        path: url.pathname + url.search,
+        bytes: after("--data-binary") ?? "",
+        headers: type === undefined ? {} : { "content-type": type },
+      });
+      const { code = answered.headers["truba-error"] } = (answered.json ?? {}) as {
+        code?: string;
+      };
+      if (answered.status >= 400 && /^BAD|^NOROUTE|^ERR$/.test(String(code)))
+        refused.push(`${line}: ${answered.bytes.toString()}`);
     }
+    assert.deepEqual(refused, []);
   });
 });

@@ -35,9 +35,8 @@ suite("changes of documents with an Idempotency-Key", () => {
     assert.deepEqual((await world.good({ method: "GET", path })).json, ["pay", "pay"]);
   });
 
-  test("P3: a key is known after a restart, behind more than a page of later changes", async (t) => {
-    const server = await TestServer.start();
-    t.after(() => server.stop());
+  test("P3: a key is known after a restart, behind more than a page of later changes", async () => {
+    await using server = await TestServer.start();
     const { clock } = server;
     const pay = async (): Promise<number | undefined> => {
       const { documents } = server.node;

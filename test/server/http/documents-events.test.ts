@@ -4,10 +4,11 @@ import { after, before, suite, test } from "node:test";
 import type { DocumentEvent } from "../../../src/documents/vocabulary.ts";
 import { limits } from "../../../src/base/limits.ts";
 import type { Address } from "../../../src/base/network.ts";
+import { until } from "../../checks.ts";
 import { EventReader } from "./event-reader.ts";
+import { get, patch } from "./exchanges.ts";
 import { HttpWorld } from "./http-world.ts";
 import { patched } from "./independent-patch.ts";
-import { until } from "../../client/ways.ts";
 
 type Change = Extract<DocumentEvent, { kind: "change" }>;
 
@@ -53,26 +54,20 @@ suite("HTTP: documents as they change, by server-sent events (D13)", () => {
   });
   after(() => world.stop());
 
-  const headers = { "content-type": "application/json-patch+json" };
-  const patch = (name: string, operations: unknown) =>
-    world.good({
-      method: "PATCH",
-      path: `/v1/documents/${name}`,
-      headers,
-      bytes: JSON.stringify(operations),
-    });
+  const write = (name: string, operations: unknown) =>
+    world.good(patch(`/v1/documents/${name}`, operations));
   const open = async (name: string): Promise<[EventReader, Follower]> => {
     const reader = await EventReader.open(address, `/v1/documents/${name}/events`);
     return [reader, new Follower(reader)];
   };
 
   const streams = async (): Promise<number> => {
-    const { bytes } = await world.good({ method: "GET", path: "/metrics" });
+    const { bytes } = await world.good(get("/metrics"));
     return Number(/^truba_http_event_streams (\d+)$/m.exec(bytes.toString())?.[1]);
   };
 
   test("first a snapshot, then a patch and verdicts for each change; what is told adds up to the document", async () => {
-    await patch("a", [{ op: "add", path: "/list", value: [] }]);
+    await write("a", [{ op: "add", path: "/list", value: [] }]);
     const [reader, follower] = await open("a");
     const first = await follower.take();
     assert.equal(first.kind, "snapshot");
@@ -82,15 +77,15 @@ suite("HTTP: documents as they change, by server-sent events (D13)", () => {
       [first.kind === "snapshot" && first.text, first.transactions, first.final],
       ['{"list":[]}', 1, 1],
     );
-    await patch("a", [{ op: "add", path: "/list/-", value: { "~/": 1 } }]);
+    await write("a", [{ op: "add", path: "/list/-", value: { "~/": 1 } }]);
     const change = (await follower.take()) as Change;
     assert.deepEqual(change.vclock, { test: 2 });
     assert.deepEqual(change.verdicts, [
       { source: "test", id: 2, verdict: { kind: "ok" }, final: true },
     ]);
-    for (let n = 0; n < 50; n++) await patch("a", [{ op: "add", path: "/list/0", value: n }]);
+    for (let n = 0; n < 50; n++) await write("a", [{ op: "add", path: "/list/0", value: n }]);
     await follower.follow(52);
-    const { json } = await world.good({ method: "GET", path: "/v1/documents/a" });
+    const { json } = await world.good(get("/v1/documents/a"));
     assert.deepEqual(follower.document, json);
     assert.equal(follower.snapshots, 1);
     reader.close();
@@ -100,7 +95,7 @@ suite("HTTP: documents as they change, by server-sent events (D13)", () => {
     const [reader, follower] = await open("later");
     await follower.take();
     assert.deepEqual(follower.document, {});
-    await patch("later", [{ op: "add", path: "", value: [1] }]);
+    await write("later", [{ op: "add", path: "", value: [1] }]);
     await follower.follow(1);
     assert.deepEqual(follower.document, [1]);
     reader.close();
@@ -125,16 +120,10 @@ suite("HTTP: documents as they change, by server-sent events (D13)", () => {
       for (const { source, id, verdict } of told.verdicts)
         if (source === "peer") verdicts.set(`${source} ${id}`, verdict.kind);
     }
-    assert.deepEqual(
-      [...verdicts].sort(([a], [b]) => a.localeCompare(b)),
-      [
-        ["peer 1", "ok"],
-        ["peer 2", "rejected"],
-      ],
-    );
+    assert.deepEqual(Object.fromEntries(verdicts), { "peer 1": "ok", "peer 2": "rejected" });
     assert.deepEqual(follower.document, { p: 1 });
     const path = "/v1/documents/default/history?verdict=rejected";
-    const { json } = await world.good({ method: "GET", path });
+    const { json } = await world.good(get(path));
     const { transactions } = json as {
       transactions: readonly { source: string; verdict: { path?: string; actual?: unknown } }[];
     };
@@ -151,14 +140,14 @@ suite("HTTP: documents as they change, by server-sent events (D13)", () => {
     reader.pause();
     const value = "x".repeat(200_000);
     for (let n = 1; n <= 90; n++)
-      await patch("slow", [{ op: "add", path: "/v", value: `${n}${value}` }]);
+      await write("slow", [{ op: "add", path: "/v", value: `${n}${value}` }]);
     reader.resume();
     await follower.follow(90);
     assert.ok(follower.snapshots >= 2, "a snapshot once more");
     assert.ok(follower.changes < 80, `${follower.changes} changes`);
-    const { json } = await world.good({ method: "GET", path: "/v1/documents/slow" });
+    const { json } = await world.good(get("/v1/documents/slow"));
     assert.deepEqual(follower.document, json);
-    await patch("slow", [{ op: "add", path: "/after", value: 1 }]);
+    await write("slow", [{ op: "add", path: "/after", value: 1 }]);
     await follower.follow(91);
     assert.equal((follower.document as { after: number }).after, 1);
     reader.close();
@@ -180,7 +169,7 @@ suite("HTTP: documents as they change, by server-sent events (D13)", () => {
       documents.watch("crowd", listener),
     );
     const path = "/v1/documents/crowd/events";
-    const problem = await world.problem({ method: "GET", path }, "OVERLOADED", 429);
+    const problem = await world.problem(get(path), "OVERLOADED", 429);
     assert.equal(problem.retryAfterMs, limits.overloadedRetryAfterMs);
     for (const watch of watches) watch.close();
     await until(() => documents.watchers === 0, "no watcher is left");

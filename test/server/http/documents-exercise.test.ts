@@ -1,9 +1,9 @@
 /** The course exercise over HTTP: its transcript, its forms, and which pages may use them. */
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
 import { after, before, suite, test } from "node:test";
+import { tokenOf } from "../ports.ts";
 import { type Answered, type Asked, HttpWorld } from "./http-world.ts";
-import { del, get, patch, post } from "./exchanges.ts";
+import { del, get, patch, post, put } from "./exchanges.ts";
 
 const failing = (op: string, path: string) => post("/replace", [{ op, path, value: 1 }]);
 const text = (answered: Answered): string => answered.bytes.toString();
@@ -42,7 +42,7 @@ suite("HTTP: the exercise", () => {
   test('three patches give {"0":["Hello","World"]}, as text of JSON; the vector clock counts them', async () => {
     await using fresh = await HttpWorld.start();
     const say = (operations: unknown): Promise<Answered> =>
-      fresh.good({ method: "POST", path: "/replace", bytes: JSON.stringify(operations) });
+      fresh.good(post("/replace", JSON.stringify(operations)));
     assert.equal(text(await fresh.good(get("/get"))), "{}");
     assert.equal(text(await fresh.good(get("/vclock"))), "{}");
     // The member is not there: RFC 6902 would refuse it, the exercise's own example needs it.
@@ -180,15 +180,15 @@ suite("HTTP: pages of other origins and the exercise's addresses", () => {
 
   test("that holds for no other address: what /v1 changes or tells stays closed to them", async () => {
     await using world = await HttpWorld.start();
-    await world.good({ method: "PUT", path: "/v1/documents/x", json: 1 }, 201);
+    await world.good(put("/v1/documents/x", 1), 201);
     for (const origin of foreign) {
       for (const asked of [
-        { method: "PUT", path: "/v1/documents/x", json: 2 },
+        put("/v1/documents/x", 2),
         patch("/v1/documents/x", []),
         get("/v1/documents/x"),
         get("/v1/documents/x/events"),
         get("/v1/documents"),
-        { method: "POST", path: "/v1/documents/x/evict", json: { source: "b" } },
+        post("/v1/documents/x/evict", { source: "b" }),
       ]) {
         await world.problem(withOrigin(asked, origin), "BADORIGIN", 403);
         const ahead = { "access-control-request-method": asked.method };
@@ -236,11 +236,9 @@ suite("HTTP: pages of other origins and the exercise's addresses", () => {
   });
 
   test("with tokens pages of other origins may not, not even on loopback, and roles hold: read reads, write replaces", async () => {
-    const tokens = (["read", "write", "admin"] as const).map((role) => ({
-      name: role,
-      role,
-      sha256: createHash("sha256").update(secretOf(role)).digest("hex"),
-    }));
+    const tokens = (["read", "write", "admin"] as const).map((role) =>
+      tokenOf(role, role, secretOf(role)),
+    );
     await using world = await HttpWorld.start({ tokens });
     for (const origin of foreign)
       await world.problem(withOrigin(as("write", write), origin), "BADORIGIN", 403);
@@ -255,7 +253,7 @@ suite("HTTP: pages of other origins and the exercise's addresses", () => {
     await world.problem(as("read", { method: "PUT", path, json: 1 }), "NOPERM", 403);
     await world.good(as("write", { method: "PUT", path, json: {} }));
     await world.good(as("read", get(`${path}/status`)));
-    const evict = { method: "POST", path: `${path}/evict`, json: { source: "nobody" } };
+    const evict = post(`${path}/evict`, { source: "nobody" });
     await world.problem(as("write", evict), "NOPERM", 403);
     await world.problem(as("admin", evict), "NOMEMBER", 404);
   });

@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { limits } from "../../../src/base/limits.ts";
 import type {
   Accepted,
@@ -11,9 +12,9 @@ import type {
   DocumentStatus,
   HistoryPage,
 } from "../../../src/documents/vocabulary.ts";
+import { until } from "../../checks.ts";
 import { HttpWorld } from "./http-world.ts";
-import { until } from "../../client/ways.ts";
-import { patch } from "./exchanges.ts";
+import { get, patch, put } from "./exchanges.ts";
 
 const patching = (name: string, operations: unknown) => patch(`/v1/documents/${name}`, operations);
 
@@ -39,10 +40,9 @@ suite("HTTP: members of documents", () => {
       answered = true;
       return answer;
     });
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    await sleep(100);
     assert.equal(answered, false);
-    const status = (await world.good({ method: "GET", path: `${path}/status` }))
-      .json as DocumentStatus;
+    const status = (await world.good(get(`${path}/status`))).json as DocumentStatus;
     assert.deepEqual(status.members.map(({ source, kind }) => `${source} ${kind}`).sort(), [
       "b truba",
       "test self",
@@ -92,23 +92,14 @@ suite("HTTP: members of documents", () => {
     const name = "shared";
     await a.good(patching(name, [{ op: "add", path: "/n", value: 0 }]));
     await carry(a, b, name);
-    await a.good(
-      patching(name, [
-        { op: "test", path: "/n", value: 0 },
-        { op: "replace", path: "/n", value: "of a" },
-      ]),
-    );
-    await b.good(
-      patching(name, [
-        { op: "test", path: "/n", value: 0 },
-        { op: "replace", path: "/n", value: "of b" },
-      ]),
-    );
+    const isZero = { op: "test", path: "/n", value: 0 };
+    await a.good(patching(name, [isZero, { op: "replace", path: "/n", value: "of a" }]));
+    await b.good(patching(name, [isZero, { op: "replace", path: "/n", value: "of b" }]));
     await a.good(patching(name, [{ op: "add", path: "/m", value: "of a" }]));
     await b.good(patching(name, [{ op: "add", path: "/m", value: "of b" }]));
     await Promise.all([carry(a, b, name), carry(b, a, name)]);
     const both = async (word: string) => {
-      const asked = { method: "GET", path: `/v1/documents/${name}${word}` };
+      const asked = get(`/v1/documents/${name}${word}`);
       return [await a.good(asked), await b.good(asked)] as const;
     };
     const [ofA, ofB] = await both("");
@@ -147,6 +138,6 @@ suite("HTTP: members of documents", () => {
     await using world = await HttpWorld.start();
     for (let n = 0; n <= limits.documentsMaxCount; n++)
       await world.node.documents.read(`none-${n}`).catch(() => {});
-    await world.good({ method: "PUT", path: "/v1/documents/new", json: 1 }, 201);
+    await world.good(put("/v1/documents/new", 1), 201);
   });
 });

@@ -1,22 +1,17 @@
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
 import { after, before, suite, test } from "node:test";
 import { WebSocket } from "ws";
 import type { Address } from "../../../src/base/network.ts";
 import type { DocumentEvent } from "../../../src/documents/vocabulary.ts";
+import { until } from "../../checks.ts";
+import { tokenOf } from "../ports.ts";
 import { HttpWorld } from "./http-world.ts";
 import { patched } from "./independent-patch.ts";
-import { until } from "../../client/ways.ts";
-import { patch } from "./exchanges.ts";
-
-interface Told {
-  readonly kind: string;
-  readonly code?: string;
-}
+import { get, patch } from "./exchanges.ts";
 
 /** Keeps the events and applies them to a copy of the document. */
 class Reader {
-  readonly told: Told[] = [];
+  readonly told: { kind: string; code?: string }[] = [];
   document: unknown;
   transactions = -1;
   closeCode: number | undefined;
@@ -43,13 +38,8 @@ class Reader {
 }
 
 /** Rejects with the status of a refusal. */
-const open = (
-  address: Address,
-  path: string,
-  headers: Readonly<Record<string, string>> = {},
-  protocols: string[] = [],
-): Promise<Reader> =>
-  new Promise((resolve, reject) => {
+const open = (address: Address, path: string, headers = {}, protocols: string[] = []) =>
+  new Promise<Reader>((resolve, reject) => {
     const socket = new WebSocket(`ws://${address.host}:${address.port}${path}`, protocols, {
       headers,
     });
@@ -85,7 +75,7 @@ suite("HTTP: documents as they change, by WebSocket (D13)", () => {
       await world.good(patching("a", [{ op: "add", path: "/n/0", value: n }]));
     await until(() => reader.transactions === 21, "it is told");
     assert.deepEqual([reader.told[0]?.kind, reader.count("snapshot")], ["snapshot", 1]);
-    const { json } = await world.good({ method: "GET", path: "/v1/documents/a" });
+    const { json } = await world.good(get("/v1/documents/a"));
     assert.deepEqual(reader.document, json);
     reader.socket.close();
   });
@@ -111,7 +101,7 @@ suite("HTTP: documents as they change, by WebSocket (D13)", () => {
     await until(() => reader.transactions === 90, "it is told");
     assert.ok(reader.count("snapshot") >= 2);
     assert.ok(reader.count("change") < 80);
-    const { json } = await world.good({ method: "GET", path: "/v1/documents/slow" });
+    const { json } = await world.good(get("/v1/documents/slow"));
     assert.deepEqual(reader.document, json);
     reader.socket.close();
   });
@@ -158,11 +148,7 @@ suite("HTTP: documents as they change, by WebSocket (D13)", () => {
 
 suite("HTTP: documents by WebSocket where tokens are wanted", () => {
   test("role read is needed, as for GET", async () => {
-    const tokens = (["read", "peer"] as const).map((role) => ({
-      name: role,
-      role,
-      sha256: createHash("sha256").update(role).digest("hex"),
-    }));
+    const tokens = (["read", "peer"] as const).map((role) => tokenOf(role, role, role));
     await using world = await HttpWorld.start({ tokens });
     const address = await world.listen();
     const path = "/v1/documents/a/events";

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { after, before, suite, test } from "node:test";
+import { suite, test } from "node:test";
 import type { Problem } from "../../../src/server/http/problem.ts";
-import { HttpWorld } from "./http-world.ts";
+import { suiteNode } from "./exchanges.ts";
 
 interface Case {
   readonly comment?: string;
@@ -19,22 +19,18 @@ const { resolve } = createRequire(import.meta.url);
 const casesOf = (file: string): readonly Case[] =>
   JSON.parse(readFileSync(resolve(`json-patch-test-suite/${file}`), "utf8")) as Case[];
 
-/** What is not a patch whatever the document is, in the words of the suite; all other errors depend on the document. */
+/** The suite's words for a malformed patch. All other errors depend on the document. */
 const noPatch = [
   /^missing '(value|from)' parameter$/,
   /^Unrecognized op/,
   /^JSON Pointer should start/,
 ];
 
-/** Two cases are disabled because not all implementations take them, two because parsers of JSON drop the first of two members of one name. */
+/** Disabled cases run too, except two whose duplicate members a JSON parser drops. */
 const isRun = ({ disabled, error }: Case): boolean => disabled !== true || error === undefined;
 
 suite("HTTP: the test suite of RFC 6902 (D4)", () => {
-  let world: HttpWorld;
-  before(async () => {
-    world = await HttpWorld.start();
-  });
-  after(() => world.stop());
+  const { world } = suiteNode();
 
   let number = 0;
   for (const file of ["tests.json", "spec_tests.json"])
@@ -44,12 +40,12 @@ suite("HTTP: the test suite of RFC 6902 (D4)", () => {
       const title = each.comment ?? JSON.stringify(patch).slice(0, 100);
       test(`${file} ${number}: ${title}: ${error ?? "good"}`, async () => {
         const headers = { "content-type": "application/json-patch+json" };
-        await world.good({ method: "PUT", path, json: doc }, 201);
-        const old = await world.good({ method: "GET", path });
+        await world().good({ method: "PUT", path, json: doc }, 201);
+        const old = await world().good({ method: "GET", path });
         assert.deepEqual(old.json, doc);
         const asked = { method: "PATCH", path, headers, bytes: JSON.stringify(patch) };
-        const answered = await world.ask(asked);
-        const now = await world.good({ method: "GET", path });
+        const answered = await world().ask(asked);
+        const now = await world().good({ method: "GET", path });
         if (error === undefined) {
           assert.equal(answered.status, 200, answered.bytes.toString());
           assert.deepEqual(now.json, expected ?? doc);

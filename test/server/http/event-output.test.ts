@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { type Server, createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { after, before, suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
@@ -9,13 +9,11 @@ import { silentLogger } from "../../../src/base/logger.ts";
 import type { Address } from "../../../src/base/network.ts";
 import { ResponseEvents } from "../../../src/server/http/event-output.ts";
 import { UnreadAnswers } from "../../../src/server/unread-answers.ts";
+import { until } from "../../checks.ts";
+import { listenLocally } from "../../resources.ts";
 import { EventReader } from "./event-reader.ts";
 
-const until = async (condition: () => boolean): Promise<void> => {
-  for (let i = 0; i < 300 && !condition(); i++)
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  assert.ok(condition(), "not in time");
-};
+const soon = (holds: () => boolean) => until(holds, String(holds), 1_500);
 
 suite("HTTP: a stream of events in time", () => {
   const clock = new SimulatedClock();
@@ -34,10 +32,7 @@ suite("HTTP: a stream of events in time", () => {
       });
       output.send("first", { line: "a\nb" });
     });
-    await new Promise<void>((resolve) => {
-      server.listen(0, "127.0.0.1", resolve);
-    });
-    address = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
+    address = { host: "127.0.0.1", port: await listenLocally(server) };
   });
   after(() => {
     server.closeAllConnections();
@@ -49,10 +44,10 @@ suite("HTTP: a stream of events in time", () => {
     assert.deepEqual(await reader.next(), { event: "first", data: { line: "a\nb" } });
     for (let i = 1; i <= 3; i++) {
       clock.advance(limits.eventKeepAliveMs);
-      await until(() => reader.comments === i);
+      await soon(() => reader.comments === i);
     }
     reader.close();
-    await until(() => closed);
+    await soon(() => closed);
     assert.equal(clock.timerCount, 0, "a stream that is over keeps no timer");
   });
 
@@ -67,10 +62,10 @@ suite("HTTP: a stream of events in time", () => {
     assert.equal(stream.full, true);
     for (let ms = 0; ms < limits.eventStallMaxMs; ms += limits.eventKeepAliveMs)
       clock.advance(limits.eventKeepAliveMs);
-    await new Promise((resolve) => setTimeout(resolve, 30));
+    await sleep(30);
     assert.equal(closed, false);
     clock.advance(limits.eventKeepAliveMs);
-    await until(() => closed);
+    await soon(() => closed);
     reader.close();
   });
 
@@ -89,12 +84,12 @@ suite("HTTP: a stream of events in time", () => {
     clock.advance(limits.eventKeepAliveMs * 3);
     reader.resume();
     for (let i = 0; i < 16; i++) assert.equal((await reader.next()).event, "large");
-    await until(() => drained > 0);
+    await soon(() => drained > 0);
     assert.equal(stream.full, false);
     clock.advance(limits.eventStallMaxMs * 2);
-    await until(() => reader.comments > 0);
+    await soon(() => reader.comments > 0);
     assert.equal(closed, false);
     reader.close();
-    await until(() => closed);
+    await soon(() => closed);
   });
 });

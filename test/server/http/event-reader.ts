@@ -1,7 +1,10 @@
 /** Reads server-sent events off a socket, as a browser would. */
+import { once } from "node:events";
 import { request } from "node:http";
 import type { IncomingMessage } from "node:http";
+import { must } from "../../../src/base/assert.ts";
 import type { Address } from "../../../src/base/network.ts";
+import { until } from "../../checks.ts";
 
 export interface ReadEvent {
   readonly event: string;
@@ -11,7 +14,6 @@ export interface ReadEvent {
 export class EventReader {
   readonly #events: ReadEvent[] = [];
   readonly #response: IncomingMessage;
-  #waiting: (() => void) | undefined;
   comments = 0;
   ended = false;
   #text = "";
@@ -23,30 +25,17 @@ export class EventReader {
     response.on("error", () => {});
     response.on("close", () => {
       this.ended = true;
-      this.#waiting?.();
     });
   }
 
   /** Rejects with the status if the stream does not begin. */
-  static open(
-    address: Address,
-    path: string,
-    headers: Readonly<Record<string, string>> = {},
-  ): Promise<EventReader> {
-    return new Promise((resolve, reject) => {
-      const asked = request(
-        { ...address, path, headers: { accept: "text/event-stream", ...headers } },
-        (response) => {
-          if (response.statusCode === 200) resolve(new EventReader(response));
-          else {
-            reject(new Error(`status ${response.statusCode}`));
-            response.destroy();
-          }
-        },
-      );
-      asked.on("error", reject);
-      asked.end();
-    });
+  static async open(address: Address, path: string): Promise<EventReader> {
+    const asked = request({ ...address, path, headers: { accept: "text/event-stream" } });
+    asked.on("error", () => {});
+    const [response] = (await once(asked.end(), "response")) as [IncomingMessage];
+    if (response.statusCode === 200) return new EventReader(response);
+    response.destroy();
+    throw new Error(`status ${response.statusCode}`);
   }
 
   get headers(): IncomingMessage["headers"] {
@@ -55,20 +44,8 @@ export class EventReader {
 
   /** The next event; rejects if there is none in time. */
   async next(timeoutMs = 10_000): Promise<ReadEvent> {
-    const deadline = Date.now() + timeoutMs;
-    for (;;) {
-      const event = this.#events.shift();
-      if (event !== undefined) return event;
-      if (this.ended) throw new Error("the stream has ended");
-      if (Date.now() > deadline) throw new Error("no event in time");
-      await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, 20);
-        this.#waiting = () => {
-          clearTimeout(timer);
-          resolve();
-        };
-      });
-    }
+    await until(() => this.#events.length > 0 || this.ended, "an event came", timeoutMs);
+    return must(this.#events.shift(), "the stream has ended");
   }
 
   pause(): void {
@@ -96,6 +73,5 @@ export class EventReader {
       const data = /^data: (.*)$/m.exec(block)?.[1] ?? "null";
       this.#events.push({ event, data: JSON.parse(data) as unknown });
     }
-    this.#waiting?.();
   }
 }

@@ -1,11 +1,13 @@
 /** Tasks and sessions as server-sent events: credit, back pressure and the end of a stream. */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Address } from "../../../src/base/network.ts";
 import type { Problem } from "../../../src/server/http/problem.ts";
+import { pluck, until } from "../../checks.ts";
 import { EventReader } from "./event-reader.ts";
+import { del, post, put } from "./exchanges.ts";
 import { HttpWorld, base64 } from "./http-world.ts";
-import { until } from "../../client/ways.ts";
 
 interface Task {
   readonly task: number;
@@ -13,8 +15,6 @@ interface Task {
   readonly deliveries: number;
   readonly payload: string;
 }
-
-const post = (path: string, json: object = {}) => ({ method: "POST", path: `/v1/${path}`, json });
 
 /** Payloads of the next `count` tasks, however they are grouped. */
 const tasksOf = async (reader: EventReader, count: number): Promise<Task[]> => {
@@ -37,7 +37,7 @@ suite("HTTP: server-sent events", () => {
   after(() => world.stop());
 
   const push = (queue: string, payload: string) =>
-    world.good(post(`queues/${queue}/tasks`, { payload: base64(payload) }), 201);
+    world.good(post(`/v1/queues/${queue}/tasks`, { payload: base64(payload) }), 201);
   const open = async (path: string): Promise<{ reader: EventReader; id: string }> => {
     const reader = await EventReader.open(address, path);
     const first = await reader.next();
@@ -45,10 +45,10 @@ suite("HTTP: server-sent events", () => {
     return { reader, id: (first.data as { id: string }).id };
   };
   const counts = async (queue: string): Promise<Record<string, number>> =>
-    (await world.good(post("queue.count", { queue }))).json as Record<string, number>;
+    (await world.good(post("/v1/queue.count", { queue }))).json as Record<string, number>;
 
   test("tasks come as they are pushed, as far as there is credit; more credit brings more", async () => {
-    await world.good({ method: "PUT", path: "/v1/queues/stream" }, 201);
+    await world.good(put("/v1/queues/stream"), 201);
     await push("stream", "0");
     const { reader, id } = await open("/v1/queues/stream/tasks?credit=2");
     assert.equal(reader.headers["content-type"], "text/event-stream");
@@ -56,59 +56,54 @@ suite("HTTP: server-sent events", () => {
     assert.equal(reader.headers["x-content-type-options"], "nosniff");
     for (const payload of ["1", "2", "3"]) await push("stream", payload);
     const tasks = await tasksOf(reader, 2);
-    assert.deepEqual(
-      tasks.map(({ payload }) => payload),
-      [base64("0"), base64("1")],
-    );
-    await assert.rejects(reader.next(80), /no event in time/);
+    assert.deepEqual(pluck(tasks, "payload"), [base64("0"), base64("1")]);
+    await assert.rejects(reader.next(80), /waited in vain/);
     assert.deepEqual(await counts("stream"), { waiting: 2, delayed: 0, leased: 2, dead: 0 });
-    await world.good(post(`subscriptions/${id}/credit`, { count: 1 }));
-    assert.deepEqual(
-      (await tasksOf(reader, 1)).map(({ payload }) => payload),
-      [base64("2")],
-    );
+    await world.good(post(`/v1/subscriptions/${id}/credit`, { count: 1 }));
+    assert.deepEqual(pluck(await tasksOf(reader, 1), "payload"), [base64("2")]);
     const leases = tasks.map(({ task, lease }) => ({ task, lease }));
-    await world.good(post("queues/stream/ack", { leases }));
+    await world.good(post("/v1/queues/stream/ack", { leases }));
     reader.close();
   });
 
   test("what a stream holds goes back when its client goes, and its place is the old one", async () => {
-    await world.good({ method: "PUT", path: "/v1/queues/gone" }, 201);
+    await world.good(put("/v1/queues/gone"), 201);
     for (const payload of ["a", "b", "c"]) await push("gone", payload);
     const { reader } = await open("/v1/queues/gone/tasks?credit=2&leaseMs=60000");
     await tasksOf(reader, 2);
     reader.close();
     await until(async () => (await counts("gone"))["waiting"] === 3, "the tasks are back");
-    const { json } = await world.good(post("queues/gone/pop", { count: 3 }));
-    assert.deepEqual(
-      (json as { tasks: Task[] }).tasks.map(({ payload }) => payload),
-      [base64("a"), base64("b"), base64("c")],
-    );
+    const { json } = await world.good(post("/v1/queues/gone/pop", { count: 3 }));
+    assert.deepEqual(pluck((json as { tasks: Task[] }).tasks, "payload"), [
+      base64("a"),
+      base64("b"),
+      base64("c"),
+    ]);
   });
 
   test("a stream that is stopped brings nothing more and holds what it has until its client goes", async () => {
-    await world.good({ method: "PUT", path: "/v1/queues/stop" }, 201);
+    await world.good(put("/v1/queues/stop"), 201);
     await push("stop", "a");
     const { reader, id } = await open("/v1/queues/stop/tasks?credit=5");
     await tasksOf(reader, 1);
-    await world.good({ method: "DELETE", path: `/v1/subscriptions/${id}` }, 204);
+    await world.good(del(`/v1/subscriptions/${id}`), 204);
     await push("stop", "b");
-    await assert.rejects(reader.next(80), /no event in time/);
+    await assert.rejects(reader.next(80), /waited in vain/);
     assert.deepEqual(await counts("stop"), { waiting: 1, delayed: 0, leased: 1, dead: 0 });
     reader.close();
     await until(async () => (await counts("stop"))["waiting"] === 2, "the tasks are back");
-    await world.problem(post(`subscriptions/${id}/credit`, { count: 1 }), "NOSUBSCRIPTION", 404);
     await world.problem(
-      { method: "DELETE", path: `/v1/subscriptions/${id}` },
+      post(`/v1/subscriptions/${id}/credit`, { count: 1 }),
       "NOSUBSCRIPTION",
       404,
     );
+    await world.problem(del(`/v1/subscriptions/${id}`), "NOSUBSCRIPTION", 404);
   });
 
   test("the end of a queue ends its streams with the problem", async () => {
-    await world.good({ method: "PUT", path: "/v1/queues/end" }, 201);
+    await world.good(put("/v1/queues/end"), 201);
     const { reader } = await open("/v1/queues/end/tasks?credit=5");
-    await world.good({ method: "DELETE", path: "/v1/queues/end" });
+    await world.good(del("/v1/queues/end"));
     const { event, data } = await reader.next();
     assert.equal(event, "ended");
     assert.equal((data as Problem).code, "NOQUEUE");
@@ -117,12 +112,14 @@ suite("HTTP: server-sent events", () => {
 
   test("sessions come as they are due, and go back when the client goes (P4)", async () => {
     const opened = await world.good(
-      post("sessions", { kind: "checkout", data: base64("step") }),
+      post("/v1/sessions", { kind: "checkout", data: base64("step") }),
       201,
     );
     const { session, epoch } = opened.json as { session: string; epoch: number };
     const { reader } = await open("/v1/sessions/due?kinds=checkout&credit=5");
-    await world.good(post(`sessions/${encodeURIComponent(session)}/store`, { epoch, afterMs: 0 }));
+    await world.good(
+      post(`/v1/sessions/${encodeURIComponent(session)}/store`, { epoch, afterMs: 0 }),
+    );
     const { event, data } = await reader.next();
     assert.equal(event, "sessions");
     const [delivered] = data as { session: string; epoch: number; records: string[] }[];
@@ -133,19 +130,18 @@ suite("HTTP: server-sent events", () => {
     assert.equal(second?.session, session);
     assert.ok((second?.epoch ?? 0) > (delivered?.epoch ?? 0), "the epoch rises");
     await world.good(
-      post(`sessions/${encodeURIComponent(session)}/delete`, { epoch: second?.epoch }),
+      post(`/v1/sessions/${encodeURIComponent(session)}/delete`, { epoch: second?.epoch }),
     );
     again.reader.close();
   });
 
   test("a client that takes nothing is sent a window at a time, and everything once it takes again (P8)", async () => {
-    await world.good({ method: "PUT", path: "/v1/queues/large" }, 201);
+    await world.good(put("/v1/queues/large"), 201);
     const payload = new Uint8Array(500_000);
-    for (let i = 0; i < 60; i++)
-      await world.good({ method: "POST", path: "/v1/queues/large/tasks", bytes: payload }, 201);
+    for (let i = 0; i < 60; i++) await world.good(post("/v1/queues/large/tasks", payload), 201);
     const { reader } = await open("/v1/queues/large/tasks?credit=1000");
     reader.pause();
-    await new Promise((resolve) => setTimeout(resolve, 300));
+    await sleep(300);
     const { leased = 0 } = await counts("large");
     assert.ok(
       leased > 0 && leased <= 50,
@@ -164,8 +160,8 @@ suite("HTTP: server-sent events", () => {
 
   test("the credit of a stream is bounded", async () => {
     const { reader, id } = await open("/v1/queues/stream/tasks?credit=10000");
-    await world.problem(post(`subscriptions/${id}/credit`, { count: 1_000 }), "BADVALUE", 400);
-    await world.problem(post(`subscriptions/${id}/credit`, { count: 0 }), "BADVALUE", 400);
+    await world.problem(post(`/v1/subscriptions/${id}/credit`, { count: 1_000 }), "BADVALUE", 400);
+    await world.problem(post(`/v1/subscriptions/${id}/credit`, { count: 0 }), "BADVALUE", 400);
     reader.close();
   });
 

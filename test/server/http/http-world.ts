@@ -121,11 +121,7 @@ export class HttpWorld implements AsyncDisposable {
   /** The answer, which must have the status. */
   async good(asked: Asked, status = 200): Promise<Answered> {
     const answered = await this.ask(asked);
-    assert.equal(
-      answered.status,
-      status,
-      `${asked.method} ${asked.path}: ${answered.bytes.toString()}`,
-    );
+    assert.equal(answered.status, status, describe(asked, answered));
     return answered;
   }
 
@@ -134,11 +130,7 @@ export class HttpWorld implements AsyncDisposable {
     const headers = { accept: "application/json, text/event-stream", ...asked.headers };
     const answered = await this.ask({ ...asked, headers });
     const problem = answered.json as Problem;
-    assert.equal(
-      problem?.code,
-      code,
-      `${asked.method} ${asked.path}: ${answered.bytes.toString()}`,
-    );
+    assert.equal(problem?.code, code, describe(asked, answered));
     assert.equal(answered.headers["content-type"], "application/problem+json");
     if (status !== undefined) assert.equal(answered.status, status);
     return problem;
@@ -198,12 +190,11 @@ export class HttpWorld implements AsyncDisposable {
   }
 }
 
+function describe({ method, path }: Asked, { bytes }: Answered): string {
+  return `${method} ${path}: ${bytes.toString()}`;
+}
+
 /** Bytes as JSON has them. */
 export function base64(text: string): string {
   return Buffer.from(text, "utf8").toString("base64");
-}
-
-/** A valid key for each number. */
-export function keyOf(number: number): string {
-  return `00000000-0000-4000-8000-${String(number).padStart(12, "0")}`;
 }

@@ -1,17 +1,16 @@
 import assert from "node:assert/strict";
-import { after, before, suite, test } from "node:test";
-import { HttpWorld, base64, keyOf } from "./http-world.ts";
+import { suite, test } from "node:test";
+import { pluck } from "../../checks.ts";
+import { keyOf } from "../test-server.ts";
+import { del, get, post, put, suiteNode } from "./exchanges.ts";
+import { HttpWorld, base64 } from "./http-world.ts";
 import { enough, short } from "../../node/disk-space.ts";
 
 suite("HTTP: health, status and metrics", () => {
-  let world: HttpWorld;
-  before(async () => {
-    world = await HttpWorld.start();
-  });
-  after(() => world.stop());
+  const { world } = suiteNode();
 
   const metrics = async (): Promise<Map<string, number>> => {
-    const { bytes, headers } = await world.good({ method: "GET", path: "/metrics" });
+    const { bytes, headers } = await world().good(get("/metrics"));
     assert.match(String(headers["content-type"]), /^text\/plain; version=0\.0\.4/);
     const lines = bytes
       .toString()
@@ -29,19 +28,13 @@ suite("HTTP: health, status and metrics", () => {
     const first = await metrics();
     for (const [name, value] of first)
       assert.ok(Number.isFinite(value) || name.includes("Inf"), `${name} ${value}`);
-    await world.good(
-      { method: "PUT", path: "/v1/queues/m", json: { implementation: "priority" } },
-      201,
-    );
+    await world().good(put("/v1/queues/m", { implementation: "priority" }), 201);
     for (let i = 0; i < 3; i++)
-      await world.good(
-        { method: "POST", path: "/v1/queues/m/tasks", json: { payload: base64("12345") } },
-        201,
-      );
-    await world.good({ method: "POST", path: "/v1/queues/m/pop", json: {} });
-    await world.good({ method: "PUT", path: `/v1/records/${keyOf(1)}`, bytes: "x" }, 201);
-    await world.good({ method: "POST", path: "/v1/sessions", json: { kind: "checkout" } }, 201);
-    await world.problem({ method: "GET", path: "/v1/queues/none" }, "NOQUEUE");
+      await world().good(post("/v1/queues/m/tasks", { payload: base64("12345") }), 201);
+    await world().good(post("/v1/queues/m/pop", {}));
+    await world().good(put(`/v1/records/${keyOf(1)}`, "x"), 201);
+    await world().good(post("/v1/sessions", { kind: "checkout" }), 201);
+    await world().problem(get("/v1/queues/none"), "NOQUEUE");
     const now = await metrics();
     const grown = (name: string): number => (now.get(name) ?? 0) - (first.get(name) ?? 0);
     assert.equal(now.get('truba_tasks{state="waiting"}'), 2);
@@ -84,7 +77,7 @@ suite("HTTP: health, status and metrics", () => {
     await other.node.documents.receive("m", [{ source: "p", id: 1, payload: bytes }], from);
     const forged = [{ source: "p", id: 1, payload: "[]" }];
     await other.node.documents.receive("m", forged, from);
-    const text = (await other.good({ method: "GET", path: "/metrics" })).bytes.toString();
+    const text = (await other.good(get("/metrics"))).bytes.toString();
     for (const line of [
       "truba_documents 2",
       "truba_document_watchers 0",
@@ -95,7 +88,7 @@ suite("HTTP: health, status and metrics", () => {
       'truba_document_links{state="up",kind="truba"} 0',
     ])
       assert.ok(text.split("\n").includes(line), line);
-    const { json } = await other.good({ method: "GET", path: "/v1/status" });
+    const { json } = await other.good(get("/v1/status"));
     const { documents } = json as { documents: object };
     assert.deepEqual(documents, { source: "test", count: 2, links: 0, linksUp: 0 });
   });
@@ -113,32 +106,32 @@ suite("HTTP: health, status and metrics", () => {
 
   test("names of queues cannot break the format", async () => {
     const name = 'a"b\\c{}';
-    await world.good({ method: "PUT", path: `/v1/queues/${encodeURIComponent(name)}` }, 201);
-    const text = (await world.good({ method: "GET", path: "/metrics" })).bytes.toString();
+    await world().good(put(`/v1/queues/${encodeURIComponent(name)}`), 201);
+    const text = (await world().good(get("/metrics"))).bytes.toString();
     assert.ok(text.includes('queue="a\\"b\\\\c{}"'), text);
-    await world.good({ method: "DELETE", path: `/v1/queues/${encodeURIComponent(name)}` });
+    await world().good(del(`/v1/queues/${encodeURIComponent(name)}`));
   });
 
   test("the node lives, and is ready while it serves and leads; else the problem says why", async () => {
-    await world.good({ method: "GET", path: "/health/live" });
-    await world.good({ method: "GET", path: "/health/ready" });
-    world.node.setDiskSpace(short);
-    await world.problem({ method: "GET", path: "/health/ready" }, "DISKFULL", 503);
-    await world.good({ method: "GET", path: "/health/live" });
-    world.node.setDiskSpace(enough);
-    await world.good({ method: "GET", path: "/health/ready" });
+    await world().good(get("/health/live"));
+    await world().good(get("/health/ready"));
+    world().node.setDiskSpace(short);
+    await world().problem(get("/health/ready"), "DISKFULL", 503);
+    await world().good(get("/health/live"));
+    world().node.setDiskSpace(enough);
+    await world().good(get("/health/ready"));
     await using other = await HttpWorld.start();
     await other.node.drain();
-    await other.problem({ method: "GET", path: "/health/ready" }, "SHUTTINGDOWN", 503);
+    await other.problem(get("/health/ready"), "SHUTTINGDOWN", 503);
     await other.problem(
-      { method: "POST", path: "/v1/queue.push", json: { queue: "default", payload: "" } },
+      post("/v1/queue.push", { queue: "default", payload: "" }),
       "SHUTTINGDOWN",
       503,
     );
   });
 
   test("/v1/status shows node, partitions, queues and sessions as they are", async () => {
-    const { json } = await world.good({ method: "GET", path: "/v1/status" });
+    const { json } = await world().good(get("/v1/status"));
     const status = json as {
       cluster: string;
       ready: boolean;
@@ -149,14 +142,8 @@ suite("HTTP: health, status and metrics", () => {
     };
     assert.equal(status.cluster, "Truba");
     assert.equal(status.ready, true);
-    assert.deepEqual(
-      status.partitions.map(({ role }) => role),
-      Array(4).fill("leader"),
-    );
-    assert.deepEqual(
-      status.queues.map(({ queue }) => queue),
-      ["m"],
-    );
+    assert.deepEqual(pluck(status.partitions, "role"), Array(4).fill("leader"));
+    assert.deepEqual(pluck(status.queues, "queue"), ["m"]);
     assert.deepEqual(status.kinds, [
       { kind: "checkout", closed: false, active: 1, stored: 0, dead: 0, due: 0, overdueMs: 0 },
     ]);

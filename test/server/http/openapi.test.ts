@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { Validator } from "@seriousme/openapi-schema-validator";
-import { errorCodes } from "../../../src/base/errors.ts";
+import { errorCodes, errorTable } from "../../../src/base/errors.ts";
 import type { OpenApiDocument } from "../../../src/server/http/openapi.ts";
+import { get } from "./exchanges.ts";
 import { HttpWorld } from "./http-world.ts";
 
 suite("HTTP: /openapi.json and /api", () => {
@@ -10,7 +11,7 @@ suite("HTTP: /openapi.json and /api", () => {
   let document: OpenApiDocument;
   before(async () => {
     world = await HttpWorld.start();
-    document = (await world.good({ method: "GET", path: "/openapi.json" })).json as OpenApiDocument;
+    document = (await world.good(get("/openapi.json"))).json as OpenApiDocument;
   });
   after(() => world.stop());
 
@@ -62,10 +63,7 @@ suite("HTTP: /openapi.json and /api", () => {
         for (const [code, { value }] of Object.entries(
           examples as Record<string, { value: { status: number; code: string } }>,
         )) {
-          assert.ok(
-            errorCodes.some((each) => each === code),
-            `${where} ${code}`,
-          );
+          assert.ok(Object.hasOwn(errorTable, code), `${where} ${code}`);
           assert.deepEqual([value.status, value.code], [Number(status), code], where);
         }
       }
@@ -107,7 +105,7 @@ suite("HTTP: /openapi.json and /api", () => {
   });
 
   test("/api shows every operation and every error, escaped, without a script", async () => {
-    const page = (await world.good({ method: "GET", path: "/api" })).bytes.toString();
+    const page = (await world.good(get("/api"))).bytes.toString();
     for (const { path, operation } of operations()) {
       assert.ok(page.includes(`<code>${path}</code>`), path);
       assert.ok(page.includes(`id="${operation.operationId}"`), operation.operationId);
@@ -120,12 +118,9 @@ suite("HTTP: /openapi.json and /api", () => {
 
   test("is answered from memory, and 304 to who has it", async () => {
     for (const path of ["/openapi.json", "/api", "/", "/page.css", "/page.js"]) {
-      const { headers } = await world.good({ method: "GET", path });
+      const { headers } = await world.good(get(path));
       const known = { "if-none-match": String(headers["etag"]) };
-      assert.equal(
-        (await world.good({ method: "GET", path, headers: known }, 304)).bytes.length,
-        0,
-      );
+      assert.equal((await world.good(get(path, known), 304)).bytes.length, 0);
     }
   });
 });

@@ -1,13 +1,16 @@
 /** Several streams of events on one connection (`/v1/streams`), over a real socket. */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
+import { must } from "../../../src/base/assert.ts";
 import { EventStreamDecoder, type ServerEvent } from "../../../src/client/event-stream.ts";
+import { until } from "../../checks.ts";
+import { del, post, put } from "./exchanges.ts";
 import { HttpWorld } from "./http-world.ts";
 
 class Client {
   readonly events: ServerEvent[] = [];
   readonly #abort = new AbortController();
-  #ended = false;
+  ended = false;
 
   constructor(url: string) {
     void this.#read(url);
@@ -15,18 +18,9 @@ class Client {
 
   /** The first event of this name, once it is there. */
   async first(name: string): Promise<unknown> {
-    for (let i = 0; i < 300; i++) {
-      const found = this.events.find(({ event }) => event === name);
-      if (found !== undefined) return JSON.parse(found.data);
-      await new Promise((resolve) => setTimeout(resolve, 10));
-    }
-    return assert.fail(`no ${name} among ${this.events.map(({ event }) => event).join(", ")}`);
-  }
-
-  async ended(): Promise<void> {
-    for (let i = 0; i < 300 && !this.#ended; i++)
-      await new Promise((resolve) => setTimeout(resolve, 10));
-    assert.ok(this.#ended, "the connection is open still");
+    const find = () => this.events.find(({ event }) => event === name);
+    await until(() => find() !== undefined, `${name} came`, 3_000);
+    return JSON.parse(must(find()).data);
   }
 
   close(): void {
@@ -41,15 +35,12 @@ class Client {
     } catch {
       // Closed.
     }
-    this.#ended = true;
+    this.ended = true;
   }
 }
 
-const begin = (id: string, stream: number, path: string) => ({
-  method: "POST",
-  path: `/v1/streams/${id}`,
-  json: { stream, path },
-});
+const begin = (id: string, stream: number, path: string) =>
+  post(`/v1/streams/${id}`, { stream, path });
 
 suite("HTTP: one connection for many streams", () => {
   let world: HttpWorld;
@@ -64,30 +55,23 @@ suite("HTTP: one connection for many streams", () => {
   test("documents and tasks come on it, each stream by its number; one ends and the others go on", async () => {
     const client = new Client(url);
     const { id } = (await client.first("connection")) as { id: string };
-    await world.good({ method: "PUT", path: "/v1/documents/shared", json: { a: 1 } }, 201);
+    await world.good(put("/v1/documents/shared", { a: 1 }), 201);
     await world.good(begin(id, 1, "/v1/documents/shared/events"), 204);
     await world.good(begin(id, 2, "/v1/queues/default/tasks?credit=1&leaseMs=1m"), 204);
     const { text } = (await client.first("1 snapshot")) as { text: string };
     assert.equal(text, '{"a":1}');
     await client.first("2 subscription");
-    await world.good(
-      { method: "POST", path: "/v1/queues/default/tasks", json: { text: "x" } },
-      201,
-    );
+    await world.good(post("/v1/queues/default/tasks", { text: "x" }), 201);
     const [task] = (await client.first("2 tasks")) as { payload: string; leaseMs: number }[];
     assert.equal(task?.payload, "eA==");
 
-    await world.good({ method: "DELETE", path: `/v1/streams/${id}/2` }, 204);
-    const popped = await world.good({
-      method: "POST",
-      path: "/v1/queues/default/pop",
-      json: { waitMs: 3_000 },
-    });
+    await world.good(del(`/v1/streams/${id}/2`), 204);
+    const popped = await world.good(post("/v1/queues/default/pop", { waitMs: 3_000 }));
     assert.match(popped.bytes.toString(), /"payload":"eA=="/, "what it held went back");
-    await world.good({ method: "PUT", path: "/v1/documents/shared", json: { a: 2 } });
+    await world.good(put("/v1/documents/shared", { a: 2 }));
     await client.first("1 change");
     client.close();
-    await client.ended();
+    await until(() => client.ended, "the streams end", 3_000);
   });
 
   test("what an address refuses is refused as there, and the connection stays", async () => {

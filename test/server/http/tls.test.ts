@@ -1,23 +1,17 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { type RequestOptions, request } from "node:https";
+import { text } from "node:stream/consumers";
 import { after, before, suite, test } from "node:test";
 import type { Address } from "../../../src/base/network.ts";
 import { Certificates, noOpenssl } from "../../certificates.ts";
 import { HttpWorld } from "./http-world.ts";
 
-function get(address: Address, options: RequestOptions): Promise<{ status: number; body: string }> {
-  return new Promise((resolve, reject) => {
-    const asked = request(
-      { ...address, path: "/health/live", agent: false, ...options },
-      (response) => {
-        let body = "";
-        response.setEncoding("utf8").on("data", (chunk: string) => (body += chunk));
-        response.on("end", () => resolve({ status: response.statusCode ?? 0, body }));
-      },
-    );
-    asked.on("error", reject);
-    asked.end();
-  });
+async function get(address: Address, options: RequestOptions) {
+  const asked = request({ ...address, path: "/health/live", agent: false, ...options });
+  asked.on("error", () => {});
+  const [response] = await once(asked.end(), "response");
+  return { status: response.statusCode, body: await text(response) };
 }
 
 suite("HTTP over TLS", { skip: noOpenssl }, () => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
 import { z } from "zod";
-import { errorCodes } from "../../../src/base/errors.ts";
+import { errorTable } from "../../../src/base/errors.ts";
 import { type JsonSchema, exampleOf, jsonSchemaOf } from "../../../src/server/http/json-schema.ts";
 import { verbSchemas } from "../../../src/server/http/verb-schemas.ts";
 import { fromWire, toWire } from "../../../src/server/http/wire.ts";
@@ -112,11 +112,7 @@ suite("HTTP: schemas", () => {
     ];
     const codes = verbNames.flatMap((verb) => codesOf(jsonSchemaOf(verbSchemas[verb].request)));
     assert.ok(codes.length > 20);
-    for (const code of codes)
-      assert.ok(
-        errorCodes.some((each) => each === code),
-        code,
-      );
+    for (const code of codes) assert.ok(Object.hasOwn(errorTable, code), code);
   });
 });
 

@@ -1,4 +1,4 @@
-/** Links over real WebSockets: who may connect, what is read of them, and how it ends (docs/documents.md#peers; RFC 6455). */
+/** Links over real WebSockets: admission, input and closing (docs/documents.md#peers). */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect as connectTcp } from "node:net";
@@ -6,24 +6,12 @@ import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
-import { hashOf } from "../../../src/server/access.ts";
-import type { TokenSettings } from "../../../src/server/access.ts";
+import { until } from "../../checks.ts";
 import { idsOf } from "../../documents/links/linked-nodes.ts";
+import { tokenOf } from "../ports.ts";
 import { type Client, SocketWorld } from "./socket-world.ts";
 
-function token(name: string, role: TokenSettings["role"]): TokenSettings {
-  return { name, role, sha256: hashOf(Buffer.from(name)).toString("hex") };
-}
-
 const show = (secret: string) => ({ authorization: `Bearer ${secret}` });
-
-async function until(holds: () => boolean): Promise<void> {
-  const deadline = performance.now() + 5_000;
-  while (!holds()) {
-    assert.ok(performance.now() < deadline, "it takes too long");
-    await sleep(2);
-  }
-}
 
 const idsIn = ({ texts }: Client): readonly string[] =>
   texts.map((text) => {
@@ -42,7 +30,6 @@ suite("whoever connects to /ws", () => {
     assert.deepEqual(idsIn(client), idsOf("a", 4));
     assert.equal(client.texts[0], '{"Source":"a","Id":1,"Payload":"[]"}');
     assert.equal(client.headers["truba-documents"], undefined);
-    client.socket.terminate();
   });
 
   test("gets what is behind ?since=, and of another document at /d/NAME/ws", async () => {
@@ -56,8 +43,6 @@ suite("whoever connects to /ws", () => {
     assert.deepEqual(idsIn(late), ["a:4", "a:5"]);
     // The document is that of the address: a plain peer knows three fields only.
     assert.equal(notes.texts[0], '{"Source":"a","Id":1,"Payload":"[]"}');
-    late.socket.terminate();
-    notes.socket.terminate();
   });
 
   test("is refused before it is a WebSocket, with a problem that says why", async () => {
@@ -72,13 +57,13 @@ suite("whoever connects to /ws", () => {
   test("may be a page of any origin on loopback without tokens; elsewhere its origin must be allowed", async () => {
     const foreign = { origin: "https://page.example" };
     await using open = await SocketWorld.start();
-    (await open.connect("/ws", foreign)).socket.terminate();
+    await open.connect("/ws", foreign);
     const origins = ["https://allowed.example"];
     await using exposed = await SocketWorld.start({ loopback: false, origins });
     await assert.rejects(exposed.connect("/ws", foreign), /403: BADORIGIN/);
-    (await exposed.connect("/ws", { origin: "https://allowed.example" })).socket.terminate();
+    await exposed.connect("/ws", { origin: "https://allowed.example" });
     const own = { origin: `http://127.0.0.1:${exposed.port}` };
-    (await exposed.connect("/ws", own)).socket.terminate();
+    await exposed.connect("/ws", own);
   });
 
   test("a page cannot be a node, wherever it comes from", async () => {
@@ -88,17 +73,16 @@ suite("whoever connects to /ws", () => {
   });
 
   test("where there are tokens, a stream takes the role read and a node the role peer", async () => {
-    const tokens = [token("reader", "read"), token("writer", "write"), token("node", "peer")];
+    const tokens = [tokenOf("reader", "read"), tokenOf("writer", "write"), tokenOf("node", "peer")];
     await using world = await SocketWorld.start({ tokens });
     await assert.rejects(world.connect("/ws"), /401: NOAUTH/);
     await assert.rejects(world.connect("/ws", show("guess")), /401: WRONGPASS/);
     await assert.rejects(world.connect("/ws", show("node")), /403: NOPERM/);
-    (await world.connect("/ws", show("reader"))).socket.terminate();
+    await world.connect("/ws", show("reader"));
     await assert.rejects(world.connect("/ws?truba=1"), /401: NOAUTH/);
     await assert.rejects(world.connect("/ws?truba=1", show("writer")), /403: NOPERM/);
     const node = await world.connect("/ws?truba=1", show("node"));
     assert.equal(node.headers["truba-documents"], "1");
-    node.socket.terminate();
   });
 
   test("there is a limit to links, over it MAXCONNECTIONS (P8)", async () => {
@@ -131,7 +115,6 @@ suite("the handshake of a Truba node", () => {
     await using world = await SocketWorld.start();
     const client = await world.connect("/ws?truba=7");
     assert.equal(client.headers["truba-documents"], "1");
-    client.socket.terminate();
   });
 
   test("garbage instead of a hello closes with 1002, a binary message with 1003", async () => {

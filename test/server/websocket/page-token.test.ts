@@ -3,13 +3,11 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { suite, test } from "node:test";
 import { WebSocket } from "ws";
-import { hashOf } from "../../../src/server/access.ts";
+import { tokenOf } from "../ports.ts";
 import { SocketWorld } from "./socket-world.ts";
 
 const secret = "a-secret/+~";
-const tokens = [
-  { name: "page", role: "read", sha256: hashOf(Buffer.from(secret)).toString("hex") },
-] as const;
+const tokens = [tokenOf("page", "read", secret)] as const;
 
 /** The subprotocol that was agreed on, or why not. */
 async function agreed(world: SocketWorld, protocols: readonly string[]): Promise<string> {
@@ -45,7 +43,6 @@ suite("a page that connects to /ws where tokens are wanted", () => {
     const headers = { "sec-websocket-protocol": `chat, ${coded(secret)}` };
     const client = await world.connect("/ws", headers);
     assert.equal(client.headers["sec-websocket-protocol"], undefined);
-    client.socket.terminate();
     assert.equal(await agreed(world, ["truba", "chat"]), "truba");
   });
 });

@@ -1,4 +1,5 @@
-/** An HTTP server whose connections become links over real sockets; the documents behind it are in memory. */
+/** An HTTP server that upgrades real sockets to links. Its documents are in memory. */
+import { once } from "node:events";
 import { type IncomingMessage, type Server, type ServerResponse, createServer } from "node:http";
 import { createServer as createSecureServer } from "node:https";
 import type { AddressInfo } from "node:net";
@@ -15,6 +16,7 @@ import { documentUpgrades } from "../../../src/server/websocket/document-upgrade
 import { Upgrades } from "../../../src/server/websocket/upgrades.ts";
 import { WebSocketDialer } from "../../../src/server/websocket/web-socket-dialer.ts";
 import { MemoryExchange } from "../../documents/links/memory-exchange.ts";
+import { listenLocally } from "../../resources.ts";
 
 export interface SocketWorldOptions {
   readonly source?: string;
@@ -68,9 +70,7 @@ export class SocketWorld implements AsyncDisposable {
     const { tls } = options;
     const server =
       tls === undefined ? createServer(echo) : createSecureServer(tlsOptions(tls) as object, echo);
-    await new Promise<void>((resolve) => {
-      server.listen(0, "127.0.0.1", resolve);
-    });
+    await listenLocally(server);
     return new SocketWorld(server, options);
   }
 
@@ -88,9 +88,7 @@ export class SocketWorld implements AsyncDisposable {
     this.links.stop();
     await this.upgrades.close();
     this.#server.closeAllConnections();
-    await new Promise((resolve) => {
-      this.#server.close(resolve);
-    });
+    await once(this.#server.close(), "close");
   }
 }
 

@@ -1,29 +1,26 @@
 /** Dialing peers over real WebSockets: Truba nodes, plain peers, and those who are neither. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { createServer } from "node:http";
-import { type AddressInfo, createServer as createTcpServer } from "node:net";
+import { createServer as createTcpServer } from "node:net";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { WebSocketServer } from "ws";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import type { Dialed, MessageLinkEvents } from "../../../src/documents/links/message-link.ts";
-import { hashOf } from "../../../src/server/access.ts";
 import { WebSocketDialer, urlOf } from "../../../src/server/websocket/web-socket-dialer.ts";
 import { Certificates, noOpenssl } from "../../certificates.ts";
+import { until } from "../../checks.ts";
 import { idsOf } from "../../documents/links/linked-nodes.ts";
+import { closedPort, listenLocally } from "../../resources.ts";
+import { tokenOf } from "../ports.ts";
 import { SocketWorld, peerAt } from "./socket-world.ts";
 
 const never = new AbortController().signal;
 const asked = new Map([["truba", "1"]]);
 
-async function until(holds: () => boolean): Promise<void> {
-  const deadline = performance.now() + 5_000;
-  while (!holds()) {
-    assert.ok(performance.now() < deadline, "it takes too long");
-    await sleep(2);
-  }
-}
+const dialPort = (port: number) => new WebSocketDialer().dial(peerAt(port), asked, never);
 
 /** Binds a link to a record of what it tells. */
 function listenTo({ link }: Dialed) {
@@ -45,17 +42,12 @@ async function others(handle: (server: WebSocketServer) => void) {
   const server = createServer();
   const sockets = new WebSocketServer({ server });
   handle(sockets);
-  await new Promise<void>((resolve) => {
-    server.listen(0, "127.0.0.1", resolve);
-  });
-  const { port } = server.address() as AddressInfo;
+  const port = await listenLocally(server);
   return {
     port,
     async [Symbol.asyncDispose]() {
       for (const client of sockets.clients) client.terminate();
-      await new Promise((resolve) => {
-        server.close(resolve);
-      });
+      await once(server.close(), "close");
     },
   };
 }
@@ -108,37 +100,31 @@ suite("dialing a peer", () => {
     await using odd = await others((server) =>
       server.on("headers", (headers) => headers.push("Truba-Documents: yes")),
     );
-    const dialed = await new WebSocketDialer().dial(peerAt(odd.port), asked, never);
+    const dialed = await dialPort(odd.port);
     assert.equal(dialed.version, 0);
     listenTo(dialed);
     dialed.link.close(1000, "");
   });
 
   test("a refusal is told with its words, whatever it is made of", async () => {
-    const tokens = [{ name: "x", role: "peer", sha256: hashOf(Buffer.from("y")).toString("hex") }];
-    await using world = await SocketWorld.start({ tokens: tokens as never });
+    const tokens = [tokenOf("x", "peer", "y")];
+    await using world = await SocketWorld.start({ tokens });
     const dial = (token?: string) =>
       new WebSocketDialer({ token }).dial(world.peer, asked, never).then(listenTo);
     await assert.rejects(dial(), /the peer answered 401 NOAUTH: the node wants a token/);
     await assert.rejects(dial("wrong"), /the peer answered 401 WRONGPASS/);
     await dial("y");
     const server = createServer((_, response) => response.writeHead(418).end("{not json"));
-    await new Promise<void>((resolve) => {
-      server.listen(0, "127.0.0.1", resolve);
-    });
-    const { port } = server.address() as AddressInfo;
-    const other = new WebSocketDialer().dial(peerAt(port), asked, never);
+    const port = await listenLocally(server);
+    const other = dialPort(port);
     await assert.rejects(other, /the peer answered 418$/);
     server.close();
   });
 
   test("nobody there, and nobody who speaks: an error in words; a dial can be given up", async () => {
-    await assert.rejects(new WebSocketDialer().dial(peerAt(1), asked, never), /ECONNREFUSED/);
+    await assert.rejects(dialPort(await closedPort()), /ECONNREFUSED/);
     const silent = createTcpServer(() => {});
-    await new Promise<void>((resolve) => {
-      silent.listen(0, "127.0.0.1", resolve);
-    });
-    const { port } = silent.address() as AddressInfo;
+    const port = await listenLocally(silent);
     const abort = new AbortController();
     const dialing = new WebSocketDialer().dial(peerAt(port), asked, abort.signal);
     setTimeout(() => abort.abort(), 50);
@@ -150,7 +136,7 @@ suite("dialing a peer", () => {
     await using plain = await others((server) =>
       server.on("connection", (socket) => socket.pause()),
     );
-    const dialed = await new WebSocketDialer().dial(peerAt(plain.port), asked, never);
+    const dialed = await dialPort(plain.port);
     const told = listenTo(dialed);
     const started = performance.now();
     dialed.link.close(1000, "done");
@@ -165,7 +151,7 @@ suite("dialing a peer", () => {
         socket.send("x".repeat(limits.documentMessageMaxBytes + 1)),
       ),
     );
-    const dialed = await new WebSocketDialer().dial(peerAt(plain.port), asked, never);
+    const dialed = await dialPort(plain.port);
     const told = listenTo(dialed);
     await until(() => told.closed !== undefined);
     assert.match(must(told.closed), /Max payload size exceeded/);
@@ -185,11 +171,7 @@ suite("dialing a peer", () => {
     async () => {
       using certificates = new Certificates();
       const { server, authority, stranger } = certificates;
-      const tls = {
-        certificate: server.certificate,
-        key: server.key,
-        clientAuthorities: undefined,
-      };
+      const tls = { ...server, clientAuthorities: undefined };
       await using world = await SocketWorld.start({ tls });
       const peer = peerAt(world.port, true);
       assert.match(urlOf(peer, asked), /^wss:\/\/localhost:\d+\/ws\?truba=1$/);
