@@ -7,7 +7,7 @@ import { session } from "../src/client/definitions.ts";
 import { TestNode } from "./client/test-node.ts";
 import { ExampleFolder, examplesOf } from "./docs-examples.ts";
 import { exportsOf, undocumented } from "./docs-exports.ts";
-import { TemporaryFolder } from "./resources.ts";
+import { TemporaryDirectory } from "./resources.ts";
 
 const root = join(import.meta.dirname, "..");
 const page = readFileSync(join(root, "docs", "api.md"), "utf8");
@@ -55,7 +55,7 @@ suite("docs/api.md", () => {
     const examples = examplesOf(page);
     assert.ok(examples.length >= 10, `${examples.length} examples`);
     await using node = await TestNode.start({ sessions: [session("checkout")] });
-    using folder = new TemporaryFolder();
+    using folder = new TemporaryDirectory();
     // The page has the well-known ports; these are free ones.
     const ran = new ExampleFolder(folder.path, examples, {
       "127.0.0.1:8765": node.address,

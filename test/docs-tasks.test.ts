@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { pluck } from "./checks.ts";
 import { TestNode } from "./client/test-node.ts";
 import { ExampleFolder, examplesOf } from "./docs-examples.ts";
-import { TemporaryFolder } from "./resources.ts";
+import { TemporaryDirectory } from "./resources.ts";
 
 const pages = ["tasks.md", "from-bullmq.md", "from-sqs.md"];
 
@@ -17,7 +17,7 @@ test(`the examples of ${pages.join(", ")}`, async () => {
   const examples = examplesOf(texts.join("\n"));
   assert.ok(examples.length >= pages.length);
   await using node = await TestNode.start({ sessions: [] });
-  using folder = new TemporaryFolder();
+  using folder = new TemporaryDirectory();
   const ran = new ExampleFolder(folder.path, examples, {
     "127.0.0.1:8765": node.address,
     "http://127.0.0.1:8080": await node.httpUrl(),

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 /** An empty folder. `using` removes it. */
-export class TemporaryFolder implements Disposable {
+export class TemporaryDirectory implements Disposable {
   readonly path = mkdtempSync(join(tmpdir(), "truba-test-"));
 
   [Symbol.dispose](): void {

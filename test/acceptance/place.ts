@@ -2,9 +2,9 @@
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { copiedFrom } from "../engine.ts";
-import { TemporaryFolder } from "../resources.ts";
+import { TemporaryDirectory } from "../resources.ts";
 
-export class Place extends TemporaryFolder {
+export class Place extends TemporaryDirectory {
   #deaths = 0;
 
   /** The data directory of the database. */

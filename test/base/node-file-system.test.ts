@@ -7,7 +7,7 @@ import { suite, test } from "node:test";
 import { silentLogger } from "../../src/base/logger.ts";
 import { NodeFileSystem } from "../../src/base/node-file-system.ts";
 import { fileSystemContract } from "../contract/file-system.ts";
-import { TemporaryFolder } from "../resources.ts";
+import { TemporaryDirectory } from "../resources.ts";
 
 function temporary(): { root: string; dispose: () => void } {
   const root = fs.mkdtempSync(join(tmpdir(), "truba-files-"));
@@ -29,7 +29,7 @@ fileSystemContract("NodeFileSystem with locks as on macOS", () => ({
 
 suite("NodeFileSystem", () => {
   test("one directory under two names is one lock", async () => {
-    using folder = new TemporaryFolder();
+    using folder = new TemporaryDirectory();
     const root = folder.path;
     const files = new NodeFileSystem();
     files.makeDirectorySync(`${root}/data`);
@@ -51,7 +51,7 @@ suite("NodeFileSystem", () => {
   );
 
   test("a file system without sync of directories is warned of once, by path; other errors are thrown", async () => {
-    using folder = new TemporaryFolder();
+    using folder = new TemporaryDirectory();
     const root = folder.path;
     const warned: object[] = [];
     const logger = { ...silentLogger, warn: (fields: object) => void warned.push(fields) };
@@ -83,7 +83,7 @@ suite("NodeFileSystem", () => {
   });
 
   test("an error of an open file names its path", () => {
-    using folder = new TemporaryFolder();
+    using folder = new TemporaryDirectory();
     const root = folder.path;
     const handle = new NodeFileSystem().openSync(`${root}/file`, "create");
     using _ = replaced({

@@ -8,12 +8,12 @@ import { crc32 } from "node:zlib";
 
 import { BareServer, BATCH_HEADER_BYTES, Log } from "../../bench/bare-server.ts";
 import { command, ReplyError, RespClient } from "../../bench/resp-client.ts";
-import { TemporaryFolder } from "../resources.ts";
+import { TemporaryDirectory } from "../resources.ts";
 
 const LOG_BYTES = 64 * 1024;
 
 async function start() {
-  const folder = new TemporaryFolder();
+  const folder = new TemporaryDirectory();
   const path = join(folder.path, "wal");
   const server = new BareServer(new Log(path, LOG_BYTES));
   const port = await server.listen(0);
@@ -85,7 +85,7 @@ suite("the bare server, the floor of the benchmark", () => {
   });
 
   test("no answer to a SET, nor to a GET behind it, leaves before the commit", async () => {
-    using folder = new TemporaryFolder();
+    using folder = new TemporaryDirectory();
     const log = new WatchedLog(join(folder.path, "wal"), LOG_BYTES);
     const server = new BareServer(log);
     try {

@@ -15,7 +15,7 @@ import { VirtualClock } from "../../src/base/virtual-clock.ts";
 import { Node } from "../../src/node/node.ts";
 import { open } from "../../src/embedded/open.ts";
 import { assertAscending } from "../checks.ts";
-import { TemporaryFolder } from "../resources.ts";
+import { TemporaryDirectory } from "../resources.ts";
 
 const refuses = (options: object, message: RegExp) =>
   assert.rejects(open({ memory: true, clock: new VirtualClock(), ...options }), message);
@@ -42,7 +42,7 @@ suite("open", () => {
   });
 
   test("opens in memory for { memory: true } only; a folder is a path or a file: URL, and all else is refused", async () => {
-    using root = new TemporaryFolder();
+    using root = new TemporaryDirectory();
     const folder = join(root.path, "my data");
     const task = await open(pathToFileURL(folder)).then(async (db) => {
       await using first = db;

@@ -4,9 +4,9 @@ import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
 import { historyPath, isKept, LineHistory } from "../../../src/cli/repl/line-history.ts";
-import { TemporaryFolder } from "../../resources.ts";
+import { TemporaryDirectory } from "../../resources.ts";
 
-class Place extends TemporaryFolder {
+class Place extends TemporaryDirectory {
   readonly file = historyPath({ XDG_STATE_HOME: this.path });
 }
 
