@@ -12,6 +12,8 @@ import { Violation } from "./violation.ts";
 export class Promises {
   /** By partition, replica and term. */
   readonly #votes = new Map<string, ReplicaId>();
+  /** The newest read round of a leader, by partition and term. */
+  readonly #rounds = new Map<string, number>();
 
   /** Throws Violation. */
   leaves(node: Node, partition: number, message: Message): void {
@@ -21,6 +23,20 @@ export class Promises {
       this.#voted(partition, message, to);
       checkVote(node, partition, message);
     } else if (type === messageTypes.appendResponse) checkAcknowledgement(node, partition, message);
+    else if (type === messageTypes.heartbeat && message.context > 0)
+      this.#asked(partition, message);
+  }
+
+  /** If a round's number came again, a late answer would confirm a later read. */
+  #asked(partition: number, { term, context }: Message): void {
+    const key = `${partition} ${term}`;
+    const newest = this.#rounds.get(key) ?? 0;
+    this.#rounds.set(key, context);
+    if (context < newest)
+      throw new Violation(
+        partition,
+        `P2 (thesis 6.4): read round ${context} follows round ${newest} in term ${term}`,
+      );
   }
 
   #voted(partition: number, { from, term }: Message, candidate: ReplicaId): void {
