@@ -109,13 +109,15 @@ export class Seats {
   /** Returns whether the roster is on disk. */
   #store(roster: Roster): boolean {
     const { identity, groups } = this.#node;
+    const before = identity.membership;
     const isReplaceable = groups.every((_, partition) => {
       const raft = this.group(partition)?.raft;
       if (raft?.isVoter !== true) return true;
+      // The change may make it the only voter, although the factor has been raised again since.
+      if (raft.isChanging && before?.isReplaceable !== true) return false;
       const { voters, outgoing } = raft.configuration;
       return votersWanted(roster) > 1 && voters.length > 1 && outgoing.length !== 1;
     });
-    const before = identity.membership;
     if (before?.roster === roster && before.isReplaceable === isReplaceable) return true;
     try {
       identity.storeMembership({ roster, isReplaceable });

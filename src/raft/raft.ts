@@ -257,6 +257,11 @@ export class Raft {
     return this.#replica.members.isVoter(this.id);
   }
 
+  /** It leads, and its log may hold a change of the configuration that is not applied yet. */
+  get isChanging(): boolean {
+    return this.#replica.pendingConfigurationIndex > this.#replica.log.applied;
+  }
+
   /** Voters that hold every committed entry, at least. */
   get majority(): number {
     return Math.floor(this.#replica.members.voters.length / 2) + 1;
