@@ -32,7 +32,9 @@ export class NodeNetwork implements Network {
     return new Promise((resolve, reject) => {
       const socket = new Socket({ allowHalfOpen: true });
       socket.once("error", reject);
-      socket.connect({ host: address.host, port: address.port, noDelay: true }, () => {
+      socket.connect({ host: address.host, port: address.port }, () => {
+        // As an option of `connect` it is ignored, and a small write may wait 40 ms.
+        socket.setNoDelay(true);
         socket.setKeepAlive(true, limits.tcpKeepAliveMs);
         socket.off("error", reject);
         resolve(new NodeConnection(socket));

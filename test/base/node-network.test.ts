@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
-import { connect as connectSocket } from "node:net";
+import { connect as connectSocket, Socket } from "node:net";
 import { suite, test } from "node:test";
 import { setTimeout as wait } from "node:timers/promises";
 import { NodeNetwork } from "../../src/base/node-network.ts";
@@ -64,6 +64,15 @@ suite("NodeNetwork", () => {
     connection.destroy();
     for (const end of ends) end.connection.destroy();
     await listener.close();
+  });
+
+  test("an outgoing connection turns Nagle's algorithm off", async (t) => {
+    const { mock } = t.mock.method(Socket.prototype, "setNoDelay");
+    const network = new NodeNetwork();
+    const listener = await network.listen({ host: "127.0.0.1", port: 0 }, (one) => one.destroy());
+    (await network.connect(listener.address)).destroy();
+    await listener.close();
+    assert.deepEqual(mock.calls[0]?.arguments, [true]);
   });
 
   test("a host that is not there is the operating system's error", async () => {
