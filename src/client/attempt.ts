@@ -61,7 +61,8 @@ export class Attempt implements HandlerContext {
   }
 
   /** Gives the handler's result, or rejects with HandlerTimeout. */
-  run<T>(handler: () => T | Promise<T>): Promise<T> {
+  async run<T>(handler: () => T | Promise<T>): Promise<T> {
+    if (this.#timer === undefined) return await handler();
     return new Promise((resolve, reject) => {
       this.#timedOut = reject;
       // A handler that throws before its first await rejects as well.

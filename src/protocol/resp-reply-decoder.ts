@@ -97,14 +97,17 @@ export class RespReplyDecoder {
       return this.#fail("a line does not end in CRLF");
     }
     const type = String.fromCharCode(this.#buffer[this.#at] ?? 0);
-    const line = this.#buffer.toString("utf8", this.#at + 1, newline - 1);
     if (this.#replyBytes + newline - this.#at > limits.respSkipMaxBytes) {
       return this.#fail("the reply is too long");
     }
-    if (type === "$" || type === "=" || type === "!")
-      return this.#readBulk(type, line, newline + 1);
+    // Most elements begin with a plain number, which needs no string.
+    const number = plainNumber(this.#buffer, this.#at + 1, newline - 1);
+    if (number >= 0 && (type === "$" || type === "=" || type === "!"))
+      return this.#readBulk(type, number, newline + 1);
+    const start = this.#at + 1;
     this.#at = newline + 1;
-    return this.#readLine(type, line);
+    if (number >= 0 && type === ":") return this.#give(number);
+    return this.#readLine(type, this.#buffer.toString("utf8", start, newline - 1));
   }
 
   /** The place of the LF that ends the line of the next element; -1 if it has not arrived. */
@@ -122,13 +125,7 @@ export class RespReplyDecoder {
     return -1;
   }
 
-  #readBulk(type: string, line: string, bodyStart: number): ReplyProgress {
-    if (type === "$" && line === "-1") {
-      this.#at = bodyStart;
-      return this.#give(null);
-    }
-    const length = parseCount(line);
-    if (length < 0) return this.#fail(`${shown(line)} is no length`);
+  #readBulk(type: string, length: number, bodyStart: number): ReplyProgress {
     if (this.#replyBytes + length > limits.respSkipMaxBytes) {
       return this.#fail("the reply is too long");
     }
@@ -138,7 +135,7 @@ export class RespReplyDecoder {
       return this.#fail("a bulk does not end in CRLF");
     }
     this.#at = end + 2;
-    if (type === "$") return this.#give(Buffer.from(this.#buffer.subarray(bodyStart, end)));
+    if (type === "$") return this.#give(copyOf(this.#buffer, bodyStart, end));
     const text = this.#buffer.toString("utf8", bodyStart, end);
     if (type === "!") return this.#give(new RespError(text));
     // A verbatim text starts with its format and a colon: `txt:`.
@@ -148,6 +145,11 @@ export class RespReplyDecoder {
 
   #readLine(type: string, line: string): ReplyProgress {
     switch (type) {
+      case "$":
+      case "=":
+      case "!":
+        if (type === "$" && line === "-1") return this.#give(null);
+        return this.#fail(`${shown(line)} is no length`);
       case "+":
         return this.#give(line);
       case "-":
@@ -253,4 +255,24 @@ export class RespReplyDecoder {
 function parseCount(line: string): number {
   if (!/^\d{1,10}$/.test(line)) return -1;
   return Number(line);
+}
+
+/** The value of 1 to 15 digits, which is always a safe integer; -1 for anything else. */
+function plainNumber(bytes: Buffer, start: number, end: number): number {
+  if (end === start || end - start > 15) return -1;
+  let number = 0;
+  for (let at = start; at < end; at++) {
+    const digit = (bytes[at] ?? 0) - 0x30;
+    if (digit < 0 || digit > 9) return -1;
+    number = number * 10 + digit;
+  }
+  return number;
+}
+
+/** Short bulks, such as the names of fields, are copied fastest by a loop. */
+function copyOf(bytes: Buffer, start: number, end: number): Buffer {
+  const copy = Buffer.allocUnsafe(end - start);
+  if (copy.length > 32) bytes.copy(copy, 0, start, end);
+  else for (let at = start; at < end; at++) copy[at - start] = bytes[at] ?? 0;
+  return copy;
 }
