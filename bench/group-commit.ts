@@ -18,7 +18,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
-import type { FileHandle } from "../src/base/file-system.ts";
+import type { FileHandle, OpenMode } from "../src/base/file-system.ts";
 import { NodeFileSystem } from "../src/base/node-file-system.ts";
 import { operationCodes } from "../src/machines/operation.ts";
 import type { Outcome } from "../src/machines/outcome.ts";
@@ -86,7 +86,7 @@ class Client {
 class MeasuredFiles extends NodeFileSystem {
   spentMs = 0;
 
-  override openSync(path: string, mode: "read" | "write" | "create"): FileHandle {
+  override openSync(path: string, mode: OpenMode): FileHandle {
     const handle = super.openSync(path, mode);
     const write = handle.writeSync.bind(handle);
     const sync = handle.syncDataSync.bind(handle);

@@ -15,7 +15,7 @@ import { posix } from "node:path";
 import { assert } from "../src/base/assert.ts";
 import type { Clock } from "../src/base/clock.ts";
 import { TrubaError } from "../src/base/errors.ts";
-import type { FileHandle, FileSystem } from "../src/base/file-system.ts";
+import type { FileHandle, FileSystem, OpenMode } from "../src/base/file-system.ts";
 import type { Random } from "../src/base/random.ts";
 import { losePower, visitSectors } from "./crash-chooser.ts";
 import type { CrashChooser, SectorWrite } from "./crash-chooser.ts";
@@ -90,7 +90,7 @@ export class SimulatedFileSystem implements FileSystem {
     if (directories.length > 0) this.#tree.syncAll();
   }
 
-  openSync(path: string, mode: "read" | "write" | "create"): FileHandle {
+  openSync(path: string, mode: OpenMode): FileHandle {
     const operation: Operation = { kind: mode === "create" ? "create" : "open", path };
     const file = this.#run(operation, () => {
       if (mode !== "create") return this.#tree.file(path, "open");

@@ -9,8 +9,7 @@
  * System errors are thrown unchanged (`code` = ENOENT, ENOSPC, EIO, …) for the caller to handle.
  */
 export interface FileSystem {
-  /** For `read` and `write` the file must exist; for `create` it must not. All modes can read. */
-  openSync(path: string, mode: "read" | "write" | "create"): FileHandle;
+  openSync(path: string, mode: OpenMode): FileHandle;
   /** Names in a directory, sorted. */
   listSync(directory: string): string[];
   existsSync(path: string): boolean;
@@ -35,6 +34,12 @@ export interface FileSystem {
    */
   lock(directory: string, listener?: LockListener): Promise<{ release(): void }>;
 }
+
+/**
+ * For `create` the file must not exist; for the others it must. All modes can read. `append` is for
+ * the only writer of a log: a write may zero the bytes behind it, up to the end of its 4 KiB page.
+ */
+export type OpenMode = "read" | "write" | "append" | "create";
 
 /** Receives the events of a lock. */
 export interface LockListener {

@@ -1,7 +1,7 @@
 /** Files in memory, for users' tests and other temporary data. Never slow, full or damaged. */
 import { assert } from "./assert.ts";
 import { TrubaError } from "./errors.ts";
-import type { FileHandle, FileSystem } from "./file-system.ts";
+import type { FileHandle, FileSystem, OpenMode } from "./file-system.ts";
 import { PagedBytes } from "./paged-bytes.ts";
 
 const freeBytes = 2 ** 40;
@@ -12,7 +12,7 @@ export class MemoryFileSystem implements FileSystem {
   /** Directory → the lock that is held on it. */
   readonly #locks = new Map<string, symbol>();
 
-  openSync(path: string, mode: "read" | "write" | "create"): FileHandle {
+  openSync(path: string, mode: OpenMode): FileHandle {
     const known = this.#files.get(path);
     if (mode === "create") {
       if (known !== undefined || this.#directories.has(path)) throw systemError("EEXIST", path);
@@ -23,7 +23,7 @@ export class MemoryFileSystem implements FileSystem {
     }
     if (known === undefined)
       throw systemError(this.#directories.has(path) ? "EISDIR" : "ENOENT", path);
-    return new MemoryFileHandle(known, path, mode === "write");
+    return new MemoryFileHandle(known, path, mode !== "read");
   }
 
   listSync(directory: string): string[] {

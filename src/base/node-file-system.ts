@@ -2,13 +2,14 @@
 import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { dirname } from "node:path";
-import { assert } from "./assert.ts";
+import { AssertionError } from "./assert.ts";
+import { DirectAppender } from "./direct-appender.ts";
 import { errorText, systemErrorCode } from "./errors.ts";
-import type { FileHandle, FileSystem, LockListener } from "./file-system.ts";
+import type { FileHandle, FileSystem, LockListener, OpenMode } from "./file-system.ts";
 import { lockFolder } from "./folder-lock.ts";
 import { type Logger, silentLogger } from "./logger.ts";
 
-const openFlags = { read: "r", write: "r+", create: "wx+" } as const;
+const openFlags = { read: "r", write: "r+", append: "r+", create: "wx+" } as const;
 
 /** Errors of file systems without directory sync: shared VM folders, some network mounts. */
 const noDirectorySync: ReadonlySet<string | undefined> = new Set([
@@ -38,8 +39,19 @@ export class NodeFileSystem implements FileSystem {
     this.#logger = logger;
   }
 
-  openSync(path: string, mode: "read" | "write" | "create"): FileHandle {
-    return new NodeFileHandle(fs.openSync(path, openFlags[mode]), path);
+  openSync(path: string, mode: OpenMode): FileHandle {
+    const cached = new NodeFileHandle(fs.openSync(path, openFlags[mode]), path);
+    if (mode !== "append" || this.#platform !== "linux") return cached;
+    let direct: FileHandle | undefined;
+    try {
+      const { O_WRONLY, O_DIRECT } = fs.constants;
+      direct = new NodeFileHandle(fs.openSync(path, O_WRONLY | O_DIRECT), path);
+      return new DirectAppender({ cached, direct });
+    } catch {
+      // No direct writes on this file system, or no descriptor to spare: the cache serves too.
+      direct?.closeSync();
+      return cached;
+    }
   }
 
   listSync(directory: string): string[] {
@@ -238,7 +250,7 @@ class NodeFileHandle implements FileHandle {
 
   /** Descriptors are reused, so a late write would land in another file. */
   #mustBeOpen(): void {
-    assert(this.#open, `file "${this.#path}" is used after it was closed`);
+    if (!this.#open) throw new AssertionError(`file "${this.#path}" is used after it was closed`);
   }
 }
 

@@ -134,7 +134,7 @@ export class BatchWriter {
     this.#position = at.position;
     this.#sequence = at.sequence;
     const path = pathOf(this.#options.directory, segmentFile(at.segment));
-    this.#handle = this.#options.files.openSync(path, "write");
+    this.#handle = this.#options.files.openSync(path, "append");
     if (at.position > segmentHeaderBytes) return;
     const write = this.#restatement();
     write.handle.writeSync(write.bytes, write.position);
@@ -279,7 +279,7 @@ export class BatchWriter {
     const path = pathOf(directory, segmentFile(id));
     yield {
       act: () => {
-        this.#handle = files.openSync(spare, "write");
+        this.#handle = files.openSync(spare, "append");
       },
     };
     const handle = must(this.#handle);
@@ -307,7 +307,7 @@ export class BatchWriter {
   }
 
   #placed(batch: BatchBuffer): DiskWrite {
-    assert(this.#fits(batch), `a batch does not fit a segment of ${this.#length} bytes`);
+    assert(this.#fits(batch), "a batch does not fit its segment");
     const bytes = batch.finish(this.#place());
     return { handle: must(this.#handle), bytes, position: this.#position };
   }

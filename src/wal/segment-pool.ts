@@ -9,7 +9,7 @@ import { must } from "../base/assert.ts";
 import { nextTurn } from "../base/clock.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import { errorText, isOutOfFiles, isOutOfSpace, TrubaError } from "../base/errors.ts";
-import type { FileSystem } from "../base/file-system.ts";
+import type { FileHandle, FileSystem } from "../base/file-system.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import { nextSpareNumber } from "./recovery.ts";
@@ -300,9 +300,11 @@ export class SegmentPool {
     const { files, directory, segmentBytes } = this.#options;
     const name = this.#newName();
     const path = pathOf(directory, name);
-    const handle = files.openSync(`${path}.tmp`, "create");
+    files.openSync(`${path}.tmp`, "create").closeSync();
+    let handle: FileHandle | undefined;
     let finished = false;
     try {
+      handle = files.openSync(`${path}.tmp`, "append");
       const zeros = Buffer.alloc(Math.min(zeroBytes, segmentBytes));
       for (let at = 0; at < segmentBytes && !this.#stopped; at += zeros.length)
         await handle.write(zeros.subarray(0, Math.min(zeros.length, segmentBytes - at)), at);
@@ -311,7 +313,7 @@ export class SegmentPool {
         finished = true;
       }
     } finally {
-      handle.closeSync();
+      handle?.closeSync();
       if (!finished) files.unlinkSync(`${path}.tmp`);
     }
     if (!finished) return;

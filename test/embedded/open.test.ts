@@ -4,7 +4,7 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import type { FileHandle } from "../../src/base/file-system.ts";
+import type { FileHandle, OpenMode } from "../../src/base/file-system.ts";
 import { limits } from "../../src/base/limits.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
@@ -22,7 +22,7 @@ const refuses = (options: object, message: RegExp) =>
 
 /** Its syncs are so slow that the log moves them to the thread pool. */
 class SlowFileSystem extends MemoryFileSystem {
-  override openSync(path: string, mode: "read" | "write" | "create"): FileHandle {
+  override openSync(path: string, mode: OpenMode): FileHandle {
     const file = super.openSync(path, mode);
     file.syncDataSync = () => {
       const end = performance.now() + 2 * limits.walSyncSlowMs;
