@@ -64,6 +64,8 @@ const noEntries: readonly LogEntry[] = [];
 export class RaftLog implements SharedLog, GroupReplica {
   /** Has something to do in the node's next turn; kept by `RaftLogs`. */
   marked = false;
+  /** Is told of the end of the next flush; kept by `RaftLogs`. */
+  awaitsFlush = false;
   /** The membership interface. */
   readonly group: RaftGroup;
   readonly changes = new PendingEntries<Configuration>();

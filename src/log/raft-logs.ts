@@ -43,8 +43,8 @@ export class RaftLogs {
   readonly #logs = new Map<number, RaftLog>();
   /** Logs with something to do, each once. */
   readonly #marked = new Fifo<RaftLog>();
-  /** Logs that wait for the end of a flush. */
-  readonly #waiting = new Set<RaftLog>();
+  /** Logs that wait for the end of a flush, each once. */
+  readonly #waiting = new Fifo<RaftLog>();
   /** True until a flush ends with nothing more staged: by then every sole voter leads. */
   #starting = false;
   #failed = false;
@@ -149,7 +149,9 @@ export class RaftLogs {
   #turn(): void {
     for (let log = this.#marked.shift(); log !== undefined; log = this.#marked.shift()) {
       log.marked = false;
-      if (log.collect()) this.#waiting.add(log);
+      if (!log.collect() || log.awaitsFlush) continue;
+      log.awaitsFlush = true;
+      this.#waiting.push(log);
     }
     this.#options.sender?.flush?.();
   }
@@ -159,11 +161,11 @@ export class RaftLogs {
   }
 
   #durable(): void {
-    for (const log of this.#waiting) {
+    for (let log = this.#waiting.shift(); log !== undefined; log = this.#waiting.shift()) {
+      log.awaitsFlush = false;
       log.durable();
       this.#mark(log);
     }
-    this.#waiting.clear();
     // Logs that wait for the next flush register again.
     this.#turn();
     if (this.#starting) {

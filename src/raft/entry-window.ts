@@ -80,6 +80,8 @@ export class EntryWindow {
 
   /** Entries in [`from`, `to`), which must be held: up to `maxBytes`, but at least one, if any. */
   slice(from: Index, to: Index, maxBytes: number): Entry[] {
+    // The usual case. An empty list would grow to 17 places for its first entry.
+    if (to === from + 1) return [this.get(from)];
     const entries: Entry[] = [];
     let bytes = 0;
     for (let index = from; index < to; index++) {

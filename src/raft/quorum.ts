@@ -44,6 +44,7 @@ function majorityIndex(
   matchOf: (id: ReplicaId) => Index | undefined,
 ): Index {
   if (voters.length === 0) return Infinity;
+  if (voters.length === 1) return matchOf(voters[0] as ReplicaId) ?? 0;
   let missing = majorityOf(voters);
   let above = Infinity;
   while (missing > 0) {

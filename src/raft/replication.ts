@@ -21,9 +21,7 @@ import {
 export function appendOwn(replica: RaftReplica, proposals: readonly Proposal[]): void {
   const { log, term } = replica;
   let index = log.last;
-  const entries: Entry[] = [];
-  for (const { kind, data } of proposals) entries.push({ index: ++index, term, kind, data });
-  log.append(entries);
+  log.append(proposals.map(({ kind, data }) => ({ index: ++index, term, kind, data })));
   replica.uncommittedBytes += dataBytesOf(proposals);
   replica.sendDurable(messageTypes.appendResponse, replica.id, { index });
 }

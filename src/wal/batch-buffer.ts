@@ -6,8 +6,8 @@
  * Hot: about ten records per batch, thousands of batches per second. No objects per record.
  */
 import { assert } from "../base/assert.ts";
-import { roundUp } from "../base/bytes.ts";
-import { checksum } from "../base/checksum.ts";
+import { roundUp, viewOf } from "../base/bytes.ts";
+import { checksumIn } from "../base/checksum.ts";
 import {
   commitBytes,
   formatVersion,
@@ -82,7 +82,6 @@ export class BatchBuffer {
     this.#count = 0;
     this.#wholeBodies = 0;
     this.#frees = false;
-    this.#groups.length = 0;
   }
 
   /** Copies one record in. `group` is undefined for records of the log itself. */
@@ -104,14 +103,15 @@ export class BatchBuffer {
     view.setUint32(start + 12, body.length, true);
     setU64(view, start + 16, index);
     setU64(view, start + 24, term);
-    view.setUint32(start + 44, checksum(body), true);
     view.setUint32(start + 48, 0, true);
     const bodyStart = start + recordHeaderBytes;
+    // The padding; the body overwrites its share of it.
+    if (end > bodyStart) view.setFloat64(end - 8, 0);
     this.#bytes.set(body, bodyStart);
-    for (let at = bodyStart + body.length; at < end; at++) this.#bytes[at] = 0;
+    view.setUint32(start + 44, checksumIn(view, bodyStart, bodyStart + body.length), true);
     if (this.#count === this.#starts.length) this.#growStarts();
     this.#starts[this.#count] = start;
-    this.#groups.push(group);
+    this.#groups[this.#count] = group;
     this.#count += 1;
     if (hasWholeBody(kind)) this.#wholeBodies += 1;
     if (kind === kinds.trim || kind === kinds.reset || kind === kinds.removed) this.#frees = true;
@@ -123,30 +123,28 @@ export class BatchBuffer {
     const commit = this.#length;
     const total = this.encodedBytes;
     this.#reserve(total);
-    const bytes = this.#bytes;
     const view = this.#view;
     let to = commit + recordHeaderBytes;
     for (let i = 0; i < this.#count; i++) {
       const start = this.#starts[i] ?? 0;
       this.#locate(start, place);
-      bytes.copy(bytes, to, start + identityStart, start + identityStart + identityBytes);
-      to += identityBytes;
-      if (!hasWholeBody(bytes[start + 5] ?? 0)) continue;
-      bytes.copy(bytes, to, start + recordHeaderBytes, start + recordHeaderBytes + voteBytes);
-      to += voteBytes;
+      // A body that is repeated too follows its header.
+      const repeated = identityBytes + (hasWholeBody(view.getUint8(start + 5)) ? voteBytes : 0);
+      for (let at = 0; at < repeated; at += 4, to += 4)
+        view.setInt32(to, view.getInt32(start + identityStart + at, true), true);
     }
     const bodyStart = commit + recordHeaderBytes;
-    bytes.fill(0, to, total);
+    if (to < total) view.setInt32(to, 0);
     view.setUint32(commit, recordMagicNumber, true);
     view.setUint32(commit + 4, formatVersion | (kinds.commit << 8), true);
     view.setUint32(commit + 8, this.#count, true);
     view.setUint32(commit + 12, to - bodyStart, true);
     setU64(view, commit + 16, place.sequence);
     setU64(view, commit + 24, commit);
-    view.setUint32(commit + 44, checksum(bytes.subarray(bodyStart, to)), true);
+    view.setUint32(commit + 44, checksumIn(view, bodyStart, to), true);
     view.setUint32(commit + 48, 0, true);
     this.#locate(commit, place);
-    return bytes.subarray(0, total);
+    return this.#bytes.subarray(0, total);
   }
 
   /** Tells each record's group that the batch is durable at `place`. */
@@ -172,7 +170,7 @@ export class BatchBuffer {
     const view = this.#view;
     setU64(view, start + 32, place.segment);
     view.setUint32(start + 40, place.offset + start, true);
-    const sum = checksum(this.#bytes.subarray(start, start + 52)) ^ place.salt;
+    const sum = checksumIn(view, start, start + 52) ^ place.salt;
     view.setUint32(start + 52, sum >>> 0, true);
   }
 
@@ -189,10 +187,6 @@ export class BatchBuffer {
     grown.set(this.#starts);
     this.#starts = grown;
   }
-}
-
-function viewOf(bytes: Buffer): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 function setU64(view: DataView, at: number, value: number): void {
