@@ -24,11 +24,12 @@ export interface Machine {
   apply(operation: OperationReader, moment: Moment): Outcome;
   /** Rebuilds derived state after a checkpoint was loaded. */
   loaded(): void;
+}
+
+/** A machine with deadlines. */
+export interface TimedMachine extends Machine {
   /** Log time at which its first deadline is due; Infinity if none. */
   nextDue(): number;
   /** Handles up to `maxRows` deadlines that are due at the moment; returns how many. */
   handleDue(moment: Moment, maxRows: number): number;
-  /** The same two for deadlines by the wall clock. `wallMs` is a leader's reading, from the log. */
-  nextByWall?(): number;
-  handleByWall?(wallMs: number, moment: Moment, maxRows: number): number;
 }

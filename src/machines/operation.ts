@@ -10,6 +10,7 @@
  * A group's body is a u16 count and so many operations in this same form, without request ids.
  */
 import { assert } from "../base/assert.ts";
+import { viewOf } from "../base/bytes.ts";
 
 /** Codes stand in logs and must keep their meaning for ever. */
 export const operationCodes = {
@@ -135,6 +136,7 @@ const arenaBytes = 262_144;
  */
 export class OperationWriter {
   #buffer = Buffer.allocUnsafeSlow(initialBytes);
+  #view = viewOf(this.#buffer);
   #start = 0;
   #at = 0;
   #operationAt = -1;
@@ -204,13 +206,21 @@ export class OperationWriter {
 
   f64(value: number): void {
     this.#room(8);
-    this.#at = this.#buffer.writeDoubleLE(value, this.#at);
+    this.#view.setFloat64(this.#at, value, true);
+    this.#at += 8;
   }
 
   /** Up to 255 bytes, behind their length. */
   short(source: Buffer): void {
     this.u8(source.length);
     this.bytesOf(source, 0, source.length);
+  }
+
+  /** As {@link short}, for ASCII text. */
+  shortAscii(text: string): void {
+    this.u8(text.length);
+    this.#room(text.length);
+    for (let i = 0; i < text.length; i++) this.#buffer[this.#at++] = text.charCodeAt(i);
   }
 
   bytesOf(source: Buffer, start = 0, end = source.length): void {
@@ -244,7 +254,7 @@ export class OperationWriter {
   #setLength(start: number): void {
     assert(start >= 0, "nothing is open");
     const at = this.#start + start;
-    this.#buffer.writeUInt32LE(this.#at - at - 4, at);
+    this.#view.setUint32(at, this.#at - at - 4, true);
   }
 
   #room(bytes: number): void {
@@ -256,6 +266,7 @@ export class OperationWriter {
     const larger = Buffer.allocUnsafeSlow(Math.max(arenaBytes, (used + bytes) * 2));
     this.#buffer.copy(larger, 0, this.#start, this.#at);
     this.#buffer = larger;
+    this.#view = viewOf(larger);
     this.#start = 0;
     this.#at = used;
   }

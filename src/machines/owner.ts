@@ -3,6 +3,7 @@
  * (docs/queues-and-sessions.md#holders). When the connection ends or the node restarts, its
  * work goes back at once. *Detached* work has no owner and goes back only when its time is over.
  */
+import { must } from "../base/assert.ts";
 import type { Moment } from "./machine.ts";
 import { NumberSet } from "./number-set.ts";
 import type { OperationReader, OperationWriter } from "./operation.ts";
@@ -49,6 +50,8 @@ export interface Holder {
 export class Holdings {
   /** Node → run. */
   readonly #nodes = new Map<number, Map<number, HeldByRun>>();
+  /** The last owner left with nothing keeps its entries: it usually takes more at once. */
+  #emptied: { readonly owner: Owner; readonly numbers: NumberSet } | undefined;
 
   add(owner: Owner, number: number): void {
     const runs = getOrMake(this.#nodes, owner.node, () => new Map<number, HeldByRun>());
@@ -58,13 +61,19 @@ export class Holdings {
   }
 
   remove(owner: Owner, number: number): void {
-    const runs = this.#nodes.get(owner.node);
-    const run = runs?.get(owner.run);
+    const run = this.#nodes.get(owner.node)?.get(owner.run);
     const numbers = run?.connections.get(owner.connection);
-    if (runs === undefined || run === undefined || numbers === undefined) return;
+    if (run === undefined || numbers === undefined) return;
     run.all.delete(number);
     numbers.delete(number);
-    if (numbers.size > 0) return;
+    if (numbers.size > 0 || numbers === this.#emptied?.numbers) return;
+    if (this.#emptied?.numbers.size === 0) this.#forget(this.#emptied.owner);
+    this.#emptied = { owner, numbers };
+  }
+
+  #forget(owner: Owner): void {
+    const runs = must(this.#nodes.get(owner.node));
+    const run = must(runs.get(owner.run));
     run.connections.delete(owner.connection);
     if (run.connections.size > 0) return;
     runs.delete(owner.run);

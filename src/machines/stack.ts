@@ -90,16 +90,19 @@ export class MachineStack {
 
   /** Log time at which the first deadline of any machine is due. */
   nextDue(): number {
-    let due = this.releasedOnce.nextDue();
-    for (const machine of this.#machines) due = Math.min(due, machine.nextDue());
-    return due;
+    // By name: a loop over several classes is slow, and every turn asks.
+    const { releasedOnce, records, queues, sessions } = this;
+    return Math.min(
+      releasedOnce.nextDue(),
+      records.nextDue(),
+      queues.nextDue(),
+      sessions.nextDue(),
+    );
   }
 
   /** The same by the wall clock. */
   nextByWall(): number {
-    let due = Infinity;
-    for (const machine of this.#machines) due = Math.min(due, machine.nextByWall?.() ?? Infinity);
-    return due;
+    return this.queues.nextByWall();
   }
 
   /** How many rows an owner holds. */
@@ -117,8 +120,10 @@ export class MachineStack {
     moment.number++;
     if (operation.code === operationCodes.group) return this.#applyGroup(operation, moment);
     if (operation.code === operationCodes.due) return this.#handleDue(moment);
-    if (operation.code === operationCodes.dueByWall)
-      return this.#handleByWall(operation.f64(), moment);
+    if (operation.code === operationCodes.dueByWall) {
+      this.queues.handleByWall(operation.f64(), limits.dueMaxRows);
+      return done;
+    }
     if (operation.code === operationCodes.forget)
       return { kind: "count", count: this.once.forget(operation.f64(), limits.dueMaxRows) };
     if (operation.code === operationCodes.disconnected) {
@@ -200,16 +205,9 @@ export class MachineStack {
     return { kind: "count", count };
   }
 
-  #handleByWall(wallMs: number, moment: Moment): Outcome {
-    let rows = 0;
-    for (const machine of this.#machines)
-      rows += machine.handleByWall?.(wallMs, moment, limits.dueMaxRows - rows) ?? 0;
-    return done;
-  }
-
   #handleDue(moment: Moment): Outcome {
     let rows = this.releasedOnce.handleDue(moment, limits.dueMaxRows);
-    for (const machine of this.#machines)
+    for (const machine of [this.records, this.queues, this.sessions])
       rows += machine.handleDue(moment, limits.dueMaxRows - rows);
     return done;
   }

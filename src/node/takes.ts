@@ -60,13 +60,13 @@ export class Takes {
     sink: OutcomeSink,
     tag: number,
   ): (() => void) | undefined {
-    const { partition, operation } = this.#queue(request, owner);
+    const { partition, operation, asked } = this.#queue(request, owner);
     const waitMs = checkedWait(request.waitMs);
     this.#parts.holds(owner, partition.id);
     // A missing queue is an error, which the log decides; `default` is made by its first push.
     const { queue } = request;
     if (waitMs === 0 || (queue !== "default" && !partition.stack.queues.has(queue))) {
-      this.#parts.submit(operation(request.count ?? 1), sink, tag);
+      this.#parts.submit(asked, sink, tag);
       return undefined;
     }
     return this.#wait(
@@ -149,13 +149,13 @@ export class Takes {
   #queue(
     request: RequestOf<"queue.pop">,
     owner: Owner,
-  ): { partition: Partition; operation: (count: number) => Operation } {
+  ): { partition: Partition; operation: (count: number) => Operation; asked: Operation } {
     const operation = (count: number): Operation =>
       operationOf({ verb: "queue.pop", request: { ...request, count } }, { owner, tag: "" });
-    const { slot } = operation(request.count ?? 1);
+    const asked = operationOf({ verb: "queue.pop", request }, { owner, tag: "" });
     const partitions = this.#parts.partitions();
-    const partition = partitions[partitionOfSlot(slot, partitions.length)] as Partition;
-    return { partition, operation };
+    const partition = partitions[partitionOfSlot(asked.slot, partitions.length)] as Partition;
+    return { partition, operation, asked };
   }
 
   #sessions(request: RequestOf<"session.take">, owner: Owner): WaitingParts {

@@ -60,7 +60,7 @@ export class Leadership implements OutcomeSink {
       partition.enqueue(this, 0);
       return;
     }
-    this.#due.set(this.#nextDue());
+    this.#due.setNoLater(this.#nextDue());
   }
 
   /** Called every second. Returns the nodes that are to be taken for dead. */

@@ -44,6 +44,11 @@ export class LogAlarm {
     });
   }
 
+  /** As {@link set}, but an earlier moment stays: one needless ring is cheaper than many timers. */
+  setNoLater(at: number): void {
+    if (at < this.#at) this.set(at);
+  }
+
   /** Unsets the alarm, so that setting the same moment rings again. */
   clear(): void {
     this.set(Infinity);

@@ -108,6 +108,8 @@ export class Partition implements Proposing {
   hasNews = true;
   #refusal: WriteRefusal | undefined;
   readonly #parts: PartitionParts;
+  /** This node has no replica of the partition. */
+  readonly #isAbsent: boolean;
   readonly #moment: Moment = { timestamp: 0, position: 0, number: 0, seed: 0 };
   readonly #writers = new Writers();
   /** {@link Writers.changes}, as far as this has looked. */
@@ -150,6 +152,7 @@ export class Partition implements Proposing {
     this.id = parts.id;
     this.log = parts.log;
     this.#parts = parts;
+    this.#isAbsent = parts.log instanceof AbsentLog;
     this.state = new State(parts.random.u32());
     this.stack = new MachineStack(this.state, this.#moment, parts);
     const { clock, logClock, log } = parts;
@@ -330,7 +333,7 @@ export class Partition implements Proposing {
    */
   async barrier(): Promise<void> {
     if (this.#stopped) throw errorOf(stopped);
-    if (this.log instanceof AbsentLog) throw errorOf(this.#noReplica());
+    if (this.#isAbsent) throw errorOf(this.#noReplica());
     await this.#barriers.wait(await this.log.barrier());
   }
 
@@ -342,7 +345,8 @@ export class Partition implements Proposing {
 
   /** The entry point for every surface: the outcome goes to `sink`, a refusal at once. */
   submit(operation: Operation, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
-    const refusal = this.admit(makesRoom(operation.code), requestId);
+    const isRoomMaker = this.#refusal !== undefined && makesRoom(operation.code);
+    const refusal = this.admit(isRoomMaker, requestId);
     if (refusal !== undefined) {
       sink.settle(tag, refusal);
       return;
@@ -390,13 +394,13 @@ export class Partition implements Proposing {
    * Applies committed entries while another one like the last would end before `deadlineMs`
    * (monotonic). Returns whether all are applied.
    */
-  applyCommitted(deadlineMs: number): boolean {
+  applyCommitted(deadlineMs: number, startMs = this.#parts.clock.monotonicMs()): boolean {
     this.hasNews = false;
     if (this.#replaced) return true;
     // A leader takes entries one by one, so that a slow entry does not bring others along.
     const maxBytes = this.#leadership === undefined ? limits.batchMaxBytes : 1;
     const { clock } = this.#parts;
-    for (let sinceMs = clock.monotonicMs(), nowMs = sinceMs; ; sinceMs = nowMs) {
+    for (let sinceMs = startMs, nowMs = sinceMs; ; sinceMs = nowMs) {
       const entries = this.log.committed(maxBytes);
       if (entries.length === 0) break;
       for (const entry of entries) this.#apply.entry(entry, this.#ownBatches);
@@ -561,7 +565,7 @@ export class Partition implements Proposing {
 
   #whyNotTaken(): ErrorOutcome | undefined {
     if (this.#stopped) return stopped;
-    if (this.log instanceof AbsentLog) return this.#noReplica();
+    if (this.#isAbsent) return this.#noReplica();
     if (this.#isLeaderless) return this.#noLeader();
     if (!this.serves)
       return errorOutcome(

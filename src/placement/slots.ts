@@ -45,6 +45,16 @@ export function slotOf(bytes: Uint8Array, start = 0, end = bytes.length): number
   return crc % slotsCount;
 }
 
+/** As {@link slotOf}, for a key of ASCII characters. */
+export function slotOfAscii(key: string): number {
+  const brace = key.indexOf("{");
+  const close = brace < 0 ? -1 : key.indexOf("}", brace);
+  const counted = close > brace + 1 ? key.slice(brace + 1, close) : key;
+  let crc = 0;
+  for (let at = 0; at < counted.length; at++) crc = crc16Next(crc, counted.charCodeAt(at));
+  return crc % slotsCount;
+}
+
 /**
  * The slot of a UUID's text (36 characters from `start`) in lower case, so that every spelling has
  * the same slot. Digits and hyphens already have the lower-case bit.

@@ -11,21 +11,26 @@ type Pair = readonly [number, number];
 export class OrderedMap {
   readonly #tree = new BTree<Pair, number>(undefined, (a, b) => a[0] - b[0] || a[1] - b[1]);
 
+  /** Kept here, since every turn asks. */
+  #lowest = Infinity;
+
   get size(): number {
     return this.#tree.size;
   }
 
   set(first: number, second: number, value: number): void {
     this.#tree.set([first, second], value);
+    this.#lowest = Math.min(this.#lowest, first);
   }
 
   delete(first: number, second: number): void {
     this.#tree.delete([first, second]);
+    if (first === this.#lowest) this.#lowest = this.#tree.minKey()?.[0] ?? Infinity;
   }
 
   /** The lowest first number; Infinity if the map is empty. */
   lowest(): number {
-    return this.#tree.minKey()?.[0] ?? Infinity;
+    return this.#lowest;
   }
 
   /** The value of the lowest pair. */

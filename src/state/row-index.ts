@@ -140,8 +140,9 @@ export class RowIndex {
     slots[hole * 2 + 1] = 0;
     part.count--;
     this.#count--;
-    if (part.bits === slotsMinBits) this.#maybeJoin(slot >>> slotsMaxBits);
-    else if (part.count * 8 < slots.length >>> 1) this.#resize(part, part.bits - 1);
+    if (part.bits > slotsMinBits) {
+      if (part.count * 8 < slots.length >>> 1) this.#resize(part, part.bits - 1);
+    } else if (part.depth > 0) this.#maybeJoin(slot >>> slotsMaxBits);
   }
 
   /**

@@ -10,12 +10,27 @@
  *     14  u16  zero
  *     16       key, body, zeros up to a multiple of 8
  */
+import type { Slab } from "./slab.ts";
+
 export const rowHeaderBytes = 16;
 export const rowKeyMaxBytes = 255;
 
 export const rowDeleted = 1;
 export const rowFresh = 2;
 export const rowHeir = 4;
+
+export function flagsOf(slab: Slab, address: number): number {
+  return slab.buffer(address)[slab.offset(address) + 12] as number;
+}
+
+export function isDeleted(slab: Slab, address: number): boolean {
+  return (flagsOf(slab, address) & rowDeleted) !== 0;
+}
+
+/** Its place in a list of changed rows, which may be an earlier list. */
+export function placeOf(slab: Slab, address: number): number {
+  return slab.words(address)[(slab.offset(address) >> 2) + 1] as number;
+}
 
 /** Places of a key that have words of their own in {@link keyHash}. */
 const hashedPlaces = 32;
@@ -49,16 +64,12 @@ export function keyHash(
 export function rowHash(words: Int32Array, firstWord: number, bytes: number, seed: number): number {
   let hash = seed ^ bytes;
   const end = firstWord + ((bytes + 3) >>> 2);
-  for (let at = firstWord; at < end; at++) hash = mixWord(hash, words[at] as number);
+  for (let at = firstWord; at < end; at++) {
+    const word = Math.imul(words[at] as number, 0xcc9e2d51);
+    hash ^= Math.imul((word << 15) | (word >>> 17), 0x1b873593);
+    hash = (Math.imul((hash << 13) | (hash >>> 19), 5) + 0xe6546b64) | 0;
+  }
   return finish(hash);
-}
-
-function mixWord(hash: number, word: number): number {
-  let mixed = Math.imul(word, 0xcc9e2d51);
-  mixed = (mixed << 15) | (mixed >>> 17);
-  mixed = Math.imul(mixed, 0x1b873593) ^ hash;
-  mixed = (mixed << 13) | (mixed >>> 19);
-  return (Math.imul(mixed, 5) + 0xe6546b64) | 0;
 }
 
 function finish(hash: number): number {

@@ -44,6 +44,7 @@ export class Slab {
   /** Each chunk's memory; empty if released. Chunk 0 is unused, so that no block has address 0. */
   readonly #chunks: Buffer[] = [Buffer.alloc(0)];
   readonly #words: Int32Array[] = [new Int32Array(0)];
+  readonly #views: DataView[] = [new DataView(new ArrayBuffer(0))];
   /**
    * Per chunk: size class, live blocks, head of its free list (byte offset, -1 = none), first
    * unused byte, place in `#roomy` (-1 = not in it).
@@ -73,6 +74,11 @@ export class Slab {
     return this.#words[address >>> 13] as Int32Array;
   }
 
+  /** The same memory, for numbers at any offset. */
+  view(address: number): DataView {
+    return this.#views[address >>> 13] as DataView;
+  }
+
   /** Where in {@link buffer} the block begins, in bytes. */
   offset(address: number): number {
     return (address & (wordsPerChunk - 1)) << 3;
@@ -81,19 +87,20 @@ export class Slab {
   /** A block of at least `bytes` bytes, on a multiple of 8. */
   allocate(bytes: number): number {
     if (bytes > smallMaxBytes) return this.#allocateLarge(bytes);
-    const sizeClass = must(classOfWords[(bytes + 7) >>> 3]);
-    const roomy = must(this.#roomy[sizeClass]);
-    const chunk = roomy.length > 0 ? must(roomy[roomy.length - 1]) : this.#addChunk(sizeClass);
-    const size = must(classBytes[sizeClass]);
-    this.#live[chunk] = must(this.#live[chunk]) + 1;
-    let offset = must(this.#free[chunk]);
+    const sizeClass = classOfWords[(bytes + 7) >>> 3] as number;
+    const roomy = this.#roomy[sizeClass] as number[];
+    const chunk =
+      roomy.length > 0 ? (roomy[roomy.length - 1] as number) : this.#addChunk(sizeClass);
+    const size = classBytes[sizeClass] as number;
+    this.#live[chunk] = (this.#live[chunk] as number) + 1;
+    let offset = this.#free[chunk] as number;
     if (offset >= 0) {
-      this.#free[chunk] = must(must(this.#words[chunk])[offset >> 2]);
+      this.#free[chunk] = (this.#words[chunk] as Int32Array)[offset >> 2] as number;
     } else {
-      offset = must(this.#fresh[chunk]);
+      offset = this.#fresh[chunk] as number;
       this.#fresh[chunk] = offset + size;
     }
-    if (must(this.#free[chunk]) < 0 && must(this.#fresh[chunk]) + size > chunkBytes)
+    if ((this.#free[chunk] as number) < 0 && (this.#fresh[chunk] as number) + size > chunkBytes)
       this.#leaveRoomy(chunk, roomy);
     return chunk * wordsPerChunk + (offset >>> 3);
   }
@@ -101,24 +108,24 @@ export class Slab {
   /** Gives a block back. Its address must not be used again. */
   free(address: number): void {
     const chunk = address >>> 13;
-    const sizeClass = must(this.#class[chunk]);
-    const live = must(this.#live[chunk]) - 1;
+    const sizeClass = this.#class[chunk] as number;
+    const live = (this.#live[chunk] as number) - 1;
     assert(live >= 0, "a block is freed twice");
     this.#live[chunk] = live;
     if (sizeClass === largeClass) {
       this.#release(chunk);
       return;
     }
-    const roomy = must(this.#roomy[sizeClass]);
+    const roomy = this.#roomy[sizeClass] as number[];
     if (live === 0 && roomy.length > 1) {
-      if (must(this.#place[chunk]) >= 0) this.#leaveRoomy(chunk, roomy);
+      if ((this.#place[chunk] as number) >= 0) this.#leaveRoomy(chunk, roomy);
       this.#release(chunk);
       return;
     }
     const offset = this.offset(address);
-    must(this.#words[chunk])[offset >> 2] = must(this.#free[chunk]);
+    (this.#words[chunk] as Int32Array)[offset >> 2] = this.#free[chunk] as number;
     this.#free[chunk] = offset;
-    if (must(this.#place[chunk]) < 0) {
+    if ((this.#place[chunk] as number) < 0) {
       this.#place[chunk] = roomy.length;
       roomy.push(chunk);
     }
@@ -144,6 +151,7 @@ export class Slab {
     const buffer = Buffer.allocUnsafeSlow(bytes);
     this.#chunks[chunk] = buffer;
     this.#words[chunk] = new Int32Array(buffer.buffer, 0, bytes >>> 2);
+    this.#views[chunk] = new DataView(buffer.buffer, 0, bytes);
     this.#class[chunk] = sizeClass;
     this.#live[chunk] = 0;
     this.#free[chunk] = -1;
@@ -167,6 +175,7 @@ export class Slab {
     this.#chunkMemoryBytes -= must(this.#chunks[chunk]).length;
     this.#chunks[chunk] = must(this.#chunks[0]);
     this.#words[chunk] = must(this.#words[0]);
+    this.#views[chunk] = must(this.#views[0]);
     this.#emptyNumbers.push(chunk);
   }
 }

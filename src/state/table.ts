@@ -11,7 +11,10 @@ import { ChangedRows } from "./changed-rows.ts";
 import type { DigestSum } from "./digest-sum.ts";
 import { RowIndex } from "./row-index.ts";
 import {
+  flagsOf,
+  isDeleted,
   keyHash,
+  placeOf,
   rowDeleted,
   rowFresh,
   rowHash,
@@ -71,11 +74,41 @@ export class Table {
 
   /** The row's address, or 0. */
   find(source: Uint8Array, keyStart: number, keyBytes: number): number {
+    return this.rowAt(this.slotOf(source, keyStart, keyBytes));
+  }
+
+  /**
+   * The key's slot in the index, valid until the table changes. For a key without one it is -1
+   * minus the key's hash. With it, a read and a {@link put} share one lookup.
+   */
+  slotOf(source: Uint8Array, keyStart: number, keyBytes: number): number {
+    const { slab } = this;
+    const index = this.#index;
     const hash = keyHash(source, keyStart, keyBytes, this.#hashWords);
-    const slot = this.#slotOf(source, keyStart, keyBytes, hash);
+    for (let slot = index.find(hash); slot >= 0; slot = index.next(hash, slot)) {
+      const address = index.addressAt(slot);
+      const buffer = slab.buffer(address);
+      const start = slab.offset(address) + rowHeaderBytes;
+      if (buffer[start - 3] !== keyBytes) continue;
+      let same = 0;
+      while (same < keyBytes && buffer[start + same] === source[keyStart + same]) same++;
+      if (same === keyBytes) return slot;
+    }
+    return -1 - hash;
+  }
+
+  /** The address of the row in a slot, or 0. */
+  rowAt(slot: number): number {
     if (slot < 0) return 0;
     const address = this.#index.addressAt(slot);
-    return this.#isDeleted(address) ? 0 : address;
+    return isDeleted(this.slab, address) ? 0 : address;
+  }
+
+  /** The number at byte `at` of the row's body. */
+  f64(address: number, at: number): number {
+    const view = this.slab.view(address);
+    const offset = this.slab.offset(address);
+    return view.getFloat64(offset + rowHeaderBytes + view.getUint8(offset + 13) + at, true);
   }
 
   /** Where the row's key begins in `slab.buffer(address)`, in bytes. */
@@ -120,19 +153,31 @@ export class Table {
   }
 
   /** Publishes a prepared row in place of the one with its key, if any. */
-  put(address: number): void {
+  put(address: number, slot = this.#slotOfKey(address)): void {
     this.#hashRow(address);
-    this.#replace(address);
+    this.#replace(address, slot);
   }
 
   /** Deletes the row. Returns whether there was one. */
   remove(source: Uint8Array, keyStart: number, keyBytes: number): boolean {
-    const before = this.find(source, keyStart, keyBytes);
+    const slot = this.slotOf(source, keyStart, keyBytes);
+    const before = this.rowAt(slot);
     if (before === 0) return false;
+    const place = placeOf(this.slab, before);
+    const isFresh =
+      this.#changed.at(place) === before && (flagsOf(this.slab, before) & rowFresh) !== 0;
+    // No checkpoint has the key and nothing will be undone, so no deletion is needed.
+    if (isFresh && !this.#undo.active) {
+      this.#index.removeAt(slot);
+      this.#changed.removeAt(place);
+      this.#tell(before, 0);
+      this.#free(before);
+      return true;
+    }
     const address = this.prepare(source, keyStart, keyBytes, 0);
     this.slab.buffer(address)[this.slab.offset(address) + 12] = rowDeleted;
     this.slab.words(address)[(this.slab.offset(address) >> 2) + 2] = 0;
-    this.#replace(address);
+    this.#replace(address, slot);
     return true;
   }
 
@@ -152,14 +197,14 @@ export class Table {
    */
   scan(fromHash: number, count: number, visit: (address: number) => void): number {
     return this.#index.scan(fromHash, count, (address) => {
-      if (!this.#isDeleted(address)) visit(address);
+      if (!isDeleted(this.slab, address)) visit(address);
     });
   }
 
   /** Calls `visit` for every live row, in no order. The table must not change meanwhile. */
   each(visit: (address: number) => void): void {
     this.#index.each((address) => {
-      if (!this.#isDeleted(address)) visit(address);
+      if (!isDeleted(this.slab, address)) visit(address);
     });
   }
 
@@ -172,8 +217,7 @@ export class Table {
     bodyBytes: number,
     deleted: boolean,
   ): void {
-    const hash = keyHash(source, keyStart, keyBytes, this.#hashWords);
-    const slot = this.#slotOf(source, keyStart, keyBytes, hash);
+    const slot = this.slotOf(source, keyStart, keyBytes);
     const before = slot < 0 ? 0 : this.#index.addressAt(slot);
     let after = 0;
     if (deleted) {
@@ -184,9 +228,10 @@ export class Table {
       this.#hashRow(after);
       this.slab.words(after)[(this.slab.offset(after) >> 2) + 1] = -1;
       if (slot >= 0) this.#index.replaceAt(slot, after);
-      else this.#index.insert(hash, after);
+      else this.#index.insert(-1 - slot, after);
     }
-    this.#tally(before, after);
+    this.#tally(before, -1);
+    this.#tally(after, 1);
     if (before !== 0) this.slab.free(before);
   }
 
@@ -194,7 +239,7 @@ export class Table {
   touch(fromHash: number, count: number): number {
     assert(this.#frozen === undefined, "a frozen table is not touched");
     return this.scan(fromHash, count, (address) => {
-      if (this.#changed.at(this.#placeOf(address)) === address) return;
+      if (this.#changed.at(placeOf(this.slab, address)) === address) return;
       const offset = this.slab.offset(address);
       const buffer = this.slab.buffer(address);
       buffer[offset + 12] = (buffer[offset + 12] as number) & ~rowFresh;
@@ -218,12 +263,13 @@ export class Table {
     assert(frozen !== undefined, "a table is thawed that was not frozen");
     for (let i = options.from; i < options.to; i++) {
       const address = frozen[i] as number;
-      if (address <= 0 || !this.#isCurrent(address)) continue;
+      if (address <= 0 || (options.durable && !isDeleted(this.slab, address))) continue;
+      if (!this.#isCurrent(address)) continue;
       if (!options.durable) {
         const words = this.slab.words(address);
         words[(this.slab.offset(address) >> 2) + 1] = this.#changed.add(address);
-      } else if (this.#isDeleted(address)) {
-        this.#dropFromIndex(address);
+      } else {
+        this.#index.removeAt(this.#slotOfAddress(address));
         this.slab.free(address);
       }
     }
@@ -250,7 +296,7 @@ export class Table {
       this.#changed.removeAt(place);
     } else {
       this.#index.replaceAt(slot, before);
-      if ((this.#flagsOf(after) & rowHeir) !== 0) this.#changed.replaceAt(place, before);
+      if ((flagsOf(this.slab, after) & rowHeir) !== 0) this.#changed.replaceAt(place, before);
       else this.#changed.removeAt(place);
     }
     this.#tell(after, before);
@@ -260,9 +306,9 @@ export class Table {
   /** Makes a change final: frees the replaced row, and a deletion whose key is not on disk. */
   settle(before: number, after: number): void {
     if (before !== 0) this.#free(before);
-    const flags = this.#flagsOf(after) & (rowDeleted | rowFresh);
+    const flags = flagsOf(this.slab, after) & (rowDeleted | rowFresh);
     if (flags === (rowDeleted | rowFresh) && this.#isCurrent(after)) {
-      this.#dropFromIndex(after);
+      this.#index.removeAt(this.#slotOfAddress(after));
       this.#changed.removeAt(this.#changedPlace(after));
       this.slab.free(after);
     }
@@ -276,23 +322,20 @@ export class Table {
     words[first + 2] = rowHash(words, first + 3, bytes + 4, this.id);
   }
 
-  #replace(address: number): void {
+  #replace(address: number, slot: number): void {
     const buffer = this.slab.buffer(address);
     const offset = this.slab.offset(address);
-    const keyBytes = buffer[offset + 13] as number;
-    const hash = keyHash(buffer, offset + rowHeaderBytes, keyBytes, this.#hashWords);
-    const slot = this.#slotOf(buffer, offset + rowHeaderBytes, keyBytes, hash);
     const before = slot < 0 ? 0 : this.#index.addressAt(slot);
     let place: number;
     if (before === 0) {
-      this.#index.insert(hash, address);
+      this.#index.insert(-1 - slot, address);
       buffer[offset + 12] = (buffer[offset + 12] as number) | rowFresh;
       place = this.#changed.add(address);
     } else {
       this.#index.replaceAt(slot, address);
-      place = this.#placeOf(before);
+      place = placeOf(this.slab, before);
       if (this.#changed.at(place) === before) {
-        const fresh = this.#flagsOf(before) & rowFresh;
+        const fresh = flagsOf(this.slab, before) & rowFresh;
         buffer[offset + 12] = (buffer[offset + 12] as number) | fresh | rowHeir;
         this.#changed.replaceAt(place, address);
       } else {
@@ -307,61 +350,37 @@ export class Table {
 
   /** Updates count, digest and hook for a change; a deletion counts as no row. */
   #tell(before: number, after: number): void {
-    this.#tally(before, after);
-    if (this.onChange === undefined) return;
-    const from = before !== 0 && this.#isDeleted(before) ? 0 : before;
-    const to = after !== 0 && this.#isDeleted(after) ? 0 : after;
-    if (from !== to) this.onChange(from, to);
+    const from = this.#tally(before, -1);
+    const to = this.#tally(after, 1);
+    if (from !== to) this.onChange?.(from, to);
   }
 
-  #tally(before: number, after: number): void {
-    if (before !== 0 && !this.#isDeleted(before)) this.#tallyRow(before, -1);
-    if (after !== 0 && !this.#isDeleted(after)) this.#tallyRow(after, 1);
-  }
-
-  #tallyRow(address: number, sign: 1 | -1): void {
+  /** Counts a row in or out, and returns it; 0 for a deletion. */
+  #tally(address: number, sign: 1 | -1): number {
+    if (address === 0 || isDeleted(this.slab, address)) return 0;
     const words = this.slab.words(address);
     const first = this.slab.offset(address) >> 2;
     const bytes = (words[first] as number) - rowHeaderBytes;
     this.#sum.tally(words[first + 2] as number, bytes, sign);
     this.#live += sign;
     this.liveBytes += sign * bytes;
-  }
-
-  #flagsOf(address: number): number {
-    return this.slab.buffer(address)[this.slab.offset(address) + 12] as number;
-  }
-
-  #isDeleted(address: number): boolean {
-    return (this.#flagsOf(address) & rowDeleted) !== 0;
-  }
-
-  #placeOf(address: number): number {
-    return this.slab.words(address)[(this.slab.offset(address) >> 2) + 1] as number;
+    return address;
   }
 
   #changedPlace(address: number): number {
-    const place = this.#placeOf(address);
+    const place = placeOf(this.slab, address);
     assert(this.#changed.at(place) === address, "a changed row is not among the changes");
     return place;
   }
 
-  #inFrozen(address: number): boolean {
-    return this.#frozen !== undefined && this.#frozen[this.#placeOf(address)] === address;
-  }
-
   #free(address: number): void {
-    if (this.#inFrozen(address)) this.#freeLater.push(address);
+    if (this.#frozen?.[placeOf(this.slab, address)] === address) this.#freeLater.push(address);
     else this.slab.free(address);
   }
 
   /** Whether the index still points at this very block. */
   #isCurrent(address: number): boolean {
     return this.#findSlot(address) >= 0;
-  }
-
-  #dropFromIndex(address: number): void {
-    this.#index.removeAt(this.#slotOfAddress(address));
   }
 
   #slotOfAddress(address: number): number {
@@ -371,29 +390,11 @@ export class Table {
   }
 
   #findSlot(address: number): number {
-    const buffer = this.slab.buffer(address);
-    const start = this.slab.offset(address) + rowHeaderBytes;
-    const keyBytes = buffer[start - 3] as number;
-    const hash = keyHash(buffer, start, keyBytes, this.#hashWords);
-    const slot = this.#slotOf(buffer, start, keyBytes, hash);
+    const slot = this.#slotOfKey(address);
     return slot >= 0 && this.#index.addressAt(slot) === address ? slot : -1;
   }
 
-  #slotOf(source: Uint8Array, keyStart: number, keyBytes: number, hash: number): number {
-    for (let slot = this.#index.find(hash); slot >= 0; slot = this.#index.next(hash, slot)) {
-      if (this.#sameKey(this.#index.addressAt(slot), source, keyStart, keyBytes)) return slot;
-    }
-    return -1;
-  }
-
-  #sameKey(address: number, source: Uint8Array, keyStart: number, keyBytes: number): boolean {
-    const buffer = this.slab.buffer(address);
-    const offset = this.slab.offset(address);
-    if (buffer[offset + 13] !== keyBytes) return false;
-    const start = offset + rowHeaderBytes;
-    for (let i = 0; i < keyBytes; i++) {
-      if (buffer[start + i] !== source[keyStart + i]) return false;
-    }
-    return true;
+  #slotOfKey(address: number): number {
+    return this.slotOf(this.slab.buffer(address), this.keyStart(address), this.keyBytes(address));
   }
 }

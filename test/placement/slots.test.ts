@@ -5,6 +5,7 @@ import {
   crc16,
   partitionOfSlot,
   slotOf,
+  slotOfAscii,
   slotOfUuid,
   slotRange,
   slotsCount,
@@ -24,6 +25,11 @@ suite("slots (Redis Cluster specification)", () => {
     for (const written of [text, text.toUpperCase(), text.replace("d", "D")]) {
       assert.equal(slotOfUuid(Buffer.from(`xx${written}`), 2), slot(text));
     }
+  });
+
+  test("a key has the same slot as text and as bytes, wherever its braces stand", () => {
+    for (const key of ["a", "a{b}c", "{b}", "a{}{b}", "a{{b}}", "}a{b", "a{b}{c}", "{", "}{b}"])
+      assert.equal(slotOfAscii(key), slot(key), key);
   });
 
   test("keys are in the slots that Redis says", () => {

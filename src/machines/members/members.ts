@@ -45,14 +45,6 @@ export class RosterMachine implements Machine {
 
   loaded(): void {}
 
-  nextDue(): number {
-    return Infinity;
-  }
-
-  handleDue(): number {
-    return 0;
-  }
-
   get #row(): Buffer | undefined {
     const table = this.#table;
     const address = table.find(key, 0, key.length);

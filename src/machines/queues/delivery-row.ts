@@ -9,6 +9,7 @@
  *            13  f64  number of the operation that handed it out, while it is leased
  *            21       its owner, if any: f64 node, f64 run, f64 connection
  */
+import { viewOf } from "../../base/bytes.ts";
 import type { TaskState } from "../../protocol/requests.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
@@ -37,6 +38,7 @@ export const taskStates = [
 export class DeliveryRows {
   readonly table: Table;
   readonly #key = Buffer.alloc(keyBytes);
+  readonly #keyView = viewOf(this.#key);
 
   constructor(state: State) {
     this.table = state.addTable(tableId);
@@ -45,7 +47,7 @@ export class DeliveryRows {
   /** The address of the task's delivery row, or 0. */
   find(number: number): number {
     if (this.table.count === 0) return 0;
-    this.#key.writeDoubleLE(number);
+    this.#keyView.setFloat64(0, number, true);
     return this.table.find(this.#key, 0, keyBytes);
   }
 
@@ -73,15 +75,15 @@ export class DeliveryRows {
 
   dueAt(address: number): number {
     if (address === 0) return 0;
-    return this.table.slab.buffer(address).readDoubleLE(this.table.bodyStart(address) + 5);
+    return this.table.f64(address, 5);
   }
 
   leaseAt(address: number): number {
-    return this.table.slab.buffer(address).readDoubleLE(this.table.bodyStart(address) + 13);
+    return this.table.f64(address, 13);
   }
 
   numberOf(address: number): number {
-    return this.table.slab.buffer(address).readDoubleLE(this.table.keyStart(address));
+    return this.table.slab.view(address).getFloat64(this.table.keyStart(address), true);
   }
 
   isHeld(address: number): boolean {
@@ -90,12 +92,12 @@ export class DeliveryRows {
 
   /** The owner of a task that {@link isHeld}. */
   ownerAt(address: number): Owner {
-    const buffer = this.table.slab.buffer(address);
+    const view = this.table.slab.view(address);
     const at = this.table.bodyStart(address) + leasedBytes;
     return {
-      node: buffer.readDoubleLE(at),
-      run: buffer.readDoubleLE(at + 8),
-      connection: buffer.readDoubleLE(at + 16),
+      node: view.getFloat64(at, true),
+      run: view.getFloat64(at + 8, true),
+      connection: view.getFloat64(at + 16, true),
     };
   }
 
@@ -136,13 +138,13 @@ export class DeliveryRows {
       dueAtMs,
       held ? heldBytes : leasedBytes,
     );
-    const buffer = this.table.slab.buffer(address);
+    const view = this.table.slab.view(address);
     const body = this.table.bodyStart(address);
-    buffer.writeDoubleLE(lease, body + 13);
+    view.setFloat64(body + 13, lease, true);
     if (held) {
-      buffer.writeDoubleLE(owner.node, body + leasedBytes);
-      buffer.writeDoubleLE(owner.run, body + leasedBytes + 8);
-      buffer.writeDoubleLE(owner.connection, body + leasedBytes + 16);
+      view.setFloat64(body + leasedBytes, owner.node, true);
+      view.setFloat64(body + leasedBytes + 8, owner.run, true);
+      view.setFloat64(body + leasedBytes + 16, owner.connection, true);
     }
     this.table.put(address);
   }
@@ -155,7 +157,7 @@ export class DeliveryRows {
   }
 
   remove(number: number): void {
-    this.#key.writeDoubleLE(number);
+    this.#keyView.setFloat64(0, number, true);
     this.table.remove(this.#key, 0, keyBytes);
   }
 
@@ -170,13 +172,13 @@ export class DeliveryRows {
     dueAtMs: number,
     bytes: number,
   ): number {
-    this.#key.writeDoubleLE(number);
+    this.#keyView.setFloat64(0, number, true);
     const address = this.table.prepare(this.#key, 0, keyBytes, bytes);
-    const buffer = this.table.slab.buffer(address);
+    const view = this.table.slab.view(address);
     const body = this.table.bodyStart(address);
-    buffer[body] = state;
-    buffer.writeUInt32LE(deliveries, body + 1);
-    buffer.writeDoubleLE(dueAtMs, body + 5);
+    view.setUint8(body, state);
+    view.setUint32(body + 1, deliveries, true);
+    view.setFloat64(body + 5, dueAtMs, true);
     return address;
   }
 }

@@ -1,19 +1,19 @@
 /** The name of a queue, as operations carry it. */
-import { slotOf } from "../../placement/slots.ts";
+import { slotOfAscii } from "../../placement/slots.ts";
 import type { OperationWriter } from "../operation.ts";
 import { checkedQueueName } from "./queue-request-check.ts";
 
-/** A checked name as bytes, and the slot that it decides. */
+/** A checked name, and the slot that it decides. */
 export class Name {
-  readonly bytes: Buffer;
+  readonly #text: string;
   readonly slot: number;
 
   constructor(name: string) {
-    this.bytes = Buffer.from(checkedQueueName("queue", name), "latin1");
-    this.slot = slotOf(this.bytes);
+    this.#text = checkedQueueName("queue", name);
+    this.slot = slotOfAscii(name);
   }
 
   write(writer: OperationWriter): void {
-    writer.short(this.bytes);
+    writer.shortAscii(this.#text);
   }
 }

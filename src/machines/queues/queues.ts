@@ -10,7 +10,7 @@
 import { limits } from "../../base/limits.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/requests.ts";
 import type { State } from "../../state/state.ts";
-import type { Machine, Moment } from "../machine.ts";
+import type { Moment, TimedMachine } from "../machine.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";
 import type { Holder, Owner } from "../owner.ts";
 import type { Outcome } from "../outcome.ts";
@@ -26,7 +26,7 @@ import { settleTasks } from "./settle.ts";
 import { dropGone, purgeTasks, reviveTasks } from "./sweep.ts";
 import { endTask, expired } from "./task-end.ts";
 
-export class QueueMachine implements Machine, Holder {
+export class QueueMachine implements TimedMachine, Holder {
   readonly codes = [
     operationCodes.queueCreate,
     operationCodes.queueAlter,
@@ -169,11 +169,13 @@ export class QueueMachine implements Machine, Holder {
     return rows + dropGone(tables, moment, maxRows - rows);
   }
 
+  /** As {@link nextDue}, by the wall clock. */
   nextByWall(): number {
     return this.#tables.moments.first();
   }
 
-  handleByWall(wallMs: number, _moment: Moment, maxRows: number): number {
+  /** `wallMs` is a leader's reading, from the log. */
+  handleByWall(wallMs: number, maxRows: number): number {
     const { moments } = this.#tables;
     let rows = 0;
     for (; rows < maxRows && moments.first() <= wallMs; rows++) this.#endDelay(moments.first(1));

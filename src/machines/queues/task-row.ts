@@ -11,6 +11,7 @@
  *                     [f64 queue in which it died, i64 priority and u32 deliveries there],
  *                     [u8 bytes, group], [u8 bytes, traceparent], payload
  */
+import { viewOf } from "../../base/bytes.ts";
 import type { Int64 } from "../../protocol/requests.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
@@ -51,6 +52,7 @@ export interface NewTask {
 export class TaskRows {
   readonly table: Table;
   readonly #key = Buffer.alloc(keyBytes);
+  readonly #keyView = viewOf(this.#key);
 
   constructor(state: State) {
     this.table = state.addTable(tableId);
@@ -58,7 +60,7 @@ export class TaskRows {
 
   /** The task's address, or 0. */
   find(number: number): number {
-    this.#key.writeDoubleLE(number);
+    this.#keyView.setFloat64(0, number, true);
     return this.table.find(this.#key, 0, keyBytes);
   }
 
@@ -74,7 +76,7 @@ export class TaskRows {
       (origin === undefined ? 0 : originBytes) +
       (group === undefined ? 0 : 1 + group.length) +
       (traceparent === undefined ? 0 : 1 + traceparent.length);
-    this.#key.writeDoubleLE(task.number);
+    this.#keyView.setFloat64(0, task.number, true);
     const address = table.prepare(this.#key, 0, keyBytes, headBytes + end - start);
     const buffer = table.slab.buffer(address);
     let at = table.bodyStart(address);
@@ -124,11 +126,11 @@ export class TaskRows {
   }
 
   numberOf(address: number): number {
-    return this.table.slab.buffer(address).readDoubleLE(this.table.keyStart(address));
+    return this.table.slab.view(address).getFloat64(this.table.keyStart(address), true);
   }
 
   queueOf(address: number): number {
-    return this.table.slab.buffer(address).readDoubleLE(this.table.bodyStart(address));
+    return this.table.f64(address, 0);
   }
 
   pushedAtMs(address: number): number {

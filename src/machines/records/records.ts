@@ -14,7 +14,7 @@ import type { State } from "../../state/state.ts";
 import { OrderedMap } from "../../state/ordered-map.ts";
 import type { Table } from "../../state/table.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";
-import type { Machine, Moment } from "../machine.ts";
+import type { Moment, TimedMachine } from "../machine.ts";
 import type { Outcome, RecordOutcome, RecordStatus, ValueOutcome } from "../outcome.ts";
 import {
   flagNx,
@@ -33,7 +33,7 @@ import { isHashedKey, recordKeyBytes } from "./record-key.ts";
 const tableId = 1;
 const bodyHeaderBytes = 16;
 
-export class RecordMachine implements Machine {
+export class RecordMachine implements TimedMachine {
   readonly codes = [
     operationCodes.recordSet,
     operationCodes.recordDelete,
@@ -50,7 +50,7 @@ export class RecordMachine implements Machine {
     this.#moment = moment;
     this.#table = state.addTable(tableId);
     this.#table.onChange = (before, after) => {
-      this.#trackExpiry(before, false);
+      if (this.#expiries.lowest() < Infinity) this.#trackExpiry(before, false);
       this.#trackExpiry(after, true);
     };
   }
@@ -100,7 +100,10 @@ export class RecordMachine implements Machine {
 
   /** The record's row, or 0. The address is good until the next change of the state. */
   find(source: Uint8Array, keyStart: number, keyBytes: number): number {
-    const address = this.#table.find(source, keyStart, keyBytes);
+    return this.#unexpired(this.#table.find(source, keyStart, keyBytes));
+  }
+
+  #unexpired(address: number): number {
     if (address === 0) return 0;
     const expiry = this.expiresAt(address);
     return expiry !== 0 && expiry <= this.#moment.timestamp ? 0 : address;
@@ -111,12 +114,12 @@ export class RecordMachine implements Machine {
   }
 
   version(address: number): number {
-    return this.buffer(address).readDoubleLE(this.#table.bodyStart(address));
+    return this.#table.f64(address, 0);
   }
 
   /** Log time at which the record expires, in ms; 0 = never. */
   expiresAt(address: number): number {
-    return this.buffer(address).readDoubleLE(this.#table.bodyStart(address) + 8);
+    return this.#table.f64(address, 8);
   }
 
   valueStart(address: number): number {
@@ -177,7 +180,9 @@ export class RecordMachine implements Machine {
     const required = (flags & flagIfVersion) !== 0 ? operation.f64() : 0;
     const expiryMs = (flags & flagExpiry) !== 0 ? operation.f64() : 0;
     const source = operation.buffer;
-    const existing = this.find(source, keyStart, keyBytes);
+    const table = this.#table;
+    const slot = table.slotOf(source, keyStart, keyBytes);
+    const existing = this.#unexpired(table.rowAt(slot));
     const old = (flags & flagOld) !== 0 ? this.#valueAt(existing) : undefined;
     if ((flags & (flagNx | flagXx | flagIfVersion | flagIfEqual)) !== 0) {
       const refused =
@@ -189,14 +194,13 @@ export class RecordMachine implements Machine {
     const keeps = (flags & flagKeepExpiry) !== 0 && existing !== 0;
     const expiry = keeps ? this.expiresAt(existing) : expiryAt(flags, expiryMs, moment);
     const valueBytes = operation.end - operation.at;
-    const table = this.#table;
     const address = table.prepare(source, keyStart, keyBytes, bodyHeaderBytes + valueBytes);
-    const buffer = table.slab.buffer(address);
+    const view = table.slab.view(address);
     const body = table.bodyStart(address);
-    buffer.writeDoubleLE(moment.number, body);
-    buffer.writeDoubleLE(expiry, body + 8);
-    source.copy(buffer, body + bodyHeaderBytes, operation.at, operation.end);
-    table.put(address);
+    view.setFloat64(body, moment.number, true);
+    view.setFloat64(body + 8, expiry, true);
+    source.copy(table.slab.buffer(address), body + bodyHeaderBytes, operation.at, operation.end);
+    table.put(address, slot);
     return old ?? recordOutcome(existing === 0 ? "created" : "updated", moment.number);
   }
 

@@ -26,6 +26,7 @@ import { ScheduleTable } from "./schedule-table.ts";
 
 const noError = { error: null, retryAtMs: 0 } as const;
 
+/** Schedules go by the wall clock, not by log time: see partition/wall-duties.ts. */
 export class ScheduleMachine implements Machine {
   readonly codes = [
     operationCodes.scheduleCreate,
@@ -66,15 +67,6 @@ export class ScheduleMachine implements Machine {
 
   loaded(): void {
     this.table.loaded();
-  }
-
-  /** Schedules go by the wall clock, not by log time: see partition/wall-duties.ts. */
-  nextDue(): number {
-    return Infinity;
-  }
-
-  handleDue(): number {
-    return 0;
   }
 
   #create(definition: Definition, moment: Moment): Outcome {

@@ -13,7 +13,7 @@
 import { limits } from "../../base/limits.ts";
 import type { DeliveredSession, RequestOf, ResponseOf } from "../../protocol/requests.ts";
 import type { State } from "../../state/state.ts";
-import type { Machine, Moment } from "../machine.ts";
+import type { Moment, TimedMachine } from "../machine.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";
 import { type Outcome, done } from "../outcome.ts";
 import { type Holder, type Owner, detached, readOwner } from "../owner.ts";
@@ -37,7 +37,7 @@ import { fenced, noKind, noSession, repeatLimit } from "./session-refusals.ts";
 import { SessionRows } from "./session-row.ts";
 import { asKindSays } from "./repeat-time.ts";
 
-export class SessionMachine implements Machine, Holder {
+export class SessionMachine implements TimedMachine, Holder {
   readonly codes = [
     operationCodes.sessionNew,
     operationCodes.sessionOpen,
