@@ -147,7 +147,7 @@ export class Caller {
     return this.#once((options) => this.channel.atomic(requests, options), limited);
   }
 
-  /** Sends a write, as often as it takes, with one id. */
+  /** Sends a write, as often as it takes, with one id. Without an id, only after refusals. */
   async #once<T>(
     attempt: (options: CallOptions) => Promise<T>,
     { requestId, signal }: WriteOptions,
@@ -157,16 +157,18 @@ export class Caller {
     signal?.throwIfAborted();
     if (this.#writes < limits.clientWritesMaxCount) this.#writes++;
     else await this.#turn(signal);
-    const options = { requestId: requestId ?? this.#ids.next(), signal };
-    const number = requestId === undefined ? this.#ids.last : 0;
+    const hasId = requestId !== undefined || this.channel.isLossless !== true;
+    const options = { requestId: hasId ? (requestId ?? this.#ids.next()) : undefined, signal };
+    const number = hasId && requestId === undefined ? this.#ids.last : 0;
     const endMs = this.#endMs(waitMs);
-    const sentMs = this.clock.wallMs();
-    const sentLogMs = this.channel.serverNowMs();
+    const sentMs = hasId ? this.clock.wallMs() : 0;
+    const sentLogMs = hasId ? this.channel.serverNowMs() : 0;
     try {
       return await attempt(options);
     } catch (error) {
       // A node of version 0.3.0 forgets by log time, which jumps when its clock is set forward.
       const isKnown = (): boolean =>
+        hasId &&
         this.clock.wallMs() - sentMs <= repeatMaxMs &&
         this.channel.serverNowMs() - sentLogMs <= repeatMaxMs;
       let maybeDone = false;

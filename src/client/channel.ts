@@ -66,6 +66,8 @@ export type Watching = Pick<Subscription, "close">;
 export interface Channel {
   /** The network is unreliable, as in a browser: answers get lost in ordinary use. */
   readonly comesAndGoes?: boolean;
+  /** An answer is lost only with the node, so writes need no request ids. */
+  readonly isLossless?: boolean;
   /** How often such a channel has gone to another node. */
   readonly moves?: number;
   /**

@@ -85,6 +85,11 @@ export class LeaseKeeper {
     this.#mustBeHeld(held);
     this.release(held, "acknowledged");
     if (result !== undefined) return this.#add(this.#open({ ...acknowledge, result }), held);
+    // With no other task in hand or on its way, a turn's wait would gather nothing.
+    if (held.holder === undefined && this.#held.size === 0 && this.#batches.length === 0)
+      return new Promise(
+        (resolve, reject) => void this.#sendPart(acknowledge, [{ held, resolve, reject }]),
+      );
     if (this.#acks === undefined) this.#acks = this.#open(acknowledge);
     return this.#add(this.#acks, held);
   }
@@ -189,35 +194,31 @@ export class LeaseKeeper {
     this.#acks = undefined;
     for (const { manner, settlements } of batches)
       for (let at = 0; at < settlements.length; at += limits.takeMaxCount)
-        this.#sendPart(manner, settlements.slice(at, at + limits.takeMaxCount));
+        void this.#sendPart(manner, settlements.slice(at, at + limits.takeMaxCount));
   }
 
-  #sendPart(manner: Manner, batch: readonly Settlement[]): void {
-    const { verb, ...how } = manner;
+  async #sendPart(manner: Manner, batch: readonly Settlement[]): Promise<void> {
+    const { verb, leaseMs } = manner;
     const leases: Lease[] = batch.map(({ held: { task, lease } }) => ({ task, lease }));
-    const request: RequestOf<SettleVerb> = { queue: this.queue, leases, ...how };
+    const plain = { queue: this.queue, leases };
     this.#underWay++;
-    this.#caller
-      .call(verb, request)
-      .then(
-        (response) => {
-          const endsAtMs = "leaseEndsAtMs" in response ? response.leaseEndsAtMs : 0;
-          this.#answer(batch, new Set(response.lost), endsAtMs);
-          if (manner.leaseMs !== undefined && endsAtMs > 0)
-            this.#stamped(endsAtMs - manner.leaseMs, manner.leaseMs);
-        },
-        (error: unknown) => this.#fail(batch, error),
-      )
-      .finally(() => {
-        this.#underWay--;
-        if (this.#underWay > 0 || this.#batches.length > 0) return;
-        for (const resolve of this.#idle.splice(0)) resolve();
-      });
+    try {
+      const request = manner === acknowledge ? plain : { ...plain, ...fieldsOf(manner) };
+      const response = await this.#caller.call(verb, request);
+      const endsAtMs = "leaseEndsAtMs" in response ? response.leaseEndsAtMs : 0;
+      this.#answer(batch, response.lost, endsAtMs);
+      if (leaseMs !== undefined && endsAtMs > 0) this.#stamped(endsAtMs - leaseMs, leaseMs);
+    } catch (error) {
+      this.#fail(batch, error);
+    }
+    if (--this.#underWay > 0 || this.#batches.length > 0) return;
+    while (this.#idle.length > 0) this.#idle.shift()?.();
   }
 
-  #answer(batch: readonly Settlement[], lost: ReadonlySet<number>, leaseEndsAtMs: number): void {
+  #answer(batch: readonly Settlement[], lostTasks: readonly number[], leaseEndsAtMs: number): void {
+    const lost = lostTasks.length === 0 ? undefined : new Set(lostTasks);
     for (const { held, resolve, reject } of batch) {
-      if (lost.size > 0 && lost.has(held.task)) {
+      if (lost?.has(held.task) === true) {
         const error = leaseLost(this.queue, held, "its lease did not hold any more");
         this.lose(held, error);
         reject(error);
@@ -291,6 +292,11 @@ export class LeaseKeeper {
 
 function leaseLost(queue: string, held: HeldTask, why: string): TrubaError {
   return new TrubaError("LEASELOST", `task ${held.task} of queue "${queue}": ${why}`);
+}
+
+function fieldsOf(manner: Manner): Omit<Manner, "verb"> {
+  const { verb: _, ...fields } = manner;
+  return fields;
 }
 
 function sameManner(a: Manner, b: Manner): boolean {

@@ -36,8 +36,9 @@ import {
 import { policiesOf, policyOptionNames, type QueueChanges } from "./queue-policies.ts";
 import { Schedules } from "./schedules.ts";
 import { decoded, resultOf, type SeenTask, type TaskStatus } from "./seen-task.ts";
-import { type Task, taskOf } from "./task.ts";
+import { Task, taskOf } from "./task.ts";
 import type { ResultOptions } from "./task-ends.ts";
+import { pooledBytes } from "./values.ts";
 import { type TaskHandler, Worker, workNames, type WorkOptions } from "./worker.ts";
 
 export interface QueueParts {
@@ -116,9 +117,9 @@ export class Queue<In, Out, Result = unknown> {
   /** Adds a task exactly once, even if the request is resent. Resolves when it is durable. */
   async push(value: In, options?: PushOptions): Promise<Pushed> {
     const given = optionsOf(options, pushNames, "push");
-    const encoded = this.#definition.values.encode(value);
+    const encoded = this.#definition.values.encode(value, pooledBytes);
     const payload = encoded instanceof Promise ? await encoded : encoded;
-    return this.#caller.call("queue.push", pushRequest(this.name, payload, given), given);
+    return await this.#caller.call("queue.push", pushRequest(this.name, payload, given), given);
   }
 
   /** Atomically adds up to 5,000 tasks (4 MiB) with the same options. A dedup id covers all. */
@@ -133,7 +134,7 @@ export class Queue<In, Out, Result = unknown> {
     }
     if (values.length === 0) return [];
     const payloads = await Promise.all(
-      values.map(async (value: In) => this.#definition.values.encode(value)),
+      values.map(async (value: In) => this.#definition.values.encode(value, pooledBytes)),
     );
     const bytes = payloads.reduce((sum, payload) => sum + payload.length, 0);
     if (bytes > limits.pushMaxBytes)
@@ -209,7 +210,8 @@ export class Queue<In, Out, Result = unknown> {
   async popMany(count: number, options?: PopOptions): Promise<Task<Out>[]> {
     const given = optionsOf(options, popNames, "pop");
     const leaseMs = optionalMs(given.lease, "lease");
-    const request = { queue: this.name, count, ...(leaseMs === undefined ? {} : { leaseMs }) };
+    const queue = this.name;
+    const request = leaseMs === undefined ? { queue, count } : { queue, count, leaseMs };
     let tasks: readonly DeliveredTask[];
     let leftMs = optionalMs(given.wait, "wait") ?? 0;
     // No request waits longer than the node allows: longer ones are several.
@@ -220,7 +222,9 @@ export class Queue<In, Out, Result = unknown> {
       leftMs -= waitMs;
     } while (tasks.length === 0 && leftMs > 0);
     const held = tasks.map((task) => this.#keeper.hold(task, undefined));
-    return Promise.all(held.map(async (one) => taskOf(one, this.#keeper, this.#parts)));
+    const made = held.map((one) => taskOf(one, this.#keeper, this.#parts));
+    if (made.every((task) => task instanceof Task)) return made;
+    return Promise.all(made.map(async (task) => task));
   }
 
   /**

@@ -12,6 +12,7 @@ import {
 import type { RecordDefinition } from "./definitions.ts";
 import { type Duration, optionalMs } from "./duration.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
+import { pooledBytes } from "./values.ts";
 
 /** Conditions and expiry of a `set`; at most one condition. */
 export interface SetOptions {
@@ -80,7 +81,11 @@ export class Records<In, Out> {
    */
   async set(key: string, value: In, options?: SetOptions & WriteOptions): Promise<SetResult> {
     const given = optionsOf(options, setNames, "set");
-    const request = setRequest(key, await this.#definition.values.encode(value), given);
+    const request = setRequest(
+      key,
+      await this.#definition.values.encode(value, pooledBytes),
+      given,
+    );
     const response = await this.#caller.call("record.set", request, given);
     throwUnlessDone(key, response);
     return { created: response.status === "created", version: response.version };

@@ -9,17 +9,24 @@ import { jsonText, kindOf } from "./json-value.ts";
 
 /** Encodes and decodes values. Both directions throw, or reject with, TrubaError BADVALUE. */
 export interface ValueCodec<In, Out> {
-  encode(value: In): Uint8Array | Promise<Uint8Array>;
+  encode(value: In, toBytes?: (text: string) => Uint8Array): Uint8Array | Promise<Uint8Array>;
   decode(bytes: Uint8Array): Out | Promise<Out>;
 }
 
-const toBytes = new TextEncoder();
+const encoder = new TextEncoder();
+const ownBytes = (text: string): Uint8Array => encoder.encode(text);
 const toText = new TextDecoder("utf-8", { fatal: true });
+const nodeBuffer = "Buffer" in globalThis ? globalThis.Buffer : undefined;
+
+/** Faster in Node, but the bytes share their memory with others: for bytes that no user gets. */
+export function pooledBytes(text: string): Uint8Array {
+  return nodeBuffer?.from(text, "utf8") ?? ownBytes(text);
+}
 
 /** Bytes as they are; text as UTF-8. */
 export const rawValues: ValueCodec<Uint8Array | string, Uint8Array> = {
-  encode(value) {
-    if (typeof value === "string") return toBytes.encode(value);
+  encode(value, toBytes = ownBytes) {
+    if (typeof value === "string") return toBytes(value);
     if (value instanceof Uint8Array) return value;
     throw new TrubaError(
       "BADVALUE",
@@ -39,11 +46,11 @@ export class SchemaValues<In, Out> implements ValueCodec<In, Out> {
     this.#name = name;
   }
 
-  encode(value: In): Uint8Array | Promise<Uint8Array> {
+  encode(value: In, toBytes = ownBytes): Uint8Array | Promise<Uint8Array> {
     const text = jsonText(value, `the value of ${this.#name}`);
     const checked = this.check(JSON.parse(text));
-    if (checked instanceof Promise) return checked.then(() => toBytes.encode(text));
-    return toBytes.encode(text);
+    if (checked instanceof Promise) return checked.then(() => toBytes(text));
+    return toBytes(text);
   }
 
   decode(bytes: Uint8Array): Out | Promise<Out> {

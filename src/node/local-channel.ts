@@ -78,6 +78,11 @@ export class LocalChannel implements Channel {
     this.#hold = hold;
   }
 
+  /** Among other nodes, answers go with a state that a checkpoint replaces. */
+  get isLossless(): boolean {
+    return this.#requests.isAlone;
+  }
+
   async call<V extends Verb>(
     verb: V,
     request: RequestOf<V>,

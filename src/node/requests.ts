@@ -120,26 +120,34 @@ export class Requests {
   }
 
   /** Does one request. Rejects with TrubaError, or with the signal's reason. */
-  async call<V extends Verb>(
+  call<V extends Verb>(
     verb: V,
     request: RequestOf<V>,
     context: RequestContext,
   ): Promise<ResponseOf<V>>;
-  async call(verb: Verb, request: RequestOf<Verb>, context: RequestContext): Promise<object> {
+  call(verb: Verb, request: RequestOf<Verb>, context: RequestContext): Promise<object> {
+    if (kindOf(verb) === "read") return this.#callRead(verb, request, context);
+    const { requestId, signal } = context;
+    if (requestId !== undefined && signal?.aborted !== true && this.idRoom.isFull(requestId))
+      return this.idRoom.wait().then(() => this.#callWrite(verb, request, context));
+    return this.#callWrite(verb, request, context);
+  }
+
+  async #callRead(verb: Verb, request: RequestOf<Verb>, context: RequestContext): Promise<object> {
     const { signal } = context;
     signal?.throwIfAborted();
-    if (kindOf(verb) === "read") {
-      const isLocal = context.consistency === "local" && !("waitMs" in request);
-      const found = isLocal ? this.find(verb, request) : undefined;
-      if (found !== undefined) return found;
-      await this.barrier(this.slot(verb, request));
-      const asked = { verb, request } as AnyRequest;
-      if (asked.verb === "queue.task") return this.watches.task(asked.request, signal);
-      if (asked.verb === "queue.events") return this.watches.events(asked.request, signal);
-      return this.read(verb, request);
-    }
-    if (context.requestId !== undefined && this.idRoom.isFull(context.requestId))
-      await this.idRoom.wait();
+    const isLocal = context.consistency === "local" && !("waitMs" in request);
+    const found = isLocal ? this.find(verb, request) : undefined;
+    if (found !== undefined) return found;
+    await this.barrier(this.slot(verb, request));
+    const asked = { verb, request } as AnyRequest;
+    if (asked.verb === "queue.task") return this.watches.task(asked.request, signal);
+    if (asked.verb === "queue.events") return this.watches.events(asked.request, signal);
+    return this.read(verb, request);
+  }
+
+  #callWrite(verb: Verb, request: RequestOf<Verb>, context: RequestContext): Promise<object> {
+    const { signal } = context;
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
       let giveUp: (() => void) | undefined;
@@ -264,10 +272,7 @@ export class Requests {
       return undefined;
     }
     if (asked.verb === "session.new" && asked.request.detached !== true)
-      this.owners.mayHold(
-        context.owner,
-        partitionOfSlot(operation.slot, this.#node.replicas.partitions.length),
-      );
+      this.mayHold(context.owner, operation.slot);
     this.#submit(operation, sink, tag, requestId);
     return undefined;
   }

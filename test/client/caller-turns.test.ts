@@ -1,8 +1,10 @@
 /** Writes over the client's limit are sent later and in order, unless they are aborted. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { TrubaError } from "../../src/base/errors.ts";
 import { limits } from "../../src/base/limits.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { SystemClock } from "../../src/base/system-clock.ts";
 import { VirtualClock } from "../../src/base/virtual-clock.ts";
 import { Caller } from "../../src/client/caller.ts";
 import type { Channel } from "../../src/client/channel.ts";
@@ -43,4 +45,26 @@ test("writes above the limit wait for their turn, and aborted ones end at once",
   }
   await Promise.all(all);
   assert.deepEqual(sent.slice(-3), [most - 1, most, most + 2]);
+});
+
+test("a write without a request id is repeated after a refusal, never after a lost answer", async () => {
+  const ids: unknown[] = [];
+  const codes = ["OVERLOADED", "UNKNOWNOUTCOME", "UNKNOWNOUTCOME"] as const;
+  const channel = {
+    isLossless: true,
+    serverNowMs: () => 0,
+    call: (_verb: unknown, _request: unknown, { requestId }: { requestId?: string }) => {
+      const code = codes[ids.push(requestId) - 1];
+      return code === undefined ? Promise.resolve({}) : Promise.reject(new TrubaError(code, code));
+    },
+  } as unknown as Channel;
+  const clock = new SystemClock({ keepsAlive: true });
+  const caller = new Caller({ channel, clock, random: new SeededRandom(3), timeoutMs: 60_000 });
+  const push = { queue: "default", payload: Buffer.of(1) };
+  await assert.rejects(caller.call("queue.push", push), {
+    code: "UNKNOWNOUTCOME",
+    retryable: false,
+  });
+  await caller.call("queue.push", push, { requestId: "own" });
+  assert.deepEqual(ids, [undefined, undefined, "own", "own"]);
 });
