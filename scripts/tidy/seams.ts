@@ -20,7 +20,7 @@ const all: readonly Reach[] = [
 
 /** Access by path; the longest match decides. Other files below src/ have none. */
 const allowed: Readonly<Record<string, readonly Reach[]>> = {
-  "src/base/system-clock.ts": ["time", "timers"],
+  "src/base/system-clock.ts": ["time", "timers", "process"],
   "src/base/system-random.ts": ["random"],
   "src/base/console-logger.ts": ["console"],
   "src/base/given-path.ts": ["files", "process"],
@@ -32,7 +32,9 @@ const allowed: Readonly<Record<string, readonly Reach[]>> = {
   "src/base/browser-clock.ts": ["time", "timers"],
   "src/base/browser-random.ts": ["random"],
   "src/base/browser-fetch.ts": ["network"],
-  "src/base/node-network.ts": ["network", "process"],
+  "src/base/node-network.ts": ["network"],
+  "src/base/node-connection.ts": ["network", "process"],
+  "src/base/accepted-connection.ts": ["network", "files", "process"],
   "src/base/node-tls.ts": ["network"],
   "src/base/node-tls-network.ts": ["network"],
   "src/server/": ["time", "timers", "random", "files", "network"],

@@ -1,11 +1,15 @@
 /** TCP over `node:net`. Half-open: a peer that shuts its sending side still gets its answers. */
 import { createServer, type Server, Socket } from "node:net";
+import { acceptedConnection } from "./accepted-connection.ts";
 import { assert } from "./assert.ts";
 import { limits } from "./limits.ts";
-import type { Address, Connection, ConnectionEvents, Listener, Network } from "./network.ts";
+import type { Address, Connection, Listener, Network } from "./network.ts";
+import { NodeConnection } from "./node-connection.ts";
 
 /** Connections that wait to be accepted; the operating system lowers it to its own limit. */
 const backlog = 4_096;
+/** Of one read, as in Node's streams. */
+const inputBytes = 65_536;
 const socketOptions = {
   noDelay: true,
   keepAlive: true,
@@ -15,8 +19,10 @@ const socketOptions = {
 export class NodeNetwork implements Network {
   listen(address: Address, accept: (connection: Connection) => void): Promise<Listener> {
     return new Promise((resolve, reject) => {
-      const server = createServer({ allowHalfOpen: true, ...socketOptions }, (socket) => {
-        accept(new NodeConnection(socket));
+      const options = { allowHalfOpen: true, pauseOnConnect: true, ...socketOptions };
+      const input = Buffer.allocUnsafeSlow(inputBytes);
+      const server = createServer(options, (socket) => {
+        accept(acceptedConnection(socket, input));
       });
       server.once("error", reject);
       server.listen({ host: address.host, port: address.port, backlog }, () => {
@@ -61,88 +67,5 @@ class NodeListener implements Listener {
   close(): Promise<void> {
     this.#server.close();
     return Promise.resolve();
-  }
-}
-
-/** A connection over one socket. */
-export class NodeConnection implements Connection {
-  readonly remote: Address;
-  readonly localHost: string | undefined;
-  readonly #socket: Socket;
-  #events: ConnectionEvents | undefined;
-  readonly #closed = (): void => this.#events?.closed();
-  readonly #drained = (): void => this.#events?.drained();
-  readonly #ended = (): void => this.#events?.ended();
-  readonly #data = (chunk: Buffer): void => this.#events?.data(chunk);
-  #bound = false;
-
-  constructor(socket: Socket) {
-    this.#socket = socket;
-    this.remote = { host: socket.remoteAddress ?? "", port: socket.remotePort ?? 0 };
-    this.localHost = socket.localAddress;
-    // Every error ends in "close", which is all that the owner is told.
-    socket.on("error", () => {});
-  }
-
-  get bufferedBytes(): number {
-    return this.#socket.writableLength;
-  }
-
-  bind(events: ConnectionEvents): void {
-    assert(!this.#bound, "a connection is bound once");
-    this.#bound = true;
-    const socket = this.#socket;
-    if (socket.closed) {
-      process.nextTick(() => events.closed());
-      return;
-    }
-    this.#events = events;
-    socket.once("close", this.#closed);
-    socket.on("drain", this.#drained);
-    socket.once("end", this.#ended);
-    socket.on("data", this.#data);
-  }
-
-  /** Hands the socket over. This connection emits no more events and must not be used. */
-  release(): Socket {
-    const socket = this.#socket;
-    socket.off("close", this.#closed);
-    socket.off("drain", this.#drained);
-    socket.off("end", this.#ended);
-    socket.off("data", this.#data);
-    socket.pause();
-    return socket;
-  }
-
-  writeText(text: string): void {
-    if (this.#socket.writable) this.#socket.write(text, "latin1");
-  }
-
-  writeBytes(bytes: Uint8Array): void {
-    if (this.#socket.writable) this.#socket.write(bytes);
-  }
-
-  cork(): void {
-    this.#socket.cork();
-  }
-
-  uncork(): void {
-    this.#socket.uncork();
-  }
-
-  pause(): void {
-    this.#socket.pause();
-  }
-
-  resume(): void {
-    this.#socket.resume();
-  }
-
-  end(): void {
-    this.#socket.end();
-  }
-
-  destroy(): void {
-    this.#socket.destroy();
   }
 }

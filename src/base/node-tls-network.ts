@@ -2,7 +2,7 @@
 import { isIP } from "node:net";
 import { connect, type ConnectionOptions } from "node:tls";
 import type { Address, Connection, Listener, Network } from "./network.ts";
-import { NodeConnection } from "./node-network.ts";
+import { NodeConnection } from "./node-connection.ts";
 
 /** A client's trusted authorities and own certificate, in PEM. */
 export interface TlsTrust {

@@ -7,7 +7,7 @@ import { createServer, type Server, type TlsOptions, type TLSSocket } from "node
 import { assert } from "./assert.ts";
 import { limits } from "./limits.ts";
 import type { Address, Connection, ConnectionEvents, Encryption } from "./network.ts";
-import { NodeConnection } from "./node-network.ts";
+import { NodeConnection } from "./node-connection.ts";
 
 /** Certificates and keys, in PEM. */
 export interface TlsFiles {

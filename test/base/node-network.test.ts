@@ -13,7 +13,7 @@ networkContract("NodeNetwork", () => ({
 }));
 
 suite("NodeNetwork", () => {
-  test("a reset by the peer is closed, once, and no error escapes", async () => {
+  test("a reset by the peer is closed, once, also in a pause, and no error escapes", async () => {
     const network = new NodeNetwork();
     const ends: RecordingEnd[] = [];
     const listener = await network.listen({ host: "127.0.0.1", port: 0 }, (connection) => {
@@ -22,6 +22,7 @@ suite("NodeNetwork", () => {
     const socket = connectSocket(listener.address.port, "127.0.0.1");
     await new Promise((resolve) => socket.once("connect", resolve));
     while (ends.length === 0) await wait(1);
+    ends[0]?.connection.pause();
     socket.resetAndDestroy();
     const [end] = ends;
     assert.ok(end !== undefined);

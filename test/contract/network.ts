@@ -195,6 +195,41 @@ function streams(promise: Check): void {
     for (let i = 0; i < megabytes; i++) assert.equal(received[i * 1_000_000 + 999_999], i);
   });
 
+  promise("short texts to a receiver that pauses keep their order", async (pair) => {
+    const { client, server, run } = pair;
+    client.connection.pause();
+    let sent = "";
+    const send = (): void => {
+      const text = `${sent.length}é`.padEnd(7_001, "x");
+      server.connection.writeText(text);
+      sent += text;
+    };
+    while (server.connection.bufferedBytes < 200_000 && sent.length < 32_000_000) send();
+    client.connection.resume();
+    for (let i = 0; i < 20; i++) {
+      const { chunks } = client;
+      send();
+      await run(client.until(() => client.chunks > chunks));
+    }
+    await run(client.until(() => client.receivedBytes >= sent.length));
+    assert.ok(client.text === sent);
+  });
+
+  promise("bytes that came during a pause go before the end", async (pair) => {
+    const { client, server, run, pass } = pair;
+    server.connection.pause();
+    for (const text of ["one", "two"]) {
+      client.connection.writeText(text);
+      await pass(10);
+    }
+    client.connection.end();
+    await pass(10);
+    assert.deepEqual([server.text, server.told], ["", []]);
+    server.connection.resume();
+    await run(server.untilTold("ended"));
+    assert.equal(server.text, "onetwo");
+  });
+
   promise("an end knows the other's address", async ({ client, listener, server }) => {
     assert.equal(client.connection.remote.port, listener.address.port);
     assert.ok(server.connection.remote.port > 0);
