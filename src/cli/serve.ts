@@ -6,6 +6,7 @@
  *     2   configuration refused
  *     70  emergency stop: writes can no longer be made durable, or a bug was found
  */
+import { setFlagsFromString } from "node:v8";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import { meantPath } from "../base/given-path.ts";
@@ -65,6 +66,15 @@ interface ServingNode {
   failed: boolean;
 }
 
+/**
+ * Rows live outside the heap, so V8 gives the heap little room to grow. But it counts the buffers
+ * of requests against that room, and under load would collect the whole heap five times a second.
+ */
+function spaceCollections(): void {
+  if (!process.execArgv.some((flag) => /^--heap.growing.percent/.test(flag)))
+    setFlagsFromString("--heap-growing-percent=100");
+}
+
 export async function runServe({ flags, unplaced, version }: ServeArguments): Promise<void> {
   const loaded = processConfiguration(flags, unplaced);
   const { values, sources } = loaded;
@@ -73,6 +83,7 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
   // Other commands end when nobody reads them; a node goes on.
   process.stdout.removeAllListeners("error").on("error", () => {});
   stopOnBugs(logger);
+  spaceCollections();
   const signals = new StopSignals(logger, values.shutdownSeconds * 1_000);
   // The clock's timers do not keep the process alive, for example during a stop. This timer does,
   // so the process always exits with an explicit code, never with 0 for lack of work.
