@@ -14,6 +14,8 @@ export interface Clock {
   after(delayMs: number, task: () => void, keepsAlive?: boolean): Timer;
   /** Runs `task` once in the next turn of the event loop, after ready input has been read. */
   soon(task: () => void): void;
+  /** Runs `task` when all promise callbacks have run, and theirs too; before any input is read. */
+  afterPromises?(task: () => void): void;
 }
 
 /** The result of `Clock.after`. */

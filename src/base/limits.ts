@@ -317,6 +317,8 @@ export const limits = {
   overloadedRetryAfterMs: 50,
   /** An apply turn yields after this; with a slice of background work it takes 5 ms. */
   applyTurnMaxMs: 3,
+  /** How long a lone node gathers while writes keep coming, or serves only local callers. */
+  turnPatienceMs: 1,
   /** Rows one `due` operation handles. */
   dueMaxRows: 1_024,
   /** Operations of a partition between two digests. */

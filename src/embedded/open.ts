@@ -154,6 +154,7 @@ export async function open(
         waitForDataMs: optionalMs(options.waitForData, "waitForData"),
         kinds: options.sessions?.map(kindOf),
         requestIdsBytes: options.requestIdsBytes,
+        chainsTurns: true,
       },
     );
     const ports = new Ports({ node, logger, freeBytes: () => files.freeBytesSync(directory) });

@@ -44,6 +44,8 @@ export interface NodeOptions extends BootstrapOptions {
   readonly documents?: DocumentOptions | undefined;
   /** Memory for request ids. Default `limits.requestIdsBytes`. */
   readonly requestIdsBytes?: number | undefined;
+  /** Its callers are in this process: their next writes need no round of the event loop. */
+  readonly chainsTurns?: boolean | undefined;
   /** Absent: other nodes cannot join, and the directory of a member is refused. */
   readonly cluster?: ClusterOptions | undefined;
   /** The log is in a database, and the directory is a cache. Then there is no `cluster`. */

@@ -100,7 +100,7 @@ export class Node {
     this.peers = this.#makePeers(options.cluster ?? closedCluster(environment), logClock);
     this.store = this.#makeStore(logClock);
     this.cluster = this.store?.nodes ?? this.peers.view;
-    const wake = (): void => this.#turns.wake();
+    const wake = (): void => this.#turns.schedule.wake();
     const guest = (): Documents | undefined => this.#documents;
     this.#logs = new RaftLogs({
       wal,
@@ -148,6 +148,7 @@ export class Node {
       replicas: this.#replicas,
       load: this.load,
       node: Node.#seenByTurns(this),
+      chains: options.chainsTurns === true,
       guest,
     });
     this.#rounds = new CheckpointRounds({
@@ -228,7 +229,13 @@ export class Node {
 
   /** The partition that owns a slot. */
   partitionOf(slot: number): Partition {
-    return must(this.partitions[partitionOfSlot(slot, this.partitions.length)]);
+    const { partitions } = this.#replicas;
+    return must(partitions[partitionOfSlot(slot, partitions.length)]);
+  }
+
+  /** A surface has taken a connection's input: a turn may run within this call. */
+  inputTaken(): void {
+    this.#turns.schedule.inputTaken();
   }
 
   /** Told after each turn has settled its outcomes: the time to send answers. Returns a remover. */
@@ -481,12 +488,8 @@ export class Node {
   /** The node as its turns see it. */
   static #seenByTurns(node: Node): TurningNode {
     return {
-      get ended() {
-        return node.#ended;
-      },
-      get diskFull() {
-        return node.#condition.diskFull || node.wal.statistics.waits;
-      },
+      hasEnded: () => node.#ended,
+      isDiskFull: () => node.#condition.diskFull || node.wal.statistics.waits,
       fail: (error) => node.fail(error),
       turnEnded: () => {
         for (const listener of node.#turnEnded) listener();

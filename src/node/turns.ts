@@ -15,13 +15,14 @@ import { logClockLookMs } from "../partition/log-clock.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Wal } from "../wal/wal.ts";
 import type { Replicas } from "./replicas.ts";
+import { TurnSchedule } from "./turn-schedule.ts";
 
 /** The node, as its turns see it. */
 export interface TurningNode {
   /** No turn does anything any more. */
-  readonly ended: boolean;
+  hasEnded(): boolean;
   /** Writes wait for disk space. */
-  readonly diskFull: boolean;
+  isDiskFull(): boolean;
   fail(error: Error): void;
   /** Outcomes have been settled. */
   turnEnded(): void;
@@ -60,7 +61,7 @@ export class Turns {
   readonly #node: TurningNode;
   readonly #guest: () => Guest | undefined;
   /** No turn before {@link begin}. */
-  #asked = true;
+  readonly schedule: TurnSchedule;
   readonly #timers = new Map<"second" | "tick", Timer>();
   /** Looks in a row, one a second, that found writes waiting and none committed. */
   #silentLooks = 0;
@@ -80,6 +81,8 @@ export class Turns {
     replicas: Replicas;
     load: PipelineLoad;
     node: TurningNode;
+    /** See `TurnSchedule`. */
+    chains: boolean;
     /** `undefined` until it has been opened. */
     guest: () => Guest | undefined;
   }) {
@@ -91,11 +94,17 @@ export class Turns {
     this.#load = parts.load;
     this.#node = parts.node;
     this.#guest = parts.guest;
+    this.schedule = new TurnSchedule({
+      clock: parts.clock,
+      chains: parts.chains,
+      turn: () => this.#turn(),
+      gathered: () => (this.#hasOthers || this.#logs.busy ? 0 : this.#load.operations),
+    });
   }
 
   /** `ticking`: the groups have other replicas, for which time counts. */
   begin(ticking: boolean): void {
-    this.#asked = false;
+    this.schedule.asked = false;
     this.wake();
     this.#everySecond();
     if (ticking) this.beginTicks();
@@ -113,12 +122,11 @@ export class Turns {
 
   /** Asks for a turn. */
   wake(): void {
-    if (this.#asked) return;
-    this.#asked = true;
-    this.#clock.soon(() => {
-      this.#asked = false;
-      this.#turn();
-    });
+    this.schedule.wake();
+  }
+
+  get #hasOthers(): boolean {
+    return this.#isTicking || this.#store !== undefined;
   }
 
   /**
@@ -130,7 +138,7 @@ export class Turns {
   }
 
   #turn(): void {
-    if (this.#node.ended) return;
+    if (this.#node.hasEnded()) return;
     const { partitions } = this.#replicas;
     const guest = this.#guest();
     try {
@@ -143,16 +151,15 @@ export class Turns {
       this.#store?.flush();
       if (this.#logs.ready) {
         // Entries that a fast disk commits within this call are applied below, in this turn.
-        const asked = this.#asked;
-        this.#asked = true;
+        const { asked } = this.schedule;
+        this.schedule.asked = true;
         this.#logs.flush();
         // Sealing may have asked for the next turn: a second one beside it would ask for two more.
-        this.#asked = asked;
+        this.schedule.asked = asked;
       }
-      if (this.#node.ended) return;
+      if (this.#node.hasEnded()) return;
       guest?.confirm();
-      const deadline = this.#clock.monotonicMs() + limits.applyTurnMaxMs;
-      this.#apply(partitions, deadline);
+      this.#apply(partitions);
       if (holds && !this.#holdsBatches && partitions.some(({ gathered }) => gathered)) this.wake();
     } catch (error) {
       this.#node.fail(error instanceof Error ? error : new Error(String(error)));
@@ -162,15 +169,16 @@ export class Turns {
   }
 
   /** Applies at least one partition's commits; those that miss the deadline go first next turn. */
-  #apply(partitions: readonly Partition[], deadline: number): void {
+  #apply(partitions: readonly Partition[]): void {
     const first = this.#first;
     let applied = false;
     let sinceMs = this.#clock.monotonicMs();
+    const deadline = sinceMs + limits.applyTurnMaxMs;
     for (let i = 0; i < partitions.length; i++) {
       const index = (first + i) % partitions.length;
       const partition = must(partitions[index]);
       if (!partition.hasNews) continue;
-      const nowMs = this.#clock.monotonicMs();
+      const nowMs = applied ? this.#clock.monotonicMs() : sinceMs;
       // Another one like the last would end too late.
       if (applied && 2 * nowMs - sinceMs > deadline) {
         this.#first = index;
@@ -179,7 +187,7 @@ export class Turns {
       }
       sinceMs = nowMs;
       applied = true;
-      if (!partition.applyCommitted(deadline)) this.wake();
+      if (!partition.applyCommitted(deadline, nowMs)) this.wake();
     }
   }
 
@@ -190,18 +198,18 @@ export class Turns {
    */
   #everySecond(): void {
     const timer = this.#clock.after(lookEveryMs, () => {
-      if (this.#node.ended) return;
+      if (this.#node.hasEnded()) return;
       this.#replicas.logClock.now();
       for (const partition of this.#replicas.partitions) partition.look();
       this.#store?.look();
       // Among others only the own disk counts: their absence is no reason to stop.
-      const hasOthers = this.#isTicking || this.#store !== undefined;
+      const hasOthers = this.#hasOthers;
       const waiting = hasOthers
         ? this.#logs.busy
         : this.#replicas.partitions.some(({ ledTerm, idle }) => ledTerm > 0 && !idle);
       const committed = hasOthers ? this.#wal.flushes : this.#load.committed;
       // A write that waits for disk space has not failed.
-      const isSilent = committed === this.#committed && waiting && !this.#node.diskFull;
+      const isSilent = committed === this.#committed && waiting && !this.#node.isDiskFull();
       this.#committed = committed;
       this.#silentLooks = isSilent ? this.#silentLooks + 1 : 0;
       const silentMs = this.#silentLooks * lookEveryMs;
@@ -218,7 +226,7 @@ export class Turns {
 
   #everyTick(): void {
     const timer = this.#clock.after(limits.raftTickMs, () => {
-      if (this.#node.ended) return;
+      if (this.#node.hasEnded()) return;
       this.#logs.tick();
       if (this.#holdsBatches) this.wake();
       this.#mayHold = false;

@@ -153,6 +153,7 @@ export class ClientPort {
         if (socket.peer !== undefined) return socket.peer.data(chunk);
         this.#context.counters.bytesReceived += chunk.length;
         if (!this.#refused.has(socket.connection)) this.#take(socket, chunk);
+        this.#context.node.inputTaken();
       },
       ended: () => {
         if (socket.peer !== undefined) socket.peer.ended();
