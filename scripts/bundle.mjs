@@ -112,7 +112,7 @@ const parts = [
  */
 export async function bundle(root) {
   // Not as an import at the head of this file: it may not be installed yet.
-  const { build } = createRequire(import.meta.url)("esbuild");
+  const { build, transform } = createRequire(import.meta.url)("esbuild");
   /** @type {import("esbuild").BuildResult<{ metafile: true }>[]} */
   const made = await Promise.all(
     parts.map((part) =>
@@ -129,6 +129,11 @@ export async function bundle(root) {
       }),
     ),
   );
+  // esbuild makes a `var` of each top-level constant and class, which V8 looks up at every use.
+  const door = path.join(root, "dist", "index.js");
+  const code = fs.readFileSync(door, "utf8").replace(/^var (?=[\w$]+ = )/gm, "const ");
+  await transform(code, { logOverride: { "assign-to-constant": "error" } });
+  fs.writeFileSync(door, code);
   const files = made.flatMap(({ metafile }) => Object.keys(metafile.inputs));
   const folders = new Set(
     files.flatMap(
