@@ -1,9 +1,9 @@
 /**
- * The floor: the least a Node process can do and still answer `SET` over RESP only after fdatasync.
+ * The least that a plain Node program does to answer `SET` over RESP only after fdatasync.
  * It parses, appends to a zero-filled file, syncs once per turn of the event loop, and answers from
  * a Map. Truba is measured against it to show the cost of the layers above a bare log.
  *
- * It is a ceiling, not a store. Other connections may read a value before it is durable, and a full
+ * It is a measure, not a store. Other connections may read a value before it is durable, and a full
  * log starts over. Nothing is read back at start, and unread answers have no limit. But `+OK` still
  * comes only when the record is on disk.
  *

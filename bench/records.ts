@@ -5,7 +5,8 @@
  *
  * In every round the servers start on empty folders; then for each cell each server runs once, in
  * an order that rotates. A run in which others used more than 30 % of a core is repeated, twice at
- * most.
+ * most. `--cells PATTERN` runs only the cells whose names match, such as "SET 128".
+ * `--warm` runs each cell once more beforehand, uncounted, so that V8 has compiled its code.
  */
 
 import { writeFileSync } from "node:fs";
@@ -35,10 +36,12 @@ interface Play {
   readonly servers: readonly ServerName[];
   readonly cellSeconds: number;
   readonly repeats: number;
+  readonly warm?: boolean;
 }
 
 interface Options extends Play {
   readonly rounds: number;
+  readonly cells: RegExp;
   readonly directory: string | undefined;
   readonly json: string | undefined;
 }
@@ -127,6 +130,7 @@ async function runCell(
   rates: Map<string, number>,
   options: Play,
 ): Promise<void> {
+  if (options.warm === true) await measureOnce(cell.load, server, rates, options.cellSeconds);
   let quietest: Sample | undefined;
   for (let attempt = 0; attempt <= options.repeats; attempt++) {
     const sample = await measureOnce(cell.load, server, rates, options.cellSeconds);
@@ -168,6 +172,8 @@ function readOptions(): Options {
     options: {
       servers: { type: "string" },
       rounds: { type: "string" },
+      cells: { type: "string", default: "" },
+      warm: { type: "boolean", default: false },
       quick: { type: "boolean", default: false },
       dir: { type: "string" },
       json: { type: "string" },
@@ -179,8 +185,10 @@ function readOptions(): Options {
   return {
     servers: chooseServers(values.servers, STORES, (line) => process.stderr.write(`${line}\n`)),
     rounds,
+    cells: new RegExp(values.cells),
     cellSeconds: values.quick ? QUICK_CELL_SECONDS : CELL_SECONDS,
     repeats: values.quick ? 0 : MAX_REPEATS,
+    warm: values.warm,
     directory: values.dir,
     json: values.json,
   };
@@ -189,7 +197,9 @@ function readOptions(): Options {
 export async function main(): Promise<void> {
   const options = readOptions();
   const arena = new Arena(options.directory);
-  const groups = allCells();
+  const groups = allCells()
+    .map((cells) => cells.filter(({ name }) => options.cells.test(name)))
+    .filter((cells) => cells.length > 0);
   const cells = groups.flat();
   try {
     const machine = describeMachine(arena.directory);
