@@ -542,8 +542,9 @@ export class Partition implements Proposing {
         partition: this,
       });
     }
-    if (this.log.reachedTerm > 0) this.#leaderlessLooks = 0;
-    if (this.admitsOwn) this.#outbox.reached(this.log.reachedTerm, this.#stamps);
+    const { reachedTerm } = this.log;
+    if (reachedTerm > 0) this.#leaderlessLooks = 0;
+    if (this.admitsOwn) this.#outbox.reached(reachedTerm, this.#stamps);
     else this.#changed = true;
   }
 

@@ -9,6 +9,7 @@
 import { assert } from "../base/assert.ts";
 import { ChangedRows } from "./changed-rows.ts";
 import type { DigestSum } from "./digest-sum.ts";
+import { Prefetch } from "./prefetch.ts";
 import { RowIndex } from "./row-index.ts";
 import {
   flagsOf,
@@ -33,6 +34,7 @@ export class Table {
   /** Keys and bodies of the live rows. */
   liveBytes = 0;
   readonly slab: Slab;
+  readonly prefetch: Prefetch;
   onChange: ChangeHook | undefined;
   readonly #hashWords: Uint32Array;
   readonly #undo: UndoList;
@@ -56,6 +58,7 @@ export class Table {
     this.#hashWords = options.hashWords;
     this.#undo = options.undo;
     this.#sum = options.sum;
+    this.prefetch = new Prefetch({ ...options, index: this.#index, changed: this.#changed });
   }
 
   /** Live rows. */
@@ -127,10 +130,8 @@ export class Table {
 
   /** Where the row's body ends. */
   bodyEnd(address: number): number {
-    return (
-      this.slab.offset(address) +
-      (this.slab.words(address)[this.slab.offset(address) >> 2] as number)
-    );
+    const offset = this.slab.offset(address);
+    return offset + (this.slab.words(address)[offset >> 2] as number);
   }
 
   /** Allocates a row. Fill its body at {@link bodyStart}, then call {@link put} at once. */
@@ -183,11 +184,8 @@ export class Table {
 
   /** Deletes the row at an address that {@link find} or a hook gave. */
   removeAt(address: number): void {
-    const removed = this.remove(
-      this.slab.buffer(address),
-      this.keyStart(address),
-      this.keyBytes(address),
-    );
+    const buffer = this.slab.buffer(address);
+    const removed = this.remove(buffer, this.keyStart(address), this.keyBytes(address));
     assert(removed, "a row to remove is not in its table");
   }
 
