@@ -1,5 +1,5 @@
 /**
- * Runs the package's suite on another version of Node:
+ * Runs the suites of the package, the sockets and the direct writes on another version of Node:
  * `node --import tsx scripts/other-node.ts 24`. The binary comes from the npm package `node`. The
  * package must have been built.
  */
@@ -18,7 +18,9 @@ execFileSync("npm", install, { cwd: folder.path, stdio: "inherit" });
 const bin = join(folder.path, "node_modules", "node", "bin");
 const node = join(bin, "node");
 console.log(`Node ${execFileSync(node, ["--version"], { encoding: "utf8" }).trim()}`);
-const { status } = spawnSync(node, ["--import", "tsx", "test/processes/package.test.ts"], {
+const suites = ["processes/package", "base/node-network", "base/node-tls", "base/direct-appender"];
+const files = suites.map((name) => `test/${name}.test.ts`);
+const { status } = spawnSync(node, ["--import", "tsx", "--test", ...files], {
   cwd: join(import.meta.dirname, ".."),
   env: { ...process.env, PATH: `${bin}${delimiter}${process.env["PATH"]}` },
   stdio: "inherit",
