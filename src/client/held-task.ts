@@ -24,6 +24,9 @@ export class HeldTask {
   readonly leaseMs: number;
   readonly holder: TaskHolder | undefined;
   leaseEndsAtMs: number;
+  /** Length of the lease or its last extension, and the keeper's first look at it (monotonic). */
+  grantedMs: number;
+  seenMs: number | undefined;
   fate: TaskFate = "held";
   /** It waits to be handed to the user: given back before its lease ends. */
   buffered: boolean;
@@ -46,6 +49,7 @@ export class HeldTask {
     this.traceparent = delivered.traceparent;
     this.leaseEndsAtMs = delivered.leaseEndsAtMs;
     this.leaseMs = leaseMs;
+    this.grantedMs = leaseMs;
     this.holder = holder;
     this.buffered = holder !== undefined;
   }
@@ -57,6 +61,11 @@ export class HeldTask {
       if (this.lostBy !== undefined) this.#controller.abort(this.lostBy);
     }
     return this.#controller.signal;
+  }
+
+  extendedBy(leaseMs: number): void {
+    this.grantedMs = leaseMs;
+    this.seenMs = undefined;
   }
 
   /** Somebody else may have it from now on. */

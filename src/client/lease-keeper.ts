@@ -207,7 +207,10 @@ export class LeaseKeeper {
       const response = await this.#caller.call(verb, request);
       const endsAtMs = "leaseEndsAtMs" in response ? response.leaseEndsAtMs : 0;
       this.#answer(batch, response.lost, endsAtMs);
-      if (leaseMs !== undefined && endsAtMs > 0) this.#stamped(endsAtMs - leaseMs, leaseMs);
+      if (leaseMs !== undefined && endsAtMs > 0) {
+        for (const { held } of batch) held.extendedBy(leaseMs);
+        this.#stamped(endsAtMs - leaseMs, leaseMs);
+      }
     } catch (error) {
       this.#fail(batch, error);
     }
@@ -251,12 +254,16 @@ export class LeaseKeeper {
   #look(): void {
     const { channel } = this.#caller;
     const nowMs = channel.serverNowMs();
+    const ownMs = this.#caller.clock.monotonicMs();
     let hasEnded = false;
     for (const held of this.#held) {
       const leftMs = held.leaseEndsAtMs - nowMs;
-      if (held.buffered && leftMs < held.leaseMs / 2) this.refuse(held);
+      // The queue's partition may have another leader, whose time is ahead of the channel's.
+      held.seenMs ??= ownMs;
+      const leastMs = Math.min(leftMs, held.seenMs + held.grantedMs - ownMs);
+      if (held.buffered && leastMs < held.leaseMs / 2) this.refuse(held);
       else if (leftMs <= 0) hasEnded = true;
-      else if (held.kept && !held.extending && leftMs < (held.leaseMs * 2) / 3) this.#keep(held);
+      else if (held.kept && !held.extending && leastMs < (held.leaseMs * 2) / 3) this.#keep(held);
     }
     if (hasEnded) void this.#endAll();
   }

@@ -2,12 +2,14 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, suite, test } from "node:test";
 import { z } from "zod";
+import { delay } from "../../src/base/clock.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import { VirtualClock } from "../../src/base/virtual-clock.ts";
 import { queue, session } from "../../src/client/definitions.ts";
 import type { Task } from "../../src/client/task.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import { open } from "../../src/embedded/open.ts";
+import { LocalChannel } from "../../src/node/local-channel.ts";
 import { Gate, pluck } from "../checks.ts";
 import { noTasks } from "./ways.ts";
 
@@ -44,6 +46,18 @@ suite("the client and time: leases and silence", () => {
     const again = await consumer.next();
     assert.equal(again.done !== true && again.value.deliveries, 2);
     await consumer.return();
+  });
+
+  test("a worker keeps its lease although the channel's time is behind the queue's", async (t) => {
+    t.mock.method(LocalChannel.prototype, "serverNowMs", () => clock.wallMs() - 60_000);
+    const jobs = db.queue(jobsDefinition);
+    await jobs.create();
+    const { task } = await jobs.push(1);
+    jobs.work(() => delay(clock, 100_000));
+    await clock.advance(99_000);
+    const status = await jobs.task(task);
+    await clock.advance(1_000_000);
+    assert.deepEqual([status?.state, status?.deliveries], ["leased", 1]);
   });
 
   test("what is fetched ahead and not handed out for long is never counted as delivered, nor dies of it (P4)", async () => {
