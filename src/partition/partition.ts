@@ -299,6 +299,10 @@ export class Partition implements Proposing {
     const loaded = await this.checkpointer.load();
     this.#barriers.applied(this.#moment.position);
     await this.log.resetTo(this.#moment.position, loaded?.token ?? new Uint8Array(0));
+    if (this.#newKinds === undefined) return;
+    // The log may have lost this node's kinds. Clients must not hear that there are none.
+    this.#hasBegun = false;
+    this.#gather.refuse(must(this.#whyNotTaken()));
   }
 
   /** Whether the node's own operations are allowed: on a full disk too, since they end waits. */

@@ -52,6 +52,12 @@ suite("nodes on a simulated database", () => {
       );
   });
 
+  test("no client is told NOKIND after a failover has lost the kinds", async () => {
+    const { violation, losses } = await runStoreSeed(1_798_193_976);
+    assert.equal(violation, undefined);
+    assert.ok(losses > 0);
+  });
+
   test("without notifications another node has an entry after one poll", async () => {
     const { cluster, copy, write } = await calm();
     const { number } = copy(1);
