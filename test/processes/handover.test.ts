@@ -164,9 +164,13 @@ suite("a data folder has one owner", { skip: notBuilt }, () => {
     const file = join(directory.path, "idle.mjs");
     writeFileSync(
       file,
-      `import { open } from ${library};
+      `import { existsSync } from "node:fs";
+      import { setTimeout as wait } from "node:timers/promises";
+      import { open } from ${library};
       const db = await open("data");
       for (let i = 0; i < 50; i++) await db.queue("default").push("task " + i);
+      // It is idle once its spare segment is filled.
+      while (!existsSync("data/wal/spare-2")) await wait(5);
       console.log("ready");`,
     );
     await using owner = new Program([file], directory.path);
