@@ -24,7 +24,7 @@ export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
-/** A view of the same memory. Its numbers cost a fifth of those of a `Buffer`. */
+/** A view of the same memory. It reads and writes numbers faster than a `Buffer`. */
 export function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }

@@ -70,7 +70,7 @@ interface ServingNode {
  * Rows live outside the heap, so V8 gives the heap little room to grow. But it counts the buffers
  * of requests against that room, and under load would collect the whole heap five times a second.
  */
-function spaceCollections(): void {
+function widenHeapGrowth(): void {
   if (!process.execArgv.some((flag) => /^--heap.growing.percent/.test(flag)))
     setFlagsFromString("--heap-growing-percent=100");
 }
@@ -83,7 +83,7 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
   // Other commands end when nobody reads them; a node goes on.
   process.stdout.removeAllListeners("error").on("error", () => {});
   stopOnBugs(logger);
-  spaceCollections();
+  widenHeapGrowth();
   const signals = new StopSignals(logger, values.shutdownSeconds * 1_000);
   // The clock's timers do not keep the process alive, for example during a stop. This timer does,
   // so the process always exits with an explicit code, never with 0 for lack of work.

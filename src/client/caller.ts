@@ -147,7 +147,7 @@ export class Caller {
     return this.#once((options) => this.channel.atomic(requests, options), limited);
   }
 
-  /** Sends a write, as often as it takes, with one id. Without an id, only after refusals. */
+  /** Retries a write under one id. A write without an id is retried only after a refusal. */
   async #once<T>(
     attempt: (options: CallOptions) => Promise<T>,
     { requestId, signal }: WriteOptions,

@@ -78,7 +78,7 @@ export class LocalChannel implements Channel {
     this.#hold = hold;
   }
 
-  /** Among other nodes, answers go with a state that a checkpoint replaces. */
+  /** In a cluster, installing a peer's checkpoint can lose answers. */
   get isLossless(): boolean {
     return this.#requests.isAlone;
   }

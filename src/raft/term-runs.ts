@@ -33,7 +33,7 @@ export class TermRuns {
   }
 
   get lastTerm(): Term {
-    return (this.#runs[this.#runs.length - 1] as TermRun).term;
+    return must(this.#runs.at(-1)).term;
   }
 
   /** Oldest first; the first one begins at {@link base}. */
@@ -44,7 +44,7 @@ export class TermRuns {
   /** The term of an entry, or `undefined` below {@link base} and above {@link last}. */
   termAt(index: Index): Term | undefined {
     if (index > this.#last || index < this.#base) return undefined;
-    const newest = this.#runs[this.#runs.length - 1] as TermRun;
+    const newest = must(this.#runs.at(-1));
     if (index >= newest.first) return newest.term;
     let low = 0;
     let high = this.#runs.length - 1;

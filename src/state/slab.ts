@@ -9,6 +9,7 @@
  *     address = chunk number × 8192 + offset in the chunk / 8
  */
 import { assert, must } from "../base/assert.ts";
+import { viewOf } from "../base/bytes.ts";
 
 const chunkBytes = 65_536;
 const wordsPerChunk = chunkBytes / 8;
@@ -87,20 +88,19 @@ export class Slab {
   /** A block of at least `bytes` bytes, on a multiple of 8. */
   allocate(bytes: number): number {
     if (bytes > smallMaxBytes) return this.#allocateLarge(bytes);
-    const sizeClass = classOfWords[(bytes + 7) >>> 3] as number;
-    const roomy = this.#roomy[sizeClass] as number[];
-    const chunk =
-      roomy.length > 0 ? (roomy[roomy.length - 1] as number) : this.#addChunk(sizeClass);
-    const size = classBytes[sizeClass] as number;
-    this.#live[chunk] = (this.#live[chunk] as number) + 1;
-    let offset = this.#free[chunk] as number;
+    const sizeClass = must(classOfWords[(bytes + 7) >>> 3]);
+    const roomy = must(this.#roomy[sizeClass]);
+    const chunk = roomy.length > 0 ? must(roomy[roomy.length - 1]) : this.#addChunk(sizeClass);
+    const size = must(classBytes[sizeClass]);
+    this.#live[chunk] = must(this.#live[chunk]) + 1;
+    let offset = must(this.#free[chunk]);
     if (offset >= 0) {
-      this.#free[chunk] = (this.#words[chunk] as Int32Array)[offset >> 2] as number;
+      this.#free[chunk] = must(must(this.#words[chunk])[offset >> 2]);
     } else {
-      offset = this.#fresh[chunk] as number;
+      offset = must(this.#fresh[chunk]);
       this.#fresh[chunk] = offset + size;
     }
-    if ((this.#free[chunk] as number) < 0 && (this.#fresh[chunk] as number) + size > chunkBytes)
+    if (must(this.#free[chunk]) < 0 && must(this.#fresh[chunk]) + size > chunkBytes)
       this.#leaveRoomy(chunk, roomy);
     return chunk * wordsPerChunk + (offset >>> 3);
   }
@@ -108,24 +108,24 @@ export class Slab {
   /** Gives a block back. Its address must not be used again. */
   free(address: number): void {
     const chunk = address >>> 13;
-    const sizeClass = this.#class[chunk] as number;
-    const live = (this.#live[chunk] as number) - 1;
+    const sizeClass = must(this.#class[chunk]);
+    const live = must(this.#live[chunk]) - 1;
     assert(live >= 0, "a block is freed twice");
     this.#live[chunk] = live;
     if (sizeClass === largeClass) {
       this.#release(chunk);
       return;
     }
-    const roomy = this.#roomy[sizeClass] as number[];
+    const roomy = must(this.#roomy[sizeClass]);
     if (live === 0 && roomy.length > 1) {
-      if ((this.#place[chunk] as number) >= 0) this.#leaveRoomy(chunk, roomy);
+      if (must(this.#place[chunk]) >= 0) this.#leaveRoomy(chunk, roomy);
       this.#release(chunk);
       return;
     }
     const offset = this.offset(address);
-    (this.#words[chunk] as Int32Array)[offset >> 2] = this.#free[chunk] as number;
+    must(this.#words[chunk])[offset >> 2] = must(this.#free[chunk]);
     this.#free[chunk] = offset;
-    if ((this.#place[chunk] as number) < 0) {
+    if (must(this.#place[chunk]) < 0) {
       this.#place[chunk] = roomy.length;
       roomy.push(chunk);
     }
@@ -151,7 +151,7 @@ export class Slab {
     const buffer = Buffer.allocUnsafeSlow(bytes);
     this.#chunks[chunk] = buffer;
     this.#words[chunk] = new Int32Array(buffer.buffer, 0, bytes >>> 2);
-    this.#views[chunk] = new DataView(buffer.buffer, 0, bytes);
+    this.#views[chunk] = viewOf(buffer);
     this.#class[chunk] = sizeClass;
     this.#live[chunk] = 0;
     this.#free[chunk] = -1;

@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
-import { connect as connectSocket, Socket } from "node:net";
+import { connect as connectSocket, createServer, Socket } from "node:net";
 import { suite, test } from "node:test";
 import { setTimeout as wait } from "node:timers/promises";
+import { acceptedConnection } from "../../src/base/accepted-connection.ts";
 import { NodeNetwork } from "../../src/base/node-network.ts";
 import { networkContract, RecordingEnd } from "../contract/network.ts";
+import { listenLocally } from "../resources.ts";
 
 networkContract("NodeNetwork", () => ({
   network: new NodeNetwork(),
@@ -43,6 +45,22 @@ suite("NodeNetwork", () => {
     await end.untilTold("closed");
     assert.deepEqual(end.told, ["closed"]);
     await listener.close();
+  });
+
+  test("a socket whose handle has another shape is served by its streams", async (t) => {
+    const server = createServer({ pauseOnConnect: true });
+    t.after(() => server.close());
+    const accepted = new Promise<Socket>((resolve) => server.once("connection", resolve));
+    const address = { host: "127.0.0.1", port: await listenLocally(server) };
+    const client = new RecordingEnd(await new NodeNetwork().connect(address));
+    t.after(() => client.connection.destroy());
+    const socket = await accepted;
+    Object.defineProperty(Reflect.get(socket, "_handle"), "fd", { value: -1 });
+    const end = new RecordingEnd(acceptedConnection(socket, Buffer.alloc(16)));
+    client.connection.writeText("ping");
+    end.connection.writeText("hello");
+    await Promise.all([end.untilReceived("ping"), client.untilReceived("hello")]);
+    assert.deepEqual([socket.bytesRead, socket.bytesWritten], [4, 5]);
   });
 
   const noTimers = existsSync("/proc/net/tcp") ? false : "Linux tells the timers of sockets";
