@@ -37,6 +37,7 @@ export class PartitionModel {
   /** Rows, those included that have expired and were not removed yet. */
   #records = new Map<string, ModelRecord>();
   #once = new Map<string, Remembered>();
+  #levelRows = 0;
   /** How often an operation with this request id took effect. */
   readonly effects: Map<string, number>;
 
@@ -50,12 +51,13 @@ export class PartitionModel {
     copy.timestamp = this.timestamp;
     copy.position = this.position;
     copy.#records = new Map(this.#records);
+    copy.#levelRows = this.#levelRows;
     copy.#once = new Map(this.#once);
     return copy;
   }
 
   get rows(): number {
-    return this.#records.size + this.#once.size;
+    return this.#records.size + this.#once.size + this.#levelRows;
   }
 
   /** Request ids that are known. */
@@ -113,7 +115,7 @@ export class PartitionModel {
   }
 
   #applyNew({ operation }: LoggedOperation): Outcome {
-    this.number++;
+    if (operation.kind !== "level") this.number++;
     switch (operation.kind) {
       case "group":
         return this.#applyGroup(operation);
@@ -122,6 +124,9 @@ export class PartitionModel {
         return { kind: "done" };
       case "forget":
         return { kind: "count", count: this.#forget(operation.upTo) };
+      case "level":
+        this.#levelRows = 1;
+        return { kind: "done" };
       case "digest":
         return { kind: "done" };
       case "set":

@@ -46,11 +46,11 @@ export type PlainOperation = PlainRecordOperation | PlainGroup;
 
 /** The node's own operations. */
 export type OwnOperation =
-  | { readonly kind: "due" | "digest" }
+  | { readonly kind: "due" | "digest" | "level" }
   | { readonly kind: "forget"; readonly upTo: number };
 
 export function isOwn(operation: PlainOperation | OwnOperation): operation is OwnOperation {
-  return operation.kind === "due" || operation.kind === "digest" || operation.kind === "forget";
+  return ["due", "digest", "level", "forget"].includes(operation.kind);
 }
 
 export interface LoggedOperation {
@@ -157,6 +157,8 @@ function decodeBody(code: number, body: Buffer): PlainOperation | OwnOperation {
       return { kind: "digest" };
     case 6:
       return { kind: "forget", upTo: body.readDoubleLE(0) };
+    case 10:
+      return { kind: "level" };
     default:
       return decodeRecordOperation(code, body);
   }
@@ -215,6 +217,7 @@ export function textOfOperation(operation: PlainOperation | OwnOperation): strin
       return `group [${operation.operations.map(textOfOperation).join("; ")}]`;
     case "due":
     case "digest":
+    case "level":
     case "forget":
       return operation.kind;
     default:

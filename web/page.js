@@ -21,6 +21,7 @@ import { bytesText } from "./documents/words.js";
  * @property {string} condition
  * @property {boolean} ready
  * @property {string} [warning]
+ * @property {string} [upgrade]
  * @property {{ name: string, connection: string }} [database]
  * @property {number} startedAtMs
  * @property {number} timeMs
@@ -309,8 +310,9 @@ function show(status) {
     status.ready ? "serving" : status.condition === "serving" ? "waiting" : status.condition,
     status.ready,
   );
-  element("warning").hidden = status.warning === undefined;
-  element("warning").textContent = status.warning ?? "";
+  const warning = [status.warning, status.upgrade].filter(Boolean).join("; ");
+  element("warning").hidden = warning === "";
+  element("warning").textContent = warning;
   showFacts(status);
   showNodes(status);
   showCommands(status);

@@ -53,7 +53,8 @@ export const errorKinds = {
   NOTSUPPORTED: {
     status: 501,
     retryable: false,
-    meaning: "The protocol or option is known and this node does not offer it.",
+    meaning:
+      "The protocol or option is known and this node does not offer it, or it needs `truba upgrade finish` first.",
   },
   // Conditions
   EXISTS: { status: 409, retryable: false, meaning: "The record exists and the request said NX." },
@@ -372,7 +373,8 @@ export const errorKinds = {
   BADCHANGE: {
     status: 409,
     retryable: false,
-    meaning: "This change of a partition's members is not possible now; the text says why.",
+    meaning:
+      "This change of the members or of the feature level is not possible now; the text says why.",
   },
   NOTLEADER: {
     status: 421,

@@ -415,6 +415,8 @@ export const limits = {
   peerOutputMaxBytes: 16_777_216,
   /** Silence after which the link to a node ends, and the node counts as down. */
   peerSilenceMaxMs: 3_000,
+  /** Longest wait of a stopping node for the transfer of its leadership. */
+  leadershipTransferMaxMs: 1_000,
   /** Longest pause between two attempts to reach a node. */
   peerRedialMaxMs: 5_000,
   /** Default `--dead-after`: silence after which a node's leases and sessions return. */

@@ -79,6 +79,18 @@ withReachFlags(set).action(async (setting, value, options) => {
   await runSet(setting, value, options);
 });
 
+const finish = program
+  .command("upgrade")
+  .description("manage a rolling upgrade")
+  .command("finish")
+  .description("enable the new version's features once all nodes run it; this ends rollback")
+  .option("-a, --address <HOST:PORT>", "any node's client port", "127.0.0.1:8765")
+  .option("--without <NAME...>", "skip a dead member that was not upgraded");
+withReachFlags(finish).action(async (options) => {
+  const { runFinishUpgrade } = await import("./upgrade.ts");
+  await runFinishUpgrade(options);
+});
+
 const config = program.command("config").description("look at the configuration");
 config
   .command("check")

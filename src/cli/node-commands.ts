@@ -10,11 +10,19 @@ import type { NodeFlags } from "./reach-flags.ts";
 import { askNode } from "./resp-connection.ts";
 
 /** The reply, in RESP3. Throws CommandFailure when no node answers, or when it refuses. */
-async function replyTo(command: readonly string[], flags: NodeFlags): Promise<RespReply> {
+export async function replyTo(command: readonly string[], flags: NodeFlags): Promise<RespReply> {
   const replies = await askNode(flags, [["PING"], ["HELLO", "3"], command]);
   const refusal = replies.find((reply) => reply instanceof RespError);
-  if (refusal !== undefined) throw new CommandFailure(refusal.text + refusalHint(refusal.code));
+  if (refusal !== undefined) throw failureOf(refusal, flags);
   return replies.at(-1) ?? null;
+}
+
+/** A node's refusal, with the remedy. */
+function failureOf({ code, text }: RespError, { address }: NodeFlags): CommandFailure {
+  if (!text.startsWith("unknown command")) return new CommandFailure(text + refusalHint(code));
+  return new CommandFailure(
+    `the node at ${address} runs a version without this command; upgrade it first`,
+  );
 }
 
 export async function runWhere(key: string, options: NodeFlags): Promise<void> {

@@ -23,6 +23,7 @@ import { isWildcard } from "../cluster/join.ts";
 import type { Deliveries } from "../delivery/deliveries.ts";
 import type { Links } from "../documents/links/links.ts";
 import { Node } from "../node/node.ts";
+import { warnOfUpgrade } from "../node/upgrade.ts";
 import { PostgresStore } from "../postgres/postgres-store.ts";
 import { isLoopback } from "../server/access.ts";
 import { ClientPort } from "../server/client-port.ts";
@@ -190,6 +191,7 @@ async function serve(parts: {
     await node.stop();
     throw error;
   }
+  warnOfUpgrade(node, logger);
   deliveries.run();
   node.onFatal((error) => {
     running.failed = true;
@@ -297,6 +299,8 @@ async function stopInOrder(
 ): Promise<number> {
   const { node, port, http, links } = running;
   try {
+    waitFor("the transfer of leadership");
+    await node.peers.transferLeadership();
     // The ports stay open meanwhile, because a handler may be a client too.
     waitFor("handlers");
     await running.deliveries.stop(running.graceMs);

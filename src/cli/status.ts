@@ -1,4 +1,5 @@
 /** `truba status`: a running node's status, as a short table or as JSON. */
+import { firstLevel } from "../base/feature-level.ts";
 import { shown } from "../base/shown-value.ts";
 import type { ClusterMemberStatus } from "../protocol/heartbeat.ts";
 import { RespError, type RespReply } from "../protocol/resp-reply.ts";
@@ -123,6 +124,7 @@ function statusText({ address, info, heartbeat, nodes, partitions }: NodeReport)
   const pairs: [string, string | number][] = [
     ["Node", `${info["truba_node"]} of cluster ${info["truba_cluster"]}, at ${address}`],
     ["Version", `${info["truba_version"]}`],
+    ["Feature level", info["truba_feature_level"] ?? firstLevel],
     ["Condition", conditionText(String(info["truba_condition"]), heartbeat["ready"] !== false)],
     ["Uptime", durationText(number("uptime_in_seconds"))],
     [
@@ -142,6 +144,7 @@ function statusText({ address, info, heartbeat, nodes, partitions }: NodeReport)
   ];
   const { warning } = heartbeat;
   if (typeof warning === "string") pairs.push(["Warning", warning]);
+  if (info["truba_upgrade"] !== undefined) pairs.push(["Upgrade", info["truba_upgrade"]]);
   return pairsText(pairs) + (nodes.length > 1 ? `\n${nodesText(nodes)}` : "");
 }
 
@@ -166,14 +169,15 @@ function roleText(led: number, all: number): string {
 
 function nodesText(nodes: readonly ClusterMemberStatus[]): string {
   return tableText(
-    ["node", "address", "role", "votes", ...numberColumns("term", "lag")],
-    nodes.map(({ name, address, up, role, votes, term, lag }) => [
+    ["node", "address", "role", "votes", ...numberColumns("term", "lag"), "version"],
+    nodes.map(({ name, address, up, role, votes, term, lag, version = "" }) => [
       name,
       address || "-",
       up ? role : "down",
       votes ? "yes" : "no",
       String(term),
       String(lag),
+      version || "-",
     ]),
   );
 }

@@ -1,4 +1,5 @@
 /** The options of a node among others, and the node as its cluster sees it. */
+import type { Build } from "../base/feature-level.ts";
 import type { Address, Network } from "../base/network.ts";
 import type { RaftGroup } from "../log/raft-group.ts";
 import type { Partition } from "../partition/partition.ts";
@@ -12,6 +13,8 @@ import type { Credentials } from "./peers.ts";
 import type { LostReplica, Roster } from "./roster.ts";
 
 export interface ClusterOptions extends Credentials {
+  /** Of Truba. */
+  readonly version: string;
   /** Nodes of the cluster to begin with. */
   readonly join: readonly Address[];
   /** After so long a silence, the leases and sessions of a node's clients return. */
@@ -40,6 +43,7 @@ export interface ClusterNode {
     storeMembership(membership: ClusterMembership): void;
   };
   readonly run: number;
+  readonly build: Build;
   readonly condition: string;
   readonly wal: { readonly busy: boolean; readonly flushes: number; readonly liveSegments: number };
   readonly partitions: readonly Partition[];

@@ -1,7 +1,8 @@
 /** A node's view of the nodes sharing its log, on any engine: from memory, without a quorum. */
+import type { Build } from "../base/feature-level.ts";
 import type { Address } from "../base/network.ts";
 
-export interface KnownNode {
+export interface KnownNode extends Build {
   readonly node: number;
   readonly name: string;
   /** The port for clients and peers; `undefined`: it has none, or has not named it yet. */
@@ -33,9 +34,17 @@ export interface DatabaseState {
   readonly lostOperations: number;
 }
 
+export interface Upgrade {
+  readonly level: number;
+  /** Names of dead members whose version does not matter. */
+  readonly without: readonly string[];
+}
+
 export interface ClusterView {
   /** Absent on Truba's own log. */
   readonly database?: DatabaseState;
+  /** The feature level that the cluster has agreed on. Partitions may not have applied it yet. */
+  readonly level: number;
   readonly replicationFactor: number;
   /** Nodes that surely hold a write when it is acknowledged; at most the replication factor. */
   readonly replicas: number;
@@ -50,4 +59,9 @@ export interface ClusterView {
   replicated(wanted: { readonly count: number; readonly timeoutMs: number }): Promise<number>;
   /** Resolves when the factor is durable. Rejects with a TrubaError. */
   setReplicationFactor(factor: number): Promise<void>;
+  /**
+   * Resolves when partitions may be raised to the level. Rejects as `checkUpgrade` throws, or with
+   * the TrubaError of a write.
+   */
+  agreeOnLevel(upgrade: Upgrade): Promise<void>;
 }

@@ -10,6 +10,7 @@ import { must } from "../base/assert.ts";
 import { type Timer, delay } from "../base/clock.ts";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError } from "../base/errors.ts";
+import { buildOf } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import type { Address, Connection, ConnectionEvents } from "../base/network.ts";
 import { addressText } from "../client/addresses.ts";
@@ -80,6 +81,7 @@ export class Cluster implements PeerSender, NodeWatch {
     this.checkpoints = new Checkpoints(environment, node);
     this.#duties = new LeaderDuties(environment, { node, seats, statuses, deadAfterMs });
     this.#peers = new Peers({ ...environment, network }, options, {
+      build: node.build,
       welcome: () => ({ ...self, roster: seats.roster }),
       up: (_node, link) => this.#up(link),
       down: (other, byPeer) => this.#down(other, byPeer),
@@ -127,6 +129,23 @@ export class Cluster implements PeerSender, NodeWatch {
   /** A connection that begins with a hello. The caller hands its events on, from the first byte. */
   accept(connection: Connection): ConnectionEvents {
     return this.#peers.accept(connection);
+  }
+
+  /**
+   * Transfers leadership before a stop, so that the other nodes need no election. Resolves when
+   * that is done, when no other voter can lead, or after `leadershipTransferMaxMs`.
+   */
+  async transferLeadership(): Promise<void> {
+    if (!this.#isStarted || this.#seats.isAlone) return;
+    const { clock } = this.#environment;
+    const endMs = clock.monotonicMs() + limits.leadershipTransferMaxMs;
+    this.#duties.resign();
+    // Otherwise a new leader would hand its partition back to the leader of the first.
+    this.#peers.broadcast(sectionKinds.status, this.#status());
+    while (this.#isStarted && this.#duties.awaitsSuccessor && clock.monotonicMs() < endMs) {
+      this.#duties.perform();
+      await delay(clock, 5);
+    }
   }
 
   stop(): void {
@@ -198,12 +217,20 @@ export class Cluster implements PeerSender, NodeWatch {
     this.#timer = this.#environment.clock.after(lookEveryMs, () => this.#look());
     this.#duties.pass(lookEveryMs);
     this.#seats.follow();
+    this.#disconnectOutdated();
     this.#peers.reach(this.#targets());
     this.#proposeRoster();
     this.#duties.perform();
     this.#boundClock();
     if (++this.#looks % looksPerStatus === 0)
       this.#peers.broadcast(sectionKinds.status, this.#status());
+  }
+
+  /** A link may be older than the feature level. The node learns the reason when it dials again. */
+  #disconnectOutdated(): void {
+    for (const { facts } of this.#statuses.current)
+      if (buildOf(facts).maxLevel < this.view.level)
+        this.#peers.linkTo(facts.node)?.close("its version does not support the feature level");
   }
 
   /** The addresses of `--join` matter when those of the roster are out of date. */

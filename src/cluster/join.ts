@@ -5,12 +5,13 @@
 import { delay } from "../base/clock.ts";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
+import { type Build, firstLevel } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import type { Address } from "../base/network.ts";
 import { addressText } from "../client/addresses.ts";
 import type { ClusterOptions } from "./cluster-parts.ts";
 import { dial } from "./link.ts";
-import { PeerRefusal, type Welcome } from "./messages.ts";
+import { PeerRefusal, type Welcome, helloVersion } from "./messages.ts";
 
 const pauseMs = 250;
 /** Refusals that a later attempt may not meet. */
@@ -22,11 +23,12 @@ const passing: ReadonlySet<string> = new Set(["BUSY", "MAXCONNECTIONS"]);
  */
 export async function askCluster(
   { clock, logger }: Environment,
-  { join, network, version, secret = "" }: ClusterOptions,
+  { join, network, secret = "", ...build }: ClusterOptions & Build,
   known: { readonly clusterId: string; readonly nodeId: number } | undefined,
 ): Promise<Welcome | undefined> {
   const { clusterId: cluster = "", nodeId: from = 0 } = known ?? {};
-  const hello = { purpose: "ask", version, cluster, from, run: 0, to: 0, roster: 0, secret };
+  const version = helloVersion(build, firstLevel);
+  const hello = { purpose: "ask", ...version, cluster, from, run: 0, to: 0, roster: 0, secret };
   const told = new Set<string>();
   for (;;) {
     for (const address of join) {

@@ -36,16 +36,35 @@ export class LeaderDuties {
   #diskMovedAtMs = 0;
   #stalledAtMs = -Infinity;
   #flushes = 0;
+  #hasResigned = false;
 
   constructor(environment: Environment, parts: DutyParts) {
     this.#environment = environment;
     this.#parts = parts;
   }
 
-  /** The disk has room and has not stalled lately. */
+  /** The node is not stopping, and its disk has space and has not stalled lately. */
   get mayLead(): boolean {
     const isCalm = this.#awakeMs - this.#stalledAtMs > limits.walSyncWaryMs;
-    return isCalm && this.#parts.node.condition === "serving";
+    return isCalm && !this.#hasResigned && this.#parts.node.condition === "serving";
+  }
+
+  /** Whether a partition that another voter could lead is led by this node, or by none. */
+  get awaitsSuccessor(): boolean {
+    const { node, seats } = this.#parts;
+    return node.groups.some((_, partition) => {
+      const leader = seats.leaderOf(partition)?.node ?? seats.facts.node;
+      return (
+        leader === seats.facts.node &&
+        seats.roster.members.some((member) => this.#maySucceed(member, partition))
+      );
+    });
+  }
+
+  /** The node is about to stop: from now on it hands over every partition that it leads. */
+  resign(): void {
+    this.#hasResigned = true;
+    this.#transferAtMs.clear();
   }
 
   /** Called regularly, `passedMs` apart. */
@@ -97,15 +116,20 @@ export class LeaderDuties {
     return this.#awakeMs - (this.#upAtMs.get(node) ?? 0) < deadAfterMs ? "silent" : "dead";
   }
 
-  #maybeHandOver(partition: number, group: RaftGroup): boolean {
+  #maySucceed({ node, replicas }: Member, partition: number): boolean {
     const { seats, statuses } = this.#parts;
+    const voters = seats.group(partition)?.raft.configuration.voters ?? [];
+    const isWilling = statuses.isUp(node) && statuses.last(node)?.mayLead === true;
+    return isWilling && voters.includes(must(replicas[partition]));
+  }
+
+  #maybeHandOver(partition: number, group: RaftGroup): boolean {
+    const { seats } = this.#parts;
     const sinceMs = this.#awakeMs - (this.#transferAtMs.get(partition) ?? -Infinity);
     if (sinceMs < transferPauseMs) return false;
-    const isFit = ({ node, replicas }: Member): boolean =>
-      statuses.isUp(node) &&
-      statuses.last(node)?.mayLead === true &&
-      group.raft.configuration.voters.includes(must(replicas[partition])) &&
-      isLevel(group.status(), must(replicas[partition]));
+    const isFit = (member: Member): boolean =>
+      this.#maySucceed(member, partition) &&
+      isLevel(group.status(), must(member.replicas[partition]));
     const candidates = [seats.leaderOf(0), ...(this.mayLead ? [] : seats.roster.members)];
     const heir = candidates.find((member) => member !== undefined && isFit(member));
     if (heir === undefined) return false;

@@ -7,6 +7,7 @@
  * Frames follow: frames.ts.
  */
 import { TrubaError } from "../base/errors.ts";
+import { type Build, firstLevel, firstLevelVersion } from "../base/feature-level.ts";
 import { type Claim, type NodeFacts, type Roster, noAddress } from "./roster.ts";
 
 export const helloStart = "PEER 1 ";
@@ -15,6 +16,9 @@ export interface PeerHello {
   /** `ask`: only for the welcome, before a join. `link`, or `checkpoint`: frames follow. */
   readonly purpose: string;
   readonly version: string;
+  /** The cluster's feature level as the dialer knows it. Version 0.4.0 sends neither level. */
+  readonly level?: number;
+  readonly maxLevel?: number;
   /** Empty for a folder that belongs to no cluster yet. */
   readonly cluster: string;
   readonly from: number;
@@ -24,6 +28,14 @@ export interface PeerHello {
   /** Version of the dialer's roster. */
   readonly roster: number;
   readonly secret: string;
+}
+
+/** Nodes of 0.4.0 accept only their own version string, so at level 1 every node sends that. */
+export function helloVersion(
+  { version, maxLevel }: Build,
+  level: number,
+): Pick<PeerHello, "version" | "level" | "maxLevel"> {
+  return { version: level === firstLevel ? firstLevelVersion : version, level, maxLevel };
 }
 
 export interface Welcome {
@@ -43,7 +55,7 @@ export interface Status extends Claim {
   readonly term: number;
   /** By partition: the position of the last applied entry. */
   readonly applied: readonly number[];
-  /** Its disk has room and has not stalled lately. */
+  /** It is not stopping, and its disk has space and has not stalled lately. */
   readonly mayLead: boolean;
   /** The process ends in order: its clients hold nothing any more. */
   readonly stops: boolean;

@@ -5,17 +5,24 @@
  */
 import type { Environment } from "../base/environment.ts";
 import { errorText } from "../base/errors.ts";
+import { type Build, buildOf, firstLevel, firstLevelVersion } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import type { Address, Connection, ConnectionEvents } from "../base/network.ts";
 import { randomBelow } from "../base/random.ts";
 import { addressText } from "../client/addresses.ts";
 import { Link, dial } from "./link.ts";
-import { type PeerHello, PeerRefusal, type Welcome, helloStart, readHello } from "./messages.ts";
+import {
+  type PeerHello,
+  PeerRefusal,
+  type Welcome,
+  helloStart,
+  helloVersion,
+  readHello,
+} from "./messages.ts";
+import { levelOf } from "./roster.ts";
 
 /** The means by which nodes authenticate each other. */
 export interface Credentials {
-  /** Of Truba: all nodes have the same. */
-  readonly version: string;
   /** Shown to the others. */
   readonly secret: string | undefined;
   /** Whether a node that shows this secret may connect; empty = it has shown none. */
@@ -23,6 +30,7 @@ export interface Credentials {
 }
 
 export interface PeerEvents {
+  readonly build: Build;
   /** This node's answer to a hello. */
   welcome(): Welcome;
   up(node: number, link: Link): void;
@@ -102,8 +110,9 @@ export class Peers {
   /** A connection of its own. Rejects as {@link dial} does. */
   dial({ node: to, address }: Target, purpose: "link" | "checkpoint"): ReturnType<typeof dial> {
     const { node: from, run, clusterId: cluster, roster } = this.#events.welcome();
-    const { version, secret = "" } = this.#credentials;
-    const hello = { purpose, version, cluster, from, run, to, roster: roster.version, secret };
+    const { secret = "" } = this.#credentials;
+    const version = helloVersion(this.#events.build, levelOf(roster));
+    const hello = { purpose, ...version, cluster, from, run, to, roster: roster.version, secret };
     return dial(this.#environment, address, hello);
   }
 
@@ -150,6 +159,7 @@ export class Peers {
   async #admit(link: Link, hello: PeerHello): Promise<void> {
     const { from, run, purpose } = hello;
     checkHello(hello, this.#events.welcome(), this.#credentials);
+    checkLevel(hello, this.#events.build, levelOf(this.#events.welcome().roster));
     const known = this.#peers.get(from);
     // After a power loss the link of the last run is still there, and answers no more.
     if (known !== undefined && known.run !== run && (await known.link.probe())) throw copied();
@@ -196,16 +206,27 @@ function checkHello(hello: PeerHello, self: Welcome, credentials: Credentials): 
     const text = `it belongs to the cluster "${self.clusterName}" (${self.clusterId}), and this data directory to another cluster; a node joins with an empty one`;
     throw new PeerRefusal("CLUSTER", text);
   }
-  if (hello.version !== credentials.version) {
-    const text = `it runs version ${credentials.version} of Truba, and this node ${hello.version}; all nodes need the same version`;
-    throw new PeerRefusal("VERSION", text);
-  }
   if (hello.to !== 0 && hello.to !== self.node)
     throw new PeerRefusal("NODE", "the address belongs to another node now");
   if (hello.from === self.node)
     throw hello.purpose === "ask" ? copied() : new PeerRefusal("NODE", "it is this node");
   if (hello.roster > 0 && self.roster.version === 0 && self.roster.members[0]?.node === self.node)
     throw new PeerRefusal("NODE", "its data directory is a copy from before the cluster began");
+}
+
+/** Each side must support the other's level: it could not apply the log otherwise. */
+function checkLevel(hello: PeerHello, own: Build, level: number): void {
+  const { maxLevel } = buildOf(hello);
+  const isUnknown = hello.maxLevel === undefined && hello.version !== firstLevelVersion;
+  if (isUnknown || maxLevel < level) {
+    const text = `the cluster is at feature level ${level}, which this node's version does not support; install version ${own.version}`;
+    throw new PeerRefusal("VERSION", text);
+  }
+  // Not VERSION, which would end the start of the dialer: the outdated node is this one.
+  if ((hello.level ?? firstLevel) > own.maxLevel) {
+    const text = `its version ${own.version} does not support feature level ${hello.level}; upgrade it`;
+    throw new PeerRefusal("NODE", text);
+  }
 }
 
 function copied(): PeerRefusal {

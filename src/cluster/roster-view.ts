@@ -1,14 +1,16 @@
 /** The cluster of Truba's own nodes as the surfaces show it; a node alone is its only member. */
 import { must } from "../base/assert.ts";
+import { buildOf } from "../base/feature-level.ts";
 import type { Address } from "../base/network.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
-import type { ClusterView, KnownNode } from "./cluster-view.ts";
+import type { ClusterView, KnownNode, Upgrade } from "./cluster-view.ts";
 import { sectionKinds } from "./frames.ts";
 import { readRoster } from "./messages.ts";
 import type { Peers } from "./peers.ts";
-import { type NodeFacts, factorOf, memberOf } from "./roster.ts";
+import { type NodeFacts, type Roster, factorOf, levelOf, memberOf } from "./roster.ts";
 import type { Seats } from "./seats.ts";
 import { type Statuses, lagOf } from "./statuses.ts";
+import { checkUpgrade } from "./upgrade-check.ts";
 
 interface ViewParts {
   readonly node: ClusterNode;
@@ -22,6 +24,10 @@ export class RosterView implements ClusterView {
 
   constructor(parts: ViewParts) {
     this.#parts = parts;
+  }
+
+  get level(): number {
+    return levelOf(this.#parts.seats.roster);
   }
 
   get replicationFactor(): number {
@@ -59,12 +65,16 @@ export class RosterView implements ClusterView {
       const { node, replicas } = member;
       const isSelf = node === facts.node;
       const isUp = isSelf || statuses.isUp(node);
-      const { name, address, http } = isSelf ? facts : this.factsOf(member);
+      const reported = isSelf ? facts : this.factsOf(member);
+      const { name, address, http } = reported;
+      const { version, maxLevel } = buildOf(reported);
       return {
         node,
         name,
         address: given(address),
         http: given(http),
+        version,
+        maxLevel,
         isSelf,
         isUp,
         role: isUp && leaders.includes(node) ? "leader" : "follower",
@@ -101,10 +111,29 @@ export class RosterView implements ClusterView {
       node.identity.replicationFactor.set(factor);
       return;
     }
+    await this.#change(() => ({ factor }));
+  }
+
+  async agreeOnLevel(upgrade: Upgrade): Promise<void> {
+    if (this.#parts.seats.isAlone) return;
+    // A member that joins or is rolled back meanwhile changes the roster, so the check is repeated.
+    await this.#change((roster) => {
+      if (levelOf(roster) >= upgrade.level) return undefined;
+      const leaving = new Set([...(roster.leaving ?? []), ...checkUpgrade(this.nodes(), upgrade)]);
+      return { level: upgrade.level, leaving: [...leaving] };
+    });
+  }
+
+  /** Commits a change to the newest roster; retries if another change comes first. */
+  async #change(changeOf: (roster: Roster) => Partial<Roster> | undefined): Promise<void> {
+    const { node, seats } = this.#parts;
     await must(node.partitions[0]).barrier();
+    seats.follow();
     for (let isDone = false; !isDone; seats.follow()) {
       const roster = readRoster(must(node.partitions[0]).stack.members.text);
-      isDone = await seats.propose({ ...roster, version: roster.version + 1, factor });
+      const change = changeOf(roster);
+      if (change === undefined) return;
+      isDone = await seats.propose({ ...roster, ...change, version: roster.version + 1 });
     }
   }
 }

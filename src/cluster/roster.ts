@@ -5,12 +5,13 @@
  * A roster is committed in the first partition before any node acts on it. So of two rosters the
  * one with the higher version holds, whether it came by the log, from a peer or from `node.json`.
  */
+import { type Build, buildOf, firstLevel } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import type { Address } from "../base/network.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
 
 /** A node's description of itself. */
-export interface NodeFacts {
+export interface NodeFacts extends Partial<Build> {
   readonly node: number;
   readonly name: string;
   readonly address: Address;
@@ -32,6 +33,10 @@ export interface Roster {
   readonly nextReplica: ReplicaId;
   /** In the order of joining. */
   readonly members: readonly Member[];
+  /** The cluster's feature level; absent: 1. It is raised here first, then in each partition. */
+  readonly level?: number;
+  /** Node ids of dead members that an upgrade was finished without. */
+  readonly leaving?: readonly number[];
 }
 
 export interface LostReplica {
@@ -49,10 +54,14 @@ export const noAddress: Address = { host: "", port: 0 };
 
 export function loneRoster(
   facts: NodeFacts,
-  { partitions, factor }: { readonly partitions: number; readonly factor: number },
+  { partitions, factor, level }: Record<"partitions" | "factor" | "level", number>,
 ): Roster {
   const replicas = Array.from({ length: partitions }, () => 1);
-  return { version: 0, factor, nextReplica: 2, members: [{ ...facts, replicas }] };
+  return { version: 0, factor, nextReplica: 2, members: [{ ...facts, replicas }], level };
+}
+
+export function levelOf(roster: Roster): number {
+  return roster.level ?? firstLevel;
 }
 
 export function memberOf(roster: Roster, node: number): Member | undefined {
@@ -73,6 +82,8 @@ export function nextRoster(roster: Roster, claims: readonly Claim[]): Roster | u
   const members = [...roster.members];
   let { nextReplica } = roster;
   for (const { facts, lost } of claims) {
+    // Its link is older than the level.
+    if (buildOf(facts).maxLevel < levelOf(roster)) continue;
     const known = members.find(({ node }) => node === facts.node);
     if (known !== undefined) {
       const replicas = [...known.replicas];

@@ -7,7 +7,6 @@ import { type TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { RaftGroup } from "../log/raft-group.ts";
 import { rosterOperation } from "../machines/members/members.ts";
-import { type Outcome, errorOf } from "../machines/outcome.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
 import type { ClusterNode, ClusterParts } from "./cluster-parts.ts";
 import { readRoster } from "./messages.ts";
@@ -16,6 +15,7 @@ import {
   type Member,
   type NodeFacts,
   type Roster,
+  levelOf,
   loneRoster,
   memberOf,
   noAddress,
@@ -35,12 +35,12 @@ export class Seats {
   #hasWarned = false;
 
   constructor(parts: ClusterParts, logger: Logger) {
-    const { identity, retired } = parts.node;
+    const { identity, retired, build } = parts.node;
     this.#parts = parts;
     this.#node = parts.node;
     this.#logger = logger;
     const { nodeId: node, name } = identity;
-    this.facts = { node, name, address: noAddress, http: noAddress };
+    this.facts = { node, name, address: noAddress, http: noAddress, ...build };
     this.lost = retired.map(({ partition, replica }) => ({ partition, replica }));
   }
 
@@ -50,8 +50,13 @@ export class Seats {
 
   get roster(): Roster {
     const { membership, partitions, replicationFactor } = this.#node.identity;
+    if (membership !== undefined) return membership.roster;
     const factor = replicationFactor.named ?? 0;
-    return membership?.roster ?? loneRoster(this.facts, { partitions, factor });
+    // A node without other members upgrades by itself. But a crash may have come between the commit
+    // of its first roster and the write of `node.json`.
+    const logged = must(this.#node.partitions[0]).stack.members;
+    const level = logged.version > 0 ? levelOf(readRoster(logged.text)) : this.#node.build.maxLevel;
+    return loneRoster(this.facts, { partitions, factor, level });
   }
 
   /** The replica that is here, unless it is coming or going. */
@@ -91,11 +96,7 @@ export class Seats {
 
   /** Resolves with whether it is the roster now; another one may have come first. */
   async propose(roster: Roster): Promise<boolean> {
-    const outcome = await new Promise<Outcome>((resolve) => {
-      const sink = { settle: (_tag: number, settled: Outcome) => resolve(settled) };
-      must(this.#node.partitions[0]).submit(rosterOperation(roster), sink, 0);
-    });
-    if (outcome.kind === "error") throw errorOf(outcome);
+    const outcome = await must(this.#node.partitions[0]).execute(rosterOperation(roster));
     return outcome.kind === "count" && outcome.count === 1;
   }
 

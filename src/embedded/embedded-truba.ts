@@ -39,19 +39,22 @@ export interface Listening extends AsyncDisposable {
   close(): Promise<void>;
 }
 
+/** What `open` adds to a client. */
+export type Administration = Omit<EmbeddedTruba, keyof Truba>;
+
 /** A database in this process: a {@link Truba} that can listen. */
 export class EmbeddedTruba extends Truba {
-  readonly #ports: Pick<EmbeddedTruba, "listen" | "metrics">;
+  readonly #administration: Administration;
 
   /** For `open`; others take that. */
   constructor(
     channel: Channel,
     world: ClientWorld,
     options: TrubaOptions,
-    ports: Pick<EmbeddedTruba, "listen" | "metrics">,
+    administration: Administration,
   ) {
     super(channel, world, options);
-    this.#ports = ports;
+    this.#administration = administration;
   }
 
   /**
@@ -67,11 +70,26 @@ export class EmbeddedTruba extends Truba {
    * (invalid options) or CLOSED.
    */
   listen(options?: ListenOptions): Promise<Listening> {
-    return this.#ports.listen(options);
+    return this.#administration.listen(options);
   }
 
   /** The metrics in Prometheus' text format, for your own `/metrics`. Opens no port. */
   metrics(): Promise<string> {
-    return this.#ports.metrics();
+    return this.#administration.metrics();
+  }
+
+  /**
+   * Enables this version's features for a log in PostgreSQL, once all instances run it. Older
+   * versions cannot open the log afterwards. Calling it again changes nothing. `without` names dead
+   * instances that are still listed.
+   *
+   * ```ts
+   * const { level } = await db.finishUpgrade();
+   * ```
+   *
+   * Rejects with TrubaError BADCHANGE if an instance has an older version.
+   */
+  finishUpgrade(options?: { readonly without?: readonly string[] }): Promise<{ level: number }> {
+    return this.#administration.finishUpgrade(options);
   }
 }

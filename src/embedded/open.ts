@@ -24,8 +24,10 @@ import { kindDefaults, type KindSettings } from "../machines/sessions/kinds.ts";
 import { LocalChannel } from "../node/local-channel.ts";
 import { Node } from "../node/node.ts";
 import type { StoreOptions } from "../node/store/store-start.ts";
+import { warnOfUpgrade } from "../node/upgrade.ts";
 import { defaultSchema, readPostgresAddress, readSchemaName } from "../postgres/address.ts";
 import { PostgresStore } from "../postgres/postgres-store.ts";
+import { administration } from "./administration.ts";
 import { EmbeddedTruba } from "./embedded-truba.ts";
 import { Ports } from "./ports.ts";
 
@@ -157,6 +159,7 @@ export async function open(
         chainsTurns: true,
       },
     );
+    warnOfUpgrade(node, logger);
     const ports = new Ports({ node, logger, freeBytes: () => files.freeBytesSync(directory) });
     const stop = async (): Promise<void> => {
       await Promise.all([ports.close(), node.drain()]);
@@ -168,7 +171,7 @@ export async function open(
       new LocalChannel(node, clock, stop, hold),
       { clock, random, hold, logger: options.logger },
       options,
-      ports,
+      administration(node, ports),
     );
     hold?.give();
     return truba;

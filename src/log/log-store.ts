@@ -65,6 +65,8 @@ export interface StoreCluster {
   readonly clusterId: string;
   readonly clusterName: string;
   readonly partitions: number;
+  /** The feature level that it was created with. Forgotten once a checkpoint holds the level. */
+  readonly level?: number;
 }
 
 export interface NodeRow {

@@ -12,7 +12,7 @@
 import { assert } from "../base/assert.ts";
 import { viewOf } from "../base/bytes.ts";
 
-/** Codes stand in logs and must keep their meaning for ever. */
+/** Codes stand in logs and must keep their meaning for ever. New ones: see {@link levelOfCode}. */
 export const operationCodes = {
   group: 1,
   due: 2,
@@ -23,6 +23,7 @@ export const operationCodes = {
   begin: 7,
   ended: 8,
   digestSaid: 9,
+  levelSet: 10,
   recordSet: 16,
   recordDelete: 17,
   recordGet: 18,
@@ -68,6 +69,11 @@ export const operationCodes = {
   scheduleStep: 118,
 } as const;
 
+/** The feature level that an operation needs. The codes from 128 on belong to level 2. */
+export function levelOfCode(code: number): number {
+  return code < 128 ? 1 : 2;
+}
+
 /**
  * Operations allowed on a full disk: they remove data or help to drain it, and none grows with a
  * client's payload. Reads and checks are listed for the sake of groups.
@@ -80,6 +86,7 @@ const roomMakers: ReadonlySet<number> = new Set([
   operationCodes.forget,
   operationCodes.ended,
   operationCodes.digestSaid,
+  operationCodes.levelSet,
   operationCodes.recordDelete,
   operationCodes.recordGet,
   operationCodes.recordCheck,
@@ -114,6 +121,8 @@ export interface Operation {
   readonly code: number;
   /** Slot of its key, which decides the partition. */
   readonly slot: number;
+  /** Set if one of its fields needs a higher feature level than its code. */
+  readonly level?: number;
   /** Writes the body, between the writer's `begin` and `end`. */
   encode(writer: OperationWriter): void;
 }

@@ -4,10 +4,11 @@ import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { State } from "../state/state.ts";
 import type { Machine, Moment } from "./machine.ts";
+import { LevelMachine } from "./members/level.ts";
 import { RosterMachine } from "./members/members.ts";
 import { Once } from "./once/once.ts";
 import { ReleasedOutcomes } from "./once/released-outcomes.ts";
-import { OperationReader, operationCodes } from "./operation.ts";
+import { OperationReader, levelOfCode, operationCodes } from "./operation.ts";
 import { type Holder, type Owner, readOwner } from "./owner.ts";
 import {
   type AbortedOutcome,
@@ -33,6 +34,7 @@ export class MachineStack {
   readonly queues: QueueMachine;
   readonly sessions: SessionMachine;
   readonly members: RosterMachine;
+  readonly level: LevelMachine;
   readonly schedules: ScheduleMachine;
   readonly once: Once;
   /** The remembered outcomes of batches of format 1. */
@@ -53,8 +55,16 @@ export class MachineStack {
     this.queues = new QueueMachine(state, moment);
     this.sessions = new SessionMachine(state);
     this.members = new RosterMachine(state);
+    this.level = new LevelMachine(state);
     this.schedules = new ScheduleMachine(state, this.queues, this.sessions);
-    this.#machines = [this.members, this.records, this.queues, this.sessions, this.schedules];
+    this.#machines = [
+      this.level,
+      this.members,
+      this.records,
+      this.queues,
+      this.sessions,
+      this.schedules,
+    ];
     this.#holders = [this.queues, this.sessions];
     for (const machine of this.#machines) {
       for (const code of machine.codes) this.#byCode[code] = machine;
@@ -117,7 +127,8 @@ export class MachineStack {
   }
 
   #applyNew(operation: OperationReader, moment: Moment): Outcome {
-    moment.number++;
+    // It uses no number, so the ids and versions of a new database do not depend on its level.
+    if (operation.code !== operationCodes.levelSet) moment.number++;
     if (operation.code === operationCodes.group) return this.#applyGroup(operation, moment);
     if (operation.code === operationCodes.due) return this.#handleDue(moment);
     if (operation.code === operationCodes.dueByWall) {
@@ -146,6 +157,7 @@ export class MachineStack {
         `the log holds an operation of code ${operation.code}, which this version does not know`,
       );
     }
+    assert(levelOfCode(operation.code) <= this.level.current, "an operation exceeds the level");
     return machine.apply(operation, moment);
   }
 

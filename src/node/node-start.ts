@@ -2,6 +2,7 @@
 import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import type { Environment } from "../base/environment.ts";
 import { delay } from "../base/clock.ts";
+import { type Build, maxLevel } from "../base/feature-level.ts";
 import type { FileSystem, LockListener } from "../base/file-system.ts";
 import { limits } from "../base/limits.ts";
 import type { ClusterOptions } from "../cluster/cluster-parts.ts";
@@ -52,6 +53,12 @@ export interface NodeOptions extends BootstrapOptions {
   readonly log?: StoreOptions | undefined;
   /** Replicas and their transport by the caller, in the place of a cluster: for the simulator. */
   readonly replication?: Replication | undefined;
+  /** A lower feature level than this version supports: the simulator's older version. */
+  readonly maxLevel?: number | undefined;
+}
+
+export function ownBuild(options: NodeOptions): Build {
+  return { version: options.cluster?.version ?? "", maxLevel: options.maxLevel ?? maxLevel };
 }
 
 /** A log record's largest overhead beside its entry. */
@@ -164,7 +171,9 @@ async function openWritable(
     lock.release();
   };
   try {
-    const store = options.log && (await openStore(environment, options, options.log));
+    const store =
+      options.log &&
+      (await openStore(environment, { ...options, ...ownBuild(options) }, options.log));
     const stored = store?.identity ?? (await identify(environment, options));
     const mayRetire =
       options.replication !== undefined || stored.membership?.isReplaceable === true;
@@ -212,7 +221,8 @@ async function openWritable(
 
 /** Reads or makes the identity, with the word of the cluster that the node is to join. */
 async function identify(environment: Environment, options: NodeOptions): Promise<StoredIdentity> {
-  const { dataDirectory: path, cluster } = options;
+  const path = options.dataDirectory;
+  const cluster = options.cluster && { ...options.cluster, ...ownBuild(options) };
   if (!isConfirmed(environment.files, path)) {
     const joins = cluster !== undefined && cluster.join.length > 0;
     const joined = joins ? await askCluster(environment, cluster, undefined) : undefined;

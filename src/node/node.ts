@@ -9,6 +9,7 @@ import { assert, must } from "../base/assert.ts";
 import { delay, nextTurn } from "../base/clock.ts";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
+import type { Build } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import { randomSafeInteger } from "../base/random.ts";
 import type { ClusterOptions } from "../cluster/cluster-parts.ts";
@@ -36,7 +37,7 @@ import { type Condition, NodeCondition } from "./condition.ts";
 import { Replicas, ReplicaDamage } from "./replicas.ts";
 import type { Identity } from "./identity.ts";
 import { openDocuments } from "./node-documents.ts";
-import { type NodeOptions, type OpenedDirectory, openDirectory } from "./node-start.ts";
+import { type NodeOptions, type OpenedDirectory, openDirectory, ownBuild } from "./node-start.ts";
 import { type ReplicaPlan, type RetiredReplica, memberReplica } from "./replication.ts";
 import { Requests } from "./requests.ts";
 import { StoreEngine } from "./store/store-engine.ts";
@@ -47,6 +48,7 @@ export type { ReplicaPlan, RetiredReplica } from "./replication.ts";
 
 export class Node {
   readonly identity: Identity;
+  readonly build: Build;
   readonly wal: Wal;
   readonly startedMs: number;
   /** This run of the node: no other run of any node has the same. */
@@ -86,6 +88,7 @@ export class Node {
     this.#replicated =
       (options.replication ?? directory.identity.membership ?? store) !== undefined;
     this.identity = directory.identity;
+    this.build = ownBuild(options);
     this.wal = wal;
     this.retired = disk.retired;
     this.startedMs = environment.clock.wallMs();
@@ -130,6 +133,7 @@ export class Node {
         node: this.identity.nodeId,
         run: this.run,
         kinds: options.kinds,
+        targetLevel: () => this.cluster.level,
         watch:
           options.replication === undefined
             ? (this.store?.nodes ?? this.peers)
@@ -294,6 +298,9 @@ export class Node {
       this.#documents?.stopCheckpoints();
       await this.#rounds.stop();
       await this.store?.stop();
+      // A backup writes checkpoints outside the rounds.
+      for (const { checkpointer } of this.partitions) checkpointer.stop();
+      for (const { checkpointer } of this.partitions) await checkpointer.settled();
       await this.wal.close();
       if (this.#failure === undefined) {
         for (const partition of this.partitions) partition.applyCommitted(Infinity);
@@ -414,6 +421,7 @@ export class Node {
     const { store, disk } = this.#directory;
     if (store === undefined) return undefined;
     return new StoreEngine(this.#environment, store, {
+      build: this.build,
       logClock,
       disk,
       replicas: () => this.#replicas,

@@ -8,6 +8,7 @@ import { isStoreToken } from "../log/store-token.ts";
 import type { Moment } from "../machines/machine.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { CheckpointStore } from "../state/checkpoint-store.ts";
+import type { ExportedCheckpoint } from "../state/checkpoint-transfer.ts";
 import type { RunInfo } from "../state/run-format.ts";
 import type { State } from "../state/state.ts";
 import type { DigestCheck } from "./digest-check.ts";
@@ -82,10 +83,20 @@ export class Checkpointer {
    */
   run(): Promise<boolean> {
     if (this.#stopped) return Promise.resolve(false);
-    this.#running ??= this.#write().finally(() => {
-      this.#running = undefined;
-    });
-    return this.#running;
+    return this.#running ?? this.#occupy(this.#write());
+  }
+
+  /**
+   * Exports the state as it is when `cut` resolves; no other checkpoint begins meanwhile. `cut`
+   * must wait for {@link settled}. The files are written once `queued` resolves, so that partitions
+   * with one cut can write in turn. Resolves with `undefined` if the checkpoint fails.
+   */
+  async exportAt({
+    cut,
+    queued,
+  }: Record<"cut" | "queued", Promise<unknown>>): Promise<ExportedCheckpoint | undefined> {
+    const isDurable = await this.#occupy(cut.then(() => !this.#stopped && this.#write(queued)));
+    return isDurable && !this.#stopped ? this.#parts.store.exportFiles() : undefined;
   }
 
   /** Ensures a checkpoint that a peer can start from. Throws TrubaError STOPPED if it cannot. */
@@ -131,7 +142,15 @@ export class Checkpointer {
     await this.#running;
   }
 
-  async #write(): Promise<boolean> {
+  #occupy(writing: Promise<boolean>): Promise<boolean> {
+    const running = writing.finally(() => {
+      if (this.#running === running) this.#running = undefined;
+    });
+    this.#running = running;
+    return running;
+  }
+
+  async #write(queued?: Promise<unknown>): Promise<boolean> {
     const { state, store, clock, log, logger, partition } = this.#parts;
     const { position } = this.#parts.moment;
     if (position === this.#position && this.#hasToken && !this.#isDamaged) {
@@ -146,6 +165,7 @@ export class Checkpointer {
     const frozen = state.freeze();
     let durable = false;
     try {
+      if (queued !== undefined) await queued;
       await frozen.sort(clock);
       if (whole) await store.addBase(frozen, manifest);
       else await store.addDelta(frozen, manifest);

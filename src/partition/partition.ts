@@ -12,6 +12,7 @@
  */
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
+import { firstLevel, maxLevel } from "../base/feature-level.ts";
 import { Histogram } from "../base/histogram.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
@@ -19,13 +20,15 @@ import type { Random } from "../base/random.ts";
 import { LogTime } from "../client/log-time.ts";
 import type { SharedLog } from "../log/shared-log.ts";
 import type { Moment } from "../machines/machine.ts";
+import { levelOperation } from "../machines/members/level.ts";
 import {
   type Operation,
   type OperationGroup,
   type OperationWriter,
+  levelOfCode,
   makesRoom,
 } from "../machines/operation.ts";
-import { type ErrorOutcome, errorOf, errorOutcome } from "../machines/outcome.ts";
+import { type ErrorOutcome, type Outcome, errorOf, errorOutcome } from "../machines/outcome.ts";
 import type { KindSettings } from "../machines/sessions/kinds.ts";
 import { kindsOperation } from "../machines/sessions/session-operation.ts";
 import { MachineStack } from "../machines/stack.ts";
@@ -76,6 +79,8 @@ export interface PartitionParts {
   readonly watch?: NodeWatch | undefined;
   /** The kinds of sessions that the configuration has; absent: those that the state has stay. */
   readonly kinds?: readonly KindSettings[] | undefined;
+  /** The feature level that the partition is to reach; absent: its level stays. */
+  readonly targetLevel?: () => number;
   /** This node is declared dead (`isDone`), or soon will be: clients lose leases and sessions. */
   readonly onCutOff?: (partition: number, isDone: boolean) => void;
   /** Asks for a turn of the node: something was gathered. */
@@ -234,6 +239,11 @@ export class Partition implements Proposing {
     return this.#apply.digest;
   }
 
+  /** The feature level that this replica has applied. */
+  get level(): number {
+    return this.stack.level.current;
+  }
+
   /** The writers that have begun and not ended. */
   get writers(): readonly Silent[] {
     return [...this.#writers.living];
@@ -350,7 +360,7 @@ export class Partition implements Proposing {
   /** The entry point for every surface: the outcome goes to `sink`, a refusal at once. */
   submit(operation: Operation, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
     const isRoomMaker = this.#refusal !== undefined && makesRoom(operation.code);
-    const refusal = this.admit(isRoomMaker, requestId);
+    const refusal = this.admit(isRoomMaker, requestId) ?? this.#whyUnsupported(operation);
     if (refusal !== undefined) {
       sink.settle(tag, refusal);
       return;
@@ -359,9 +369,20 @@ export class Partition implements Proposing {
     this.enqueue(sink, tag);
   }
 
+  /** As {@link submit}, for rare operations. Rejects with a TrubaError if it is refused. */
+  async execute(operation: Operation): Promise<Outcome> {
+    const outcome = await new Promise<Outcome>((resolve) => {
+      this.submit(operation, { settle: (_tag, settled) => resolve(settled) }, 0);
+    });
+    if (outcome.kind === "error") throw errorOf(outcome);
+    return outcome;
+  }
+
   /** As {@link submit}: the outcome is `group`, `aborted` or `error`. */
   submitGroup(group: OperationGroup, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
-    const refusal = this.admit(group.makesRoom, requestId);
+    let refusal = this.admit(group.makesRoom, requestId);
+    if (this.level < maxLevel)
+      for (const operation of group.operations()) refusal ??= this.#whyUnsupported(operation);
     if (refusal !== undefined) {
       sink.settle(tag, refusal);
       return;
@@ -434,6 +455,8 @@ export class Partition implements Proposing {
       onCutOff?.(this.id, false);
     for (const silent of this.#leadership?.look(this.#writers.living) ?? [])
       this.propose(ended(silent));
+    if (this.#leadership !== undefined && this.mayPropose)
+      for (const operation of this.#levelChanges()) this.propose(operation);
   }
 
   /** Proposes nothing any more, and leads no more. */
@@ -552,15 +575,29 @@ export class Partition implements Proposing {
     else this.#changed = true;
   }
 
-  /** Before a node serves: releases its earlier runs' holdings, and sets its kinds of sessions. */
+  /** Before a node serves: sets the level and its kinds, and releases its earlier runs' work. */
   #beginnings(): OwnOperation[] {
     const { node, run } = this.#parts;
     const kinds = this.#newKinds;
     const { queues, sessions } = this.stack;
-    const operations: OwnOperation[] = [];
+    const operations = this.#levelChanges();
     if (queues.totals.leased + sessions.totals.active > 0) operations.push(restarted(node, run));
     if (kinds !== undefined) operations.push(kindsOperation(kinds, node));
     return operations;
+  }
+
+  #levelChanges(): OwnOperation[] {
+    const target = this.#parts.targetLevel?.() ?? firstLevel;
+    return target > this.level ? [levelOperation(target)] : [];
+  }
+
+  /** Until the partition has applied a level, its log may be read by versions without it. */
+  #whyUnsupported(operation: Operation): ErrorOutcome | undefined {
+    if (this.level === maxLevel) return undefined;
+    const needed = operation.level ?? levelOfCode(operation.code);
+    if (needed <= this.level) return undefined;
+    const text = `the request needs feature level ${needed}, and the cluster is at level ${this.level}; upgrade all nodes, then run "truba upgrade finish"`;
+    return errorOutcome("NOTSUPPORTED", text);
   }
 
   /** Nobody has led for longer than operations wait for it. */

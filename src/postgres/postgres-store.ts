@@ -5,6 +5,7 @@
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import { TrubaError } from "../base/errors.ts";
+import { firstLevel } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type {
@@ -54,15 +55,21 @@ export class PostgresStore implements LogStore {
     return this.#clock.monotonicMs() - this.#notifiedAtMs < notifiedMs;
   }
 
+  /** Entry 0 is never applied. Its batch holds the level, so all first instances agree on it. */
   async open(founded: StoreCluster): Promise<StoreCluster & { wallMs: number }> {
     const s = this.#schema;
     await this.#side.query(
       `WITH founded AS (
          INSERT INTO ${s}.cluster VALUES (true, $1, $2, $3) ON CONFLICT DO NOTHING RETURNING partitions),
        logs AS (SELECT generate_series(0, partitions - 1) AS log FROM founded),
-       begun AS (INSERT INTO ${s}.entries SELECT log, 0, 0, 0, '' FROM logs)
+       begun AS (INSERT INTO ${s}.entries SELECT log, 0, 0, 0, $4::bytea FROM logs)
        INSERT INTO ${s}.checkpoints SELECT log, 0 FROM logs`,
-      [founded.clusterId, founded.clusterName, founded.partitions],
+      [
+        founded.clusterId,
+        founded.clusterName,
+        founded.partitions,
+        Buffer.of(founded.level ?? firstLevel),
+      ],
     );
     const cluster = await this.#side.run((session) => this.#readCluster(session));
     this.#clusterId = cluster.clusterId;
@@ -194,13 +201,17 @@ export class PostgresStore implements LogStore {
   }
 
   async #readCluster(session: PostgresSession): Promise<StoreCluster & { wallMs: number }> {
-    const [[id, name, partitions, wallMs] = []] = await session.query(
-      `SELECT id, name, partitions, ${wallMsSql}::bigint FROM ${this.#schema}.cluster`,
+    const [[id, name, partitions, wallMs, level] = []] = await session.query(
+      `SELECT id, name, partitions, ${wallMsSql}::bigint, (
+         SELECT get_byte(batch, 0) FROM ${this.#schema}.entries
+         WHERE (log, position) = (0, 0) AND batch <> '')
+       FROM ${this.#schema}.cluster`,
     );
     return {
       clusterId: id ?? "",
       clusterName: name ?? "",
       partitions: Number(partitions),
+      level: Number(level ?? firstLevel),
       wallMs: Number(wallMs),
     };
   }

@@ -19,6 +19,10 @@ export interface ClusterMemberStatus extends ListedNode {
   readonly term: number;
   /** Committed entries that it has not applied. */
   readonly lag: number;
+  /** Of Truba; empty for an embedded database. Version 0.4.0 sends neither this nor `maxLevel`. */
+  readonly version?: string;
+  /** The highest feature level that it supports. */
+  readonly maxLevel?: number;
 }
 
 /** The answer to HEARTBEAT. */

@@ -17,6 +17,7 @@ import { scanCommand } from "./commands/scan.ts";
 import { serverCommands } from "./commands/server.ts";
 import { subscriptionCommands } from "./commands/subscriptions.ts";
 import { transactionCommands } from "./commands/transactions.ts";
+import { finishUpgradeCommand } from "./commands/upgrade.ts";
 import { verbCommand } from "./verb-command.ts";
 
 const dataCommands = [
@@ -44,6 +45,7 @@ export function commandTable(): readonly Command[] {
     configCommand,
     ...serverCommands,
     ...nodeCommands,
+    finishUpgradeCommand,
     clusterCommand,
   ];
   return table;

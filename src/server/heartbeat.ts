@@ -33,8 +33,8 @@ export function membersOf(
   own = advertised,
 ): readonly ClusterMemberStatus[] {
   return node.cluster.nodes().map((known) => {
-    const { isSelf: self, isUp: up, votes, term, lag } = known;
-    return Object.assign(listedNode(known, own), { self, up, votes, term, lag });
+    const { isSelf: self, isUp: up, votes, term, lag, version, maxLevel } = known;
+    return Object.assign(listedNode(known, own), { self, up, votes, term, lag, version, maxLevel });
   });
 }
 

@@ -57,7 +57,7 @@ suite("cluster: frames", () => {
   test("a malformed section ends its link, and the cluster goes on", async () => {
     const { world, a, c } = await threeNodes();
     const { clusterId: cluster } = a.node.identity;
-    const self = { version: "1.0", cluster, from: 9, run: 9, to: 0, roster: 0, secret: "" };
+    const self = { ...a.node.build, cluster, from: 9, run: 9, to: 0, roster: 0, secret: "" };
     const parts = { network: world.network, clock: world.time };
     for (const purpose of ["link", "checkpoint"]) {
       for (const kind of [sectionKinds.raft, sectionKinds.status, sectionKinds.roster, 99]) {

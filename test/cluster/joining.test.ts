@@ -34,7 +34,7 @@ suite("cluster: joining", () => {
       [{ partitions: 8 }, /partitions is 2 .* names 8/],
       [{ clusterName: "Other" }, /clusterName is Truba .* names Other/],
       [{ name: "first" }, /has a member named first/],
-      [{ cluster: { version: "2.0" } }, /version 1.0 of Truba, and this node 2.0/],
+      [{ maxLevel: 1 }, /feature level 2, .* install version 1.0/],
       [{ cluster: { secret: "wrong" } }, /another one was shown/],
     ] as const)
       await assert.rejects(world.join("b", options), { code: "BADCONFIG", message });
@@ -42,12 +42,6 @@ suite("cluster: joining", () => {
     stranger.kill();
     await assert.rejects(stranger.start({ cluster: { join: [a.address] } }), /another cluster/);
     assert.equal(a.node.identity.membership, undefined);
-  });
-
-  test("a member that returns with another version is refused", async () => {
-    const { c } = await threeNodes();
-    c.kill();
-    await assert.rejects(c.start({ cluster: { version: "2.0" } }), /same version/);
   });
 
   test("a copy of a running node's folder is refused; a node that lost its power is not", async () => {

@@ -45,6 +45,11 @@ export class RosterMachine implements Machine {
 
   loaded(): void {}
 
+  /** For a restore: the new cluster must not inherit the members of the old one. */
+  clear(): void {
+    this.#table.remove(key, 0, key.length);
+  }
+
   get #row(): Buffer | undefined {
     const table = this.#table;
     const address = table.find(key, 0, key.length);

@@ -3,6 +3,7 @@ import { must } from "../../base/assert.ts";
 import { delay } from "../../base/clock.ts";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
+import type { Build } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { DatabaseState, KnownNode } from "../../cluster/cluster-view.ts";
 import type { StoreLog } from "../../log/store-log.ts";
@@ -19,6 +20,7 @@ import type { OpenedStore } from "./store-start.ts";
 
 /** The node, as its engine sees it. */
 export interface StoreHost {
+  readonly build: Build;
   readonly logClock: LogClock;
   readonly disk: DiskReplicas;
   readonly replicas: () => Replicas;
@@ -71,6 +73,7 @@ export class StoreEngine {
     this.nodes = new StoreNodes({
       ...shared,
       deadAfterMs,
+      level: () => Math.max(opened.level, ...replicas().partitions.map(({ level }) => level)),
       facts: () => this.#facts(),
       database: () => this.#database(),
     });
@@ -168,6 +171,7 @@ export class StoreEngine {
   #facts(): StoreNodeFacts {
     return {
       ...this.#addresses,
+      ...this.#host.build,
       name: this.#opened.identity.name,
       startedMs: this.#startedMs,
       role: this.logs.every(({ leadingTerm }) => leadingTerm > 0) ? "leader" : "follower",

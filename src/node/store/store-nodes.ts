@@ -1,16 +1,16 @@
 /** The nodes of a store. Each writes its row once a second, and reads the rows of the others. */
 import type { Clock } from "../../base/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
+import { type Build, buildOf } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
-import type { ClusterView, DatabaseState, KnownNode } from "../../cluster/cluster-view.ts";
+import type { ClusterView, DatabaseState, KnownNode, Upgrade } from "../../cluster/cluster-view.ts";
+import { checkUpgrade } from "../../cluster/upgrade-check.ts";
 import type { LogStore, NodeRow } from "../../log/log-store.ts";
 import type { NodeWatch } from "../../partition/silence.ts";
 
 /** The content of a row, as JSON. */
-export interface StoreNodeFacts extends Pick<
-  KnownNode,
-  "name" | "address" | "http" | "role" | "term" | "lag"
-> {
+export interface StoreNodeFacts
+  extends Partial<Build>, Pick<KnownNode, "name" | "address" | "http" | "role" | "term" | "lag"> {
   /** The start of this run, by the store's clock. */
   readonly startedMs: number;
 }
@@ -20,6 +20,7 @@ interface StoreNodesParts {
   readonly clock: Clock;
   readonly node: number;
   readonly deadAfterMs: number;
+  level(): number;
   facts(): StoreNodeFacts;
   database(): DatabaseState;
   onFatal(error: Error): void;
@@ -76,6 +77,11 @@ export class StoreNodes implements ClusterView, NodeWatch {
     return this.#sinceReadMs <= overdueMs && this.nodes().every((known) => known.node !== node);
   }
 
+  /** A store has no roster: the partition with the highest level stands for the cluster. */
+  get level(): number {
+    return this.#parts.level();
+  }
+
   get database(): DatabaseState {
     return this.#parts.database();
   }
@@ -84,10 +90,24 @@ export class StoreNodes implements ClusterView, NodeWatch {
     const self: Member = { ...this.#parts.facts(), node: this.#parts.node, ageMs: 0 };
     return [self, ...this.#others]
       .sort((a, b) => a.startedMs - b.startedMs || a.node - b.node)
-      .map(({ node, name, address, http, role, term, lag, ageMs }) => {
+      .map(({ node, name, address, http, role, term, lag, ageMs, ...facts }) => {
+        const { version, maxLevel } = buildOf(facts);
         const isSelf = node === self.node;
         const isUp = isSelf || ageMs + this.#sinceReadMs <= limits.peerSilenceMaxMs;
-        return { node, name, address, http, role, term, lag, isSelf, isUp, votes: false };
+        return {
+          node,
+          name,
+          address,
+          http,
+          role,
+          term,
+          lag,
+          isSelf,
+          isUp,
+          votes: false,
+          version,
+          maxLevel,
+        };
       });
   }
 
@@ -102,6 +122,17 @@ export class StoreNodes implements ClusterView, NodeWatch {
   setReplicationFactor(): Promise<void> {
     const text = `the log is in ${this.#parts.store.name}: replication is set up there`;
     return Promise.reject(new TrubaError("BADVALUE", text));
+  }
+
+  async agreeOnLevel(upgrade: Upgrade): Promise<void> {
+    if (this.level >= upgrade.level) return;
+    // A beat under way may have read the rows before an outdated instance started.
+    await this.#beating;
+    const askedMs = this.#parts.clock.monotonicMs();
+    await this.beat();
+    if (this.#readAtMs < askedMs)
+      throw new TrubaError("NOQUORUM", `the instances of ${this.#parts.store.name} cannot be read`);
+    checkUpgrade(this.nodes(), upgrade);
   }
 
   get #sinceReadMs(): number {

@@ -1,6 +1,7 @@
 /** Brings a data directory and a store together: the store says which cluster this is. */
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
+import { type Build, firstLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { randomHex } from "../../base/random.ts";
 import type { LogStore } from "../../log/log-store.ts";
@@ -25,12 +26,14 @@ export interface StoreOptions {
 export interface OpenedStore extends StoreOptions {
   readonly identity: StoredIdentity;
   readonly clock: StoreClock;
+  /** See `StoreCluster.level`. */
+  readonly level: number;
 }
 
 /** Rejects as `LogStore.open` does, and with BADCONFIG if options, directory and store disagree. */
 export async function openStore(
   environment: Environment,
-  options: BootstrapOptions & { readonly dataDirectory: string },
+  options: BootstrapOptions & Build & { readonly dataDirectory: string },
   log: StoreOptions,
 ): Promise<OpenedStore> {
   const { dataDirectory: path } = options;
@@ -41,10 +44,15 @@ export async function openStore(
     const text = `the data directory ${path} has a log of its own, which does not move into a database; name an empty directory`;
     throw new TrubaError("BADCONFIG", text);
   }
-  const { wallMs, ...cluster } = await store.open({
+  const {
+    wallMs,
+    level = firstLevel,
+    ...cluster
+  } = await store.open({
     clusterId: randomHex(environment.random, 16),
     clusterName: options.clusterName ?? identityDefaults.clusterName,
     partitions: options.partitions ?? identityDefaults.partitions,
+    level: options.maxLevel,
   });
   const holds = `${store.name} holds the cluster ${JSON.stringify(cluster.clusterName)} with ${cluster.partitions} partitions`;
   for (const name of ["clusterName", "partitions"] as const) {
@@ -59,7 +67,7 @@ export async function openStore(
   const clock = new StoreClock(environment.clock, wallMs);
   const identity =
     known ?? readOrMakeIdentity(environment, path, options, { ...cluster, log: "store" });
-  return { ...log, identity, clock };
+  return { ...log, identity, clock, level };
 }
 
 function warnOfClock({ clock, logger }: Environment, storeMs: number): void {

@@ -1,4 +1,5 @@
 /** INFO: the sections that Redis tools read, plus our own. No value is made up. */
+import { upgradeNotice } from "../../node/upgrade.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { type Call, textOf } from "../call.ts";
 import { type PlainCommand, redisVersion } from "../command.ts";
@@ -134,12 +135,15 @@ function truba(context: ServerContext): readonly InfoLine[] {
     sums.runs += checkpointer.runBytes;
   }
   const members = node.cluster.nodes();
+  const upgrade = upgradeNotice(node);
   const { p99Ms, maxMs } = eventLoopDelay.take();
   return [
     ["truba_cluster", identity.clusterName],
     ["truba_node", identity.name],
     ["truba_node_id", identity.nodeId],
     ["truba_condition", node.condition],
+    ["truba_feature_level", node.cluster.level],
+    ...(upgrade === undefined ? [] : [["truba_upgrade", upgrade] as const]),
     ...databaseInfo(node.cluster),
     ["truba_partitions", partitions.length],
     ["truba_replication_factor", node.cluster.replicationFactor],

@@ -39,6 +39,8 @@ export const membersSchema = z
       votes: flag("whether it counts towards a majority"),
       term: count({ description: "the highest term of its partitions", example: 1 }),
       lag: count({ description: "committed entries that it has not applied" }),
+      version: text({ description: "of Truba; empty: an embedded database", example: "0.5.0" }),
+      maxLevel: count({ description: "the highest feature level that it supports", example: 2 }),
     }),
   )
   .meta({ description: "all members in join order, dead ones included" });

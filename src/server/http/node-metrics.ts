@@ -32,6 +32,12 @@ export function databaseMetrics(
     ...pipelineMetrics(node),
     ...logMetrics(node, freeBytes),
     ...clusterMetrics(node),
+    metric("truba_feature_level", "The cluster's feature level.", () => node.cluster.level),
+    metric(
+      "truba_feature_level_max",
+      "The highest feature level that this node supports.",
+      () => node.build.maxLevel,
+    ),
     ...partitionMetrics(node),
     ...machineMetrics(node),
     ...dueMetrics(node),

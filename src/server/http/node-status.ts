@@ -2,6 +2,7 @@
 import * as z from "zod";
 import { limits } from "../../base/limits.ts";
 import type { Node } from "../../node/node.ts";
+import { upgradeNotice } from "../../node/upgrade.ts";
 import type { QueueStats } from "../../protocol/requests.ts";
 import { databaseStatus } from "../database-state.ts";
 import { addressText } from "../../client/addresses.ts";
@@ -25,6 +26,8 @@ export const statusSchema = object({
     .meta({ description: "whether it takes requests" }),
   ready: flag("whether it serves all its partitions"),
   warning: text({ description: "what to know of the cluster" }).optional(),
+  level: numberOf("the cluster's feature level"),
+  upgrade: text({ description: "the next step of an unfinished upgrade" }).optional(),
   startedAtMs: moment("when it started, by its clock"),
   timeMs: moment("log time, by which leases end"),
   clientAddress: text({
@@ -143,6 +146,8 @@ export function statusOf(
     condition: node.condition,
     ready,
     warning,
+    level: node.cluster.level,
+    upgrade: upgradeNotice(node),
     startedAtMs: node.startedMs,
     timeMs: node.requests.logTimeMs,
     ...(advertised.port === 0 ? {} : { clientAddress: addressText(advertised) }),

@@ -1,0 +1,167 @@
+/** Feature levels and leadership transfer. A node with `maxLevel: 1` acts as the older version. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { helloVersion } from "../../src/cluster/messages.ts";
+import { checkUpgrade } from "../../src/cluster/upgrade-check.ts";
+import { levelOperation } from "../../src/machines/members/level.ts";
+import type { Outcome } from "../../src/machines/outcome.ts";
+import { finishUpgrade, upgradeNotice } from "../../src/node/upgrade.ts";
+import { type Machine, Machines, threeNodes } from "./machines.ts";
+
+const old = { maxLevel: 1, cluster: { version: "0.9" } };
+
+async function oldCluster() {
+  const world = new Machines();
+  const a = await world.machine("a").start({ ...old, name: "a" });
+  const b = await world.join("b", { ...old, name: "b" });
+  const c = await world.join("c", { ...old, name: "c" });
+  await world.pass(1_000);
+  const restart = async (machine: Machine, options = {}) => {
+    machine.kill();
+    await machine.start(options);
+    await world.pass(2_000);
+  };
+  const finish = (...without: string[]) => world.time.drive(finishUpgrade(a.node, without));
+  return { world, a, b, c, restart, finish };
+}
+
+const levels = (...machines: Machine[]) =>
+  machines.flatMap(({ node }) => node.partitions.map(({ level }) => level)).join("");
+
+suite("feature levels", () => {
+  test("a new cluster starts at the highest level", async () => {
+    const { a, b, c } = await threeNodes();
+    assert.equal(levels(a, b, c), "222222");
+    assert.equal(upgradeNotice(c.node), undefined);
+  });
+
+  test("a node without other members raises its level at the start, and keeps it", async () => {
+    const world = new Machines();
+    const a = await world.machine("a").start(old);
+    assert.equal(levels(a), "11");
+    a.kill();
+    await a.start();
+    assert.equal(levels(a), "22");
+    await world.time.drive(must(a.node.partitions[0]).execute(levelOperation(1)));
+    await world.time.drive(a.node.checkpoint());
+    a.kill();
+    assert.equal(levels(await a.start(old)), "22");
+  });
+
+  test("a cluster can be rolled back until the upgrade is finished", async () => {
+    const { world, a, b, c, restart, finish } = await oldCluster();
+    for (const machine of [a, b, c]) await restart(machine);
+    assert.equal(levels(a, b, c), "111111");
+    assert.match(must(upgradeNotice(b.node)), /not finished: run "truba upgrade finish"/);
+    await restart(c, old);
+    await c.set("key", "rolled back");
+    assert.match(must(upgradeNotice(b.node)), /upgrade c, then run/);
+    await assert.rejects(finish(), { code: "BADCHANGE", message: /c runs version 0.9/ });
+    await restart(c);
+    assert.deepEqual([await finish(), await finish()], [2, 2]);
+    await world.within(1_000, () => levels(a, b, c) === "222222");
+    assert.equal(await b.get("key"), "rolled back");
+    await world.pass(200);
+    await assert.rejects(restart(c, old), { code: "BADCONFIG", message: /feature level 2/ });
+  });
+
+  test("a dead member blocks the upgrade unless it is skipped", async () => {
+    const { world, a, b, c, restart, finish } = await oldCluster();
+    for (const machine of [a, b]) await restart(machine);
+    await assert.rejects(finish("c"), /c is running/);
+    await assert.rejects(finish("d"), {
+      code: "BADVALUE",
+      message: /"d"; the members are a, b, c/,
+    });
+    const { nodeId } = c.node.identity;
+    c.kill();
+    await world.pass(2_000);
+    await assert.rejects(finish(), /--without c/);
+    await finish("c");
+    assert.deepEqual(a.node.identity.membership?.roster.leaving, [nodeId]);
+    // It reaches b before b has heard of the level.
+    await c.start(old);
+    await world.within(1_000, () =>
+      c.node.cluster.nodes().every((each) => each.isUp === each.isSelf),
+    );
+    c.kill();
+    await assert.rejects(c.start(old), /feature level 2/);
+  });
+
+  test("skipping a name does not skip a running instance of that name", () => {
+    const dead = { node: 1, name: "app", isUp: false, version: "0.4.0", maxLevel: 1 };
+    const upgrade = { level: 2, without: ["app"] };
+    const running = { ...dead, node: 2, isUp: true };
+    assert.throws(() => checkUpgrade([dead, running], upgrade), /app runs version 0.4.0/);
+    assert.deepEqual(checkUpgrade([dead, { ...running, maxLevel: 2 }], upgrade), [1]);
+  });
+
+  test("the leaders complete an upgrade that was interrupted", async () => {
+    const { world, a, b, c, restart } = await oldCluster();
+    for (const machine of [a, b, c]) await restart(machine);
+    await world.time.drive(a.node.cluster.agreeOnLevel({ level: 2, without: [] }));
+    a.kill();
+    await world.within(5_000, () => levels(b, c) === "2222");
+  });
+
+  test("operations and fields of a higher level are refused before the log", async () => {
+    const { a, restart } = await oldCluster();
+    await restart(a);
+    const partition = must(a.node.partitions[0]);
+    for (const newer of [{ code: 128 }, { code: 16, level: 2 }]) {
+      const operation = { ...newer, slot: 0, encode: () => assert.fail("it was encoded") };
+      await assert.rejects(partition.execute(operation), {
+        code: "NOTSUPPORTED",
+        message: /needs feature level 2.*truba upgrade finish/,
+      });
+      const outcomes: Outcome[] = [];
+      const group = { count: 1, makesRoom: false, operations: () => [operation] };
+      partition.submitGroup(group, { settle: (_tag, outcome) => outcomes.push(outcome) }, 0);
+      assert.match(JSON.stringify(outcomes), /NOTSUPPORTED/);
+    }
+  });
+
+  test("a node stops at a level that it does not support", async () => {
+    const world = new Machines();
+    const a = await world.machine("a").start();
+    await assert.rejects(world.time.drive(must(a.node.partitions[0]).execute(levelOperation(3))));
+    a.kill();
+    await assert.rejects(a.start(), { code: "DATAVERSION", message: /feature level 3/ });
+  });
+
+  test("the hello names version 0.4.0 at level 1 only", () => {
+    const build = { version: "0.5.0", maxLevel: 2 };
+    assert.equal(helloVersion(build, 1).version, "0.4.0");
+    assert.equal(helloVersion(build, 2).version, "0.5.0");
+  });
+});
+
+suite("a stopping leader", () => {
+  test("transfers all partitions to one voter, and still serves", async () => {
+    const { world, a, b } = await threeNodes();
+    const startMs = world.time.monotonicMs();
+    await world.time.drive(a.node.peers.transferLeadership());
+    assert.ok(world.time.monotonicMs() - startMs < 100);
+    await world.within(50, () => b.leads);
+    await a.set("key", "second");
+    await world.pass(5_000);
+    assert.ok(b.leads);
+  });
+
+  test("does not wait if no other node votes", async () => {
+    const world = new Machines();
+    const a = await world.machine("a").start();
+    await world.join("b");
+    await a.node.peers.transferLeadership();
+    assert.ok(a.leads);
+  });
+
+  test("gives up when its successor does not answer", async () => {
+    const { world, a, b } = await threeNodes();
+    b.kill("powerOff");
+    const startMs = world.time.monotonicMs();
+    await world.time.drive(a.node.peers.transferLeadership());
+    assert.ok(world.time.monotonicMs() - startMs < 1_100);
+  });
+});
