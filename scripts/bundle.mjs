@@ -129,6 +129,13 @@ export async function bundle(root) {
       }),
     ),
   );
+  // esbuild keeps the comments in classes and objects, a tenth of the code, unless it minifies.
+  for (const file of made.flatMap(({ metafile }) => Object.keys(metafile.outputs))) {
+    if (file.includes("browser")) continue;
+    const output = path.join(root, file);
+    const { code } = await transform(fs.readFileSync(output), { minifyWhitespace: true });
+    fs.writeFileSync(output, (await transform(code)).code);
+  }
   // esbuild makes a `var` of each top-level constant and class, which V8 looks up at every use.
   const door = path.join(root, "dist", "index.js");
   const code = fs.readFileSync(door, "utf8").replace(/^var (?=[\w$]+ = )/gm, "const ");

@@ -4,6 +4,7 @@
  */
 export { open, type MemoryOptions, type OpenOptions } from "./embedded/open.ts";
 export type {
+  BackupResult,
   EmbeddedTruba,
   Listening,
   ListenOptions,

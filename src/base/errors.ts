@@ -53,6 +53,11 @@ export function systemErrorCode(error: unknown): string | undefined {
   return typeof error.code === "string" ? error.code : undefined;
 }
 
+/** An error with the same `code` as the operating system's. */
+export function systemError(code: string, path: string): Error {
+  return Object.assign(new Error(`${code}: ${path}`), { code });
+}
+
 /** The disk has no room, or its user's quota has none. */
 export function isOutOfSpace(error: unknown): boolean {
   const code = systemErrorCode(error);

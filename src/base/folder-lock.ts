@@ -59,15 +59,27 @@ export async function lockFolder(
 
 /** A message naming the folder's user; `undefined` if this machine sees none. Changes nothing. */
 export async function userOfFolder(directory: string): Promise<string | undefined> {
-  const held: (() => void)[] = [];
   try {
-    await takeLocks(directory, process.platform, held);
+    (await holdFolder(directory)).release();
     return undefined;
   } catch (error) {
     if (error instanceof TrubaError) return error.message;
     throw error;
-  } finally {
-    for (const letGo of held.toReversed()) letGo();
+  }
+}
+
+/** As {@link lockFolder}, against this machine only, and without writing to the folder. */
+export async function holdFolder(directory: string): Promise<{ release(): void }> {
+  const held: (() => void)[] = [];
+  const release = (): void => {
+    for (const letGo of held.splice(0).toReversed()) letGo();
+  };
+  try {
+    await takeLocks(directory, process.platform, held);
+    return { release };
+  } catch (error) {
+    release();
+    throw error;
   }
 }
 

@@ -400,6 +400,16 @@ export const limits = {
   /** Disk space of a partition's runs before a merge is considered. */
   mergeMinBytes: 1_048_576,
 
+  // Backups
+  /** Bytes of a file in one record of a backup. */
+  backupPieceBytes: 262_144,
+  /** While a node applies writes, its backup works and rests in turns of this length. */
+  backupSliceMs: 10,
+  /** A backup that is not read for so long is cancelled, and its files are unpinned. */
+  backupStallMaxMs: 60_000,
+  /** Longest wait of `truba backup` for a node's next bytes; the first follow a checkpoint. */
+  backupSilenceMaxMs: 600_000,
+
   // Cluster
   /** Partitions of a cluster, fixed at bootstrap. */
   partitionsMaxCount: 1_024,

@@ -1,6 +1,6 @@
 /** Files in memory, for users' tests and other temporary data. Never slow, full or damaged. */
 import { assert } from "./assert.ts";
-import { TrubaError } from "./errors.ts";
+import { TrubaError, systemError } from "./errors.ts";
 import type { FileHandle, FileSystem, OpenMode } from "./file-system.ts";
 import { PagedBytes } from "./paged-bytes.ts";
 
@@ -162,9 +162,4 @@ function parentOf(path: string): string {
   const slash = path.lastIndexOf("/");
   if (slash < 0) return ".";
   return slash === 0 ? "/" : path.slice(0, slash);
-}
-
-/** An error with the same `code` as the operating system's. */
-function systemError(code: string, path: string): Error {
-  return Object.assign(new Error(`${code}: ${path}`), { code });
 }

@@ -46,3 +46,16 @@ export function meantSize(given: string): string {
   const text = `${number}${prefix === "" ? "" : `${prefix.toUpperCase()}iB`}`;
   return text === given || readSize(text) === undefined ? "" : `; did you mean ${text}?`;
 }
+
+/** For people: `512 bytes`, `1.5 MiB`, `640 MiB`. */
+export function sizeText(bytes: number): string {
+  const units = ["bytes", "KiB", "MiB", "GiB", "TiB"] as const;
+  let amount = bytes;
+  let unit = 0;
+  while (amount >= 1_024 && unit < units.length - 1) {
+    amount /= 1_024;
+    unit++;
+  }
+  const digits = unit === 0 || amount >= 100 ? 0 : 1;
+  return `${amount.toFixed(digits)} ${units[unit]}`;
+}

@@ -3,6 +3,7 @@
 import { Command, CommanderError } from "@commander-js/extra-typings";
 import { systemErrorCode } from "../base/errors.ts";
 import { packageVersion } from "../server/package-root.ts";
+import { addBackupCommands } from "./backup-commands.ts";
 import { badUsageExitCode, CommandFailure } from "./command-failure.ts";
 import { configurationFlags } from "./configuration-flags.ts";
 import { addDocCommands } from "./doc.ts";
@@ -78,6 +79,8 @@ withReachFlags(set).action(async (setting, value, options) => {
   const { runSet } = await import("./node-commands.ts");
   await runSet(setting, value, options);
 });
+
+addBackupCommands(program);
 
 const finish = program
   .command("upgrade")

@@ -18,7 +18,7 @@ export async function replyTo(command: readonly string[], flags: NodeFlags): Pro
 }
 
 /** A node's refusal, with the remedy. */
-function failureOf({ code, text }: RespError, { address }: NodeFlags): CommandFailure {
+export function failureOf({ code, text }: RespError, { address }: NodeFlags): CommandFailure {
   if (!text.startsWith("unknown command")) return new CommandFailure(text + refusalHint(code));
   return new CommandFailure(
     `the node at ${address} runs a version without this command; upgrade it first`,

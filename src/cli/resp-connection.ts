@@ -77,6 +77,23 @@ export class RespSocket {
   }
 }
 
+/** The way to the node that the flags name. Throws CommandFailure for bad flags. */
+export function reachOf(flags: NodeFlags): {
+  network: Network;
+  address: Address;
+  /** The commands to send first. */
+  login: readonly (readonly string[])[];
+} {
+  const address = parseAddress(flags.address);
+  if (address === undefined) throw badUsage(addressProblem(flags.address));
+  const token = tokenOf(flags);
+  return {
+    address,
+    login: token === undefined ? [] : [["AUTH", token]],
+    network: networkOf(flags),
+  };
+}
+
 /** A node answers the commands of {@link askNode} at once, whatever else it does. */
 const answerMaxMs = 5_000;
 
@@ -88,11 +105,8 @@ export async function askNode(
   flags: NodeFlags,
   asked: readonly (readonly string[])[],
 ): Promise<readonly RespReply[]> {
-  const address = parseAddress(flags.address);
-  if (address === undefined) throw badUsage(addressProblem(flags.address));
-  const token = tokenOf(flags);
-  const commands = token === undefined ? asked : [["AUTH", token], ...asked];
-  const network = networkOf(flags);
+  const { network, address, login } = reachOf(flags);
+  const commands = [...login, ...asked];
   const replies: RespReply[] = [];
   let connection: RespSocket | undefined;
   const failure = await new Promise<unknown>((end) => {

@@ -13,11 +13,7 @@ import { meantPath } from "../base/given-path.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Address } from "../base/network.ts";
-import { NodeFileSystem } from "../base/node-file-system.ts";
-import { NodeNetwork } from "../base/node-network.ts";
 import { NodeTls } from "../base/node-tls.ts";
-import { SystemClock } from "../base/system-clock.ts";
-import { SystemRandom } from "../base/system-random.ts";
 import { addressText } from "../client/addresses.ts";
 import { isWildcard } from "../cluster/join.ts";
 import type { Deliveries } from "../delivery/deliveries.ts";
@@ -44,6 +40,7 @@ import { endOfCertificate } from "./named-files.ts";
 import { nodeDeliveries } from "./node-deliveries.ts";
 import { type OptionValues, environmentNameOf, keyOf, optionNames } from "./options.ts";
 import { StopSignals } from "./stop-signals.ts";
+import { systemEnvironment } from "./system-environment.ts";
 
 const startFailedExitCode = 1;
 const emergencyExitCode = 70;
@@ -89,13 +86,7 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
   // The clock's timers do not keep the process alive, for example during a stop. This timer does,
   // so the process always exits with an explicit code, never with 0 for lack of work.
   setInterval(() => {}, 2 ** 30);
-  const environment: Environment = {
-    clock: new SystemClock(),
-    random: new SystemRandom(),
-    files: new NodeFileSystem(undefined, logger),
-    network: new NodeNetwork(),
-    logger,
-  };
+  const environment = systemEnvironment(logger);
   const chosen = <Name extends keyof OptionValues>(name: Name): OptionValues[Name] | undefined =>
     sources.get(name) === "default" ? undefined : values[name];
   try {

@@ -1,6 +1,7 @@
 /** `truba status`: a running node's status, as a short table or as JSON. */
 import { firstLevel } from "../base/feature-level.ts";
 import { shown } from "../base/shown-value.ts";
+import { sizeText } from "../base/size.ts";
 import type { ClusterMemberStatus } from "../protocol/heartbeat.ts";
 import { RespError, type RespReply } from "../protocol/resp-reply.ts";
 import { CommandFailure } from "./command-failure.ts";
@@ -105,7 +106,7 @@ function partitionsOf(reply: RespReply): PartitionStatus[] {
 
 function statusText({ address, info, heartbeat, nodes, partitions }: NodeReport): string {
   const number = (name: string): number => Number(info[name] ?? 0);
-  const bytes = (name: string): string => bytesText(number(name));
+  const bytes = (name: string): string => sizeText(number(name));
   const operations = partitions.reduce((sum, partition) => sum + partition.number, 0);
   const log: [string, string][] =
     "truba_database" in info
@@ -202,16 +203,4 @@ function durationText(seconds: number): string {
     .slice(first, first + 2)
     .map(([amount, unit]) => `${amount} ${unit}`)
     .join(" ");
-}
-
-function bytesText(bytes: number): string {
-  const units = ["bytes", "KiB", "MiB", "GiB", "TiB"] as const;
-  let amount = bytes;
-  let unit = 0;
-  while (amount >= 1_024 && unit < units.length - 1) {
-    amount /= 1_024;
-    unit++;
-  }
-  const digits = unit === 0 || amount >= 100 ? 0 : 1;
-  return `${amount.toFixed(digits)} ${units[unit]}`;
 }

@@ -156,6 +156,16 @@ export class Documents implements DocumentService, DocumentExchange {
     return this.#registry.get(name)?.source ?? this.#source;
   }
 
+  /** The documents that exist, damaged ones included. */
+  get stored(): readonly Document[] {
+    return [...this.#registry.values()].filter((each) => each.exists || each.damage !== undefined);
+  }
+
+  /** The size of their history and order files. */
+  get fileBytes(): number {
+    return this.stored.reduce((sum, { store }) => sum + store.bytes, 0);
+  }
+
   // The node's turns
 
   /** There is something that {@link seal} would stage or merge. */

@@ -39,8 +39,21 @@ export interface Listening extends AsyncDisposable {
   close(): Promise<void>;
 }
 
+/** What {@link EmbeddedTruba.backup} has written. */
+export interface BackupResult {
+  readonly bytes: number;
+  readonly partitions: number;
+  readonly documents: number;
+}
+
 /** What `open` adds to a client. */
-export type Administration = Omit<EmbeddedTruba, keyof Truba>;
+export interface Administration extends Pick<
+  EmbeddedTruba,
+  "listen" | "metrics" | "finishUpgrade"
+> {
+  backupStream(): AsyncIterable<Uint8Array>;
+  backupFile(file: unknown): Promise<BackupResult>;
+}
 
 /** A database in this process: a {@link Truba} that can listen. */
 export class EmbeddedTruba extends Truba {
@@ -76,6 +89,28 @@ export class EmbeddedTruba extends Truba {
   /** The metrics in Prometheus' text format, for your own `/metrics`. Opens no port. */
   metrics(): Promise<string> {
     return this.#administration.metrics();
+  }
+
+  /**
+   * Backs up all partitions and documents while the database goes on serving. The backup holds
+   * every write acknowledged before it began; `truba restore` reads it. With a path or `file:` URL
+   * it is written to that file, which appears only when complete. Without one, it is a stream that
+   * begins with its first read.
+   *
+   * ```ts
+   * const { bytes } = await db.backup("./nightly.backup");
+   * await pipeline(db.backup(), createGzip(), upload);
+   * ```
+   *
+   * Rejects with TrubaError OVERLOADED (another backup runs), DOCUMENTDAMAGED, NOQUORUM or STOPPED
+   * (closed, or not read for a minute), or with the file system's error.
+   */
+  backup(file: string | URL): Promise<BackupResult>;
+  backup(): AsyncIterable<Uint8Array>;
+  backup(...file: [(string | URL)?]): Promise<BackupResult> | AsyncIterable<Uint8Array> {
+    // A path that is `undefined` by mistake must not pass for a finished backup.
+    if (file.length === 0) return this.#administration.backupStream();
+    return this.#administration.backupFile(file[0]);
   }
 
   /**

@@ -125,3 +125,16 @@ export interface LogStore {
   /** Calls under way and later ones reject. */
   close(): void;
 }
+
+export type CheckpointTarget = Pick<LogStore, "writePiece" | "commitCheckpoint">;
+
+/**
+ * Fills an empty store with a cluster whose logs begin at their checkpoints. Nothing of it is
+ * visible or durable before {@link commit}.
+ */
+export interface StoreImport extends CheckpointTarget {
+  /** Rejects with TrubaError BADCONFIG if the store holds a cluster. */
+  begin(cluster: StoreCluster): Promise<void>;
+  /** Rejects with TrubaError UNKNOWNOUTCOME. */
+  commit(): Promise<void>;
+}

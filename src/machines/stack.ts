@@ -126,6 +126,15 @@ export class MachineStack {
     return this.#giveBack((holder, rows) => holder.releaseEarlier(node, noRun, moment, rows));
   }
 
+  /** For a restore: forgets the old cluster's members, and returns the work that is in flight. */
+  detach(moment: Moment): void {
+    // With the old roster, the restored node would take itself for a newcomer and drop its replicas.
+    this.members.clear();
+    this.queues.releaseAll(moment);
+    this.sessions.releaseAll(moment);
+    this.sessions.forgetNodes();
+  }
+
   #applyNew(operation: OperationReader, moment: Moment): Outcome {
     // It uses no number, so the ids and versions of a new database do not depend on its level.
     if (operation.code !== operationCodes.levelSet) moment.number++;

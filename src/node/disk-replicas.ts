@@ -154,8 +154,13 @@ export class DiskReplicas {
   }
 
   #path(partition: number): string {
-    return `${this.#directory}/partitions/${String(partition).padStart(4, "0")}`;
+    return partitionDirectory(this.#directory, partition);
   }
+}
+
+/** Where the checkpoints of a partition are, in a node's directory. */
+export function partitionDirectory(directory: string, partition: number): string {
+  return `${directory}/partitions/${String(partition).padStart(4, "0")}`;
 }
 
 function stageRetired(wal: Wal, partition: number, replica: ReplicaId): void {

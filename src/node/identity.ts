@@ -5,6 +5,8 @@
  * It is written as `node.json.new`, and renamed only once the log has begun. So `node.json` without
  * a log means a lost log, and a directory with neither was never used. An interrupted first start
  * is simply repeated.
+ *
+ * A restore writes it first, as `node.json.restoring`, and renames it last. No node starts between.
  */
 import { dirname } from "node:path";
 import { must } from "../base/assert.ts";
@@ -14,7 +16,7 @@ import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import { bareText } from "../base/given-text.ts";
 import { limits } from "../base/limits.ts";
-import { randomHex, randomSafeInteger } from "../base/random.ts";
+import { type Random, randomHex, randomSafeInteger } from "../base/random.ts";
 import type { ClusterMembership } from "../cluster/cluster-parts.ts";
 import type { Welcome } from "../cluster/messages.ts";
 import type { StoreCluster } from "../log/log-store.ts";
@@ -45,6 +47,8 @@ export type StoredIdentity = IdentityFacts &
     readonly membership?: ClusterMembership;
     /** The log is not in this directory. */
     readonly log?: "store";
+    /** Restored, and not started since: the first start may choose the name. */
+    readonly isRestored?: true;
   };
 
 export interface Identity extends IdentityFacts {
@@ -79,7 +83,8 @@ export function readOrMakeIdentity(
   const { files, random } = environment;
   const path = `${directory}/node.json`;
   if (files.existsSync(path)) {
-    const identity = readIdentity(files, path);
+    const { isRestored, ...stored } = readIdentity(files, path);
+    const identity = isRestored ? { ...stored, name: options.name ?? stored.name } : stored;
     checkUnchanged(identity, options);
     const option = options.replicationFactor;
     const named = identity.membership?.roster.factor;
@@ -93,7 +98,7 @@ export function readOrMakeIdentity(
     clusterId: (begun?.membership ? undefined : begun?.clusterId) ?? randomHex(random, 16),
     clusterName: options.clusterName ?? identityDefaults.clusterName,
     nodeId: begun?.nodeId ?? randomSafeInteger(random),
-    name: options.name ?? begun?.name ?? `node-${randomHex(random, 4)}`,
+    name: options.name ?? begun?.name ?? randomName(random),
     partitions: options.partitions ?? identityDefaults.partitions,
     ...firstReplicationFactor(options.replicationFactor),
     ...(joined && ("log" in joined ? joined : joining(joined, options))),
@@ -101,6 +106,10 @@ export function readOrMakeIdentity(
   // In one step, because a log may already be there that only this file explains.
   writeIdentity(files, `${directory}/node.json.new`, identity);
   return identity;
+}
+
+export function randomName(random: Random): string {
+  return `node-${randomHex(random, 4)}`;
 }
 
 /** The cluster's part of a new identity. Throws TrubaError BADCONFIG on a conflicting option. */
@@ -143,6 +152,36 @@ function warnOfOthers({ files, logger }: Environment, directory: string): void {
 /** Whether the identity has its name: the directory has been in use. */
 export function isConfirmed(files: FileSystem, directory: string): boolean {
   return files.existsSync(`${directory}/node.json`);
+}
+
+export const restoringName = "node.json.restoring";
+
+/** Marks the directory as incomplete, until {@link finishRestore}. */
+export function beginRestore(files: FileSystem, directory: string, identity: StoredIdentity): void {
+  writeIdentity(files, `${directory}/${restoringName}`, { ...identity, isRestored: true });
+}
+
+/** Everything else in the directory must be durable. */
+export function finishRestore(files: FileSystem, directory: string): void {
+  files.syncDirectorySync(directory);
+  files.renameSync(`${directory}/${restoringName}`, `${directory}/node.json`);
+  files.syncDirectorySync(directory);
+}
+
+/** The identity that an unfinished restore has left, if any. */
+export function interruptedRestore(
+  files: FileSystem,
+  directory: string,
+): StoredIdentity | undefined {
+  const path = `${directory}/${restoringName}`;
+  return files.existsSync(path) ? readIdentity(files, path) : undefined;
+}
+
+/** Throws TrubaError DATADAMAGED. */
+export function mustNotBeRestoring(files: FileSystem, directory: string): void {
+  if (interruptedRestore(files, directory) === undefined) return;
+  const text = `the restore into ${directory} was interrupted; run "truba restore" again`;
+  throw new TrubaError("DATADAMAGED", text);
 }
 
 /** The log has begun: the identity is there for good. */

@@ -19,6 +19,7 @@ import {
   confirmIdentity,
   isConfirmed,
   makeDataDirectory,
+  mustNotBeRestoring,
   readOrMakeIdentity,
 } from "./identity.ts";
 import { type ReplicaPlan, type Replication, memberReplica, soleReplica } from "./replication.ts";
@@ -171,6 +172,7 @@ async function openWritable(
     lock.release();
   };
   try {
+    mustNotBeRestoring(files, path);
     const store =
       options.log &&
       (await openStore(environment, { ...options, ...ownBuild(options) }, options.log));
@@ -312,7 +314,7 @@ function flusher(wal: Wal, { clock }: Environment, events: DiskEvents): () => Pr
 }
 
 /** Every node that has served has a log; a lost log must not be mistaken for a new one. */
-function mustHoldLog(files: FileSystem, directory: string): void {
+export function mustHoldLog(files: FileSystem, directory: string): void {
   if (listLog(files, `${directory}/wal`).segments.length > 0) return;
   throw new TrubaError(
     "DATADAMAGED",

@@ -32,6 +32,7 @@ import type {
   ReceivedCheckpoint,
 } from "../state/checkpoint-transfer.ts";
 import type { DiskSpace, Wal } from "../wal/wal.ts";
+import { Backups } from "./backup/online-backup.ts";
 import { CheckpointRounds } from "./checkpoint-rounds.ts";
 import { type Condition, NodeCondition } from "./condition.ts";
 import { Replicas, ReplicaDamage } from "./replicas.ts";
@@ -64,6 +65,7 @@ export class Node {
   readonly peers: Cluster;
   /** `undefined` on the own log. */
   readonly store: StoreEngine | undefined;
+  readonly backups: Backups;
   readonly #environment: Environment;
   readonly #directory: OpenedDirectory;
   /** Other nodes have replicas too. */
@@ -90,6 +92,7 @@ export class Node {
     this.identity = directory.identity;
     this.build = ownBuild(options);
     this.wal = wal;
+    this.backups = new Backups(environment, this);
     this.retired = disk.retired;
     this.startedMs = environment.clock.wallMs();
     this.run = randomSafeInteger(random);
@@ -300,7 +303,7 @@ export class Node {
       await this.store?.stop();
       // A backup writes checkpoints outside the rounds.
       for (const { checkpointer } of this.partitions) checkpointer.stop();
-      for (const { checkpointer } of this.partitions) await checkpointer.settled();
+      await this.backups.stop();
       await this.wal.close();
       if (this.#failure === undefined) {
         for (const partition of this.partitions) partition.applyCommitted(Infinity);
@@ -382,6 +385,7 @@ export class Node {
     this.#documents?.fail(error);
     // A state that may be wrong must not become a checkpoint.
     void this.#rounds.stop();
+    for (const { checkpointer } of this.partitions) checkpointer.stop();
     this.#environment.clock.soon(() => {
       for (const listener of this.#turnEnded) listener();
       this.#fatal(error);

@@ -1,4 +1,5 @@
 /** A partition's checkpoints, one at a time: load, write changes, trim the log, merge runs. */
+import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
@@ -95,8 +96,11 @@ export class Checkpointer {
     cut,
     queued,
   }: Record<"cut" | "queued", Promise<unknown>>): Promise<ExportedCheckpoint | undefined> {
+    const { position } = this.#parts.moment;
     const isDurable = await this.#occupy(cut.then(() => !this.#stopped && this.#write(queued)));
-    return isDurable && !this.#stopped ? this.#parts.store.exportFiles() : undefined;
+    if (!isDurable || this.#stopped) return undefined;
+    assert(this.#position >= position, "an export holds all that was applied before the call");
+    return this.#parts.store.exportFiles();
   }
 
   /** Ensures a checkpoint that a peer can start from. Throws TrubaError STOPPED if it cannot. */
@@ -161,7 +165,7 @@ export class Checkpointer {
     const started = clock.monotonicMs();
     const whole = this.#isDamaged;
     if (whole) await state.touchAll(clock);
-    const manifest = this.#manifestState();
+    const manifest = this.manifestState();
     const frozen = state.freeze();
     let durable = false;
     try {
@@ -208,7 +212,8 @@ export class Checkpointer {
     );
   }
 
-  #manifestState(): ManifestState {
+  /** What a checkpoint of this moment holds beside the rows. */
+  manifestState(): ManifestState {
     const { state, stack, moment, digest, writers, log } = this.#parts;
     const { token, term } = log.status();
     return {

@@ -1,6 +1,7 @@
 /** All commands of the RESP surface. */
 import { tableVerbs } from "../protocol/verbs.ts";
 import type { Command } from "./command.ts";
+import { backupCommand } from "./commands/backup.ts";
 import { clientCommand } from "./commands/client.ts";
 import { clusterCommand } from "./commands/cluster.ts";
 import { commandCommand } from "./commands/command.ts";
@@ -45,6 +46,7 @@ export function commandTable(): readonly Command[] {
     configCommand,
     ...serverCommands,
     ...nodeCommands,
+    backupCommand,
     finishUpgradeCommand,
     clusterCommand,
   ];

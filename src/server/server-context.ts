@@ -7,6 +7,7 @@ import { isWildcard } from "../cluster/join.ts";
 import type { Deliveries } from "../delivery/deliveries.ts";
 import { RecordKeyParser } from "../machines/records/record-key.ts";
 import { RecordOperation } from "../machines/records/record-request.ts";
+import type { BackupStream } from "../node/backup/online-backup.ts";
 import type { Node } from "../node/node.ts";
 import { Access } from "./access.ts";
 import type { Admission } from "./admission.ts";
@@ -69,6 +70,8 @@ export class ServerContext {
   readonly eventLoopDelay = new EventLoopDelay();
   /** Open connections by id. */
   readonly sessions = new Map<number, ListedClient>();
+  /** The backup that a connection reads. */
+  readonly backups = new WeakMap<ListedClient, BackupStream>();
 
   constructor(parts: ServerContextParts) {
     this.node = parts.node;

@@ -61,11 +61,11 @@ export async function mergeRuns(merge: RunMerge): Promise<boolean> {
     if (merge.isCancelled()) return false;
     await heads.refill();
     if (slice.isOver()) await slice.rest();
-    const why = heads.writeSome(merge);
-    if (why === "end") return true;
-    if (why === "full") await writer.flush();
-    if (why === "slice") await slice.rest();
-    else if (why === "full") slice.restart();
+    if (!heads.writeSome(merge)) return true;
+    // Also when a reader needs its next block: with rows above half a block, that is every row.
+    if (!writer.isFull()) continue;
+    await writer.flush();
+    slice.restart();
   }
 }
 
@@ -88,10 +88,11 @@ class Heads {
     this.#waiting = [];
   }
 
-  writeSome({ writer, dropDeleted, slice }: RunMerge): "end" | "refill" | "full" | "slice" {
+  /** Writes until a block ends, the writer is full or the slice is over; `false` at the end. */
+  writeSome({ writer, dropDeleted, slice }: RunMerge): boolean {
     for (let looked = 1; ; looked++) {
       const newest = this.#lowest();
-      if (newest < 0) return "end";
+      if (newest < 0) return false;
       const row = this.#at(newest);
       if (!(dropDeleted && row.deleted)) {
         writer.add(
@@ -106,9 +107,8 @@ class Heads {
         );
       }
       this.#advance(newest);
-      if (this.#waiting.length > 0) return "refill";
-      if (writer.isFull()) return "full";
-      if (looked % rowsPerLook === 0 && slice.isOver()) return "slice";
+      if (this.#waiting.length > 0 || writer.isFull()) return true;
+      if (looked % rowsPerLook === 0 && slice.isOver()) return true;
     }
   }
 

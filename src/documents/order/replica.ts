@@ -399,6 +399,21 @@ export class Replica {
     return this.#conclude(batch, new ChangeRecorder(), []);
   }
 
+  /** For a restore: evicts every member with the transactions held here, and this source last. */
+  evictAll(): Issued {
+    this.#assertInUse();
+    const self = this.source;
+    const others = [...this.#ledger.members.sources()].filter((member) => member !== self);
+    const batch = new Batch();
+    for (const source of [...others, self]) {
+      // Its own count includes the record of its eviction.
+      const count = this.#ledger.countOf(source) + (source === self ? 1 : 0);
+      const record = { eviction: { source, members: [self] }, frozen: { source, count } };
+      this.#author.record(batch, record, NaN);
+    }
+    return this.#conclude(batch, new ChangeRecorder(), []);
+  }
+
   /** Advances the frontier and returns the newly final verdicts. Call it once after a batch. */
   settle(): FoldChange {
     this.#assertInUse();

@@ -31,8 +31,8 @@ const temporaryName = "checkpoint.new";
 
 export interface CheckpointHead {
   readonly name: string;
-  /** This node's name as an author of the document. */
-  readonly source: Source;
+  /** This node's name as an author of the document. Absent after a restore: the node's name. */
+  readonly source?: Source;
   /** All that the journal has of the document up to this entry is in its files. */
   readonly index: number;
   /** Transactions in history, by source. */
@@ -49,6 +49,11 @@ export interface CheckpointHead {
   readonly hash: string | null;
 }
 
+interface Checkpoint {
+  readonly head: CheckpointHead;
+  readonly base: ReplicaBase | undefined;
+}
+
 export function checkpointName(number: number): string {
   return `checkpoint-${number}`;
 }
@@ -58,13 +63,7 @@ export function checkpointNumber(name: string): number | undefined {
   return text === undefined ? undefined : Number(text);
 }
 
-/** Durable when it resolves. */
-export async function writeCheckpoint(
-  files: FileSystem,
-  directory: string,
-  number: number,
-  content: { readonly head: CheckpointHead; readonly base: ReplicaBase | undefined },
-): Promise<void> {
+export function encodeCheckpoint(content: Checkpoint): Buffer {
   const head = Buffer.from(JSON.stringify(content.head), "utf8");
   const base =
     content.base === undefined
@@ -79,11 +78,22 @@ export async function writeCheckpoint(
   fixed.writeUInt32LE(checksum(head), 24);
   fixed.writeUInt32LE(checksum(base), 28);
   fixed.writeUInt32LE(checksum(fixed.subarray(0, 32)), 32);
+  return Buffer.concat([fixed, head, base]);
+}
+
+/** Durable when it resolves. */
+export async function writeCheckpoint(
+  files: FileSystem,
+  directory: string,
+  number: number,
+  content: Checkpoint,
+): Promise<void> {
+  const bytes = encodeCheckpoint(content);
   const temporary = `${directory}/${temporaryName}`;
   if (files.existsSync(temporary)) files.unlinkSync(temporary);
   const file = files.openSync(temporary, "create");
   try {
-    await file.write(Buffer.concat([fixed, head, base]), 0);
+    await file.write(bytes, 0);
     await file.syncData();
   } finally {
     file.closeSync();

@@ -83,6 +83,7 @@ export class DocumentStore {
   /** This process has seen to it that the directory lasts. */
   #made = false;
   #tidied = false;
+  #isPinned = false;
 
   constructor(parts: StoreParts, found: FoundFiles) {
     this.#files = parts.files;
@@ -221,14 +222,26 @@ export class DocumentStore {
     this.#baseNumber = number;
     this.history.commit(history);
     this.order.commit(order);
-    await this.order.remove(oldOrder);
-    await this.history.remove(oldHistory);
+    const isPinned = this.#isPinned;
+    if (isPinned) this.#tidied = false;
+    else {
+      await this.order.remove(oldOrder);
+      await this.history.remove(oldHistory);
+    }
     const older = `${this.directory}/${checkpointName(number - 2)}`;
     if (this.#files.existsSync(older)) await this.#files.unlink(older);
-    if (!this.#tidied) await this.#tidy(head);
+    if (!this.#tidied && !isPinned) await this.#tidy(head);
   }
 
-  /** Removes files that a crash left behind and the checkpoint does not name. */
+  /** Keeps the history and order files of {@link head} until the returned function is called. */
+  pin(): () => void {
+    this.#isPinned = true;
+    return () => {
+      this.#isPinned = false;
+    };
+  }
+
+  /** Removes the files that the checkpoint does not name: a crash or a pin has left them. */
   async #tidy(head: CheckpointHead): Promise<void> {
     this.#tidied = true;
     for (const kind of ["history", "order"] as const) {

@@ -45,7 +45,6 @@ export class RosterMachine implements Machine {
 
   loaded(): void {}
 
-  /** For a restore: the new cluster must not inherit the members of the old one. */
   clear(): void {
     this.#table.remove(key, 0, key.length);
   }

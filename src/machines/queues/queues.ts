@@ -197,6 +197,13 @@ export class QueueMachine implements TimedMachine, Holder {
     return this.#giveBackAll(numbers, moment);
   }
 
+  /** Ends every lease, detached ones too, without counting its delivery. */
+  releaseAll(moment: Moment): void {
+    const { leases } = this.#tables;
+    while (leases.size > 0)
+      giveBack(this.#tables, moment, leases.first(1), { delayMs: 0, uncounted: true });
+  }
+
   #endDelay(number: number): void {
     const { deliveries } = this.#tables;
     deliveries.putWaiting(number, deliveries.deliveriesAt(deliveries.find(number)));

@@ -142,6 +142,10 @@ export class KindRows {
     return closing.length > 0;
   }
 
+  forgetNodes(): void {
+    for (const kind of this.all()) this.#put({ ...kind, node: undefined });
+  }
+
   /** Sets these kinds and closes all others. For the logs of released versions. */
   set(kinds: readonly KindSettings[], isUsed: (number: number) => boolean): void {
     const numbers = new Set(kinds.map(({ number }) => number));

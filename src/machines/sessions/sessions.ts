@@ -175,6 +175,20 @@ export class SessionMachine implements TimedMachine, Holder {
     return this.#releaseAll(this.#index.holdings.ofEarlier(node, run, maxRows), moment);
   }
 
+  /** Stores every active session, detached ones too, without counting its repeat. */
+  releaseAll(moment: Moment): void {
+    const { silences } = this.#index;
+    while (silences.size > 0) {
+      const session = this.#rows.read(this.#rows.find(silences.first(1)));
+      this.#life.putOff({ ...session, repeats: Math.max(0, session.repeats - 1) }, 0, moment);
+    }
+  }
+
+  /** The first node that names its kinds takes the existing ones over. */
+  forgetNodes(): void {
+    this.#kinds.forgetNodes();
+  }
+
   apply(operation: OperationReader, moment: Moment): Outcome {
     switch (operation.code) {
       case operationCodes.sessionNew:

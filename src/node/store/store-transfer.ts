@@ -1,7 +1,7 @@
 /** A checkpoint on its way between a node's disk and the store, in pieces. */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
-import type { LogStore, StoredCheckpoint } from "../../log/log-store.ts";
+import type { CheckpointTarget, LogStore, StoredCheckpoint } from "../../log/log-store.ts";
 import { markOfToken } from "../../log/store-token.ts";
 import type { Checkpointer } from "../../partition/checkpointer.ts";
 import { readManifestState } from "../../partition/manifest-state.ts";
@@ -11,13 +11,14 @@ import { decodeManifest } from "../../state/manifest.ts";
 import { type RunInfo, runFileName } from "../../state/run-format.ts";
 
 interface Upload {
-  readonly store: LogStore;
+  readonly store: CheckpointTarget;
   readonly log: number;
   readonly node: number;
   readonly disk: CheckpointStore;
-  readonly checkpointer: Checkpointer;
+  /** Absent: the runs were verified just now. */
+  readonly checkpointer?: Checkpointer;
   /** The store's present checkpoint: its runs are not sent again. */
-  readonly stored: StoredCheckpoint | undefined;
+  readonly stored?: StoredCheckpoint | undefined;
 }
 
 /** Sends the newest checkpoint on the disk. Resolves with whether the store has taken it. */
@@ -33,7 +34,7 @@ export async function upload({
   const isNew = (run: RunInfo): boolean =>
     stored?.files.some(({ key }) => key === keyOf(run)) !== true;
   // The entries go for good, so a run that has rotted here must not take their place.
-  await checkpointer.check(isNew);
+  await checkpointer?.check(isNew);
   const exported = await disk.exportFiles();
   try {
     const { manifest } = exported;

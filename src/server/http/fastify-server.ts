@@ -8,6 +8,7 @@
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from "fastify";
 import { type RequestListener, createServer } from "node:http";
 import { createServer as createSecureServer } from "node:https";
+import { Readable } from "node:stream";
 import { type Clock, delay } from "../../base/clock.ts";
 import { TrubaError, systemErrorCode } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -29,7 +30,7 @@ import {
   problemOf,
   wantsJson,
 } from "./problem.ts";
-import { type Answer, type Route, eventAnswers, routesAt } from "./route.ts";
+import { type Answer, type Route, eventAnswers, streamAnswers, routesAt } from "./route.ts";
 import { countAnswer, roomForAnswer } from "./unread-answer.ts";
 import { toWire } from "./wire.ts";
 
@@ -160,9 +161,9 @@ function addRoute(app: FastifyInstance, route: Route, parts: FastifyParts): void
   });
 }
 
-/** A stream of events has no end, and so nothing that HEAD would tell of it. */
+/** A stream has no length that HEAD could report, and beginning one has effects. */
 function takesHead({ method, answers }: Route): boolean {
-  return method === "GET" && answers !== eventAnswers;
+  return method === "GET" && answers !== eventAnswers && answers !== streamAnswers;
 }
 
 /** A token that is not known costs its client time, so that guessing is slow. */
@@ -199,6 +200,10 @@ async function send(
     case "bytes":
       countAnswer(unread, reply.raw, body.bytes.length);
       return reply.header("content-type", body.contentType).send(body.bytes);
+    case "stream": {
+      const stream = Readable.from(body.chunks, { objectMode: false });
+      return reply.header("content-type", body.contentType).send(stream);
+    }
     case "events": {
       const output = new ResponseEvents(reply.raw, { clock, unread }, () => {
         reply.hijack();

@@ -38,6 +38,11 @@ export function databaseMetrics(
       "The highest feature level that this node supports.",
       () => node.build.maxLevel,
     ),
+    metric(
+      "truba_backup_completed_timestamp_seconds",
+      "When this process last sent a complete backup; 0: never.",
+      () => node.backups.completedAtMs / 1_000,
+    ),
     ...partitionMetrics(node),
     ...machineMetrics(node),
     ...dueMetrics(node),

@@ -120,6 +120,12 @@ export type AnswerBody =
   /** A value of the vocabulary. */
   | { readonly kind: "json"; readonly value: object }
   | { readonly kind: "bytes"; readonly bytes: Uint8Array; readonly contentType: string }
+  /** Of unknown length. If it throws, the connection ends without the last chunk. */
+  | {
+      readonly kind: "stream";
+      readonly chunks: AsyncIterable<Uint8Array>;
+      readonly contentType: string;
+    }
   /** Server-sent events; `open` may refuse by throwing TrubaError before it uses the output. */
   | { readonly kind: "events"; open(output: EventOutput): void };
 
@@ -133,6 +139,10 @@ export function bytesAnswer(bytes: Uint8Array, contentType: string, headers = {}
 
 export const eventAnswers = {
   200: { description: "server-sent events", mediaType: "text/event-stream" },
+};
+
+export const streamAnswers = {
+  200: { description: "the file, as a stream", mediaType: "application/octet-stream" },
 };
 
 export function eventsAnswer(open: (output: EventOutput) => void): Answer {

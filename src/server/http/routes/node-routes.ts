@@ -2,13 +2,14 @@
 import * as z from "zod";
 import { recordKey } from "../../../machines/records/record-request.ts";
 import { placeOfSlot } from "../../../node/key-place.ts";
+import type { BackupStream } from "../../../node/backup/online-backup.ts";
 import { heartbeatOf, unready } from "../../heartbeat.ts";
 import type { ServerContext } from "../../server-context.ts";
 import { heartbeatSchema, placeSchema } from "../cluster-schemas.ts";
 import type { MetricsRegistry } from "../metrics-registry.ts";
 import { statusOf, statusSchema } from "../node-status.ts";
 import { Refusal } from "../problem.ts";
-import { type Route, bytesAnswer, jsonAnswer } from "../route.ts";
+import { type Answer, type Route, bytesAnswer, jsonAnswer, streamAnswers } from "../route.ts";
 import { object, text } from "../wire-fields.ts";
 
 export interface NodeRoutesParts {
@@ -83,5 +84,30 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
       answers: { 200: { description: "in Prometheus' text format", mediaType: "text/plain" } },
       handle: async () => bytesAnswer(Buffer.from(await metrics.metrics()), metrics.contentType),
     },
+    {
+      ...facts,
+      path: "/v1/backup",
+      role: "admin",
+      summary: "A backup of all partitions and documents",
+      description: "The same bytes as `truba backup` writes. `truba backup verify` checks them.",
+      answers: streamAnswers,
+      errors: ["DOCUMENTDAMAGED"],
+      handle: () => backupAnswer(node.backups.stream()),
+    },
   ];
+}
+
+/** Waits for the first bytes, so that a backup that cannot begin gets the status of its error. */
+async function backupAnswer(backup: BackupStream): Promise<Answer> {
+  const first = await backup.next();
+  const chunks = async function* (): BackupStream {
+    if (first.done !== true) yield first.value;
+    yield* backup;
+  };
+  return {
+    status: 200,
+    headers: { "content-disposition": 'attachment; filename="truba.backup"' },
+    body: { kind: "stream", chunks: chunks(), contentType: streamAnswers[200].mediaType },
+    lost: () => void backup.return(),
+  };
 }

@@ -1,0 +1,45 @@
+/** The definitions of `truba backup` and `truba restore`. Their code loads on demand. */
+import type { Command } from "@commander-js/extra-typings";
+import { withReachFlags } from "./reach-flags.ts";
+
+export function addBackupCommands(program: Command): void {
+  const backup = program
+    .command("backup")
+    .description("write a backup of a running node, a stopped folder or a log in PostgreSQL")
+    .argument("<FILE>", "the file to write; - is standard output")
+    .option("-a, --address <HOST:PORT>", "any node's client port (default: 127.0.0.1:8765)")
+    .option("-d, --data <DIR>", "read the data directory of a stopped node instead")
+    .option("--log <URL>", "read postgres://USER@HOST[,HOST]/DATABASE instead")
+    .option("--log-schema <NAME>", "its schema; without it, truba")
+    .option("--log-password-file <FILE>", "file with its password")
+    .option("--config <FILE>", "configuration file; without it, truba.yaml if that exists");
+  withReachFlags(backup).action(async (file, options) => {
+    const { runBackup } = await import("./backup.ts");
+    await runBackup(file, options);
+  });
+  backup
+    .command("verify")
+    .description("load all that a backup holds; exit code 1 if it is damaged")
+    .argument("<FILE>", "the backup; - is standard input")
+    .option("--json", "print one line of JSON", false)
+    .action(async (file, options) => {
+      const { runVerify } = await import("./restore.ts");
+      await runVerify(file, options);
+    });
+
+  program
+    .command("restore")
+    .description("make a new cluster from a backup, in a folder or in PostgreSQL")
+    .argument("<FILE>", "the backup; - is standard input")
+    .option("-d, --data <DIR>", "an empty data directory; without it, that of serve")
+    .option("--log <URL>", "put the log into postgres://USER@HOST[,HOST]/DATABASE")
+    .option("--log-schema <NAME>", "an empty or missing schema; without it, truba")
+    .option("--log-password-file <FILE>", "file with the password")
+    .option("--config <FILE>", "configuration file; without it, truba.yaml if that exists")
+    .option("--without-documents", "leave the documents out", false)
+    .option("--bump <N>", "operation numbers to skip, so that no id is reused (default: 2^36)")
+    .action(async (file, options) => {
+      const { runRestore } = await import("./restore.ts");
+      await runRestore(file, options);
+    });
+}

@@ -1,0 +1,159 @@
+/** `truba restore`, and `truba backup verify`, which restores into a temporary directory. */
+import { createReadStream, existsSync, openSync, readdirSync, rmSync, rmdirSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import type { Environment } from "../base/environment.ts";
+import { holdFolder } from "../base/folder-lock.ts";
+import { shown } from "../base/shown-value.ts";
+import { readWhole } from "../base/size.ts";
+import { restoreBackup } from "../node/backup/restore.ts";
+import { unpackBackup } from "../node/backup/unpacking.ts";
+import { partitionDirectory } from "../node/disk-replicas.ts";
+import {
+  finishRestore,
+  interruptedRestore,
+  makeDataDirectory,
+  restoringName,
+} from "../node/identity.ts";
+import { PostgresImport, notEmpty, storedClusterId } from "../postgres/postgres-import.ts";
+import type { PostgresOptions } from "../postgres/primary.ts";
+import { summaryText, temporaryDirectory, withProgress } from "./backup-progress.ts";
+import { CommandFailure, badUsage } from "./command-failure.ts";
+import { processConfiguration } from "./configuration.ts";
+import { cellText, jsonLine } from "./output.ts";
+import { pathArgument } from "./path-argument.ts";
+import { systemEnvironment } from "./system-environment.ts";
+
+type RestoreFlags = { readonly withoutDocuments: boolean; readonly bump?: string };
+
+/** What a restore writes, with the mark of an unfinished one last. */
+const restoredNames = ["partitions", "documents", "wal", "node.json.tmp", restoringName];
+/** A volume's own entry, and what a refused start and an interrupted write of the mark leave. */
+const ignoredNames = ["lost+found", "owner.json", "node.json.tmp"];
+
+export async function runVerify(file: string, { json }: { json: boolean }): Promise<void> {
+  const partitions: { partition: number; position: number; rows: number; digest: number }[] = [];
+  const summary = await withProgress("Verify", (onProgress) => {
+    const directory = temporaryDirectory();
+    return unpackBackup(systemEnvironment(), {
+      chunks: inputOf(file),
+      onProgress,
+      directory,
+      begin() {},
+      async partition({ id, moment, state: { rows, digest } }) {
+        partitions.push({ partition: id, position: moment.position, rows, digest });
+        rmSync(partitionDirectory(directory, id), { recursive: true });
+      },
+    });
+  });
+  const { estimatedBytes: _, ...facts } = summary;
+  const text = `the backup is intact: ${summaryText(summary)}\n`;
+  process.stdout.write(json ? jsonLine({ ...facts, partitions }) : text);
+}
+
+export async function runRestore(file: string, flags: RestoreFlags): Promise<void> {
+  const { values, postgres } = processConfiguration(flags);
+  if (values === undefined) return;
+  const { withoutDocuments } = flags;
+  const bump = bumpOf(flags.bump);
+  const directory = values.data;
+  const environment = systemEnvironment();
+  const text = await withProgress("Restore", async (onProgress) => {
+    const chunks = inputOf(file);
+    const target = await Target.take(environment, directory);
+    if (postgres !== undefined && (await isCommitted(environment, directory, postgres))) {
+      finishRestore(environment.files, directory);
+      return "completed the earlier restore, which the database had already committed";
+    }
+    target.begin();
+    const store = postgres && new PostgresImport(postgres, environment.clock);
+    // From the commit on the database may hold the restore, and the directory has its documents.
+    store?.onCommit(() => target.keep());
+    const options = { chunks, onProgress, directory, store, bump, withoutDocuments };
+    const summary = await restoreBackup(environment, options).finally(() => store?.close());
+    const documents = withoutDocuments ? 0 : summary.documents;
+    return `restored ${summaryText({ ...summary, documents })}`;
+  });
+  const log = postgres === undefined ? "" : ` --log ${postgres.address.text}`;
+  const schema = postgres === undefined ? "" : ` --log-schema ${postgres.schema}`;
+  const start = `truba serve --data ${cellText(directory)}${log}${schema}`;
+  process.stdout.write(`${text}\nStart it with: ${start}\n`);
+}
+
+/** Throws at once if the file cannot be opened. */
+function inputOf(file: string): AsyncIterable<Buffer> {
+  if (file === "-" && process.stdin.isTTY)
+    throw badUsage("a backup is not read from a terminal; name a file, or redirect the input");
+  if (file === "-") return process.stdin;
+  const path = pathArgument("FILE", file);
+  return createReadStream(path, { fd: openSync(path, "r"), highWaterMark: 1_048_576 });
+}
+
+function bumpOf(given: string | undefined): number | undefined {
+  if (given === undefined) return undefined;
+  const bump = readWhole(given);
+  if (bump !== undefined && bump > 0) return bump;
+  throw badUsage(`--bump is ${shown(given)}; it must be a whole number from 1 to 2^47`);
+}
+
+/** Whether the schema holds this directory's interrupted restore. Throws if it holds other data. */
+async function isCommitted(
+  { files, clock }: Environment,
+  directory: string,
+  postgres: PostgresOptions,
+): Promise<boolean> {
+  const stored = await storedClusterId(postgres, clock);
+  if (stored === undefined) return false;
+  if (stored === interruptedRestore(files, directory)?.clusterId) return true;
+  throw notEmpty(postgres);
+}
+
+/** The locked data directory. Unless the restore finishes, it is as it was when the process exits. */
+class Target {
+  readonly #path: string;
+  #isWritten = false;
+
+  private constructor(path: string) {
+    this.#path = path;
+  }
+
+  /** Throws CommandFailure if it is not empty, or TrubaError DATALOCKED. */
+  static async take({ files }: Environment, path: string): Promise<Target> {
+    const target = new Target(path);
+    target.#mustBeEmpty();
+    const made: string[] = [];
+    for (let each = resolve(path); !existsSync(each); each = dirname(each)) made.push(each);
+    makeDataDirectory(files, path);
+    const lock = await holdFolder(path);
+    process.once("exit", () => {
+      if (target.#isWritten && !existsSync(join(path, "node.json"))) target.#clear();
+      lock.release();
+      for (const each of made) if (readdirSync(each).length === 0) rmdirSync(each);
+    });
+    target.#mustBeEmpty();
+    return target;
+  }
+
+  /** Removes what an interrupted restore has left. */
+  begin(): void {
+    this.#isWritten = true;
+    this.#clear();
+  }
+
+  keep(): void {
+    this.#isWritten = false;
+  }
+
+  #clear(): void {
+    for (const name of restoredNames)
+      rmSync(join(this.#path, name), { recursive: true, force: true, maxRetries: 3 });
+  }
+
+  #mustBeEmpty(): void {
+    const names = existsSync(this.#path) ? readdirSync(this.#path) : [];
+    const allowed = [...ignoredNames, ...(names.includes(restoringName) ? restoredNames : [])];
+    const other = names.find((name) => !allowed.includes(name));
+    if (other === undefined) return;
+    const text = `${this.#path} is not empty: it holds ${shown(other)}`;
+    throw new CommandFailure(`${text}; restore into an empty or new directory`);
+  }
+}

@@ -1,0 +1,87 @@
+/** The documents of a backup: each as of a new checkpoint, with the extents that this names. */
+import { must } from "../base/assert.ts";
+import { TrubaError } from "../base/errors.ts";
+import type { FileSystem } from "../base/file-system.ts";
+import type { Document } from "./document.ts";
+import type { Documents } from "./documents.ts";
+import { checkpointName, encodeCheckpoint } from "./storage/checkpoint-format.ts";
+import type { DocumentStore } from "./storage/document-store.ts";
+import { openToRead, recordFileName } from "./storage/record-format.ts";
+
+export interface ExportedDocument {
+  readonly name: string;
+  readonly files: readonly { readonly name: string; readonly bytes: number }[];
+  read(name: string, offset: number, length: number): Promise<Buffer>;
+  /** Its files stay until then. */
+  release(): void;
+}
+
+/** Exports one document at a time, by name. Throws TrubaError DOCUMENTDAMAGED or STOPPED. */
+export async function* exportDocuments(
+  documents: Documents,
+  files: FileSystem,
+): AsyncGenerator<ExportedDocument, void, void> {
+  for (const document of documents.stored.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
+    await checkpoint(document);
+    const release = document.store.pin();
+    yield await exported(document, { files, release }).catch((error: unknown) => {
+      release();
+      throw error;
+    });
+  }
+}
+
+/** A checkpoint that was under way may lack the last transactions, so one may not be enough. */
+async function checkpoint(document: Document): Promise<void> {
+  const { name, store, index } = document;
+  for (let hasFailed = false; ; hasFailed = !(await document.checkpoint())) {
+    if (document.damage !== undefined) throw document.damage;
+    if ((store.head?.index ?? -1) >= index) return;
+    const text = `document ${name} could not write a checkpoint; the node's log has the reason`;
+    if (hasFailed) throw new TrubaError("STOPPED", text);
+  }
+}
+
+async function exported(
+  { name, store }: Document,
+  { files, release }: { files: FileSystem; release: () => void },
+): Promise<ExportedDocument> {
+  const head = must(store.head);
+  const { base } = await store.readBase();
+  for await (const piece of store.scan(store.history.first)) void piece;
+  // Without base and order, a load folds the whole history and makes them again.
+  const content =
+    base !== undefined && (await hasIntactOrder(store))
+      ? { head, base }
+      : { head: { ...head, order: [] }, base: undefined };
+  const first = { name: checkpointName(1), content: encodeCheckpoint(content) };
+  const extents = (["history", "order"] as const).flatMap((kind) =>
+    content.head[kind].map(({ file, bytes }) => ({ name: recordFileName(kind, file), bytes })),
+  );
+  return {
+    name,
+    files: [{ name: first.name, bytes: first.content.length }, ...extents],
+    async read(file, offset, length) {
+      if (file === first.name) return first.content.subarray(offset, offset + length);
+      const bytes = Buffer.allocUnsafe(length);
+      const handle = openToRead(files, `${store.directory}/${file}`);
+      try {
+        return bytes.subarray(0, await handle.read(bytes, offset));
+      } finally {
+        handle.closeSync();
+      }
+    },
+    release,
+  };
+}
+
+/** Throws TrubaError DOCUMENTDAMAGED if it is damaged, and history cannot replace it. */
+async function hasIntactOrder(store: DocumentStore): Promise<boolean> {
+  try {
+    for await (const piece of store.settled(store.order.first)) void piece;
+    return true;
+  } catch (error) {
+    if (error instanceof TrubaError && store.history.first === 1) return false;
+    throw error;
+  }
+}

@@ -1,0 +1,120 @@
+/**
+ * The bytes of a backup, and their writer. All numbers are little-endian.
+ *
+ *     file      0  u8[8] "TrubaBak"    8  u32 format (1)    12  records
+ *     record    0  u32 bytes of the body    4  u32 checksum of kind and body    8  u8 kind    9  body
+ *
+ *     header       JSON: {@link BackupHeader}
+ *     partition    its manifest, then its files: every partition, in order
+ *     document     its name, then its files: in the order of the names
+ *       file       its name, then its pieces
+ *       piece      the next bytes of the file
+ *     trailer      JSON: {@link BackupTrailer}; nothing follows
+ */
+import { createHash } from "node:crypto";
+import { checksum } from "../../base/checksum.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import type { ExportedFile } from "../../state/checkpoint-transfer.ts";
+
+export const backupMagic = Buffer.from("TrubaBak", "latin1");
+export const backupFormat = 1;
+export const startBytes = 12;
+export const kindAt = 8;
+export const recordHeaderBytes = 9;
+
+export const recordKinds = {
+  header: 1,
+  partition: 2,
+  document: 3,
+  file: 4,
+  piece: 5,
+  trailer: 6,
+} as const;
+
+export interface BackupHeader {
+  /** The highest feature level of its partitions. */
+  readonly level: number;
+  readonly clusterId: string;
+  readonly clusterName: string;
+  readonly partitions: number;
+  /** 0: none was set. */
+  readonly replicationFactor: number;
+  /** The wall clock when the backup began, in ms since 1970. */
+  readonly createdAtMs: number;
+  /** For progress only: documents may grow until their turn comes. */
+  readonly estimatedBytes: number;
+}
+
+export interface BackupTrailer {
+  readonly documents: number;
+  /** Of all bytes before the trailer, in hexadecimal. */
+  readonly sha256: string;
+}
+
+/** Files that do not change until they are released. */
+export interface PinnedFiles {
+  readonly files: readonly ExportedFile[];
+  /** Up to `length` bytes of a file; fewer only at its end. */
+  read(name: string, offset: number, length: number): Promise<Buffer>;
+  release(): void;
+}
+
+/** A partition's checkpoint, or a document. */
+export type BackupPart = PinnedFiles & ({ readonly manifest: Buffer } | { readonly name: string });
+
+/** Yields the bytes of a backup. Each part is released once it is written, or has failed. */
+export async function* encodeBackup(
+  header: BackupHeader,
+  parts: AsyncIterable<BackupPart>,
+): AsyncGenerator<Buffer, void, void> {
+  const hash = createHash("sha256");
+  const hashed = (bytes: Buffer): Buffer => {
+    hash.update(bytes);
+    return bytes;
+  };
+  const start = Buffer.alloc(startBytes);
+  backupMagic.copy(start);
+  start.writeUInt32LE(backupFormat, backupMagic.length);
+  yield hashed(Buffer.concat([start, encodeRecord(recordKinds.header, JSON.stringify(header))]));
+  let documents = 0;
+  for await (const part of parts) {
+    try {
+      if ("name" in part) documents++;
+      for await (const record of recordsOf(part)) yield hashed(record);
+    } finally {
+      part.release();
+    }
+  }
+  const trailer: BackupTrailer = { documents, sha256: hash.digest("hex") };
+  yield encodeRecord(recordKinds.trailer, JSON.stringify(trailer));
+}
+
+export function encodeRecord(kind: number, content: Buffer | string): Buffer {
+  const body = typeof content === "string" ? Buffer.from(content) : content;
+  const record = Buffer.allocUnsafe(recordHeaderBytes + body.length);
+  record.writeUInt32LE(body.length, 0);
+  record[kindAt] = kind;
+  body.copy(record, recordHeaderBytes);
+  record.writeUInt32LE(checksum(record.subarray(kindAt)), 4);
+  return record;
+}
+
+async function* recordsOf(part: BackupPart): AsyncGenerator<Buffer, void, void> {
+  if ("name" in part) yield encodeRecord(recordKinds.document, part.name);
+  else yield encodeRecord(recordKinds.partition, part.manifest);
+  for (const { name, bytes } of part.files) {
+    yield encodeRecord(recordKinds.file, name);
+    for (let offset = 0; offset < bytes;) {
+      const piece = await part.read(
+        name,
+        offset,
+        Math.min(limits.backupPieceBytes, bytes - offset),
+      );
+      if (piece.length === 0)
+        throw new TrubaError("DATADAMAGED", `${name} ends after ${offset} of ${bytes} bytes`);
+      offset += piece.length;
+      yield encodeRecord(recordKinds.piece, piece);
+    }
+  }
+}

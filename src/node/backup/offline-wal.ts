@@ -1,0 +1,20 @@
+/** The write-ahead log of a folder on which no node runs. */
+import type { Environment } from "../../base/environment.ts";
+import { limits } from "../../base/limits.ts";
+import { Wal } from "../../wal/wal.ts";
+
+/** Opens or begins it. Rejects as `Wal.open` does. */
+export function openOfflineWal(
+  environment: Environment,
+  { path, nodeId }: { readonly path: string; readonly nodeId: number },
+): Promise<Wal> {
+  return Wal.open({
+    ...environment,
+    directory: `${path}/wal`,
+    segmentBytes: limits.walSegmentMinBytes,
+    nodeId,
+    // A backup writes to memory only, and a restore writes no record.
+    onFailure() {},
+    onSpace() {},
+  });
+}

@@ -1,0 +1,104 @@
+/**
+ * Makes a new cluster of one node from a backup, on either engine. Other nodes then join it empty.
+ *
+ *     1. mark the directory as incomplete        2. unpack, and detach each partition
+ *     3. commit the checkpoints to the store     4. remove the mark
+ *
+ * A crash before step 4 leaves a directory that no node starts on. Step 3 is one transaction.
+ */
+import { must } from "../../base/assert.ts";
+import type { Environment } from "../../base/environment.ts";
+import { randomHex, randomSafeInteger } from "../../base/random.ts";
+import type { StoreImport } from "../../log/log-store.ts";
+import { encodeToken } from "../../log/log-token.ts";
+import { tokenOfMark } from "../../log/store-token.ts";
+import { DiskReplicas } from "../disk-replicas.ts";
+import { type StoredIdentity, beginRestore, finishRestore, randomName } from "../identity.ts";
+import { firstReplicationFactor } from "../replication-factor.ts";
+import { soleReplica } from "../replication.ts";
+import { upload } from "../store/store-transfer.ts";
+import type { BackupHeader } from "./backup-format.ts";
+import type { BackupSummary } from "./backup-reader.ts";
+import { openOfflineWal } from "./offline-wal.ts";
+import { type BackupInput, unpackBackup } from "./unpacking.ts";
+
+/** More operations than a partition does in a week at 100,000 a second. */
+export const defaultBump = 2 ** 36;
+
+export interface RestoreOptions extends BackupInput {
+  /** Empty, and locked by the caller. */
+  readonly directory: string;
+  /** An empty store for the log; absent: the own log. */
+  readonly store?: StoreImport | undefined;
+  /** See `OfflinePartition.detach`. Default {@link defaultBump}. */
+  readonly bump?: number | undefined;
+  readonly withoutDocuments?: boolean | undefined;
+}
+
+/**
+ * Rejects as `unpackBackup` and `StoreImport` do. The caller then removes the directory's contents,
+ * except after UNKNOWNOUTCOME: the store may hold the restore.
+ */
+export async function restoreBackup(
+  environment: Environment,
+  options: RestoreOptions,
+): Promise<BackupSummary> {
+  const { files, random } = environment;
+  const { directory, store, bump = defaultBump } = options;
+  const term = 1;
+  const token =
+    store === undefined
+      ? encodeToken({ ...soleReplica.bootstrap, term, configurationIndex: 0 })
+      : tokenOfMark(randomSafeInteger(random));
+  let made: StoredIdentity | undefined;
+  const summary = await unpackBackup(environment, {
+    ...options,
+    begin(header) {
+      made = { ...newIdentity(environment, header), ...(store && { log: "store" }) };
+      beginRestore(files, directory, made);
+    },
+    async partition(partition) {
+      partition.detach(bump);
+      // Like a peer's checkpoint, it lies beyond the end of the node's empty log.
+      await partition.write({ term, token: token.toString("hex"), installed: 1 });
+    },
+  });
+  const identity = must(made);
+  const wal = await openOfflineWal(environment, { path: directory, nodeId: identity.nodeId });
+  await wal.close();
+  if (store !== undefined) await fill(store, environment, { directory, identity });
+  finishRestore(files, directory);
+  return summary;
+}
+
+function newIdentity({ random }: Environment, header: BackupHeader): StoredIdentity {
+  const { clusterName, partitions, replicationFactor } = header;
+  return {
+    format: 1,
+    // The new id keeps the nodes of the old cluster out.
+    clusterId: randomHex(random, 16),
+    clusterName,
+    nodeId: randomSafeInteger(random),
+    name: randomName(random),
+    partitions,
+    ...firstReplicationFactor(replicationFactor || undefined),
+  };
+}
+
+async function fill(
+  store: StoreImport,
+  environment: Environment,
+  { directory, identity }: { readonly directory: string; readonly identity: StoredIdentity },
+): Promise<void> {
+  const { clusterId, clusterName, partitions, nodeId: node } = identity;
+  const disk = new DiskReplicas(environment, directory);
+  try {
+    await disk.openStores(partitions, false);
+    await store.begin({ clusterId, clusterName, partitions });
+    for (let log = 0; log < partitions; log++)
+      await upload({ store, log, node, disk: disk.store(log) });
+    await store.commit();
+  } finally {
+    await disk.close();
+  }
+}

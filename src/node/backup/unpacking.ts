@@ -1,0 +1,143 @@
+/** Unpacks a backup into a directory, and loads each partition and document as it arrives. */
+import type { Environment } from "../../base/environment.ts";
+import { TrubaError, errorText, systemErrorCode } from "../../base/errors.ts";
+import type { FileHandle } from "../../base/file-system.ts";
+import { directoryOf } from "../../documents/document-name.ts";
+import { restoreDocument } from "../../documents/document-restore.ts";
+import { OfflinePartition } from "../../partition/offline-partition.ts";
+import { CheckpointStore } from "../../state/checkpoint-store.ts";
+import { makeDirectoryDurably } from "../../state/store-directory.ts";
+import { partitionDirectory } from "../disk-replicas.ts";
+import type { BackupHeader } from "./backup-format.ts";
+import { type BackupItem, BackupReader, type BackupSummary } from "./backup-reader.ts";
+
+export interface BackupInput {
+  readonly chunks: AsyncIterable<Buffer> | Iterable<Buffer>;
+  /** Gets the share that has been read, from 0 to about 1. */
+  readonly onProgress?: (share: number) => void;
+}
+
+export interface Unpacking extends BackupInput {
+  readonly directory: string;
+  readonly withoutDocuments?: boolean | undefined;
+  /** Called before anything is written. */
+  begin(header: BackupHeader): void;
+  /** Gets each partition, loaded and with the right digest. It may write or remove its files. */
+  partition(partition: OfflinePartition): Promise<void>;
+}
+
+/** A partition or document whose files are arriving. */
+interface Arrival {
+  readonly title: string;
+  write(file: string, bytes: Buffer): Promise<void>;
+  /** Checks it, and makes it durable. */
+  finish(): Promise<void>;
+  close(): Promise<void>;
+}
+
+/**
+ * Rejects with TrubaError DATADAMAGED or DATAVERSION, or with a system error. The directory then
+ * holds a part of the backup.
+ */
+export async function unpackBackup(
+  environment: Environment,
+  unpacking: Unpacking,
+): Promise<BackupSummary> {
+  const reader = new BackupReader();
+  let partitions = 0;
+  let arrival: Arrival | undefined;
+  const take = async (item: BackupItem | undefined): Promise<void> => {
+    if (item?.kind === "piece") return arrival?.write(item.file, item.bytes);
+    await arrival?.finish();
+    await arrival?.close();
+    arrival = undefined;
+    if (item?.kind === "header") {
+      partitions = item.header.partitions;
+      unpacking.begin(item.header);
+    } else if (item?.kind === "partition")
+      arrival = await arrivingPartition(environment, unpacking, { ...item, partitions });
+    else if (item?.kind === "document" && unpacking.withoutDocuments !== true)
+      arrival = arrivingDocument(environment, unpacking, item.name);
+  };
+  const asDamage = (error: unknown): never => {
+    throw isAboutContent(error) ? damaged(arrival?.title ?? "a partition", error) : error;
+  };
+  try {
+    for await (const chunk of unpacking.chunks) {
+      for (const item of reader.push(chunk)) await take(item).catch(asDamage);
+      unpacking.onProgress?.(reader.progress);
+    }
+    const summary = reader.end();
+    await take(undefined).catch(asDamage);
+    return summary;
+  } finally {
+    await arrival?.close();
+  }
+}
+
+async function arrivingPartition(
+  environment: Environment,
+  unpacking: Unpacking,
+  {
+    partition: id,
+    partitions,
+    manifest,
+  }: { partition: number; partitions: number; manifest: Buffer },
+): Promise<Arrival> {
+  const directory = partitionDirectory(unpacking.directory, id);
+  const { store } = await CheckpointStore.open({ ...environment, directory, partition: id });
+  const receiver = store.receive();
+  await receiver.begin(manifest);
+  return {
+    title: `partition ${id}`,
+    write: (file, bytes) => receiver.write(file, bytes),
+    async finish() {
+      await store.adopt(await receiver.finish());
+      const partition = new OfflinePartition(environment, { id, partitions, store });
+      await partition.checkpointer.load();
+      if (partition.moment.position < 1) throw new TrubaError("DATADAMAGED", "it has no position");
+      await unpacking.partition(partition);
+    },
+    close: () => store.close(),
+  };
+}
+
+function arrivingDocument(environment: Environment, unpacking: Unpacking, name: string): Arrival {
+  const { files } = environment;
+  const directory = `${unpacking.directory}/documents/${directoryOf(name)}`;
+  makeDirectoryDurably(files, directory);
+  let open: { readonly file: string; readonly handle: FileHandle; bytes: number } | undefined;
+  const close = async (): Promise<void> => {
+    open?.handle.closeSync();
+    open = undefined;
+  };
+  const complete = async (): Promise<void> => {
+    await open?.handle.syncData();
+    await close();
+  };
+  return {
+    title: `document ${name}`,
+    async write(file, bytes) {
+      if (open?.file !== file) await complete();
+      open ??= { file, handle: files.openSync(`${directory}/${file}`, "create"), bytes: 0 };
+      await open.handle.write(bytes, open.bytes);
+      open.bytes += bytes.length;
+    },
+    async finish() {
+      await complete();
+      await restoreDocument(name, { ...environment, directory });
+    },
+    close,
+  };
+}
+
+/** Contents that were altered along with their checksums can make a load fail in any way. */
+function isAboutContent(error: unknown): boolean {
+  if (error instanceof TrubaError) return !["DATAVERSION", "BADVALUE"].includes(error.code);
+  return !/^E[A-Z]+$/.test(systemErrorCode(error) ?? "");
+}
+
+function damaged(title: string, cause: unknown): TrubaError {
+  const text = `the backup is damaged: ${title} cannot be loaded: ${errorText(cause)}`;
+  return new TrubaError("DATADAMAGED", text, { cause });
+}

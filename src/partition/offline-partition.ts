@@ -1,0 +1,82 @@
+/** A partition's state without a running node or a log: for backups of a folder, and restores. */
+import type { Environment } from "../base/environment.ts";
+import { TrubaError } from "../base/errors.ts";
+import type { LogEntry } from "../log/shared-log.ts";
+import type { Moment } from "../machines/machine.ts";
+import { releasedOutcomesMaxBytes } from "../machines/once/released-outcomes.ts";
+import { MachineStack } from "../machines/stack.ts";
+import type { CheckpointStore } from "../state/checkpoint-store.ts";
+import { State } from "../state/state.ts";
+import { AbsentLog } from "./absent-log.ts";
+import { Apply, type OwnBatches } from "./apply.ts";
+import { Checkpointer } from "./checkpointer.ts";
+import { DigestCheck } from "./digest-check.ts";
+import type { ManifestState } from "./manifest-state.ts";
+import { Writers } from "./writers.ts";
+
+/** Remembered answers hold operation numbers in 48 bits; half of that range is left for writes. */
+const numberMax = 2 ** 47;
+
+const noWaiters: OwnBatches = { waitingOf: () => undefined, passedOver() {}, poppedElsewhere() {} };
+
+export class OfflinePartition {
+  readonly id: number;
+  readonly store: CheckpointStore;
+  readonly state: State;
+  readonly stack: MachineStack;
+  readonly checkpointer: Checkpointer;
+  readonly moment: Moment = { timestamp: 0, position: 0, number: 0, seed: 0 };
+  readonly #environment: Environment;
+  readonly #writers = new Writers();
+  readonly #digest = new DigestCheck(0, () => {});
+  readonly #apply: Apply;
+
+  constructor(
+    environment: Environment,
+    { id, partitions, store }: { id: number; partitions: number; store: CheckpointStore },
+  ) {
+    const { clock, random, logger } = environment;
+    const { moment } = this;
+    const state = new State(random.u32());
+    const releasedMaxBytes = Math.floor(releasedOutcomesMaxBytes / partitions);
+    const stack = new MachineStack(state, moment, { releasedMaxBytes });
+    const shared = { node: 0, state, stack, moment, digest: this.#digest, writers: this.#writers };
+    const log = new AbsentLog();
+    this.id = id;
+    this.store = store;
+    this.state = state;
+    this.stack = stack;
+    this.checkpointer = new Checkpointer({ ...shared, partition: id, log, store, clock, logger });
+    this.#environment = environment;
+    this.#apply = new Apply(shared);
+  }
+
+  /** Applies the next entry. Throws TrubaError DATADAMAGED or DATAVERSION. */
+  apply(entry: LogEntry): void {
+    this.#apply.entry(entry, noWaiters);
+  }
+
+  /**
+   * Removes all that belongs to the cluster that the state came from. That cluster may have gone on
+   * after the backup, so `bump` operation numbers are skipped: its ids, leases, epochs and versions
+   * are not given out again. Throws TrubaError BADVALUE if too few numbers are left.
+   */
+  detach(bump: number): void {
+    const { moment } = this;
+    if (moment.number + bump > numberMax) {
+      const text = `bump is ${bump}; partition ${this.id} allows at most ${numberMax - moment.number}`;
+      throw new TrubaError("BADVALUE", text);
+    }
+    moment.number += bump;
+    this.stack.detach(moment);
+    this.#writers.restore("");
+    this.#digest.noted = { number: 0, digest: 0 };
+  }
+
+  /** Adds the changed rows to the checkpoint. The state may not be changed afterwards. */
+  async write(log: Pick<ManifestState, "term" | "token" | "installed">): Promise<void> {
+    const rows = this.state.freeze();
+    await rows.sort(this.#environment.clock);
+    await this.store.addDelta(rows, { ...this.checkpointer.manifestState(), ...log });
+  }
+}

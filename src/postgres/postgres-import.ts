@@ -1,0 +1,90 @@
+/** Restores into PostgreSQL in one transaction, which also makes the schema if it is missing. */
+import { must } from "../base/assert.ts";
+import type { Clock } from "../base/clock.ts";
+import { TrubaError, errorText } from "../base/errors.ts";
+import type { PiecePlace, StoreCluster, StoreImport, StoredCheckpoint } from "../log/log-store.ts";
+import { type PostgresOptions, type Primary, connectPrimary, ensureSchema } from "./primary.ts";
+import { quoted } from "./schema.ts";
+
+export class PostgresImport implements StoreImport {
+  readonly #options: PostgresOptions;
+  readonly #schema: string;
+  readonly #clock: Clock;
+  #primary: Primary | undefined;
+  #onCommit = (): void => {};
+
+  constructor(options: PostgresOptions, clock: Clock) {
+    this.#options = options;
+    this.#schema = quoted(options.schema);
+    this.#clock = clock;
+  }
+
+  async begin({ clusterId, clusterName, partitions }: StoreCluster): Promise<void> {
+    this.#primary = await connectPrimary(this.#options, this.#clock);
+    await this.#query("BEGIN; SET LOCAL synchronous_commit = on");
+    await ensureSchema(this.#primary, this.#options.schema);
+    const founded = await this.#query(
+      `INSERT INTO ${this.#schema}.cluster VALUES (true, $1, $2, $3) ON CONFLICT DO NOTHING RETURNING id`,
+      [clusterId, clusterName, partitions],
+    );
+    if (founded.length === 0) throw notEmpty(this.#options);
+  }
+
+  async writePiece({ log, key, offset }: PiecePlace, bytes: Buffer): Promise<void> {
+    const text = `INSERT INTO ${this.#schema}.runs VALUES ($1, $2, $3, $4)`;
+    await this.#query(text, [log, key, offset, bytes]);
+  }
+
+  /** The log gets one entry, which is never applied: instances find their place by its mark. */
+  async commitCheckpoint(log: number, checkpoint: StoredCheckpoint): Promise<boolean> {
+    const { position, mark, manifest, files } = checkpoint;
+    await this.#query(
+      `WITH anchor AS (INSERT INTO ${this.#schema}.entries VALUES ($1, $2, $3, 0, ''))
+       INSERT INTO ${this.#schema}.checkpoints VALUES ($1, $2, $3, $4, $5)`,
+      [log, position, mark, manifest, JSON.stringify(files)],
+    );
+    return true;
+  }
+
+  /** `listener` is called just before the commit is sent. */
+  onCommit(listener: () => void): void {
+    this.#onCommit = listener;
+  }
+
+  async commit(): Promise<void> {
+    this.#onCommit();
+    await this.#query("COMMIT").catch((cause: unknown) => {
+      const text = `the database did not confirm the commit: ${errorText(cause)}; run the restore again`;
+      throw new TrubaError("UNKNOWNOUTCOME", text, { cause });
+    });
+  }
+
+  /** Rolls back unless it has committed. */
+  close(): void {
+    this.#primary?.session.end();
+  }
+
+  #query(text: string, values: unknown[] = []): Promise<readonly unknown[]> {
+    return must(this.#primary, "an import begins first").session.query(text, values);
+  }
+}
+
+/** The id of the cluster in the schema, if it holds one. Rejects as `connectPrimary` does. */
+export async function storedClusterId(
+  options: PostgresOptions,
+  clock: Clock,
+): Promise<string | undefined> {
+  const { session, facts } = await connectPrimary(options, clock);
+  try {
+    if (!facts.hasTables) return undefined;
+    const [[id] = []] = await session.query(`SELECT id FROM ${quoted(options.schema)}.cluster`);
+    return id ?? undefined;
+  } finally {
+    session.end();
+  }
+}
+
+export function notEmpty({ schema, address }: PostgresOptions): TrubaError {
+  const text = `schema ${schema} of ${address.text} holds a cluster; drop it, or choose another with --log-schema`;
+  return new TrubaError("BADCONFIG", text);
+}
