@@ -28,6 +28,7 @@ const allowed: Readonly<Record<string, readonly Reach[]>> = {
   "src/base/folder-owner.ts": ["files", "process", "time", "timers", "random"],
   "src/base/node-file-system.ts": ["files", "process"],
   "src/base/whole-file.ts": ["files", "process"],
+  "src/base/machine-memory.ts": ["process"],
   "src/base/process-hold.ts": ["timers"],
   "src/base/virtual-clock.ts": ["timers"],
   "src/base/browser-clock.ts": ["time", "timers"],

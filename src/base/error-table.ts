@@ -364,6 +364,12 @@ export const errorKinds = {
     retryable: true,
     meaning: "New data has no room; nothing was done. Reads, pops and deletions go on.",
   },
+  MEMORYFULL: {
+    status: 507,
+    retryable: true,
+    meaning:
+      "A node is at its memory limit; nothing was done. Reads, pops, deletions and begun work go on.",
+  },
   NOQUORUM: {
     status: 503,
     retryable: true,

@@ -400,6 +400,20 @@ export const limits = {
   /** Disk space of a partition's runs before a merge is considered. */
   mergeMinBytes: 1_048_576,
 
+  // Memory
+  /** Lowest `--max-memory` of a server. */
+  memoryMinBytes: 268_435_456,
+  /** Lowest `maxMemory` of an embedded database. */
+  memoryEmbeddedMinBytes: 16_777_216,
+  /** The part of `--max-memory` for Node.js and the code. */
+  memoryProcessBytes: 104_857_600,
+  /** Of the rest, this and a tenth stay free for requests and checkpoints; 30 % at most. */
+  memoryWorkingBytes: 268_435_456,
+  /** The share of the limit, or of the machine, from which a process takes no new data. */
+  memoryResidentMaxRatio: 0.9,
+  /** The `retryAfterMs` of MEMORYFULL. */
+  memoryRetryAfterMs: 1_000,
+
   // Backups
   /** Bytes of a file in one record of a backup. */
   backupPieceBytes: 262_144,

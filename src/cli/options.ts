@@ -184,6 +184,11 @@ const table = {
     help: "how long history of documents is kept that every node has; without it for ever",
     advanced: true,
   },
+  maxMemory: {
+    ...size({ min: limits.memoryMinBytes, max: Number.MAX_SAFE_INTEGER }),
+    argument: "SIZE",
+    help: "size that the process stays under, by refusing new data; without it, 90 % of the container or machine",
+  },
   logLevel: {
     ...choice(logLevels),
     argument: "LEVEL",

@@ -12,6 +12,7 @@ import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import { meantPath } from "../base/given-path.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
+import { machineBytes } from "../base/machine-memory.ts";
 import type { Address } from "../base/network.ts";
 import { NodeTls } from "../base/node-tls.ts";
 import { addressText } from "../client/addresses.ts";
@@ -100,6 +101,11 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
       diskReserveBytes: values.diskReserveBytes,
       waitForDataMs: values.waitForData,
       requestIdsBytes: values.requestIdsBytes,
+      memory: {
+        maxBytes: values.maxMemory,
+        machineBytes: machineBytes(),
+        residentBytes: () => process.memoryUsage.rss(),
+      },
       cluster: clusterOptions(values, loaded, version),
       log: loaded.postgres && {
         store: new PostgresStore(loaded.postgres, environment),

@@ -141,12 +141,21 @@ function statusText({ address, info, heartbeat, nodes, partitions }: NodeReport)
       "Memory",
       `${bytes("used_memory_rss")} of the process, ${bytes("truba_state_memory_bytes")} of it state`,
     ],
+    ...limitPairs(info),
     ...deliveryPairs(info),
   ];
   const { warning } = heartbeat;
   if (typeof warning === "string") pairs.push(["Warning", warning]);
   if (info["truba_upgrade"] !== undefined) pairs.push(["Upgrade", info["truba_upgrade"]]);
   return pairsText(pairs) + (nodes.length > 1 ? `\n${nodesText(nodes)}` : "");
+}
+
+function limitPairs(info: NodeReport["info"]): [string, string][] {
+  const limitBytes = Number(info["maxmemory"] ?? 0);
+  if (limitBytes === 0) return [];
+  const percent = Math.floor(100 * Number(info["truba_memory_fill_ratio"]));
+  const refusal = Number(info["truba_memory_full"]) === 1 ? "; new data is refused" : "";
+  return [["Memory limit", `${sizeText(limitBytes)}, ${percent} % full${refusal}`]];
 }
 
 function deliveryPairs(info: NodeReport["info"]): [string, string][] {

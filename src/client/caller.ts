@@ -61,7 +61,12 @@ const noLimits: CallLimits = {};
 const repeatMaxMs = 0.9 * limits.onceWindowMs;
 
 /** Retryable, but waiting alone does not help, so the caller gets the error at once. */
-const leftToTheCaller: ReadonlySet<ErrorCode> = new Set(["QUEUEFULL", "DISKFULL", "DATALOCKED"]);
+const leftToTheCaller: ReadonlySet<ErrorCode> = new Set([
+  "QUEUEFULL",
+  "DISKFULL",
+  "MEMORYFULL",
+  "DATALOCKED",
+]);
 
 /** How long a call is tried again, and after which errors. */
 interface RetryBounds {

@@ -9,6 +9,7 @@ import type {
   ExportedCheckpoint,
   ReceivedCheckpoint,
 } from "../state/checkpoint-transfer.ts";
+import type { MemoryReport } from "./cluster-view.ts";
 import type { Credentials } from "./peers.ts";
 import type { LostReplica, Roster } from "./roster.ts";
 
@@ -44,6 +45,7 @@ export interface ClusterNode {
   };
   readonly run: number;
   readonly build: Build;
+  readonly memory: { readonly report: MemoryReport | undefined };
   readonly condition: string;
   readonly wal: { readonly busy: boolean; readonly flushes: number; readonly liveSegments: number };
   readonly partitions: readonly Partition[];

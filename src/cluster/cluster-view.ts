@@ -2,7 +2,21 @@
 import type { Build } from "../base/feature-level.ts";
 import type { Address } from "../base/network.ts";
 
+export interface MemoryBudget {
+  readonly limitBytes: number;
+  /** The part of the limit that data may use. */
+  readonly dataBytes: number;
+  /** Whether the largest partition counts twice, for the transfer of its checkpoint. */
+  readonly reservesTransfer: boolean;
+}
+
+export interface MemoryReport extends MemoryBudget {
+  readonly isFull: boolean;
+}
+
 export interface KnownNode extends Build {
+  /** As another node has last reported it; version 0.4.0 reports none. */
+  readonly memory?: MemoryReport | undefined;
   readonly node: number;
   readonly name: string;
   /** The port for clients and peers; `undefined`: it has none, or has not named it yet. */

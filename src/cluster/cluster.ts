@@ -277,6 +277,7 @@ export class Cluster implements PeerSender, NodeWatch {
       applied,
       mayLead: this.#duties.mayLead,
       stops: this.#state === "stopped",
+      memory: this.#node.memory.report,
     } satisfies Status);
   }
 

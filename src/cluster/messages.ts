@@ -8,6 +8,7 @@
  */
 import { TrubaError } from "../base/errors.ts";
 import { type Build, firstLevel, firstLevelVersion } from "../base/feature-level.ts";
+import type { MemoryReport } from "./cluster-view.ts";
 import { type Claim, type NodeFacts, type Roster, noAddress } from "./roster.ts";
 
 export const helloStart = "PEER 1 ";
@@ -59,6 +60,7 @@ export interface Status extends Claim {
   readonly mayLead: boolean;
   /** The process ends in order: its clients hold nothing any more. */
   readonly stops: boolean;
+  readonly memory?: MemoryReport | undefined;
 }
 
 /** The codes of `NO`. */

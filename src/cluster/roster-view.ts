@@ -75,6 +75,7 @@ export class RosterView implements ClusterView {
         http: given(http),
         version,
         maxLevel,
+        memory: statuses.last(node)?.memory,
         isSelf,
         isUp,
         role: isUp && leaders.includes(node) ? "leader" : "follower",

@@ -19,6 +19,8 @@ export class DocumentCounters {
   late = 0;
   /** Members that said another hash for the same vector clock. */
   divergences = 0;
+  /** The payloads of all transactions that were journaled. */
+  writtenBytes = 0;
 
   changed({ undone, verdicts }: FoldChange): void {
     this.redone += undone;

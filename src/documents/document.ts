@@ -612,6 +612,7 @@ export class Document {
         transaction,
       });
       this.tail.add(transaction, this.index);
+      this.#host.counters.writtenBytes += payload.length;
     }
   }
 

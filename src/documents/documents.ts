@@ -17,6 +17,7 @@ import type { Wal } from "../wal/wal.ts";
 import { Document, type DocumentHost } from "./document.ts";
 import { changeDocument, checkedJson, checkedPatch } from "./document-change.ts";
 import { DocumentCounters } from "./document-counters.ts";
+import { memoryOf } from "./document-memory.ts";
 import { checkDocumentName, defaultDocument, directoryOf } from "./document-name.ts";
 import { viewOf } from "./document-progress.ts";
 import { recoverDocuments } from "./document-recovery.ts";
@@ -164,6 +165,17 @@ export class Documents implements DocumentService, DocumentExchange {
   /** The size of their history and order files. */
   get fileBytes(): number {
     return this.stored.reduce((sum, { store }) => sum + store.bytes, 0);
+  }
+
+  get memoryBytes(): number {
+    let bytes = 0;
+    for (const document of this.#registry.values()) bytes += memoryOf(document);
+    return bytes;
+  }
+
+  /** Whether a checkpoint would move transactions from memory to files. */
+  get hasTail(): boolean {
+    return this.stored.some(({ tail, damage }) => tail.length > 0 && damage === undefined);
   }
 
   // The node's turns

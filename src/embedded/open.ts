@@ -8,11 +8,13 @@ import { readPath } from "../base/given-path.ts";
 import { bareText } from "../base/given-text.ts";
 import { limits } from "../base/limits.ts";
 import { type Logger, silentLogger, unfailingLogger } from "../base/logger.ts";
+import { machineBytes } from "../base/machine-memory.ts";
 import { MemoryFileSystem } from "../base/memory-file-system.ts";
 import { NodeFileSystem } from "../base/node-file-system.ts";
 import { NodeNetwork } from "../base/node-network.ts";
 import { ProcessHold } from "../base/process-hold.ts";
 import { shown } from "../base/shown-value.ts";
+import { meantSize, readSize, sizeExamples, sizeText } from "../base/size.ts";
 import { SystemClock } from "../base/system-clock.ts";
 import { SystemRandom } from "../base/system-random.ts";
 import type { SessionSettings } from "../client/definitions.ts";
@@ -73,6 +75,11 @@ export interface OpenOptions extends TrubaOptions {
    */
   readonly requestIdsBytes?: number;
   /**
+   * The most memory that the database takes in this process, from 16 MiB on: bytes, or a size such
+   * as `"512MiB"`. Beyond it new data gets MEMORYFULL. Default 90 % of the container or machine.
+   */
+  readonly maxMemory?: number | string;
+  /**
    * Receives the node's log lines; pino fits. By default the console gets only the failures of
    * workers and handlers without `onError`, and reports of a node with its log in PostgreSQL.
    */
@@ -98,6 +105,7 @@ const openNames: NamesOf<MemoryOptions> = {
   diskReserveBytes: true,
   waitForData: true,
   requestIdsBytes: true,
+  maxMemory: true,
   logger: true,
   memory: true,
   clock: true,
@@ -135,6 +143,7 @@ export async function open(
   clientTimeoutMs(options);
   if (options.opentelemetry !== undefined) checkedOpenTelemetry(options.opentelemetry);
   checkRanges(options);
+  const memory = { maxBytes: maxMemoryOf(options), machineBytes: machineBytes() };
   const clock = (inMemory ? where.clock : undefined) ?? new SystemClock();
   const random = new SystemRandom();
   // Writes that a database has lost must be reported, with a logger or without.
@@ -156,6 +165,7 @@ export async function open(
         waitForDataMs: optionalMs(options.waitForData, "waitForData"),
         kinds: options.sessions?.map(kindOf),
         requestIdsBytes: options.requestIdsBytes,
+        memory,
         chainsTurns: true,
       },
     );
@@ -216,6 +226,18 @@ function checkRanges(options: OpenOptions): void {
     if (!Number.isSafeInteger(value) || value < min || value > max)
       refuse(`${name} is ${value}; it must be a whole number from ${min} to ${max}`);
   }
+}
+
+function maxMemoryOf({ maxMemory }: OpenOptions): number | undefined {
+  if (maxMemory === undefined) return undefined;
+  const isText = typeof maxMemory === "string";
+  const bytes = isText ? readSize(maxMemory) : maxMemory;
+  const min = limits.memoryEmbeddedMinBytes;
+  if (bytes !== undefined && Number.isSafeInteger(bytes) && bytes >= min) return bytes;
+  const range = `a size from ${sizeText(min)} on, such as ${sizeExamples}`;
+  return refuse(
+    `maxMemory is ${shown(maxMemory)}; it must be ${range}${isText ? meantSize(maxMemory) : ""}`,
+  );
 }
 
 /** `undefined` for the own log. Throws TrubaError BADCONFIG. */

@@ -74,47 +74,6 @@ export function levelOfCode(code: number): number {
   return code < 128 ? 1 : 2;
 }
 
-/**
- * Operations allowed on a full disk: they remove data or help to drain it, and none grows with a
- * client's payload. Reads and checks are listed for the sake of groups.
- */
-const roomMakers: ReadonlySet<number> = new Set([
-  operationCodes.due,
-  operationCodes.digest,
-  operationCodes.disconnected,
-  operationCodes.restarted,
-  operationCodes.forget,
-  operationCodes.ended,
-  operationCodes.digestSaid,
-  operationCodes.levelSet,
-  operationCodes.recordDelete,
-  operationCodes.recordGet,
-  operationCodes.recordCheck,
-  operationCodes.queueDelete,
-  operationCodes.queuePause,
-  operationCodes.queuePurge,
-  operationCodes.queueRevive,
-  operationCodes.queuePop,
-  operationCodes.queueAck,
-  operationCodes.queueNack,
-  operationCodes.queueExtend,
-  operationCodes.queueCheck,
-  operationCodes.queueCancel,
-  operationCodes.sessionTouch,
-  operationCodes.sessionDelete,
-  operationCodes.sessionStore,
-  operationCodes.sessionTake,
-  operationCodes.sessionRevive,
-  operationCodes.dueByWall,
-  operationCodes.schedulePause,
-  operationCodes.scheduleDelete,
-]);
-
-/** Whether this operation may use a full disk's reserve. A group may if all its operations may. */
-export function makesRoom(code: number): boolean {
-  return roomMakers.has(code);
-}
-
 /** An operation as a surface has made it of a request: where it goes and how it writes itself. */
 export interface Operation {
   /** One of {@link operationCodes}. */
@@ -130,8 +89,6 @@ export interface Operation {
 /** Operations of one partition that are done together, or not at all. */
 export interface OperationGroup {
   readonly count: number;
-  /** Whether all of them are done on a full disk too. */
-  readonly makesRoom: boolean;
   /** In their order; each is written before the next is asked for. */
   operations(): Iterable<Operation>;
 }

@@ -17,6 +17,9 @@ interface RowBlock {
 const blockMinCells = 8;
 const blockMaxCells = 512;
 
+/** About the heap that one row takes, in a block that is half full. */
+export const sortedEntryBytes = 32;
+
 export class SortedRows {
   readonly #width: 1 | 2 | 3;
   /** None is empty. */

@@ -2,6 +2,7 @@
 import { assert, must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
+import { mapEntryBytes } from "../state/ordered-map.ts";
 import type { State } from "../state/state.ts";
 import type { Machine, Moment } from "./machine.ts";
 import { LevelMachine } from "./members/level.ts";
@@ -22,6 +23,7 @@ import { QueueMachine } from "./queues/queues.ts";
 import { RecordMachine } from "./records/records.ts";
 import { ScheduleMachine } from "./schedules/schedules.ts";
 import { SessionMachine } from "./sessions/sessions.ts";
+import { sortedEntryBytes } from "./sorted-rows.ts";
 
 /** A group holds its answers in memory, so their size is limited. */
 const tooMuchRead = {
@@ -96,6 +98,14 @@ export class MachineStack {
     if (isReleased) this.releasedOnce.remember(operation, moment, outcome);
     else this.once.remember(operation, outcome, number);
     return outcome;
+  }
+
+  /** An estimate of the machines' indexes, which are on the heap. */
+  get indexBytes(): number {
+    const { records, queues, sessions } = this;
+    const { active, stored } = sessions.totals;
+    const ofSessions = 2 * sortedEntryBytes * (active + stored);
+    return queues.indexBytes + ofSessions + mapEntryBytes * records.expiringCount;
   }
 
   /** Log time at which the first deadline of any machine is due. */

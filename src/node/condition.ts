@@ -1,5 +1,6 @@
 /** How a node is: one reason to refuse operations at a time, the gravest. */
 import { limits } from "../base/limits.ts";
+import { growths } from "../machines/growth.ts";
 import { type ErrorOutcome, errorOutcome } from "../machines/outcome.ts";
 import type { WriteRefusal } from "../partition/proposing.ts";
 import type { DiskSpace } from "../wal/wal-options.ts";
@@ -13,6 +14,7 @@ export class NodeCondition {
   readonly #refuse: (refusal: WriteRefusal | undefined) => void;
   #life: "serving" | "draining" | "stopped" = "serving";
   #space: DiskSpace | undefined;
+  #memoryFull: WriteRefusal | undefined;
 
   /** `refuse` is told why operations are to be refused from now on; `undefined` = they are not. */
   constructor(refuse: (refusal: WriteRefusal | undefined) => void) {
@@ -25,11 +27,11 @@ export class NodeCondition {
 
   /** Why operations are refused; `undefined`: they are not. */
   get refusal(): WriteRefusal | undefined {
-    if (this.#life === "draining") return { outcome: draining, takesRoomMakers: false };
-    if (this.#life === "stopped") return { outcome: stopped, takesRoomMakers: false };
+    if (this.#life === "draining") return { outcome: draining, admits: undefined };
+    if (this.#life === "stopped") return { outcome: stopped, admits: undefined };
     const space = this.#space;
-    if (space === undefined) return undefined;
-    return { outcome: diskFull(space), takesRoomMakers: space.level === "short" };
+    if (space === undefined) return this.#memoryFull;
+    return { outcome: diskFull(space), admits: space.level === "short" ? growths.none : undefined };
   }
 
   get diskFull(): boolean {
@@ -42,6 +44,12 @@ export class NodeCondition {
 
   setDiskSpace(space: DiskSpace): void {
     this.#space = space.level === "enough" ? undefined : space;
+    this.#settle();
+  }
+
+  /** Changes neither {@link current} nor readiness nor leadership. */
+  setMemoryFull(refusal: WriteRefusal | undefined): void {
+    this.#memoryFull = refusal;
     this.#settle();
   }
 

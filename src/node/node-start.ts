@@ -22,6 +22,7 @@ import {
   mustNotBeRestoring,
   readOrMakeIdentity,
 } from "./identity.ts";
+import type { MemoryOptions } from "./memory-budget.ts";
 import { type ReplicaPlan, type Replication, memberReplica, soleReplica } from "./replication.ts";
 import { type OpenedStore, type StoreOptions, openStore } from "./store/store-start.ts";
 
@@ -46,6 +47,8 @@ export interface NodeOptions extends BootstrapOptions {
   readonly documents?: DocumentOptions | undefined;
   /** Memory for request ids. Default `limits.requestIdsBytes`. */
   readonly requestIdsBytes?: number | undefined;
+  /** Absent: no limit. */
+  readonly memory?: MemoryOptions | undefined;
   /** Its callers are in this process: their next writes need no round of the event loop. */
   readonly chainsTurns?: boolean | undefined;
   /** Absent: other nodes cannot join, and the directory of a member is refused. */

@@ -37,6 +37,7 @@ import { CheckpointRounds } from "./checkpoint-rounds.ts";
 import { type Condition, NodeCondition } from "./condition.ts";
 import { Replicas, ReplicaDamage } from "./replicas.ts";
 import type { Identity } from "./identity.ts";
+import { MemoryLimit } from "./memory-limit.ts";
 import { openDocuments } from "./node-documents.ts";
 import { type NodeOptions, type OpenedDirectory, openDirectory, ownBuild } from "./node-start.ts";
 import { type ReplicaPlan, type RetiredReplica, memberReplica } from "./replication.ts";
@@ -66,6 +67,7 @@ export class Node {
   /** `undefined` on the own log. */
   readonly store: StoreEngine | undefined;
   readonly backups: Backups;
+  readonly memory: MemoryLimit;
   readonly #environment: Environment;
   readonly #directory: OpenedDirectory;
   /** Other nodes have replicas too. */
@@ -100,6 +102,16 @@ export class Node {
       for (const partition of this.partitions) partition.refusal = refusal;
       this.#refuseDocuments();
       this.requests.room.serve();
+    });
+    this.memory = new MemoryLimit({
+      node: this,
+      clock,
+      logger,
+      options: options.memory,
+      refuse: (refusal) => {
+        this.#condition.setMemoryFull(refusal);
+        this.#turns.wake();
+      },
     });
     const idRoom = new RequestIdRoom(clock, options.requestIdsBytes);
     const logClock = new LogClock(clock, this.identity.membership !== undefined);
@@ -167,7 +179,8 @@ export class Node {
       guest,
     });
     const { run, identity, load } = this;
-    const shared = { clock, random, load, idRoom, identity, run };
+    const pipelineMaxBytes = this.memory.bufferBytes(limits.pipelineMaxBytes, 1 / 64);
+    const shared = { clock, random, load, idRoom, identity, run, pipelineMaxBytes };
     const isAlone = (): boolean => !this.#replicated;
     const replicaCount = (): number => this.cluster.replicas;
     this.requests = new Requests({ ...shared, replicas: this.#replicas, isAlone, replicaCount });
@@ -426,6 +439,7 @@ export class Node {
     if (store === undefined) return undefined;
     return new StoreEngine(this.#environment, store, {
       build: this.build,
+      memory: this.memory,
       logClock,
       disk,
       replicas: () => this.#replicas,
@@ -460,6 +474,7 @@ export class Node {
       await this.#replicas.settled();
       throw error;
     });
+    this.memory.tick();
     const rows = this.partitions.reduce((sum, partition) => sum + partition.state.rows, 0);
     const partitions = this.partitions.length;
     logger.info({ rows, partitions, ms: Math.round(clock.monotonicMs() - started) }, "recovered");
@@ -503,8 +518,10 @@ export class Node {
       hasEnded: () => node.#ended,
       isDiskFull: () => node.#condition.diskFull || node.wal.statistics.waits,
       fail: (error) => node.fail(error),
+      secondPassed: () => node.memory.tick(),
       turnEnded: () => {
         for (const listener of node.#turnEnded) listener();
+        node.memory.turnEnded();
         node.requests.room.serve();
         node.peers.turnEnded();
         node.#rounds.maybeRun();

@@ -65,6 +65,7 @@ export class Replicas {
   readonly #parts: ReplicasParts;
   /** Partitions whose replica is coming, going, or getting another state, and when that is over. */
   readonly #changing = new Map<number, Promise<unknown>>();
+  #loading = Promise.resolve();
 
   constructor(parts: ReplicasParts) {
     this.#parts = parts;
@@ -147,7 +148,7 @@ export class Replicas {
       await before.checkpointer.settled();
       await (received === undefined ? disk.drop(id) : disk.store(id).adopt(received));
       const partition = this.#make(id, before);
-      await partition.loadAnew();
+      await this.#oneAtATime(() => partition.loadAnew());
       this.#put(partition);
     });
   }
@@ -163,6 +164,12 @@ export class Replicas {
     });
     this.#changing.set(id, change);
     return change;
+  }
+
+  /** A state stays in memory while its successor loads; the memory limit allows for one such. */
+  #oneAtATime(load: () => Promise<void>): Promise<void> {
+    this.#loading = this.#loading.then(load, load);
+    return this.#loading;
   }
 
   async #install(id: number, received: ReceivedCheckpoint, message: Message): Promise<boolean> {
@@ -182,7 +189,7 @@ export class Replicas {
     before.freeze();
     await disk.store(id).adopt(received);
     const partition = this.#make(id, before);
-    await partition.loadInstalled();
+    await this.#oneAtATime(() => partition.loadInstalled());
     this.#put(partition);
     return true;
   }

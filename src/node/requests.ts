@@ -11,7 +11,7 @@ import { TrubaError, errorTable } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { type Random, randomHex } from "../base/random.ts";
 import { badRequestId, plainRequestId } from "../machines/once/request-id.ts";
-import { type Operation, makesRoom } from "../machines/operation.ts";
+import type { Operation } from "../machines/operation.ts";
 import type { Outcome } from "../machines/outcome.ts";
 import type { Owner } from "../machines/owner.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
@@ -52,6 +52,7 @@ export interface RequestedNode {
   readonly idRoom: RequestIdRoom;
   /** The pending operations of all partitions. */
   readonly load: PipelineLoad;
+  readonly pipelineMaxBytes: number;
   /** No other node takes writes, so the local state has every acknowledged write. */
   isAlone(): boolean;
   /** Nodes that surely hold a committed write. */
@@ -72,7 +73,8 @@ export class Requests {
       { node: node.identity.nodeId, run: node.run },
       node.replicas.partitions,
     );
-    this.room = new Room(node.load, () => node.replicas.partitions[0]?.admitsOwn === false);
+    const refuses = (): boolean => node.replicas.partitions[0]?.admitsOwn === false;
+    this.room = new Room(node.load, refuses, node.pipelineMaxBytes);
     this.watches = new Watches(node.clock, () => node.replicas.partitions);
     this.takes = new Takes({
       clock: node.clock,
@@ -233,11 +235,7 @@ export class Requests {
     const requestId = requestIdOf(context);
     if (requests.some((each) => each.verb === "session.new" && each.request.detached !== true))
       this.owners.mayHold(context.owner, partition.id);
-    const group = {
-      count: operations.length,
-      makesRoom: operations.every(({ code }) => makesRoom(code)),
-      operations: () => operations,
-    };
+    const group = { count: operations.length, operations: () => operations };
     partition.submitGroup(group, sink, tag, requestId);
   }
 

@@ -9,11 +9,17 @@ import type { PipelineLoad } from "../partition/gather.ts";
 export class Room {
   readonly #load: PipelineLoad;
   readonly #refuses: () => boolean;
+  readonly #maxBytes: number;
   readonly #waiting = new Set<() => void>();
   #serving = false;
 
   /** `refuses`: whether operations are refused anyway; then no caller waits. */
-  constructor(load: PipelineLoad, refuses: () => boolean) {
+  constructor(
+    load: PipelineLoad,
+    refuses: () => boolean,
+    maxBytes: number = limits.pipelineMaxBytes,
+  ) {
+    this.#maxBytes = maxBytes;
     this.#load = load;
     this.#refuses = refuses;
   }
@@ -58,6 +64,6 @@ export class Room {
 
   #isOver(): boolean {
     const { bytes, operations } = this.#load;
-    return bytes > limits.pipelineMaxBytes || operations > limits.pipelineMaxOperations;
+    return bytes > this.#maxBytes || operations > limits.pipelineMaxOperations;
   }
 }

@@ -26,6 +26,7 @@ export interface TurningNode {
   fail(error: Error): void;
   /** Outcomes have been settled. */
   turnEnded(): void;
+  secondPassed(): void;
 }
 
 /**
@@ -201,6 +202,7 @@ export class Turns {
       if (this.#node.hasEnded()) return;
       this.#replicas.logClock.now();
       for (const partition of this.#replicas.partitions) partition.look();
+      this.#node.secondPassed();
       this.#store?.look();
       // Among others only the own disk counts: their absence is no reason to stop.
       const hasOthers = this.#hasOthers;

@@ -19,6 +19,7 @@ import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 import { LogTime } from "../client/log-time.ts";
 import type { SharedLog } from "../log/shared-log.ts";
+import { type Growth, growthOf, growthOfGroup, growths } from "../machines/growth.ts";
 import type { Moment } from "../machines/machine.ts";
 import { levelOperation } from "../machines/members/level.ts";
 import {
@@ -26,7 +27,6 @@ import {
   type OperationGroup,
   type OperationWriter,
   levelOfCode,
-  makesRoom,
 } from "../machines/operation.ts";
 import { type ErrorOutcome, type Outcome, errorOf, errorOutcome } from "../machines/outcome.ts";
 import type { KindSettings } from "../machines/sessions/kinds.ts";
@@ -215,7 +215,7 @@ export class Partition implements Proposing {
     this.#refusal = refusal;
     this.hasNews = true;
     // Gathered operations would otherwise wait for as long as the disk is full.
-    if (refusal?.outcome.code === "DISKFULL" && !refusal.takesRoomMakers)
+    if (refusal?.outcome.code === "DISKFULL" && refusal.admits === undefined)
       this.#gather.refuse(refusal.outcome);
   }
 
@@ -317,7 +317,7 @@ export class Partition implements Proposing {
 
   /** Whether the node's own operations are allowed: on a full disk too, since they end waits. */
   get admitsOwn(): boolean {
-    return this.#refusal === undefined || this.#refusal.takesRoomMakers;
+    return this.#refusal === undefined || this.#refusal.admits !== undefined;
   }
 
   get mayPropose(): boolean {
@@ -326,12 +326,15 @@ export class Partition implements Proposing {
 
   /**
    * Why an operation is refused now, or `undefined`. Call it before writing the operation, and
-   * after checking the node's room (node/room.ts). `isRoomMaker`: it may use the reserve of a full
-   * disk.
+   * after checking the node's room (node/room.ts).
    */
-  admit(isRoomMaker = false, requestId?: Buffer): ErrorOutcome | undefined {
-    if (this.#refusal !== undefined && !(isRoomMaker && this.#refusal.takesRoomMakers))
-      return this.#refusal.outcome;
+  admit(growth: Growth = growths.data, requestId?: Buffer): ErrorOutcome | undefined {
+    if (this.#refusal !== undefined) {
+      // A repeated request adds nothing, and its client needs the first answer.
+      const isRepeat = requestId !== undefined && this.stack.once.knows(requestId);
+      const needed = isRepeat ? Math.min(growth, growths.settings) : growth;
+      if (needed > (this.#refusal.admits ?? -1)) return this.#refusal.outcome;
+    }
     const refusal = this.#whyNotTaken();
     if (refusal !== undefined) return refusal;
     const { idRoom } = this.#parts;
@@ -359,8 +362,8 @@ export class Partition implements Proposing {
 
   /** The entry point for every surface: the outcome goes to `sink`, a refusal at once. */
   submit(operation: Operation, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
-    const isRoomMaker = this.#refusal !== undefined && makesRoom(operation.code);
-    const refusal = this.admit(isRoomMaker, requestId) ?? this.#whyUnsupported(operation);
+    const growth = this.#refusal === undefined ? growths.data : growthOf(operation.code);
+    const refusal = this.admit(growth, requestId) ?? this.#whyUnsupported(operation);
     if (refusal !== undefined) {
       sink.settle(tag, refusal);
       return;
@@ -380,7 +383,8 @@ export class Partition implements Proposing {
 
   /** As {@link submit}: the outcome is `group`, `aborted` or `error`. */
   submitGroup(group: OperationGroup, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
-    let refusal = this.admit(group.makesRoom, requestId);
+    const growth = this.#refusal === undefined ? growths.data : growthOfGroup(group.operations());
+    let refusal = this.admit(growth, requestId);
     if (this.level < maxLevel)
       for (const operation of group.operations()) refusal ??= this.#whyUnsupported(operation);
     if (refusal !== undefined) {

@@ -1,4 +1,5 @@
 /** A partition, as seen by its parts that propose operations. */
+import type { Growth } from "../machines/growth.ts";
 import type { ErrorOutcome } from "../machines/outcome.ts";
 import type { OperationWriter } from "../machines/operation.ts";
 import type { OutcomeSink } from "./answer.ts";
@@ -24,6 +25,6 @@ export interface Proposing {
 /** Why a partition takes no operations, as its node says. */
 export interface WriteRefusal {
   readonly outcome: ErrorOutcome;
-  /** Operations that make room are still done: see `makesRoom` of operations. */
-  readonly takesRoomMakers: boolean;
+  /** Operations up to this growth are still done; `undefined`: none is. */
+  readonly admits: Growth | undefined;
 }

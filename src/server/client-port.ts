@@ -293,7 +293,7 @@ export class ClientPort {
       client.destroy();
       return;
     }
-    if (this.#context.heldBytes <= limits.requestsHeldMaxBytes || !client.holds) return;
+    if (this.#context.heldBytes <= this.#context.heldMaxBytes || !client.holds) return;
     this.#context.logger.warn(
       { session: client.id, heldBytes: this.#context.heldBytes },
       "closed: unfinished requests hold too much memory",

@@ -1,6 +1,7 @@
 /** A node's answers about its cluster and its own readiness: from memory, without a majority. */
 import { TrubaError } from "../base/errors.ts";
 import type { KnownNode } from "../cluster/cluster-view.ts";
+import { growths } from "../machines/growth.ts";
 import { errorOf } from "../machines/outcome.ts";
 import { listedNode } from "../node/key-place.ts";
 import type { Node } from "../node/node.ts";
@@ -14,6 +15,7 @@ export function heartbeatOf({ node, advertised }: ServerContext, own = advertise
   const up = members.filter(({ isUp }) => isUp);
   const warning =
     databaseWarning(node.cluster) ??
+    node.memory.warning ??
     sizeWarning(up.length, replicationFactor) ??
     votersWarning(members, replicationFactor);
   return {
@@ -55,7 +57,8 @@ export function unready(node: Node): TrubaError | undefined {
       node.condition satisfies never;
   }
   for (const partition of node.partitions) {
-    const refusal = partition.admit();
+    // Full memory is no reason: another node would refuse the same writes.
+    const refusal = partition.admit(growths.none);
     if (refusal !== undefined) return errorOf(refusal);
   }
   return undefined;

@@ -64,6 +64,7 @@ export class ServerContext {
   readonly key = new RecordKeyParser();
   /** Bytes of requests that have begun to arrive, in all connections. */
   heldBytes = 0;
+  readonly heldMaxBytes: number;
   /** Of all ports. */
   readonly unread: UnreadAnswers;
   /** Runs while the client port listens. */
@@ -77,7 +78,10 @@ export class ServerContext {
     this.node = parts.node;
     this.clock = parts.clock;
     this.logger = parts.logger;
-    this.unread = new UnreadAnswers(parts.clock, parts.logger, parts.unreadMaxBytes);
+    const { memory } = parts.node;
+    const { unreadMaxBytes = memory.bufferBytes(limits.unreadAnswersMaxBytes, 1 / 8) } = parts;
+    this.unread = new UnreadAnswers(parts.clock, parts.logger, unreadMaxBytes);
+    this.heldMaxBytes = memory.bufferBytes(limits.requestsHeldMaxBytes, 1 / 4);
     this.advertised = parts.advertised;
     this.version = parts.version;
     this.access = parts.access ?? new Access([]);

@@ -8,6 +8,9 @@ const BTree = sortedBtree.default;
 
 type Pair = readonly [number, number];
 
+/** About the heap that one entry takes. */
+export const mapEntryBytes = 160;
+
 export class OrderedMap {
   readonly #tree = new BTree<Pair, number>(undefined, (a, b) => a[0] - b[0] || a[1] - b[1]);
 

@@ -10,14 +10,41 @@
  *     14  u16  zero
  *     16       key, body, zeros up to a multiple of 8
  */
+import { assert } from "../base/assert.ts";
 import type { Slab } from "./slab.ts";
 
 export const rowHeaderBytes = 16;
-export const rowKeyMaxBytes = 255;
+const rowKeyMaxBytes = 255;
 
 export const rowDeleted = 1;
 export const rowFresh = 2;
 export const rowHeir = 4;
+
+/** A block with the header of a row; key and body are still to be written. */
+export function allocateRow(slab: Slab, keyBytes: number, bodyBytes: number): number {
+  assert(keyBytes <= rowKeyMaxBytes, "a row's key is too long");
+  const bytes = rowHeaderBytes + keyBytes + bodyBytes;
+  const address = slab.allocate(bytes);
+  const words = slab.words(address);
+  const offset = slab.offset(address);
+  words[(offset + bytes - 1) >> 2] = 0;
+  words[offset >> 2] = bytes;
+  const buffer = slab.buffer(address);
+  buffer[offset + 12] = 0;
+  buffer[offset + 13] = keyBytes;
+  buffer[offset + 14] = 0;
+  buffer[offset + 15] = 0;
+  return address;
+}
+
+/** Sets the row's share of the digest, once its key and body are written. */
+export function hashRow(slab: Slab, address: number, table: number): void {
+  const words = slab.words(address);
+  const first = slab.offset(address) >> 2;
+  const bytes = (words[first] as number) - rowHeaderBytes;
+  // Include the word with flags (still zero) and key length, so the key/body boundary counts.
+  words[first + 2] = rowHash(words, first + 3, bytes + 4, table);
+}
 
 export function flagsOf(slab: Slab, address: number): number {
   return slab.buffer(address)[slab.offset(address) + 12] as number;

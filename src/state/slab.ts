@@ -11,7 +11,7 @@
 import { assert, must } from "../base/assert.ts";
 import { viewOf } from "../base/bytes.ts";
 
-const chunkBytes = 65_536;
+export const chunkBytes = 65_536;
 const wordsPerChunk = chunkBytes / 8;
 const smallMaxBytes = 8_192;
 const chunksMaxCount = 0x1_0000_0000 / wordsPerChunk;
@@ -65,6 +65,30 @@ export class Slab {
     return this.#chunkMemoryBytes;
   }
 
+  /**
+   * Plans a compaction: returns the emptiest chunks of each size class, as many as the others have
+   * capacity for. New blocks go to the others first, the fullest before the rest.
+   */
+  sparseChunks(): ReadonlySet<number> {
+    const sparse = new Set<number>();
+    for (const [sizeClass, roomy] of this.#roomy.entries()) {
+      const capacity = Math.floor(chunkBytes / must(classBytes[sizeClass]));
+      roomy.sort((a, b) => must(this.#live[a]) - must(this.#live[b]));
+      let live = 0;
+      for (const [place, chunk] of roomy.entries()) {
+        this.#place[chunk] = place;
+        live += must(this.#live[chunk]);
+      }
+      for (const chunk of roomy.slice(0, roomy.length - Math.ceil(live / capacity)))
+        sparse.add(chunk);
+    }
+    return sparse;
+  }
+
+  chunkOf(address: number): number {
+    return address >>> 13;
+  }
+
   /** The memory a block lies in; valid until the block is freed. */
   buffer(address: number): Buffer {
     return this.#chunks[address >>> 13] as Buffer;
@@ -103,6 +127,19 @@ export class Slab {
     if (must(this.#free[chunk]) < 0 && must(this.#fresh[chunk]) + size > chunkBytes)
       this.#leaveRoomy(chunk, roomy);
     return chunk * wordsPerChunk + (offset >>> 3);
+  }
+
+  /** A new block with the first `bytes` bytes of another, rounded up to a word. */
+  duplicate(address: number, bytes: number): number {
+    const copy = this.allocate(bytes);
+    const start = this.offset(address);
+    this.buffer(address).copy(
+      this.buffer(copy),
+      this.offset(copy),
+      start,
+      start + ((bytes + 7) & ~7),
+    );
+    return copy;
   }
 
   /** Gives a block back. Its address must not be used again. */

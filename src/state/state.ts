@@ -9,7 +9,7 @@ import { DigestSum } from "./digest-sum.ts";
 import { FrozenRows } from "./frozen-rows.ts";
 import { keyHashWords } from "./row.ts";
 import { type RowSink, runRowHeaderBytes } from "./run-format.ts";
-import { Slab } from "./slab.ts";
+import { Slab, chunkBytes } from "./slab.ts";
 import { Table } from "./table.ts";
 import { TimeSlice } from "./time-slice.ts";
 import { UndoList } from "./undo-list.ts";
@@ -41,6 +41,13 @@ export class State {
       sum: this.#sum,
     });
     this.#tables.set(id, table);
+    return table;
+  }
+
+  /** As {@link addTable}, for an owner that keeps no addresses between operations. */
+  addMovableTable(id: number): Table {
+    const table = this.addTable(id);
+    table.onMove = () => {};
     return table;
   }
 
@@ -97,6 +104,25 @@ export class State {
       let hash = 0;
       do {
         hash = table.touch(hash, 1_024);
+        if (slice.isOver()) await slice.rest();
+      } while (hash !== 0);
+    }
+  }
+
+  /**
+   * Empties sparsely used chunks of the slab, in slices, if that frees a twentieth of it. A chunk
+   * serves one size class, so only an empty one is memory for values of any size. A checkpoint that
+   * begins ends the compaction.
+   */
+  async compact(clock: Clock): Promise<void> {
+    const chunks = this.slab.sparseChunks();
+    if (chunks.size * chunkBytes < this.slab.memoryBytes / 20) return;
+    const slice = new TimeSlice(clock);
+    for (const table of this.#tables.values()) {
+      let hash = 0;
+      do {
+        if (this.#frozen) return;
+        hash = table.evacuate(chunks, hash, 256);
         if (slice.isOver()) await slice.rest();
       } while (hash !== 0);
     }

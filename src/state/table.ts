@@ -12,16 +12,16 @@ import type { DigestSum } from "./digest-sum.ts";
 import { Prefetch } from "./prefetch.ts";
 import { RowIndex } from "./row-index.ts";
 import {
+  allocateRow,
   flagsOf,
+  hashRow,
   isDeleted,
   keyHash,
   placeOf,
   rowDeleted,
   rowFresh,
-  rowHash,
   rowHeaderBytes,
   rowHeir,
-  rowKeyMaxBytes,
 } from "./row.ts";
 import type { Slab } from "./slab.ts";
 import type { UndoList } from "./undo-list.ts";
@@ -36,6 +36,8 @@ export class Table {
   readonly slab: Slab;
   readonly prefetch: Prefetch;
   onChange: ChangeHook | undefined;
+  /** Told a moved row's new address. Rows move only if this is set: the owner may keep addresses. */
+  onMove: ((address: number) => void) | undefined;
   readonly #hashWords: Uint32Array;
   readonly #undo: UndoList;
   readonly #sum: DigestSum;
@@ -136,26 +138,16 @@ export class Table {
 
   /** Allocates a row. Fill its body at {@link bodyStart}, then call {@link put} at once. */
   prepare(source: Uint8Array, keyStart: number, keyBytes: number, bodyBytes: number): number {
-    assert(keyBytes <= rowKeyMaxBytes, "a row's key is too long");
-    const bytes = rowHeaderBytes + keyBytes + bodyBytes;
-    const address = this.slab.allocate(bytes);
-    const words = this.slab.words(address);
-    const offset = this.slab.offset(address);
-    words[(offset + bytes - 1) >> 2] = 0;
-    words[offset >> 2] = bytes;
+    const address = allocateRow(this.slab, keyBytes, bodyBytes);
     const buffer = this.slab.buffer(address);
-    buffer[offset + 12] = 0;
-    buffer[offset + 13] = keyBytes;
-    buffer[offset + 14] = 0;
-    buffer[offset + 15] = 0;
-    const target = offset + rowHeaderBytes;
+    const target = this.keyStart(address);
     for (let i = 0; i < keyBytes; i++) buffer[target + i] = source[keyStart + i] as number;
     return address;
   }
 
   /** Publishes a prepared row in place of the one with its key, if any. */
   put(address: number, slot = this.#slotOfKey(address)): void {
-    this.#hashRow(address);
+    hashRow(this.slab, address, this.id);
     this.#replace(address, slot);
   }
 
@@ -223,7 +215,7 @@ export class Table {
     } else {
       after = this.prepare(source, keyStart, keyBytes, bodyBytes);
       source.copy(this.slab.buffer(after), this.bodyStart(after), bodyStart, bodyStart + bodyBytes);
-      this.#hashRow(after);
+      hashRow(this.slab, after, this.id);
       this.slab.words(after)[(this.slab.offset(after) >> 2) + 1] = -1;
       if (slot >= 0) this.#index.replaceAt(slot, after);
       else this.#index.insert(-1 - slot, after);
@@ -242,6 +234,22 @@ export class Table {
       const buffer = this.slab.buffer(address);
       buffer[offset + 12] = (buffer[offset + 12] as number) & ~rowFresh;
       this.slab.words(address)[(offset >> 2) + 1] = this.#changed.add(address);
+    });
+  }
+
+  /** Moves live rows out of these chunks of the slab. Count and cursor as in {@link scan}. */
+  evacuate(chunks: ReadonlySet<number>, fromHash: number, count: number): number {
+    assert(this.#frozen === undefined, "the rows of a frozen table stay in place");
+    const { slab, onMove } = this;
+    if (onMove === undefined) return 0;
+    return this.scan(fromHash, count, (address) => {
+      if (!chunks.has(slab.chunkOf(address))) return;
+      const moved = slab.duplicate(address, this.bodyEnd(address) - slab.offset(address));
+      const place = placeOf(slab, address);
+      this.#index.replaceAt(this.#slotOfAddress(address), moved);
+      if (this.#changed.at(place) === address) this.#changed.replaceAt(place, moved);
+      slab.free(address);
+      onMove(moved);
     });
   }
 
@@ -310,14 +318,6 @@ export class Table {
       this.#changed.removeAt(this.#changedPlace(after));
       this.slab.free(after);
     }
-  }
-
-  #hashRow(address: number): void {
-    const words = this.slab.words(address);
-    const first = this.slab.offset(address) >> 2;
-    const bytes = (words[first] as number) - rowHeaderBytes;
-    // Include the word with flags (still zero) and key length, so the key/body boundary counts.
-    words[first + 2] = rowHash(words, first + 3, bytes + 4, this.id);
   }
 
   #replace(address: number, slot: number): void {

@@ -116,7 +116,7 @@ suite("feature levels", () => {
         message: /needs feature level 2.*truba upgrade finish/,
       });
       const outcomes: Outcome[] = [];
-      const group = { count: 1, makesRoom: false, operations: () => [operation] };
+      const group = { count: 1, operations: () => [operation] };
       partition.submitGroup(group, { settle: (_tag, outcome) => outcomes.push(outcome) }, 0);
       assert.match(JSON.stringify(outcomes), /NOTSUPPORTED/);
     }

@@ -1,7 +1,8 @@
 /** P8: on a full disk new data is refused, and the backlog can be worked off. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { makesRoom, operationCodes } from "../../src/machines/operation.ts";
+import { growthOf, growths } from "../../src/machines/growth.ts";
+import { operationCodes } from "../../src/machines/operation.ts";
 import { enough, none, short } from "./disk-space.ts";
 import { RequestsWorld } from "./requests-world.ts";
 
@@ -67,7 +68,7 @@ suite("a full disk (P8)", () => {
     const { recordSet, queueCreate, queueAlter, queuePush, sessionNew } = operationCodes;
     const { sessionAppend, sessionReplace } = operationCodes;
     for (const code of [recordSet, queueCreate, queueAlter, queuePush, sessionNew])
-      assert.equal(makesRoom(code), false);
-    for (const code of [sessionAppend, sessionReplace]) assert.equal(makesRoom(code), false);
+      assert.ok(growthOf(code) > growths.none);
+    for (const code of [sessionAppend, sessionReplace]) assert.ok(growthOf(code) > growths.none);
   });
 });

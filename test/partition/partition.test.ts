@@ -229,7 +229,7 @@ suite("log time and deadlines", () => {
     world.sealing = false;
     const tag = world.issue(set(1));
     const outcome = { kind: "error", code: "DISKFULL", text: "full" } as const;
-    world.partition.refusal = { outcome, takesRoomMakers: false };
+    world.partition.refusal = { outcome, admits: undefined };
     assert.equal(world.codeOf(tag), "DISKFULL");
   });
 
@@ -238,7 +238,7 @@ suite("log time and deadlines", () => {
     await world.send(set(1, 10, 1_000));
     world.partition.refusal = {
       outcome: { kind: "error", code: "DISKFULL", text: "full" },
-      takesRoomMakers: false,
+      admits: undefined,
     };
     await world.clock.advanceSettled(5_000);
     assert.equal(world.batches.length, 1);

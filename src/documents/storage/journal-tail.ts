@@ -5,6 +5,8 @@ import type { StoredTransaction } from "../transaction.ts";
 import type { Source } from "../vocabulary.ts";
 
 export class JournalTail {
+  /** The payloads of the transactions here. */
+  bytes = 0;
   /** How many transactions came before: those in the history files. */
   #before: number;
   #transactions: StoredTransaction[] = [];
@@ -52,6 +54,7 @@ export class JournalTail {
     assert(id === this.lastOf(source) + 1, "the Ids of a source have no gaps");
     this.#transactions.push(transaction);
     this.#indexes.push(index);
+    this.bytes += transaction.payload.length;
     const numbers = this.#bySource.get(source);
     if (numbers === undefined) this.#bySource.set(source, [this.#before + this.length]);
     else numbers.push(this.#before + this.length);
@@ -128,6 +131,7 @@ export class JournalTail {
     assert(count <= this.#durable, "only what is durable goes into history");
     this.#transactions = this.#transactions.slice(count);
     this.#indexes = this.#indexes.slice(count);
+    this.bytes = this.#transactions.reduce((sum, { payload }) => sum + payload.length, 0);
     this.#before += count;
     this.#durable -= count;
     for (const [source, own] of this.#bySource) {

@@ -27,6 +27,7 @@ export class DedupRows {
       if (before !== 0) this.#ends.delete(this.#endOf(before), this.#taskOf(before));
       if (after !== 0) this.#ends.set(this.#endOf(after), this.#taskOf(after), after);
     };
+    this.table.onMove = (row) => this.#ends.set(this.#endOf(row), this.#taskOf(row), row);
   }
 
   loaded(): void {

@@ -41,7 +41,7 @@ export class DeliveryRows {
   readonly #keyView = viewOf(this.#key);
 
   constructor(state: State) {
-    this.table = state.addTable(tableId);
+    this.table = state.addMovableTable(tableId);
   }
 
   /** The address of the task's delivery row, or 0. */

@@ -61,7 +61,7 @@ export class EventRows {
   readonly #key = Buffer.alloc(keyBytes);
 
   constructor(state: State) {
-    this.#table = state.addTable(tableId);
+    this.#table = state.addMovableTable(tableId);
     this.#table.onChange = (before, after) => {
       if (before !== 0) this.#index(before, "delete");
       if (after !== 0) this.#index(after, "add");

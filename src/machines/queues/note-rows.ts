@@ -21,7 +21,7 @@ export class NoteRows {
   readonly #key = Buffer.alloc(keyBytes);
 
   constructor(state: State) {
-    this.#table = state.addTable(tableId);
+    this.#table = state.addMovableTable(tableId);
   }
 
   of(number: number): TaskNotes | undefined {

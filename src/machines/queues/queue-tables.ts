@@ -62,6 +62,8 @@ export class QueueTables {
   readonly #totals = [0, 0, 0, 0];
   #latest: QueueState | undefined;
   #loading = false;
+  /** The groups of tasks in all queues. */
+  groupsCount = 0;
 
   constructor(state: State) {
     this.queues = new QueueRows(state);
@@ -264,8 +266,11 @@ export class QueueTables {
 
   #regroup(queue: QueueState, task: number, from: number, to: number): void {
     if (!this.#isGrouped(queue, task)) return;
-    if (must(queue.groups).changed(this.tasks.numberOf(task), task, from, to))
-      this.#tellReady(queue);
+    const groups = must(queue.groups);
+    const before = groups.count;
+    const isReady = groups.changed(this.tasks.numberOf(task), task, from, to);
+    this.groupsCount += groups.count - before;
+    if (isReady) this.#tellReady(queue);
   }
 
   #indexDeadLetter(task: number, change: "add" | "delete"): void {

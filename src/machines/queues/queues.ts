@@ -9,12 +9,14 @@
  */
 import { limits } from "../../base/limits.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/requests.ts";
+import { mapEntryBytes } from "../../state/ordered-map.ts";
 import type { State } from "../../state/state.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";
 import type { Holder, Owner } from "../owner.ts";
 import type { Outcome } from "../outcome.ts";
 import { waiting } from "./delivery-row.ts";
+import { sortedEntryBytes } from "../sorted-rows.ts";
 import { giveBack, holderGone, leaseEnded } from "./give-back.ts";
 import { popTasks } from "./hand-out.ts";
 import { cancelTask, moveTask } from "./move.ts";
@@ -89,6 +91,13 @@ export class QueueMachine implements TimedMachine, Holder {
   }
 
   /** Tasks of all queues, by state. */
+  /** An estimate of the indexes on the heap. */
+  get indexBytes(): number {
+    const { totals, dedup, groupsCount } = this.#tables;
+    const tasks = totals.waiting + totals.delayed + totals.leased + totals.dead;
+    return sortedEntryBytes * tasks + mapEntryBytes * (dedup.table.count + 3 * groupsCount);
+  }
+
   get totals(): QueueTotals {
     return this.#tables.totals;
   }

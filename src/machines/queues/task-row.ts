@@ -55,7 +55,7 @@ export class TaskRows {
   readonly #keyView = viewOf(this.#key);
 
   constructor(state: State) {
-    this.table = state.addTable(tableId);
+    this.table = state.addMovableTable(tableId);
   }
 
   /** The task's address, or 0. */

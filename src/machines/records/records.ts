@@ -53,6 +53,7 @@ export class RecordMachine implements TimedMachine {
       if (this.#expiries.lowest() < Infinity) this.#trackExpiry(before, false);
       this.#trackExpiry(after, true);
     };
+    this.#table.onMove = (address) => this.#trackExpiry(address, true);
   }
 
   get count(): number {

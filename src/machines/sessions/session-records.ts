@@ -17,7 +17,7 @@ export class SessionRecords {
 
   /** `session-notes.ts` keeps another table of this form. */
   constructor(state: State, tableId = recordsTableId) {
-    this.#table = state.addTable(tableId);
+    this.#table = state.addMovableTable(tableId);
   }
 
   /** Records of all sessions. */

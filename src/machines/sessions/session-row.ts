@@ -50,7 +50,7 @@ export class SessionRows {
   readonly #key = Buffer.alloc(keyBytes);
 
   constructor(state: State) {
-    this.#table = state.addTable(tableId);
+    this.#table = state.addMovableTable(tableId);
   }
 
   /** Told of every change, as `Table.onChange`. */

@@ -5,7 +5,7 @@ import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { Build } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
-import type { DatabaseState, KnownNode } from "../../cluster/cluster-view.ts";
+import type { DatabaseState, KnownNode, MemoryReport } from "../../cluster/cluster-view.ts";
 import type { StoreLog } from "../../log/store-log.ts";
 import { StoreLogs } from "../../log/store-logs.ts";
 import { stampBatch } from "../../partition/batch.ts";
@@ -21,6 +21,7 @@ import type { OpenedStore } from "./store-start.ts";
 /** The node, as its engine sees it. */
 export interface StoreHost {
   readonly build: Build;
+  readonly memory: { readonly report: MemoryReport | undefined };
   readonly logClock: LogClock;
   readonly disk: DiskReplicas;
   readonly replicas: () => Replicas;
@@ -172,6 +173,7 @@ export class StoreEngine {
     return {
       ...this.#addresses,
       ...this.#host.build,
+      memory: this.#host.memory.report,
       name: this.#opened.identity.name,
       startedMs: this.#startedMs,
       role: this.logs.every(({ leadingTerm }) => leadingTerm > 0) ? "leader" : "follower",

@@ -10,7 +10,9 @@ import type { NodeWatch } from "../../partition/silence.ts";
 
 /** The content of a row, as JSON. */
 export interface StoreNodeFacts
-  extends Partial<Build>, Pick<KnownNode, "name" | "address" | "http" | "role" | "term" | "lag"> {
+  extends
+    Partial<Build>,
+    Pick<KnownNode, "name" | "address" | "http" | "role" | "term" | "lag" | "memory"> {
   /** The start of this run, by the store's clock. */
   readonly startedMs: number;
 }
@@ -90,25 +92,14 @@ export class StoreNodes implements ClusterView, NodeWatch {
     const self: Member = { ...this.#parts.facts(), node: this.#parts.node, ageMs: 0 };
     return [self, ...this.#others]
       .sort((a, b) => a.startedMs - b.startedMs || a.node - b.node)
-      .map(({ node, name, address, http, role, term, lag, ageMs, ...facts }) => {
-        const { version, maxLevel } = buildOf(facts);
-        const isSelf = node === self.node;
-        const isUp = isSelf || ageMs + this.#sinceReadMs <= limits.peerSilenceMaxMs;
-        return {
-          node,
-          name,
-          address,
-          http,
-          role,
-          term,
-          lag,
-          isSelf,
-          isUp,
-          votes: false,
-          version,
-          maxLevel,
-        };
-      });
+      .map((member) => this.#known(member));
+  }
+
+  #known({ ageMs, startedMs: _, ...facts }: Member): KnownNode {
+    const isSelf = facts.node === this.#parts.node;
+    const isUp = isSelf || ageMs + this.#sinceReadMs <= limits.peerSilenceMaxMs;
+    const { address, http } = facts;
+    return { ...facts, ...buildOf(facts), address, http, isSelf, isUp, votes: false };
   }
 
   holders(): readonly KnownNode[] {

@@ -22,7 +22,7 @@ function settingsOf(context: ServerContext): readonly (readonly [name: string, v
     ["cluster-enabled", "yes"],
     ["databases", "1"],
     ["maxclients", String(context.connectionsMaxCount)],
-    ["maxmemory", "0"],
+    ["maxmemory", String(context.node.memory.budget?.limitBytes ?? 0)],
     ["maxmemory-policy", "noeviction"],
     ["port", String(context.advertised.port)],
     ["proto-max-bulk-len", String(limits.valueMaxBytes)],

@@ -45,9 +45,9 @@ function clients({ node, sessions, connectionsMaxCount }: ServerContext): readon
   ];
 }
 
-function memory({ processFacts }: ServerContext): readonly InfoLine[] {
+function memory({ node, processFacts }: ServerContext): readonly InfoLine[] {
   const limit: readonly InfoLine[] = [
-    ["maxmemory", 0],
+    ["maxmemory", node.memory.budget?.limitBytes ?? 0],
     ["maxmemory_policy", "noeviction"],
   ];
   if (processFacts === undefined) return limit;
@@ -142,6 +142,9 @@ function truba(context: ServerContext): readonly InfoLine[] {
     ["truba_node", identity.name],
     ["truba_node_id", identity.nodeId],
     ["truba_condition", node.condition],
+    ["truba_memory_data_bytes", node.memory.dataBytes],
+    ["truba_memory_fill_ratio", node.memory.ratio.toFixed(3)],
+    ["truba_memory_full", Number(node.memory.refuses)],
     ["truba_feature_level", node.cluster.level],
     ...(upgrade === undefined ? [] : [["truba_upgrade", upgrade] as const]),
     ...databaseInfo(node.cluster),

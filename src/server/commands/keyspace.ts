@@ -73,7 +73,7 @@ async function deleteAll(context: ServerContext): Promise<void> {
   let deleted = 0;
   try {
     for await (const { partition, keys } of slices(context)) {
-      const group = { count: keys.length, makesRoom: true, operations: () => keys.map(deletion) };
+      const group = { count: keys.length, operations: () => keys.map(deletion) };
       const outcome = await new Promise<Outcome>((resolve) => {
         partition.submitGroup(group, { settle: (_tag, settled) => resolve(settled) }, 0);
       });

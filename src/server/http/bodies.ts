@@ -92,11 +92,11 @@ export function readBody(
       context.heldBytes += chunk.length;
       onHeld(chunk.length);
       if (length > maxBytes) refuse(tooLarge(`more than ${maxBytes}`, maxBytes));
-      else if (context.heldBytes > limits.requestsHeldMaxBytes)
+      else if (context.heldBytes > context.heldMaxBytes)
         refuse(
           new TrubaError(
             "OVERLOADED",
-            `requests hold ${context.heldBytes} bytes; the limit is ${limits.requestsHeldMaxBytes}`,
+            `requests hold ${context.heldBytes} bytes; the limit is ${context.heldMaxBytes}`,
             { retryAfterMs: limits.overloadedRetryAfterMs },
           ),
         );

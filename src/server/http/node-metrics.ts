@@ -43,6 +43,7 @@ export function databaseMetrics(
       "When this process last sent a complete backup; 0: never.",
       () => node.backups.completedAtMs / 1_000,
     ),
+    ...memoryMetrics(node),
     ...partitionMetrics(node),
     ...machineMetrics(node),
     ...dueMetrics(node),
@@ -291,5 +292,26 @@ function handlerMetrics({ deliveries }: ServerContext): readonly Metric[] {
       ({ requestsMs }) => requestsMs / 1_000,
     ),
     each("failures_total", "Deliveries that failed.", ({ failures }) => failures),
+  ];
+}
+
+function memoryMetrics({ memory }: Node): readonly Metric[] {
+  return [
+    metric(
+      "truba_memory_limit_bytes",
+      "The option max-memory, or else the memory of the container or machine.",
+      () => memory.budget?.limitBytes ?? 0,
+    ),
+    metric(
+      "truba_memory_data_bytes",
+      "Memory of partitions and documents.",
+      () => memory.dataBytes,
+    ),
+    metric(
+      "truba_memory_fill_ratio",
+      "This node's data as a share of what its limit allows.",
+      () => memory.ratio,
+    ),
+    metric("truba_memory_full", "1 while new data gets MEMORYFULL.", () => Number(memory.refuses)),
   ];
 }

@@ -13,7 +13,7 @@ const inputErrors: readonly ErrorCode[] = ["BADVALUE"];
 const bodyErrors: readonly ErrorCode[] = ["BADJSON", "BADCONTENTTYPE", "TOOLARGE"];
 const tokenErrors: readonly ErrorCode[] = ["NOAUTH", "WRONGPASS", "NOPERM"];
 const nodeErrors: readonly ErrorCode[] = ["NOTLEADER", "NOQUORUM", "SHUTTINGDOWN", "STOPPED"];
-const writeErrors: readonly ErrorCode[] = ["DISKFULL", "UNKNOWNOUTCOME"];
+const writeErrors: readonly ErrorCode[] = ["DISKFULL", "MEMORYFULL", "UNKNOWNOUTCOME"];
 const onceErrors: readonly ErrorCode[] = ["REQUESTAHEAD", "REQUESTTOOOLD", "REQUESTREUSED"];
 
 export interface OpenApiDocument {

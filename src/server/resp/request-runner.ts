@@ -4,7 +4,7 @@
  */
 import { TrubaError } from "../../base/errors.ts";
 import { checkRequestId } from "../../machines/once/request-id.ts";
-import { makesRoom } from "../../machines/operation.ts";
+import { growthOf } from "../../machines/growth.ts";
 import { type Outcome, outcomeOf } from "../../machines/outcome.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
 import { slotOf } from "../../placement/slots.ts";
@@ -150,7 +150,7 @@ export class RequestRunner {
     let scope: ReadScope = "all";
     for (let i = 1; i <= count; i++) {
       const { slot, code } = command.parse(call, i, client);
-      const refusal = context.node.partitionOf(slot).admit(makesRoom(code), requestId);
+      const refusal = context.node.partitionOf(slot).admit(growthOf(code), requestId);
       if (refusal !== undefined) return client.refuse(refusal);
       if (count === 1) scope = slot;
     }

@@ -2,7 +2,7 @@
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { type Operation, type OperationGroup, makesRoom } from "../../machines/operation.ts";
+import type { Operation, OperationGroup } from "../../machines/operation.ts";
 import {
   type AbortedOutcome,
   type ErrorOutcome,
@@ -43,7 +43,6 @@ export class Transaction implements OperationGroup {
   count: number;
   /** Of the commands that it keeps. */
   bytes = 0;
-  makesRoom = true;
   /** The first refusal while queueing: EXEC will not run. */
   failure: ErrorOutcome | undefined;
   readonly #client: RespClient;
@@ -70,7 +69,6 @@ export class Transaction implements OperationGroup {
     }
     for (let i = 0; i < operations; i++) {
       const parsed = this.#parse(command, call, i, {});
-      this.makesRoom &&= makesRoom(parsed.code);
       const tag = tagOf(command, call, i);
       if (tag === undefined && command.keys[0] === 0) continue;
       const failed = this.#placeAt(parsed.slot, tag);

@@ -1,0 +1,98 @@
+/** How much an operation can add. A node that is short of disk or memory refuses by this rank. */
+import { type Operation, operationCodes as codes } from "./operation.ts";
+
+export const growths = {
+  /** Removes data or helps to drain it, and does not grow with a client's payload. */
+  none: 0,
+  /** Changes settings or members, whose number has a limit. A worker may need it to start. */
+  settings: 1,
+  /** Has a payload, but finishes work that has begun. */
+  finishing: 2,
+  data: 3,
+} as const;
+
+export type Growth = (typeof growths)[keyof typeof growths];
+
+/** Reads and checks are listed for the sake of groups. */
+const addingNothing = [
+  codes.due,
+  codes.digest,
+  codes.disconnected,
+  codes.restarted,
+  codes.forget,
+  codes.ended,
+  codes.digestSaid,
+  codes.levelSet,
+  codes.recordDelete,
+  codes.recordGet,
+  codes.recordCheck,
+  codes.queueDelete,
+  codes.queuePause,
+  codes.queuePurge,
+  codes.queueRevive,
+  codes.queuePop,
+  codes.queueAck,
+  codes.queueNack,
+  codes.queueExtend,
+  codes.queueCheck,
+  codes.queueCancel,
+  codes.sessionTouch,
+  codes.sessionDelete,
+  codes.sessionStore,
+  codes.sessionTake,
+  codes.sessionRevive,
+  codes.dueByWall,
+  codes.schedulePause,
+  codes.scheduleDelete,
+];
+
+const changingSettings = [
+  codes.rosterSet,
+  codes.recordExpire,
+  codes.queueCreate,
+  codes.queueAlter,
+  codes.queueMove,
+  codes.sessionKinds,
+  codes.sessionNameKinds,
+  codes.sessionCloseKind,
+  codes.scheduleResume,
+];
+
+const finishingWork = [
+  codes.queueResult,
+  codes.queueProgress,
+  codes.sessionAppend,
+  codes.sessionReplace,
+  codes.sessionSignal,
+];
+
+/** With one of these, a group is the outcome of a task or a step of a session. */
+const settling: ReadonlySet<number> = new Set([
+  codes.queueAck,
+  codes.queueNack,
+  codes.queueResult,
+  codes.sessionAppend,
+  codes.sessionReplace,
+  codes.sessionStore,
+  codes.sessionDelete,
+]);
+
+const byCode: ReadonlyMap<number, Growth> = new Map<number, Growth>([
+  ...addingNothing.map((code) => [code, growths.none] as const),
+  ...changingSettings.map((code) => [code, growths.settings] as const),
+  ...finishingWork.map((code) => [code, growths.finishing] as const),
+]);
+
+export function growthOf(code: number): Growth {
+  return byCode.get(code) ?? growths.data;
+}
+
+export function growthOfGroup(operations: Iterable<Pick<Operation, "code">>): Growth {
+  let highest: Growth = growths.none;
+  let settles = false;
+  for (const { code } of operations) {
+    if (growthOf(code) > highest) highest = growthOf(code);
+    settles ||= settling.has(code);
+  }
+  return settles && highest === growths.data ? growths.finishing : highest;
+}
