@@ -405,10 +405,10 @@ export const limits = {
   memoryMinBytes: 268_435_456,
   /** Lowest `maxMemory` of an embedded database. */
   memoryEmbeddedMinBytes: 16_777_216,
-  /** The part of `--max-memory` for Node.js and the code. */
-  memoryProcessBytes: 104_857_600,
-  /** Of the rest, this and a tenth stay free for requests and checkpoints; 30 % at most. */
-  memoryWorkingBytes: 268_435_456,
+  /** The part of `--max-memory` for Node.js, the code and the heap. */
+  memoryProcessBytes: 184_549_376,
+  /** The share of the rest that data may use. */
+  memoryDataRatio: 0.7,
   /** The share of the limit, or of the machine, from which a process takes no new data. */
   memoryResidentMaxRatio: 0.9,
   /** The `retryAfterMs` of MEMORYFULL. */

@@ -6,7 +6,6 @@
  *     2   configuration refused
  *     70  emergency stop: writes can no longer be made durable, or a bug was found
  */
-import { setFlagsFromString } from "node:v8";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import { meantPath } from "../base/given-path.ts";
@@ -40,6 +39,7 @@ import { createLogger } from "./log.ts";
 import { endOfCertificate } from "./named-files.ts";
 import { nodeDeliveries } from "./node-deliveries.ts";
 import { type OptionValues, environmentNameOf, keyOf, optionNames } from "./options.ts";
+import { ProcessMemory } from "./process-memory.ts";
 import { StopSignals } from "./stop-signals.ts";
 import { systemEnvironment } from "./system-environment.ts";
 
@@ -65,15 +65,6 @@ interface ServingNode {
   failed: boolean;
 }
 
-/**
- * Rows live outside the heap, so V8 gives the heap little room to grow. But it counts the buffers
- * of requests against that room, and under load would collect the whole heap five times a second.
- */
-function widenHeapGrowth(): void {
-  if (!process.execArgv.some((flag) => /^--heap.growing.percent/.test(flag)))
-    setFlagsFromString("--heap-growing-percent=100");
-}
-
 export async function runServe({ flags, unplaced, version }: ServeArguments): Promise<void> {
   const loaded = processConfiguration(flags, unplaced);
   const { values, sources } = loaded;
@@ -82,7 +73,6 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
   // Other commands end when nobody reads them; a node goes on.
   process.stdout.removeAllListeners("error").on("error", () => {});
   stopOnBugs(logger);
-  widenHeapGrowth();
   const signals = new StopSignals(logger, values.shutdownSeconds * 1_000);
   // The clock's timers do not keep the process alive, for example during a stop. This timer does,
   // so the process always exits with an explicit code, never with 0 for lack of work.
@@ -104,7 +94,7 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
       memory: {
         maxBytes: values.maxMemory,
         machineBytes: machineBytes(),
-        residentBytes: () => process.memoryUsage.rss(),
+        ownProcess: new ProcessMemory(),
       },
       cluster: clusterOptions(values, loaded, version),
       log: loaded.postgres && {

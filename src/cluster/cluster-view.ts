@@ -6,7 +6,7 @@ export interface MemoryBudget {
   readonly limitBytes: number;
   /** The part of the limit that data may use. */
   readonly dataBytes: number;
-  /** Whether the largest partition counts twice, for the transfer of its checkpoint. */
+  /** Whether it leaves headroom for the transfer of the largest partition's checkpoint. */
   readonly reservesTransfer: boolean;
 }
 

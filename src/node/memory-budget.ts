@@ -8,7 +8,13 @@ export interface MemoryOptions {
   /** The container's limit, or else the machine's memory. */
   readonly machineBytes: number;
   /** Absent where the process belongs to an application: only Truba's share is bounded then. */
-  readonly residentBytes?: (() => number) | undefined;
+  readonly ownProcess?: OwnProcess | undefined;
+}
+
+export interface OwnProcess {
+  residentBytes(): number;
+  /** Collects garbage if what is allocated beside the data has grown by `maxBytes`. */
+  boundGarbage(bound: { dataBytes: number; maxBytes: number }): void;
 }
 
 export interface MemoryUse {
@@ -18,23 +24,26 @@ export interface MemoryUse {
   readonly transferBytes: number;
 }
 
-export function budgetOf({ maxBytes, machineBytes, residentBytes }: MemoryOptions): MemoryBudget {
+export function budgetOf({ maxBytes, machineBytes, ownProcess }: MemoryOptions): MemoryBudget {
   const limitBytes = maxBytes ?? machineBytes;
-  const processBytes = residentBytes === undefined ? 0 : limits.memoryProcessBytes;
+  const processBytes = ownProcess === undefined ? 0 : limits.memoryProcessBytes;
   if (maxBytes === undefined) {
     // Nobody has asked for a limit, so no headroom is held back: it only prevents an abort.
-    const dataBytes = Math.floor(limitBytes * limits.memoryResidentMaxRatio - processBytes);
-    return { limitBytes, dataBytes: Math.max(dataBytes, processBytes), reservesTransfer: false };
+    const share = limitBytes * limits.memoryResidentMaxRatio;
+    const dataBytes = Math.floor(Math.max(share - processBytes, share / 4));
+    return { limitBytes, dataBytes, reservesTransfer: false };
   }
-  // For requests in flight, checkpoints, and garbage. Most of that does not grow with the data.
-  const rest = limitBytes - processBytes;
-  const working = Math.min(0.3 * rest, limits.memoryWorkingBytes + 0.1 * rest);
-  return { limitBytes, dataBytes: Math.floor(rest - working), reservesTransfer: true };
+  // The remainder is for requests in flight, checkpoints, garbage, and the allocator's gaps.
+  const dataBytes = Math.floor((limitBytes - processBytes) * limits.memoryDataRatio);
+  return { limitBytes, dataBytes, reservesTransfer: true };
 }
 
-/** 1 is full. A replica that installs a checkpoint holds the old state and the new one at once. */
+/**
+ * 1 is full. A replica that installs a checkpoint holds the old state and the new one at once. It
+ * applies no writes meanwhile, so half of the second state fits into the memory for requests.
+ */
 export function fillRatio(budget: MemoryBudget, { dataBytes, transferBytes }: MemoryUse): number {
-  return (dataBytes + (budget.reservesTransfer ? transferBytes : 0)) / budget.dataBytes;
+  return (dataBytes + (budget.reservesTransfer ? transferBytes / 2 : 0)) / budget.dataBytes;
 }
 
 /**
@@ -44,5 +53,5 @@ export function fillRatio(budget: MemoryBudget, { dataBytes, transferBytes }: Me
  */
 export function withResident(ratio: number, budget: MemoryBudget, residentBytes: number): number {
   const resident = residentBytes / (budget.limitBytes * limits.memoryResidentMaxRatio);
-  return Math.max(ratio, Math.min(resident, 2 * ratio));
+  return resident < 1 ? ratio : Math.max(ratio, Math.min(resident, 2 * ratio));
 }

@@ -134,7 +134,11 @@ export class MemoryLimit {
     this.dataBytes = use.dataBytes;
     if (this.budget !== undefined) {
       const ratio = fillRatio(this.budget, use);
-      const resident = 2 * ratio < warnRatio ? 0 : (options?.residentBytes?.() ?? 0);
+      const own = options?.ownProcess;
+      const spareBytes = Math.max(0, this.budget.dataBytes - use.dataBytes);
+      const maxBytes = this.budget.limitBytes / 16 + spareBytes / 4;
+      own?.boundGarbage({ dataBytes: use.dataBytes, maxBytes });
+      const resident = 2 * ratio < warnRatio ? 0 : (own?.residentBytes() ?? 0);
       this.ratio = withResident(ratio, this.budget, resident);
       this.#isFull = this.ratio >= (this.#isFull ? resumeRatio : 1);
       fills.push({

@@ -106,6 +106,10 @@ export abstract class ClientConnection implements Reader, ListedClient {
     return this.decoder.heldBytes;
   }
 
+  get isPaused(): boolean {
+    return this.#paused;
+  }
+
   /** Whether it holds an incomplete request. A paused connection's input is exempt. */
   get holds(): boolean {
     return this.arrivingSinceMs !== undefined;

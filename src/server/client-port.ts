@@ -16,6 +16,7 @@ import {
 import { type ClientProtocol, authLineBytes, protocolOf } from "../protocol/first-bytes.ts";
 import type { ClientConnection } from "./client-connection.ts";
 import type { CommandIndex } from "./command-index.ts";
+import { LargeRequests } from "./large-requests.ts";
 import { LineConnection } from "./line-connection.ts";
 import { RespConnection } from "./resp/resp-connection.ts";
 import type { ServerContext } from "./server-context.ts";
@@ -67,6 +68,7 @@ export class ClientPort {
   /** When this process went on after it had stood still (monotonic ms). */
   #awakeMs = -Infinity;
   #nextId = 1;
+  readonly #large: LargeRequests;
   readonly #leaveTurns: () => void;
   readonly #markAnswered = (client: ClientConnection): void => {
     this.#answered.push(client);
@@ -77,6 +79,9 @@ export class ClientPort {
     this.#context = context;
     this.#commands = commands;
     this.#encryption = encryption;
+    this.#large = new LargeRequests(
+      context.node.memory.bufferBytes(Infinity, 1 / 64) / limits.valueMaxBytes,
+    );
     this.#leaveTurns = context.node.onTurnEnd(() => this.#flush());
   }
 
@@ -293,6 +298,7 @@ export class ClientPort {
       client.destroy();
       return;
     }
+    this.#large.fed(client);
     if (this.#context.heldBytes <= this.#context.heldMaxBytes || !client.holds) return;
     this.#context.logger.warn(
       { session: client.id, heldBytes: this.#context.heldBytes },
@@ -302,6 +308,7 @@ export class ClientPort {
   }
 
   #flush(): void {
+    this.#large.serve();
     const answered = this.#answered;
     if (answered.length === 0) return;
     this.#answered = [];
@@ -325,6 +332,7 @@ export class ClientPort {
       this.#closeSlow(before(limits.requestArrivalMaxMs));
       if (this.#context.access.required)
         this.#closeUnauthenticated(before(limits.authenticationMaxMs));
+      this.#large.rotate();
       for (const connection of this.#refused) connection.destroy();
       for (const socket of this.#surplus) this.#refuseSurplus(socket);
       this.#scheduleSweep(clock);

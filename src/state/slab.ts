@@ -66,14 +66,15 @@ export class Slab {
   }
 
   /**
-   * Plans a compaction: returns the emptiest chunks of each size class, as many as the others have
-   * capacity for. New blocks go to the others first, the fullest before the rest.
+   * Plans a compaction: returns the last chunks with free blocks of each size class, as many as the
+   * others have capacity for. New blocks go to the others first. Chunks with adjacent numbers tend
+   * to be adjacent in memory, so the allocator gets ranges back that large values fit into.
    */
   sparseChunks(): ReadonlySet<number> {
     const sparse = new Set<number>();
     for (const [sizeClass, roomy] of this.#roomy.entries()) {
       const capacity = Math.floor(chunkBytes / must(classBytes[sizeClass]));
-      roomy.sort((a, b) => must(this.#live[a]) - must(this.#live[b]));
+      roomy.sort((a, b) => b - a);
       let live = 0;
       for (const [place, chunk] of roomy.entries()) {
         this.#place[chunk] = place;
