@@ -40,8 +40,9 @@ export function readSteps(given, names) {
  * failure no further run starts. Failed runs are printed last, and then PrepareError is thrown.
  * @param {readonly Run[]} runs
  * @param {number} width
+ * @param {(line: string) => void} onLine Gets each line of the standard outputs.
  */
-export async function executeAll(runs, width) {
+export async function executeAll(runs, width, onLine) {
   const waiting = [...runs];
   /** @type {{ output: string, message: string }[]} */
   const failures = [];
@@ -49,7 +50,7 @@ export async function executeAll(runs, width) {
     for (let run = waiting.shift(); run !== undefined; run = waiting.shift()) {
       let output = "";
       try {
-        await execute(run, undefined, (text) => void (output += text));
+        await execute(run, onLine, (text) => void (output += text));
         process.stdout.write(output);
       } catch (error) {
         if (!(error instanceof PrepareError)) throw error;

@@ -13,6 +13,7 @@ const { availableParallelism } = await import("node:os");
 const path = await import("node:path");
 const { prepare, PrepareError, root } = await import("./prepare.mjs");
 const { executeAll, readSteps, secondsSince } = await import("./runs.mjs");
+const { skipReason, skipReport } = await import("./skips.mjs");
 
 /** @typedef {import("./runs.mjs").Run} Run */
 
@@ -71,14 +72,21 @@ const steps = {
 
 const chosen = readSteps(process.argv.slice(2), Object.keys(steps));
 const started = Date.now();
+/** @type {string[]} */
+const skips = [];
 try {
   await prepare({ build: false });
   for (const isFirst of [true, false]) {
     const names = chosen.names.filter((name) => firstSteps.has(name) === isFirst);
     const runs = names.flatMap((name) => steps[name]?.(chosen.words) ?? []);
-    await executeAll(runs, Math.min(2, availableParallelism()));
+    await executeAll(runs, Math.min(2, availableParallelism()), (line) => {
+      const reason = skipReason(line);
+      if (reason !== undefined) skips.push(reason);
+    });
   }
-  console.log(`\nAll of ${chosen.names.join(", ")} passed in ${secondsSince(started)}.`);
+  const { text, fails } = skipReport(skips, { isCi: process.env["CI"] === "true" });
+  if (fails) throw new PrepareError(text);
+  console.log(`\nAll of ${chosen.names.join(", ")} passed in ${secondsSince(started)}.\n${text}`);
 } catch (error) {
   if (!(error instanceof PrepareError)) throw error;
   // On the same stream as the output, and without `exit`, which would cut off a full pipe.

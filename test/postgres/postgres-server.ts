@@ -32,8 +32,8 @@ const pgbouncer = folders
   .find((path) => existsSync(path));
 
 /** For `{ skip }`. */
-export const noPostgres = binaries === undefined && "PostgreSQL is not installed";
-export const noPooler = noPostgres || (pgbouncer === undefined && "PgBouncer is not installed");
+export const noPostgres = binaries === undefined && "not installed: PostgreSQL";
+export const noPooler = noPostgres || (pgbouncer === undefined && "not installed: PgBouncer");
 
 /** PostgreSQL refuses to run as root. */
 function account(): { uid: number; gid: number } | undefined {

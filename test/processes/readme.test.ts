@@ -55,9 +55,9 @@ class Shell {
 
 suite("the README", () => {
   const skip =
-    commands.length > 0 || !existsSync(join(repository, ".git"))
-      ? `a clone and ${commands.join(", ") || "git"} are needed`
-      : false;
+    commands.length > 0
+      ? `not installed: ${commands.join(", ")}`
+      : !existsSync(join(repository, ".git")) && "this is not a clone";
 
   test("its commands and its program do what it says, in their order", { skip }, async (t) => {
     using place = new TemporaryDirectory();
