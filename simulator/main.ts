@@ -6,6 +6,7 @@
  *     npm run simulate -- --seed 1 --seeds 200      so many
  *     npm run simulate -- --seed 7 --trace          one, with all that happens in it
  *     npm run simulate -- --documents --seeds 50    every run has documents
+ *     npm run simulate -- --lifecycle --seeds 50    every run has backups, a restore, an upgrade
  *     npm run simulate -- --handlers --seeds 50     the nodes deliver to a handler that misbehaves
  *     npm run simulate -- --network streams         every run has this network, or `datagrams`
  *     npm run simulate -- --store --seeds 50        nodes on one database, in the place of Raft
@@ -38,18 +39,19 @@ const { values } = parseArgs({
     network: { type: "string" },
     trace: { type: "boolean", default: false },
     handlers: { type: "boolean", default: false },
+    lifecycle: { type: "boolean", default: false },
     store: { type: "boolean", default: false },
     documents: { type: "boolean", default: false },
   },
 });
 const first = Number(values.seed ?? 1);
 const count = values.seeds === undefined ? Infinity : Number(values.seeds);
-const { documents, handlers, store } = values;
+const { documents, handlers, lifecycle, store } = values;
 const network = (["streams", "datagrams"] as const).find((one) => one === values.network);
 if (network !== values.network)
   throw new Error(`--network is streams or datagrams, not ${values.network}`);
 const run = store ? runStoreSeed : runSeed;
-const wanted = `${documents ? " --documents" : ""}${handlers ? " --handlers" : ""}${store ? " --store" : ""}${network === undefined ? "" : ` --network ${network}`}`;
+const wanted = `${documents ? " --documents" : ""}${handlers ? " --handlers" : ""}${lifecycle ? " --lifecycle" : ""}${store ? " --store" : ""}${network === undefined ? "" : ` --network ${network}`}`;
 const minutes = values.minutes === undefined ? Infinity : Number(values.minutes);
 if (!Number.isSafeInteger(first)) throw new Error(`--seed is a whole number, not ${values.seed}`);
 if (!(count >= 1)) throw new Error(`--seeds is a number from 1 on, not ${values.seeds}`);
@@ -66,6 +68,8 @@ const numbers = [
   "reads",
   "writes",
   "patches",
+  "backups",
+  "upgrades",
   "losses",
   "undecided",
 ] as const satisfies readonly (keyof SeedReport | keyof StoreReport)[];
@@ -90,7 +94,7 @@ const last = alone ? first : first + count - 1;
 for (let seed = first; seed <= last; seed++) {
   if (clock.monotonicMs() - startedMs > minutes * 60_000) break;
   const onLine = values.trace ? ({ text }: TraceLine) => console.log(text) : undefined;
-  const report = await run(seed, { onLine, documents, handlers, network });
+  const report = await run(seed, { onLine, documents, handlers, lifecycle, network });
   played++;
   const counts: Partial<Record<(typeof numbers)[number], number>> = report;
   for (const name of numbers)
@@ -130,6 +134,7 @@ async function tellViolation({ seed, hash, violation }: SeedReport | StoreReport
   const again = await run(seed, {
     documents,
     handlers,
+    lifecycle,
     network,
     onLine: (line) => {
       if (!shortTopics.has(line.topic)) return;

@@ -53,6 +53,9 @@ const firstSeed = Number(values.seed);
 
 /** Flags of the simulator, by the first word of a mutant's name. */
 const modes: Readonly<Record<string, readonly string[]>> = {
+  backup: ["--network", "streams", "--lifecycle"],
+  level: ["--network", "streams", "--lifecycle"],
+  restore: ["--network", "streams", "--lifecycle", "--documents"],
   cluster: ["--network", "streams"],
   document: ["--network", "datagrams", "--documents"],
   handler: ["--handlers"],

@@ -44,6 +44,7 @@ export class Checks {
   readonly #invariants: readonly RaftInvariants[];
   readonly #states: readonly Map<number, StateSeen>[];
   readonly #configurationAt: number[];
+  readonly #applied = new Map<number, { readonly position: number; readonly number: number }>();
   readonly #seen = new Map<number, RoleSeen[]>();
   /** The last node that each replica was seen on, by partition and replica. */
   readonly #nodes = new Map<string, Node>();
@@ -68,6 +69,16 @@ export class Checks {
   /** Up to here entries of a partition are known to be committed. */
   committed(partition: number): number {
     return must(this.#invariants[partition]).committed;
+  }
+
+  /** The furthest that any replica of a partition has been seen. */
+  applied(partition: number): { readonly position: number; readonly number: number } {
+    return this.#applied.get(partition) ?? { position: 0, number: 0 };
+  }
+
+  /** `undefined`: no replica was seen at that position. */
+  digestAt(partition: number, position: number): number | undefined {
+    return this.#states[partition]?.get(position)?.digest;
   }
 
   /** The node of a host may have changed. Throws Violation. */
@@ -163,6 +174,8 @@ export class Checks {
     const known = states.get(position);
     if (known === undefined) {
       states.set(position, { number, digest, host: host.number });
+      if (position > this.applied(partition).position)
+        this.#applied.set(partition, { position, number });
       return;
     }
     if (known.number === number && known.digest === digest) return;

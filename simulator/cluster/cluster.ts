@@ -25,6 +25,7 @@ import { drawInterval } from "./swarm.ts";
 import type { Swarm } from "./swarm.ts";
 import type { Trace } from "./trace.ts";
 import type { Packet } from "./transport.ts";
+import { Upgrades } from "./upgrades.ts";
 
 /** How long it is between two looks whether something is violated in a promise's continuation. */
 const stepMs = 50;
@@ -43,6 +44,8 @@ export class Cluster implements ClusterPort, HostWorld {
   /** Both of the seeds with the shipped transport. */
   readonly streams: StreamNetwork | undefined;
   readonly joined: JoinedNodes | undefined;
+  /** Of a run that begins at feature level 1. */
+  readonly upgrades: Upgrades | undefined;
   readonly checks: Checks;
   readonly membership: Membership;
   readonly nemesis: Nemesis;
@@ -64,6 +67,8 @@ export class Cluster implements ClusterPort, HostWorld {
     trace: Trace;
     swarm: Swarm;
     documents?: DocumentDraw | undefined;
+    /** For the operator of a rolling upgrade, which needs the shipped transport. */
+    upgrade?: Random | undefined;
   }) {
     const { time, random, trace, swarm, documents } = parts;
     this.time = time;
@@ -88,6 +93,7 @@ export class Cluster implements ClusterPort, HostWorld {
     if (swarm.network === "streams") {
       this.streams = new StreamNetwork(time, random, this.network);
       this.joined = new JoinedNodes(this, this.streams);
+      this.upgrades = parts.upgrade && new Upgrades(this, parts.upgrade);
     }
     this.checks = new Checks(trace, swarm.partitions);
     this.machines = this.hosts.map((number) => new Host(number, this));
@@ -127,6 +133,7 @@ export class Cluster implements ClusterPort, HostWorld {
     (this.joined ?? this.membership).start();
     this.nemesis.start();
     this.documents?.start();
+    this.upgrades?.start();
   }
 
   nodeOn(host: number): Node | undefined {
@@ -163,6 +170,7 @@ export class Cluster implements ClusterPort, HostWorld {
     this.trace.say("fault", -1, "all is healed");
     this.#healing = true;
     this.nemesis.stop();
+    this.upgrades?.stop();
     (this.joined ?? this.membership).calm();
     this.documents?.calm();
     this.network.heal();
@@ -186,6 +194,7 @@ export class Cluster implements ClusterPort, HostWorld {
     const { node } = host;
     if (node === undefined || this.#violation !== undefined) return;
     this.joined?.look(host, node);
+    this.upgrades?.look(host, node);
     this.checks.look(host, node);
   }
 

@@ -15,8 +15,7 @@ import { Node, type NodeOptions } from "../../src/node/node.ts";
 import type { Message } from "../../src/raft/vocabulary.ts";
 import { type Operation, operationNumbers } from "../disk-faults.ts";
 import { SimulationError } from "../node-state.ts";
-import { SimulatedFileSystem } from "../simulated-file-system.ts";
-import type { DiskClock } from "../simulated-file-system.ts";
+import { type DiskClock, SimulatedFileSystem } from "../simulated-file-system.ts";
 import { type SimulatedHost, SimulatedNetwork } from "../simulated-network.ts";
 import type { Directory } from "./directory.ts";
 import { HostClock } from "./host-clock.ts";
@@ -24,8 +23,7 @@ import type { MessageNetwork } from "./message-network.ts";
 import { type StreamNetwork, addressOf } from "./stream-network.ts";
 import type { Swarm } from "./swarm.ts";
 import type { Trace } from "./trace.ts";
-import { Transport } from "./transport.ts";
-import type { Packet } from "./transport.ts";
+import { type Packet, Transport } from "./transport.ts";
 
 export const dataDirectory = "/srv/data";
 export const diskBytes = 2 ** 40;
@@ -43,6 +41,7 @@ export interface HostWorld {
   readonly network: MessageNetwork<Packet>;
   /** In the place of the datagrams. */
   readonly streams: StreamNetwork | undefined;
+  readonly upgrades: { maxLevelOf(host: Host): number } | undefined;
   /** A task of the process has run. */
   ranTask(host: Host): void;
   opened(host: Host): void;
@@ -162,6 +161,7 @@ export class Host {
       // More than the nemesis leaves free, so at times only operations that make room are served.
       diskReserveBytes: 2 ** 25,
       kinds: swarm.kinds,
+      maxLevel: this.#world.upgrades?.maxLevelOf(this),
       ...this.#amongOthers(this.#transport),
     }).then(
       (node) => this.#opened(life, node),

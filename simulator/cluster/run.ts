@@ -3,6 +3,7 @@ import type { SimulationError } from "../node-state.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { SimulatedClock } from "../simulated-clock.ts";
 import { Violation } from "./violation.ts";
+import { Backups } from "./backups.ts";
 import { ClientClock } from "./client-clock.ts";
 import { Cluster } from "./cluster.ts";
 import { drawDocuments } from "./document-shape.ts";
@@ -35,6 +36,9 @@ export interface SeedReport {
   readonly writes: number;
   /** Of documents. */
   readonly patches: number;
+  /** Complete backups; upgrades that were finished. */
+  readonly backups: number;
+  readonly upgrades: number;
   /** Keys whose history was too long to decide whether it is linearizable. */
   readonly undecided: number;
   readonly faults: ReadonlyMap<FaultName, number>;
@@ -51,6 +55,8 @@ export interface RunOptions {
   readonly handlers?: boolean | undefined;
   /** In the place of the network that the seed draws. */
   readonly network?: Swarm["network"] | undefined;
+  /** Forces backups into the run, and over streams a rolling upgrade. Default: every fourth seed. */
+  readonly lifecycle?: boolean | undefined;
   /** Forces documents into the run. */
   readonly documents?: boolean | undefined;
   readonly adjustDocuments?:
@@ -87,7 +93,12 @@ async function runSwarm(
       : options.adjustDocuments(documentsDrawn, swarm);
   const documents = shape === undefined ? undefined : { shape, random: documentRandom };
   if (shape !== undefined) trace.say("fault", -1, `documents: ${JSON.stringify(shape)}`);
-  const cluster = new Cluster({ time, random, trace, swarm, documents });
+  // A generator of its own, so that the seed's other draws stay the same.
+  const operator = new SeededRandom(seed ^ 0xbac);
+  const hasLifecycle = options.lifecycle === true || (seed % 4 === 0 && options.handlers !== true);
+  const upgrade = hasLifecycle ? operator : undefined;
+  const cluster = new Cluster({ time, random, trace, swarm, documents, upgrade });
+  const backups = hasLifecycle ? new Backups(cluster, operator) : undefined;
   const workload = new Workload({
     random: new SeededRandom(random.u32()),
     clock:
@@ -105,7 +116,7 @@ async function runSwarm(
   let violation: SeedReport["violation"];
   let undecided = 0;
   try {
-    if (handled === undefined) undecided = await play(cluster, workload);
+    if (handled === undefined) undecided = await play(cluster, workload, backups);
     else await handled.play();
   } catch (error) {
     violation = describe(error);
@@ -125,6 +136,8 @@ async function runSwarm(
     reads: workload.counts.reads,
     writes: handled?.jobs ?? workload.counts.writes,
     patches: cluster.documents?.acknowledged ?? 0,
+    backups: backups?.count ?? 0,
+    upgrades: Number(cluster.upgrades?.isFinished ?? false),
     undecided,
     faults: cluster.nemesis.counts,
     violation,
@@ -132,10 +145,12 @@ async function runSwarm(
 }
 
 /** Returns how many keys were not decided. */
-async function play(cluster: Cluster, workload: Workload): Promise<number> {
+async function play(cluster: Cluster, workload: Workload, backups?: Backups): Promise<number> {
   cluster.start();
   workload.start();
+  backups?.start();
   await cluster.pass(cluster.swarm.safetyMs);
+  backups?.stop();
   await new Liveness(cluster).require(() => workload.stop());
   await cluster.documents?.require();
   const drills = cluster.joined && new Drills(cluster);
@@ -144,6 +159,7 @@ async function play(cluster: Cluster, workload: Workload): Promise<number> {
   const { undecided } = workload.check();
   await drills?.require();
   await cluster.documents?.drill();
+  await backups?.require();
   return undecided;
 }
 

@@ -191,6 +191,7 @@ export class Replicas {
     const partition = this.#make(id, before);
     await this.#oneAtATime(() => partition.loadInstalled());
     this.#put(partition);
+    partition.releaseReads();
     return true;
   }
 

@@ -301,6 +301,10 @@ export class Partition implements Proposing {
     await this.log.resetTo(this.#moment.position, loaded.token);
     const text = "the write was done, and what it answered went with a state that was replaced";
     this.#outbox.replaced(this.#writers, errorOutcome("UNKNOWNOUTCOME", text));
+  }
+
+  /** This object has replaced its predecessor. A read released earlier would see the old state. */
+  releaseReads(): void {
     this.#barriers.applied(this.#moment.position);
   }
 
