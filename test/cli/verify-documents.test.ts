@@ -113,6 +113,14 @@ suite("files of documents", () => {
     await node.stop();
   });
 
+  test("history that ends inside a record is damage, and reading it ends", async () => {
+    using folder = new Folder();
+    await folder.fill();
+    const path = `${folder.document}/history-1`;
+    writeFileSync(path, readFileSync(path).subarray(0, -5));
+    assert.match((await folder.verify()).damage[0]?.text ?? "", /history-1/);
+  });
+
   test("a byte that has turned is named", async () => {
     for (const name of ["history-1", "checkpoint-2", "order-1"]) {
       using folder = new Folder();

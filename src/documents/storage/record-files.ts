@@ -256,7 +256,8 @@ export class RecordFiles {
             // The record extends past this read, or its length is damaged.
             if (at > 0) break;
             wanted = got < recordHeaderBytes ? 0 : recordHeaderBytes + bodyBytesAt(bytes, at);
-            if (wanted <= got || offset + wanted > segment.bytes) wanted = 0;
+            const isTruncated = got < bytes.length;
+            if (wanted <= got || isTruncated || offset + wanted > segment.bytes) wanted = 0;
             break;
           }
           const body = decodeRecord(bytes.subarray(0, got), at, number);
