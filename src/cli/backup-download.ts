@@ -18,21 +18,21 @@ export async function* backupOfNode(flags: NodeFlags): BackupStream {
   const { network, address, login } = reachOf(flags);
   const replies: RespReply[] = [];
   let lost: string | undefined;
-  let wake = (): void => {};
+  let wake: (() => void) | undefined;
   const lose = (reason: string): void => {
     lost = reason;
-    wake();
+    wake?.();
   };
   const socket = await RespSocket.connect(network, address, {
     reply: (value) => void replies.push(value),
-    arrived: () => wake(),
+    arrived: () => wake?.(),
     closed: lose,
   });
+  const isWaiting = (): boolean => replies.length === 0 && lost === undefined;
   const take = async (): Promise<RespReply> => {
     const { backupSilenceMaxMs: maxMs } = limits;
     const silence = setTimeout(lose, maxMs, `nothing arrived for ${maxMs / 1_000} s`);
-    while (replies.length === 0 && lost === undefined)
-      await new Promise<void>((resolve) => (wake = resolve));
+    while (isWaiting()) await new Promise<void>((resolve) => (wake = resolve));
     clearTimeout(silence);
     const reply = replies.shift();
     if (reply instanceof RespError) throw failureOf(reply, flags);

@@ -66,7 +66,10 @@ async function* backupOfFolder(given: string, flags: BackupFlags, notes: string[
   try {
     const { identity } = findDataDirectory(given);
     if (identity instanceof TrubaError) throw identity;
-    if (identity.log !== undefined) return yield* backupOfDatabase(flags, notes, path);
+    if (identity.log !== undefined) {
+      yield* backupOfDatabase(flags, notes, path);
+      return;
+    }
     if ((flags.log ?? "own") !== "own") throw badUsage(`${path} has its own log; leave --log out`);
     if ((identity.membership?.roster.members.length ?? 1) > 1)
       notes.push("this is one member of a cluster; writes that it had not received are missing");

@@ -107,7 +107,7 @@ async function isCommitted(
   throw notEmpty(postgres);
 }
 
-/** The locked data directory. Unless the restore finishes, it is as it was when the process exits. */
+/** The locked data directory. Unless the restore finishes, the exit leaves it as it was. */
 class Target {
   readonly #path: string;
   #isWritten = false;

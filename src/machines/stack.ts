@@ -138,7 +138,7 @@ export class MachineStack {
 
   /** For a restore: forgets the old cluster's members, and returns the work that is in flight. */
   detach(moment: Moment): void {
-    // With the old roster, the restored node would take itself for a newcomer and drop its replicas.
+    // With the old roster, the restored node would count as a newcomer and drop its replicas.
     this.members.clear();
     this.queues.releaseAll(moment);
     this.sessions.releaseAll(moment);

@@ -103,16 +103,7 @@ export class Node {
       this.#refuseDocuments();
       this.requests.room.serve();
     });
-    this.memory = new MemoryLimit({
-      node: this,
-      clock,
-      logger,
-      options: options.memory,
-      refuse: (refusal) => {
-        this.#condition.setMemoryFull(refusal);
-        this.#turns.wake();
-      },
-    });
+    this.memory = this.#makeMemoryLimit(clock, options.memory);
     const idRoom = new RequestIdRoom(clock, options.requestIdsBytes);
     const logClock = new LogClock(clock, this.identity.membership !== undefined);
     this.peers = this.#makePeers(options.cluster ?? closedCluster(environment), logClock);
@@ -170,20 +161,14 @@ export class Node {
       chains: options.chainsTurns === true,
       guest,
     });
-    this.#rounds = new CheckpointRounds({
-      replicas: this.#replicas,
-      wal,
-      clock,
-      logger,
-      wake,
-      guest,
-    });
+    const replicas = this.#replicas;
+    this.#rounds = new CheckpointRounds({ replicas, wal, clock, logger, wake, guest });
     const { run, identity, load } = this;
     const pipelineMaxBytes = this.memory.bufferBytes(limits.pipelineMaxBytes, 1 / 64);
     const shared = { clock, random, load, idRoom, identity, run, pipelineMaxBytes };
     const isAlone = (): boolean => !this.#replicated;
     const replicaCount = (): number => this.cluster.replicas;
-    this.requests = new Requests({ ...shared, replicas: this.#replicas, isAlone, replicaCount });
+    this.requests = new Requests({ ...shared, replicas, isAlone, replicaCount });
   }
 
   /**
@@ -431,6 +416,19 @@ export class Node {
       },
       addReplica: (partition, seat) => this.addReplica(partition, memberReplica(seat)),
       boundClock: (wallMs) => logClock.bound(wallMs),
+    });
+  }
+
+  #makeMemoryLimit(clock: Environment["clock"], options: NodeOptions["memory"]): MemoryLimit {
+    return new MemoryLimit({
+      node: this,
+      clock,
+      logger: this.#environment.logger,
+      options,
+      refuse: (refusal) => {
+        this.#condition.setMemoryFull(refusal);
+        this.#turns.wake();
+      },
     });
   }
 

@@ -98,7 +98,7 @@ export class Checkpointer {
   }: Record<"cut" | "queued", Promise<unknown>>): Promise<ExportedCheckpoint | undefined> {
     const { position } = this.#parts.moment;
     const isDurable = await this.#occupy(cut.then(() => !this.#stopped && this.#write(queued)));
-    if (!isDurable || this.#stopped) return undefined;
+    if (!isDurable || this.#stopped || this.#position === 0) return undefined;
     assert(this.#position >= position, "an export holds all that was applied before the call");
     return this.#parts.store.exportFiles();
   }

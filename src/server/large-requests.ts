@@ -4,20 +4,22 @@
  */
 import type { ClientConnection } from "./client-connection.ts";
 
+type Sender = Pick<ClientConnection, "holds" | "heldBytes" | "closed" | "isPaused" | "holdUntil">;
+
 /** More than one read of a socket. */
 const largeBytes = 131_072;
 
 export class LargeRequests {
   readonly #maxCount: number;
-  readonly #arriving = new Set<ClientConnection>();
-  readonly #waiting = new Map<ClientConnection, () => void>();
+  readonly #arriving = new Set<Sender>();
+  readonly #waiting = new Map<Sender, () => void>();
 
   constructor(maxCount: number) {
     this.#maxCount = maxCount;
   }
 
   /** The client has been given input. */
-  fed(client: ClientConnection): void {
+  fed(client: Sender): void {
     if (client.holds && client.heldBytes > largeBytes && !this.#arriving.has(client)) {
       if (this.#waiting.size === 0 && this.#arriving.size < this.#maxCount)
         this.#arriving.add(client);

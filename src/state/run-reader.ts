@@ -198,7 +198,7 @@ export class RunReader {
       const got = await this.#read(ahead, position);
       if (got < ahead.bytes)
         throw damaged(this.path, `the run file ends at offset ${position + got}`);
-      this.#append(ahead.buffer, ahead.bytes);
+      this.#append(ahead, bytes);
       this.#readAhead();
     }
   }
@@ -212,8 +212,8 @@ export class RunReader {
     }
   }
 
-  /** Joins the buffer's remaining bytes with the new bytes in `read`. */
-  #append(read: Buffer, bytes: number): void {
+  /** Joins the buffer's remaining bytes with the new ones, towards `neededBytes` in one piece. */
+  #append({ buffer: read, bytes }: Ahead, neededBytes: number): void {
     const tail = this.#end - this.#next;
     if (tail <= frontBytes) {
       this.buffer.copy(read, frontBytes - tail, this.#next, this.#end);
@@ -224,14 +224,16 @@ export class RunReader {
       this.#end = frontBytes + bytes;
       return;
     }
-    // Within a row larger than a block.
-    const joined = Buffer.allocUnsafe(tail + bytes);
-    this.buffer.copy(joined, 0, this.#next, this.#end);
-    read.copy(joined, tail, frontBytes, frontBytes + bytes);
+    // Within a row larger than a block. Its beginning moves once, however many reads it spans.
+    if (this.#end + bytes > this.buffer.length) {
+      const joined = Buffer.allocUnsafe(neededBytes + limits.runReadBytes);
+      this.buffer.copy(joined, 0, this.#next, this.#end);
+      this.buffer = joined;
+      this.#next = 0;
+      this.#end = tail;
+    }
+    this.#end += read.copy(this.buffer, this.#end, frontBytes, frontBytes + bytes);
     this.#spare = read;
-    this.buffer = joined;
-    this.#next = 0;
-    this.#end = tail + bytes;
   }
 
   /** Starts the next read into the spare buffer, unless one is under way or all was read. */

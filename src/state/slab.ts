@@ -11,7 +11,7 @@
 import { assert, must } from "../base/assert.ts";
 import { viewOf } from "../base/bytes.ts";
 
-export const chunkBytes = 65_536;
+const chunkBytes = 65_536;
 const wordsPerChunk = chunkBytes / 8;
 const smallMaxBytes = 8_192;
 const chunksMaxCount = 0x1_0000_0000 / wordsPerChunk;
@@ -20,6 +20,7 @@ const chunksMaxCount = 0x1_0000_0000 / wordsPerChunk;
 const classBytes: readonly number[] = makeClasses();
 const classOfWords = makeClassTable();
 const largeClass = 255;
+const draining = -2;
 
 function makeClasses(): number[] {
   const sizes: number[] = [];
@@ -48,7 +49,7 @@ export class Slab {
   readonly #views: DataView[] = [new DataView(new ArrayBuffer(0))];
   /**
    * Per chunk: size class, live blocks, head of its free list (byte offset, -1 = none), first
-   * unused byte, place in `#roomy` (-1 = not in it).
+   * unused byte, place in `#roomy` (-1 = not in it, or `draining`).
    */
   readonly #class: number[] = [largeClass];
   readonly #live: number[] = [0];
@@ -66,28 +67,34 @@ export class Slab {
   }
 
   /**
-   * Plans a compaction: returns the last chunks with free blocks of each size class, as many as the
-   * others have capacity for. New blocks go to the others first. Chunks with adjacent numbers tend
-   * to be adjacent in memory, so the allocator gets ranges back that large values fit into.
+   * Marks the last chunks with free blocks of each size class as draining, as many as the others
+   * have capacity for, and returns their bytes. They get no new blocks until {@link endDraining}.
+   * Chunks with adjacent numbers tend to be adjacent in memory, so the allocator gets ranges back
+   * that large values fit into.
    */
-  sparseChunks(): ReadonlySet<number> {
-    const sparse = new Set<number>();
+  beginDraining(): number {
+    let count = 0;
     for (const [sizeClass, roomy] of this.#roomy.entries()) {
       const capacity = Math.floor(chunkBytes / must(classBytes[sizeClass]));
-      roomy.sort((a, b) => b - a);
-      let live = 0;
-      for (const [place, chunk] of roomy.entries()) {
-        this.#place[chunk] = place;
-        live += must(this.#live[chunk]);
-      }
-      for (const chunk of roomy.slice(0, roomy.length - Math.ceil(live / capacity)))
-        sparse.add(chunk);
+      const live = roomy.reduce((sum, chunk) => sum + must(this.#live[chunk]), 0);
+      const sparse = roomy.sort((a, b) => a - b).splice(Math.max(1, Math.ceil(live / capacity)));
+      for (const [place, chunk] of roomy.entries()) this.#place[chunk] = place;
+      for (const chunk of sparse) this.#place[chunk] = draining;
+      count += sparse.length;
     }
-    return sparse;
+    return count * chunkBytes;
   }
 
-  chunkOf(address: number): number {
-    return address >>> 13;
+  isDraining(address: number): boolean {
+    return this.#place[address >>> 13] === draining;
+  }
+
+  endDraining(): void {
+    for (const [chunk, place] of this.#place.entries()) {
+      if (place !== draining) continue;
+      if (this.#live[chunk] === 0) this.#release(chunk);
+      else this.#place[chunk] = must(this.#roomy[must(this.#class[chunk])]).push(chunk) - 1;
+    }
   }
 
   /** The memory a block lies in; valid until the block is freed. */
@@ -163,7 +170,7 @@ export class Slab {
     const offset = this.offset(address);
     must(this.#words[chunk])[offset >> 2] = must(this.#free[chunk]);
     this.#free[chunk] = offset;
-    if (must(this.#place[chunk]) < 0) {
+    if (this.#place[chunk] === -1) {
       this.#place[chunk] = roomy.length;
       roomy.push(chunk);
     }
@@ -214,6 +221,7 @@ export class Slab {
     this.#chunks[chunk] = must(this.#chunks[0]);
     this.#words[chunk] = must(this.#words[0]);
     this.#views[chunk] = must(this.#views[0]);
+    this.#place[chunk] = -1;
     this.#emptyNumbers.push(chunk);
   }
 }

@@ -9,7 +9,7 @@ import { DigestSum } from "./digest-sum.ts";
 import { FrozenRows } from "./frozen-rows.ts";
 import { keyHashWords } from "./row.ts";
 import { type RowSink, runRowHeaderBytes } from "./run-format.ts";
-import { Slab, chunkBytes } from "./slab.ts";
+import { Slab } from "./slab.ts";
 import { Table } from "./table.ts";
 import { TimeSlice } from "./time-slice.ts";
 import { UndoList } from "./undo-list.ts";
@@ -115,16 +115,19 @@ export class State {
    * begins ends the compaction.
    */
   async compact(clock: Clock): Promise<void> {
-    const chunks = this.slab.sparseChunks();
-    if (chunks.size * chunkBytes < this.slab.memoryBytes / 20) return;
-    const slice = new TimeSlice(clock);
-    for (const table of this.#tables.values()) {
-      let hash = 0;
-      do {
-        if (this.#frozen) return;
-        hash = table.evacuate(chunks, hash, 256);
-        if (slice.isOver()) await slice.rest();
-      } while (hash !== 0);
+    try {
+      if (this.slab.beginDraining() < this.slab.memoryBytes / 20) return;
+      const slice = new TimeSlice(clock);
+      for (const table of this.#tables.values()) {
+        let hash = 0;
+        do {
+          if (this.#frozen) return;
+          hash = table.evacuate(hash, 256);
+          if (slice.isOver()) await slice.rest();
+        } while (hash !== 0);
+      }
+    } finally {
+      this.slab.endDraining();
     }
   }
 

@@ -36,7 +36,7 @@ export class Table {
   readonly slab: Slab;
   readonly prefetch: Prefetch;
   onChange: ChangeHook | undefined;
-  /** Told a moved row's new address. Rows move only if this is set: the owner may keep addresses. */
+  /** Told a moved row's new address. Unset, rows stay in place: the owner may keep addresses. */
   onMove: ((address: number) => void) | undefined;
   readonly #hashWords: Uint32Array;
   readonly #undo: UndoList;
@@ -237,13 +237,13 @@ export class Table {
     });
   }
 
-  /** Moves live rows out of these chunks of the slab. Count and cursor as in {@link scan}. */
-  evacuate(chunks: ReadonlySet<number>, fromHash: number, count: number): number {
+  /** Moves live rows out of the slab's draining chunks. Count and cursor as in {@link scan}. */
+  evacuate(fromHash: number, count: number): number {
     assert(this.#frozen === undefined, "the rows of a frozen table stay in place");
     const { slab, onMove } = this;
     if (onMove === undefined) return 0;
     return this.scan(fromHash, count, (address) => {
-      if (!chunks.has(slab.chunkOf(address))) return;
+      if (!slab.isDraining(address)) return;
       const moved = slab.duplicate(address, this.bodyEnd(address) - slab.offset(address));
       const place = placeOf(slab, address);
       this.#index.replaceAt(this.#slotOfAddress(address), moved);

@@ -198,7 +198,7 @@ export class BackupReader {
   }
 }
 
-/** Passes the chunks on while `reader` checks them. Throws at their end unless they are complete. */
+/** Passes the chunks on while `reader` checks them. Throws at their end if any is missing. */
 export async function* checked(
   chunks: AsyncIterable<Buffer>,
   reader: BackupReader,

@@ -70,7 +70,10 @@ export async function* backUpFolder(
     };
     yield* encodeBackup(header, parts());
   } finally {
-    documents?.fail(new Error("the backup has ended"));
+    if (documents !== undefined) {
+      documents.refusal = new TrubaError("STOPPED", "the backup has ended");
+      documents.fail(documents.refusal);
+    }
     await disk.close();
     await wal.abandon();
   }
@@ -109,7 +112,7 @@ async function replay(
   await partition.write({ term: must(log.termAt(last)), token: "", installed: 0 });
 }
 
-/** Recovers the documents, and gives them the turns that their checkpoints wait for. */
+/** Recovers the documents, and gives them the turns that checkpoints need, until they refuse. */
 async function openDocuments(
   environment: Environment,
   { path, identity, wal }: { path: string; identity: StoredIdentity; wal: Wal },
@@ -117,7 +120,7 @@ async function openDocuments(
   let documents: Documents | undefined;
   const wake = (): void => environment.clock.soon(turn);
   const turn = (): void => {
-    if (documents?.gathered !== true || wal.busy) return;
+    if (documents?.gathered !== true || documents.refusal !== undefined || wal.busy) return;
     documents.seal();
     wal.flush(() => {
       must(documents).confirm();

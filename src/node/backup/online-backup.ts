@@ -3,6 +3,7 @@
  * that was acknowledged before the backup began. The node goes on serving: the backup reads
  * checkpoint files, which stay pinned until they are sent.
  */
+import { must } from "../../base/assert.ts";
 import { afterSilence, delay } from "../../base/clock.ts";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError, errorText, systemErrorCode } from "../../base/errors.ts";
@@ -107,12 +108,20 @@ export class Backups {
   /** Checkpoints all partitions as of one turn, and adds their exports to `pinned`. */
   async #cut(pinned: ExportedCheckpoint[]): Promise<void> {
     const node = this.#node;
-    await Promise.all(node.partitions.map((partition) => partition.barrier()));
+    const barriers = await Promise.all(
+      node.partitions.map(async (partition) => {
+        await partition.barrier();
+        return must(node.partitions[partition.id]).position;
+      }),
+    );
     // A run that has rotted on disk is rewritten from memory.
     for (const { checkpointer } of node.partitions) {
       this.#mustRun();
       if (checkpointer.position > 0) await checkpointer.check();
     }
+    const behind = node.partitions.find(({ id, position }) => position < must(barriers[id]));
+    if (behind !== undefined)
+      throw new TrubaError("STOPPED", `the replica of partition ${behind.id} is being replaced`);
     // A checkpoint under way began before the barriers, so it is awaited instead of joined.
     const cut = Promise.all(node.partitions.map(({ checkpointer }) => checkpointer.settled()));
     let queued: Promise<ExportedCheckpoint | undefined> = Promise.resolve(undefined);

@@ -95,7 +95,8 @@ export class StoreNodes implements ClusterView, NodeWatch {
       .map((member) => this.#known(member));
   }
 
-  #known({ ageMs, startedMs: _, ...facts }: Member): KnownNode {
+  #known(member: Member): KnownNode {
+    const { ageMs, startedMs: _, ...facts } = member;
     const isSelf = facts.node === this.#parts.node;
     const isUp = isSelf || ageMs + this.#sinceReadMs <= limits.peerSilenceMaxMs;
     const { address, http } = facts;

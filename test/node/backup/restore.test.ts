@@ -1,0 +1,209 @@
+/** What a restored node holds, and what it has forgotten. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
+import { SimulatedFileSystem } from "../../../simulator/simulated-file-system.ts";
+import { must } from "../../../src/base/assert.ts";
+import { SeededRandom } from "../../../src/base/seeded-random.ts";
+import { detached } from "../../../src/machines/owner.ts";
+import { backUpFolder } from "../../../src/node/backup/folder-backup.ts";
+import { defaultBump, restoreBackup } from "../../../src/node/backup/restore.ts";
+import { readOrMakeIdentity } from "../../../src/node/identity.ts";
+import { type Machine, threeNodes } from "../../cluster/machines.ts";
+import { openNode } from "../../node-builder.ts";
+import { type RequestsWorld, codeOf, kinds, payloadsOf, textOf } from "../requests-world.ts";
+import {
+  add,
+  assertFilled,
+  bytesOf,
+  environmentOf,
+  filledWorld,
+  restored,
+} from "./backup-world.ts";
+
+const backupOf = (world: RequestsWorld) => bytesOf(world.node.backups.stream());
+
+const folderBackup = (parts: Pick<Machine | RequestsWorld, "clock" | "files">, path: string) => {
+  const environment = environmentOf({ clock: parts.clock, files: parts.files });
+  const identity = readOrMakeIdentity(environment, path, {});
+  return bytesOf(backUpFolder(environment, { path, identity }));
+};
+
+const push = ({ node }: RequestsWorld, requestId: string) =>
+  node.requests.call(
+    "queue.push",
+    { queue: "q", payload: Buffer.of(1) },
+    { owner: detached, requestId },
+  );
+
+suite("a restored node", () => {
+  test("has the data under new ids, and takes its name at the first start only", async () => {
+    await using world = await filledWorld({ clusterName: "Shop" });
+    await using copy = await restored(await backupOf(world), { name: "new" });
+    await assertFilled(copy);
+    const { clusterId, clusterName, name, partitions } = copy.node.identity;
+    assert.deepEqual([clusterName, name, partitions], ["Shop", "new", 2]);
+    assert.notEqual(clusterId, world.node.identity.clusterId);
+    await copy.die();
+    await assert.rejects(
+      openNode({ files: copy.files, partitions: 2, name: "third" }),
+      /name is new/,
+    );
+    await copy.start();
+    await assertFilled(copy);
+  });
+
+  test("accepts no old lease or epoch, and counts no attempt for them", async () => {
+    await using world = await filledWorld();
+    const held = [world.owner(), detached];
+    const tasks = [];
+    const sessions = [];
+    for (const owner of held) {
+      tasks.push(...(await world.call("queue.pop", { queue: "q" }, owner)).tasks);
+      sessions.push(await world.call("session.new", { kind: "job" }, owner));
+    }
+    await using copy = await restored(await backupOf(world));
+    for (const { task, lease } of tasks) {
+      const ack = copy.call("queue.ack", { queue: "q", leases: [{ task, lease }] });
+      assert.equal(await codeOf(ack), "LEASELOST");
+    }
+    for (const { session, epoch } of sessions)
+      assert.equal(await codeOf(copy.call("session.delete", { session, epoch })), "FENCED");
+    const again = await copy.call("queue.pop", { queue: "q", count: 9 });
+    assert.deepEqual(payloadsOf(again.tasks), ["one", "two"]);
+    assert.ok(
+      again.tasks.every(({ deliveries, lease }) => deliveries === 1 && lease > defaultBump),
+    );
+    const take = async () => (await copy.call("session.take", { kinds: ["job"] })).sessions.length;
+    assert.deepEqual([await take(), await take()], [1, 1]);
+  });
+
+  test("remembers request ids, before and after its numbers were raised", async () => {
+    await using world = await filledWorld();
+    const first = await push(world, "before");
+    await using copy = await restored(await backupOf(world), { bump: 2 ** 47 - 1_000 });
+    assert.deepEqual(await push(copy, "before"), first);
+    const second = await push(copy, "after");
+    assert.ok(second.task > 2 ** 46);
+    assert.deepEqual(await push(copy, "after"), second);
+    await assert.rejects(restored(await backupOf(copy)), { code: "BADVALUE", message: /bump is/ });
+  });
+
+  test("closes a kind that its configuration no longer has", async () => {
+    await using world = await filledWorld();
+    await using copy = await restored(await backupOf(world), { kinds: kinds.slice(0, 1) });
+    assert.equal(await codeOf(copy.call("session.new", { kind: "job" })), "done");
+    assert.notEqual(await codeOf(copy.call("session.new", { kind: "other" })), "done");
+  });
+
+  for (const name of ["old", "new"]) {
+    test(`named ${name} writes final changes to documents, which survive a crash`, async () => {
+      await using world = await filledWorld();
+      world.node.documents.knows(["absent"]);
+      assert.equal((await world.node.documents.patch("notes", add("/b", 2))).final, false);
+      await using copy = await restored(await backupOf(world), { name });
+      assert.equal((await copy.node.documents.patch("notes", add("/c", 3))).final, true);
+      await copy.die();
+      await copy.start();
+      await using second = await restored(await backupOf(copy));
+      for (const { node } of [copy, second]) {
+        assert.equal((await node.documents.read("notes")).text, '{"a":1,"b":2,"c":3}');
+        assert.equal((await node.documents.read("notes", { position: 1 })).text, '{"a":1}');
+      }
+    });
+  }
+
+  test("has no documents if they were left out", async () => {
+    await using world = await filledWorld();
+    await using copy = await restored(await backupOf(world), { withoutDocuments: true });
+    assert.deepEqual(copy.node.documents.stored, []);
+  });
+
+  test("founds a cluster that empty nodes join, and that the old nodes cannot", async () => {
+    const { world, a, b, c } = await threeNodes();
+    const chunks = [await world.time.drive(bytesOf(c.node.backups.stream()))];
+    for (const machine of [a, b, c]) machine.kill();
+    const first = world.machine("a");
+    first.files.makeDirectorySync("/srv/data");
+    const environment = environmentOf({ clock: world.time, files: first.files });
+    await world.time.drive(restoreBackup(environment, { chunks, directory: "/srv/data" }));
+    await first.start();
+    const joined = [await world.join("d"), await world.join("e")];
+    await world.within(5_000, () => first.voters === "ade");
+    await b.start();
+    assert.equal(first.node.cluster.nodes().length, 3);
+    first.kill();
+    for (const machine of joined) assert.equal(await machine.get("key"), "first");
+  });
+
+  test("a power loss at any operation leaves a whole target or a refused one", async () => {
+    await using world = await filledWorld();
+    const options = { chunks: [await backupOf(world)], directory: "/data" };
+    const outcomes = new Set<string>();
+    for (let allowed = 0, isCut = true; isCut; allowed++) {
+      const clock = new SimulatedClock();
+      const files = new SimulatedFileSystem({ clock, directories: ["/data"] });
+      files.failAfter(allowed);
+      await clock.drive(restoreBackup(environmentOf({ clock, files }), options)).catch(() => {});
+      isCut = !files.alive;
+      files.failAfter(Infinity);
+      files.crash(new SeededRandom(allowed));
+      files.restart();
+      if (files.listSync("/data").every((name) => name === "node.json.tmp")) continue;
+      const setup = {
+        clock,
+        files,
+        dataDirectory: "/data",
+        partitions: 2,
+        walSegmentBytes: 65_536,
+      };
+      const node = await clock.drive(openNode(setup)).catch((error: Error) => error);
+      outcomes.add(node instanceof Error ? node.message : "whole");
+      if (node instanceof Error) continue;
+      assert.equal(
+        node.partitions.reduce((sum, { stack }) => sum + stack.queues.totals.waiting, 0),
+        2,
+      );
+      assert.equal((await clock.drive(node.documents.read("other"))).text, '{"c":3}');
+    }
+    assert.deepEqual(
+      [...outcomes],
+      ['the restore into /data was interrupted; run "truba restore" again', "whole"],
+    );
+  });
+});
+
+suite("a backup of a stopped folder", () => {
+  test("holds what is only in the log of a killed node", async () => {
+    const world = await filledWorld();
+    await world.die();
+    await using copy = await restored(await folderBackup(world, "data"));
+    await assertFilled(copy);
+  });
+
+  test("of a follower holds a write above its commit index, and writes nothing", async () => {
+    const { world, a, b } = await threeNodes();
+    await a.set("key", "acknowledged");
+    await world.within(100, () =>
+      b.node.groups.every((group, id) => group?.raft.durable === a.node.groups[id]?.raft.lastIndex),
+    );
+    const groups = b.node.partitions.map(({ id }) => b.node.wal.group(id));
+    assert.ok(groups.some(({ hardState, lastIndex }) => must(hardState).commit < lastIndex));
+    b.kill();
+    const before = b.files.operations;
+    const backup = await world.time.drive(folderBackup(b, "/srv/data"));
+    assert.equal(b.files.operations, before);
+    await using copy = await restored(backup);
+    assert.equal(
+      textOf(must((await copy.call("record.get", { key: "key" })).value)),
+      "acknowledged",
+    );
+  });
+
+  test("is refused if the log is lost", async () => {
+    const world = await filledWorld();
+    await world.die();
+    for (const name of world.files.listSync("data/wal")) world.files.unlinkSync(`data/wal/${name}`);
+    await assert.rejects(folderBackup(world, "data"), { code: "DATADAMAGED" });
+  });
+});

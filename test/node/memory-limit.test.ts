@@ -1,0 +1,174 @@
+/** The memory limit: its arithmetic, the refusals of a full node, and full members of a cluster. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { limits } from "../../src/base/limits.ts";
+import { detached } from "../../src/machines/owner.ts";
+import { budgetOf, fillRatio, withResident } from "../../src/node/memory-budget.ts";
+import type { AnyRequest } from "../../src/protocol/requests.ts";
+import { unready } from "../../src/server/heartbeat.ts";
+import { Machines } from "../cluster/machines.ts";
+import { RequestsWorld, codeOf, kinds } from "./requests-world.ts";
+
+const mib = 2 ** 20;
+const memory = { maxBytes: 16 * mib, machineBytes: 2 ** 40 };
+const ownProcess = { residentBytes: () => 0, boundGarbage() {} };
+const payload = Buffer.alloc(50_000);
+const queue = "{a}q";
+
+async function open(): Promise<RequestsWorld> {
+  const roomy = kinds.map((kind) => ({ ...kind, maxBytes: limits.sessionMaxBytes }));
+  const world = await RequestsWorld.open({ memory, kinds: roomy, name: "one" });
+  await world.call("queue.create", { queue });
+  return world;
+}
+
+/** Writes until MEMORYFULL; resolves with the number of rounds. */
+async function fill(write: (round: number) => Promise<unknown>): Promise<number> {
+  for (let round = 0; round < 2_000; round++) {
+    const code = await codeOf(write(round));
+    if (code === "MEMORYFULL") return round;
+    assert.equal(code, "done");
+  }
+  return assert.fail("nothing was refused");
+}
+
+const push = (world: RequestsWorld) => world.call("queue.push", { queue, payload });
+const value = (key: string) => Buffer.alloc(1_000, key);
+const keysOf = (round: number) => Array.from({ length: 10 }, (_, at) => `{a}${round}-${at}`);
+
+suite("the memory budget", () => {
+  test("leaves headroom under a limit, and none under the machine's memory", () => {
+    const given = budgetOf({ maxBytes: 512 * mib, machineBytes: 2 ** 40, ownProcess });
+    const machine = budgetOf({ machineBytes: 10_000 * mib, ownProcess });
+    assert.equal(Math.round(given.dataBytes / mib), 235);
+    assert.equal(machine.dataBytes, 9_000 * mib - limits.memoryProcessBytes);
+    assert.ok(budgetOf({ machineBytes: 128 * mib, ownProcess }).dataBytes > 0);
+    const ratio = (budget: typeof given) =>
+      fillRatio(budget, { dataBytes: budget.dataBytes, transferBytes: budget.dataBytes });
+    assert.deepEqual([ratio(given), ratio(machine)], [1.5, 1]);
+  });
+
+  test("counts a large process as full, unless little of it is data", () => {
+    const budget = { limitBytes: 1_000, dataBytes: 500, reservesTransfer: true };
+    assert.equal(withResident(0.6, budget, 899), 0.6);
+    assert.equal(withResident(0.6, budget, 900), 1);
+    assert.equal(withResident(0.3, budget, 2_000), 0.6);
+  });
+});
+
+suite("a node whose memory is full", () => {
+  test("refuses new data with the cause, stays ready, and resumes when tasks are done", async () => {
+    await using world = await open();
+    const pushed = await fill(() => push(world));
+    assert.ok(Math.abs(pushed * payload.length - 0.7 * memory.maxBytes) < mib);
+    const message = /memory of one is full: 11.\d MiB of data.*max-memory.*16.0 MiB/;
+    await assert.rejects(push(world), { code: "MEMORYFULL", message, retryAfterMs: 1_000 });
+    for (const refused of [
+      world.call("record.set", { key: "k", value: payload }),
+      world.call("session.new", { kind: "job" }),
+      world.node.documents.put("notes", "{}"),
+    ])
+      assert.equal(await codeOf(refused), "MEMORYFULL");
+    assert.deepEqual([world.node.condition, unready(world.node)], ["serving", undefined]);
+    assert.equal((await world.call("queue.count", { queue })).waiting, pushed);
+    await world.call("queue.create", { queue: "created-by-a-worker" });
+    const { tasks } = await world.call("queue.pop", { queue, count: 40 });
+    await world.call("queue.ack", {
+      queue,
+      leases: tasks.map(({ task, lease }) => ({ task, lease })),
+    });
+    await push(world);
+    await world.node.documents.put("notes", "{}");
+    assert.match(must(world.node.memory.warning), /memory of one is 8\d % full/);
+  });
+
+  test("admits what finishes work, until the reserve is used up", async () => {
+    await using world = await open();
+    const { session, epoch } = await world.call("session.new", { kind: "job" });
+    await fill(() => push(world));
+    const { tasks } = await world.call("queue.pop", { queue, count: 4 });
+    const leases = (at: number) =>
+      tasks.slice(at, at + 1).map(({ task, lease }) => ({ task, lease }));
+    const atomic = (...requests: AnyRequest[]) =>
+      world.node.requests.atomic(requests, { owner: detached });
+    const next = { verb: "queue.push", request: { queue, payload } } as const;
+    await world.call("queue.ack", { queue, leases: leases(0), result: payload });
+    await atomic({ verb: "queue.ack", request: { queue, leases: leases(1) } }, next);
+    assert.equal(await codeOf(atomic(next, next)), "MEMORYFULL");
+    assert.ok(
+      (await fill(() => world.call("session.append", { session, epoch, data: payload }))) > 5,
+    );
+    await world.call("queue.ack", { queue, leases: leases(2) });
+    await world.call("session.delete", { session, epoch });
+  });
+
+  test("answers a repeated request as the first time", async () => {
+    await using world = await open();
+    const context = { owner: detached, requestId: "once" };
+    const again = () => world.node.requests.call("queue.push", { queue, payload }, context);
+    const first = await again();
+    await fill(() => push(world));
+    assert.deepEqual(await again(), first);
+  });
+
+  test("opens a folder above its limit, so that it can be emptied", async () => {
+    const before = await RequestsWorld.open();
+    await before.call("queue.create", { queue });
+    for (let task = 0; task < 400; task++) await push(before);
+    await before.stop();
+    await using world = await RequestsWorld.open({ memory, files: before.files });
+    assert.equal(await codeOf(push(world)), "MEMORYFULL");
+    await world.call("queue.purge", { queue });
+    await push(world);
+  });
+
+  test("counts documents", async () => {
+    await using world = await open();
+    const text = JSON.stringify({ text: "x".repeat(100_000) });
+    const count = await fill((round) => world.node.documents.put(`d${round}`, text));
+    assert.ok(count > 5 && count * text.length < memory.maxBytes / 4);
+  });
+
+  test("gives the memory of scattered small values to large ones, and changes no row", async () => {
+    await using world = await open();
+    const set = (key: string) =>
+      world.call("record.set", { key, value: value(key), expiryMs: 60_000 });
+    const rounds = await fill((round) => Promise.all(keysOf(round).map(set)));
+    const all = Array.from({ length: rounds }, (_, round) => keysOf(round));
+    await world.node.checkpoint();
+    await Promise.all(
+      all.flatMap((keys) => keys.slice(2)).map((key) => world.call("record.delete", { key })),
+    );
+    for (let second = 0; second < 3; second++) await world.clock.advance(1_000);
+    const kept = all.flatMap((keys) => keys.slice(0, 2));
+    for (const key of kept)
+      assert.deepEqual((await world.call("record.get", { key })).value, value(key));
+    assert.ok((await fill(() => push(world))) * payload.length > 0.4 * memory.maxBytes);
+    await world.clock.advance(60_000);
+    assert.equal((await world.call("record.get", { key: must(kept[1]) })).value, null);
+  });
+});
+
+suite("a cluster with a small member", () => {
+  test("refuses new data on every node while that member is up, and keeps its leader", async () => {
+    const world = new Machines();
+    const options = { walSegmentBytes: 1_048_576 };
+    const a = await world.machine("a").start(options);
+    await world.join("b", options);
+    const c = await world.join("c", {
+      ...options,
+      name: "small",
+      memory: { ...memory, maxBytes: 4 * mib },
+    });
+    await world.pass(1_000);
+    const count = await fill((round) => a.set(`key ${round}`, "x".repeat(50_000)));
+    assert.ok(count * 50_000 < 0.7 * 4 * mib);
+    await assert.rejects(a.set("more", "x"), /memory of small is full/);
+    await world.pass(12_000);
+    assert.ok(a.leads);
+    c.kill();
+    await world.pass(2_000);
+    await a.set("more", "x");
+  });
+});
