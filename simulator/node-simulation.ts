@@ -215,14 +215,16 @@ export class NodeSimulation {
         this.#feed(view, next, false);
         continue;
       }
-      if (decodeBatch(body) !== undefined) {
+      const batch = decodeBatch(body);
+      // A node raises its feature level while it opens, before its appends are watched.
+      if (batch?.operations.some(({ operation }) => operation.kind !== "level") === true) {
         throw new SimulationError(
           `entry ${model.position + 1} of partition ${partition.id} is none that was appended there`,
         );
       }
       // An own entry of the log: nothing that was appended at or behind it has survived.
       pending = [];
-      model.feed(undefined);
+      model.feed(batch);
     }
     view.appended = [];
     view.queue = [];

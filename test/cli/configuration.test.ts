@@ -35,6 +35,7 @@ suite("configuration", () => {
       documentHistoryDays: undefined,
       log: "own",
       logSchema: "truba",
+      maxMemory: undefined,
       logPasswordFile: undefined,
       documentKeep: undefined,
       logLevel: "info",

@@ -17,7 +17,7 @@ const retryable: readonly ErrorCode[] = [
   ...(["REQUESTAHEAD", "OVERLOADED", "DISKFULL", "NOTLEADER", "NOQUORUM", "LOADING"] as const),
   ...(["SHUTTINGDOWN", "STOPPED"] as const),
   // It has not come so far.
-  ...(["SLOWREQUEST", "NOCONNECTION", "MAXCONNECTIONS", "DATALOCKED"] as const),
+  ...(["SLOWREQUEST", "NOCONNECTION", "MAXCONNECTIONS", "DATALOCKED", "MEMORYFULL"] as const),
 ];
 
 const never = (): never => assert.fail("this test asks for nothing of the kind");

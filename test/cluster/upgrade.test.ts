@@ -75,17 +75,17 @@ suite("feature levels", () => {
       message: /"d"; the members are a, b, c/,
     });
     const { nodeId } = c.node.identity;
-    c.kill();
-    await world.pass(2_000);
+    // It looks dead to a, and keeps its link to b.
+    world.network.partition("a", "c");
+    await world.pass(8_000);
     await assert.rejects(finish(), /--without c/);
     await finish("c");
     assert.deepEqual(a.node.identity.membership?.roster.leaving, [nodeId]);
-    // It reaches b before b has heard of the level.
-    await c.start(old);
     await world.within(1_000, () =>
       c.node.cluster.nodes().every((each) => each.isUp === each.isSelf),
     );
     c.kill();
+    world.network.healAll();
     await assert.rejects(c.start(old), /feature level 2/);
   });
 

@@ -52,7 +52,7 @@ suite("INFO", () => {
     assert.equal(found.get("truba_records"), "10");
     assert.equal(found.get("truba_request_ids"), "10");
     assert.equal(found.get("truba_pipeline_operations"), "0");
-    assert.equal(found.get("truba_checkpoint_changed_rows"), "20");
+    assert.equal(found.get("truba_checkpoint_changed_rows"), "24", "with 4 rows of levels");
     assert.ok(Number(found.get("truba_log_bytes")) > 0);
     assert.ok(Number(found.get("used_memory")) > 1_000_000);
     assert.equal(await wire.call("SAVE"), "+OK\r\n");
