@@ -1,21 +1,30 @@
 /**
- * Stores a data folder as a built Truba writes it, for test/stored/. A released version's folder
- * must open whole in every later one.
+ * Stores data as a built Truba writes it, for test/stored/: a folder, the folders of a cluster, a
+ * PostgreSQL schema or a backup. A released version's data must open whole in every later one.
  *
- *     BUILT_MAIN=/path/of/that/version/dist/cli/main.js node --import tsx scripts/store-sample.ts test/stored/0.4.0
+ *     BUILT_MAIN=/path/of/that/version/dist/cli/main.js node --import tsx scripts/store-sample.ts test/stored/0.4.0 [KIND]
  *
  * The node is killed while it serves. Behind its checkpoint the log has enough operations for two
  * digests, so that a replay is checked against the writer's state. `said.json` beside the files has
  * each request with an id and its answer, and the same version's reads after a restart.
  */
 import assert from "node:assert/strict";
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { brotliCompressSync, constants } from "node:zlib";
 import { limits } from "../src/base/limits.ts";
 import { SystemRandom } from "../src/base/system-random.ts";
 import { formatUuid, makeUuidV7 } from "../src/base/uuid.ts";
+import { PostgresServer } from "../test/postgres/postgres-server.ts";
 import {
   type Client,
   fieldsOf,
@@ -23,7 +32,8 @@ import {
   textOf,
   type Words,
 } from "../test/processes/fixtures/client.ts";
-import { ServerProcess, TemporaryDirectory } from "../test/processes/fixtures/program.ts";
+import { ProcessCluster } from "../test/processes/fixtures/cluster.ts";
+import { TemporaryDirectory, run } from "../test/processes/fixtures/program.ts";
 
 /** Commands sent in one piece, and the answer to the last. */
 interface Said {
@@ -32,6 +42,7 @@ interface Said {
 }
 
 const traceparent = `00-${"1".repeat(32)}-${"2".repeat(16)}-01`;
+const sampleKinds = ["folder", "cluster", "postgres", "backup"];
 const years = "315360000";
 const kinds = `sessions:
   payment:
@@ -158,11 +169,10 @@ class Writer {
       ]);
   }
 
-  /** Until a round of checkpoints has let the beginning of the log go. */
-  async checkpoint(wal: string): Promise<void> {
+  /** Writes large values until the log has a checkpoint. */
+  async checkpoint(isDone: () => Promise<boolean>): Promise<void> {
     const value = "x".repeat(limits.valueMaxBytes);
-    const hasBegin = (): boolean => readdirSync(wal).includes("0000000000000001.wal");
-    for (let i = 0; hasBegin(); i++) {
+    for (let i = 0; !(await isDone()); i++) {
       assert.ok(i < 1_000, "no checkpoint was made");
       await this.call("SET", keyOf(999), value);
       await sleep(5);
@@ -229,41 +239,53 @@ function pack(from: string, to: string): void {
   }
 }
 
-const [target] = process.argv.slice(2);
-if (target === undefined || process.env["BUILT_MAIN"] === undefined) {
-  console.error(
-    "usage: BUILT_MAIN=…/dist/cli/main.js node --import tsx scripts/store-sample.ts FOLDER",
-  );
+const [target = "", kind = "folder"] = process.argv.slice(2);
+if (target === "" || process.env["BUILT_MAIN"] === undefined || !sampleKinds.includes(kind)) {
+  const script = `scripts/store-sample.ts FOLDER [${sampleKinds.join("|")}]`;
+  console.error(`usage: BUILT_MAIN=…/dist/cli/main.js node --import tsx ${script}`);
   process.exit(2);
 }
 using directory = new TemporaryDirectory();
-writeFileSync(join(directory.path, "truba.yaml"), kinds);
-const data = join(directory.path, "data");
-const options = { directory: directory.path, http: "127.0.0.1:0" };
-const flags = [
-  "--partitions",
-  "1",
-  "--wal-segment-bytes",
-  String(limits.walSegmentMinBytes),
-  "--name",
-  "stored",
-];
+await using database = kind === "postgres" ? await PostgresServer.create() : undefined;
+const config = join(directory.path, "truba.yaml");
+writeFileSync(config, kinds + (database ? "documents: {keep: disk}\n" : ""));
+const flags = ["--config", config, "--partitions", "1"];
+flags.push("--wal-segment-bytes", String(limits.walSegmentMinBytes));
+if (database) flags.push("--log", database.url, "--log-schema", "stored");
 
-const writing = await ServerProcess.start({ ...options, data, flags });
-const http = /http:\/\/127\.0\.0\.1:\d+/.exec(writing.stdout)?.[0] ?? "";
-const writer = new Writer(await writing.connect(), http);
+await using cluster = new ProcessCluster({ flags });
+for (const name of kind === "cluster" ? ["n1", "n2", "n3"] : ["stored"])
+  await cluster.add({ flags: ["--name", name] });
+if (kind === "cluster") await cluster.whole();
+const first = cluster.node(0);
+const writer = new Writer(await first.connect(), first.url);
 await writer.everything("first");
-await writer.checkpoint(join(data, "wal"));
+await writer.checkpoint(async () =>
+  database === undefined
+    ? cluster.nodes.every(({ data }) => !existsSync(join(data, "wal", "0000000000000001.wal")))
+    : (await database.sql("SELECT position > 0 FROM stored.checkpoints")) === "true",
+);
 await writer.everything("second");
 await writer.digests(2);
 const atMs = Date.now();
-await writing.end("SIGKILL");
+await Promise.all(cluster.nodes.map((node) => node.kill()));
 
-const copy = join(directory.path, "copy");
-cpSync(data, copy, { recursive: true });
-await using reading = await ServerProcess.start({ ...options, data: copy, flags });
-const reads = await readBack(await reading.connect(), writer.repeats);
-pack(data, target);
+const sample = join(directory.path, "sample");
+if (kind === "backup") {
+  const file = join(sample, "backup");
+  mkdirSync(sample);
+  assert.equal((await run(["backup", file, "--data", first.data])).code, 0);
+  rmSync(first.data, { recursive: true });
+  assert.equal((await run(["restore", file, "--data", first.data])).code, 0);
+} else
+  cpSync(kind === "cluster" ? cluster.directory.path : first.data, sample, { recursive: true });
+await database?.tool("pg_dump", `-d ${database.url} -n stored -O --inserts -f dump.sql`);
+if (database) cpSync(join(database.folder, "dump.sql"), join(sample, "dump.sql"));
+
+await Promise.all(cluster.nodes.map((node) => node.start()));
+if (kind === "cluster") await cluster.whole();
+const reads = await readBack(await first.connect(), writer.repeats);
+pack(sample, target);
 const list = (said: readonly Said[]): string =>
   `[\n${said.map((one) => JSON.stringify(one)).join(",\n")}\n]`;
 writeFileSync(

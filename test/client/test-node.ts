@@ -10,7 +10,7 @@ import { SystemClock } from "../../src/base/system-clock.ts";
 import { SystemRandom } from "../../src/base/system-random.ts";
 import type { SessionDefinition } from "../../src/client/definitions.ts";
 import { kindDefaults } from "../../src/machines/sessions/kinds.ts";
-import type { Node } from "../../src/node/node.ts";
+import type { Node, NodeOptions } from "../../src/node/node.ts";
 import type { ClientPort } from "../../src/server/client-port.ts";
 import { HttpPort } from "../../src/server/http/http-port.ts";
 import type { ServerContext } from "../../src/server/server-context.ts";
@@ -27,6 +27,8 @@ export interface TestNodeOptions extends ContextOptions {
   readonly files?: FileSystem;
   readonly clock?: Clock;
   readonly requestIdsBytes?: number;
+  readonly log?: NodeOptions["log"];
+  readonly cluster?: NodeOptions["cluster"];
 }
 
 export class TestNode {
@@ -51,7 +53,8 @@ export class TestNode {
       files,
       random: new SystemRandom(),
       dataDirectory: "memory",
-      log: (options.clock ?? options.files) === undefined ? engineLog() : undefined,
+      log: (options.clock ?? options.files) === undefined ? engineLog() : options.log,
+      cluster: options.cluster,
       partitions: options.partitions ?? 4,
       requestIdsBytes: options.requestIdsBytes,
       kinds: (options.sessions ?? []).map(({ kind, settings }, number) => ({
