@@ -105,6 +105,26 @@ const steps = {
     limitMinutes: 60,
     summary: /^skipped: |^\d+ tasks /,
   }),
+  upgrade: () => ({
+    title: "A rolling upgrade from the last release, on both engines",
+    args: [...source, "scripts/upgrade-rounds.ts"],
+    limitMinutes: 20,
+    summary: /^skipped: |: All held/,
+  }),
+  lifecycle: () => ({
+    title: `Simulation of backups, restores and upgrades, ${rounds(300)} seeds from ${seed}`,
+    args: [
+      ...source,
+      "simulator/main.ts",
+      "--lifecycle",
+      "--seed",
+      String(seed),
+      "--seeds",
+      rounds(300),
+    ],
+    limitMinutes: 120,
+    summary: /^(violation|again): |^\d+ seeds in /,
+  }),
   store: () => ({
     title: `Simulation on a database, ${rounds(1_000)} seeds from ${seed}`,
     args: [

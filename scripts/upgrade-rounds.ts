@@ -1,0 +1,189 @@
+/**
+ * A rolling upgrade from the last release, with real processes on both engines. The released library
+ * sends every verb meanwhile. Nodes are upgraded in turn, one is rolled back, and the upgrade is
+ * finished. After each step the digests must be equal; at the end no write is lost or doubled.
+ *
+ *     npm run build && node --import tsx scripts/upgrade-rounds.ts [--release BUILT_CLONE]
+ */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { parseArgs } from "node:util";
+import { must } from "../src/base/assert.ts";
+import type * as current from "../src/index.ts";
+import { PostgresServer, noPostgres } from "../test/postgres/postgres-server.ts";
+import { ClusterLoad } from "../test/processes/fixtures/cluster-load.ts";
+import { sameDigests } from "../test/processes/fixtures/cluster-rounds.ts";
+import { ProcessCluster } from "../test/processes/fixtures/cluster.ts";
+import { eventually } from "../test/processes/fixtures/eventually.ts";
+import { everyVerbKinds, playEveryVerb } from "../test/processes/fixtures/every-verb.ts";
+import {
+  ServerProcess,
+  TemporaryDirectory,
+  main,
+  run,
+} from "../test/processes/fixtures/program.ts";
+
+const releaseCommit = "ee49141";
+/** A lost connection ends its leases and sessions, and a change of a document is never resent. */
+const lostConnection = new Set(["LEASELOST", "FENCED", "REPEATLIMIT", "UNKNOWNOUTCOME"]);
+
+const { values } = parseArgs({ options: { release: { type: "string" } } });
+using scratch = new TemporaryDirectory();
+const release = values.release ?? buildRelease(join(scratch.path, "release"));
+const oldMain = join(release, "dist", "cli", "main.js");
+const load = (file: string) => import(pathToFileURL(join(release, "dist", file)).href);
+const released = (await load("index.js")) as typeof current;
+const { connect: connectHttp } = (await load("browser.js")) as typeof current;
+
+function buildRelease(directory: string): string {
+  const repository = join(import.meta.dirname, "..");
+  const options = { cwd: directory, stdio: "inherit" } as const;
+  execFileSync("git", ["clone", "--quiet", "--no-checkout", repository, directory]);
+  execFileSync("git", ["checkout", "--quiet", releaseCommit], options);
+  execFileSync("npm", ["ci", "--no-audit", "--no-fund"], options);
+  execFileSync("npm", ["run", "build"], options);
+  return directory;
+}
+
+/** A client of one node that plays rounds until it is closed. */
+class Player implements AsyncDisposable {
+  readonly finished: string[] = [];
+  interrupted = 0;
+  /** Awaited between rounds. */
+  pause: Promise<unknown> = Promise.resolve();
+  readonly #db: current.Truba;
+  readonly #loop: Promise<void>;
+  #isOver = false;
+
+  constructor(db: current.Truba, name: string) {
+    this.#db = db;
+    this.#loop = this.#play(name);
+    // Its failure is reported by whoever waits next, after the nodes were ended.
+    this.#loop.catch(() => {});
+  }
+
+  /** Resolves when a round that begins from now on has finished. */
+  async nextRound(): Promise<void> {
+    const wanted = this.finished.length + 2;
+    const isDone = () => this.finished.length >= wanted;
+    await Promise.race([this.#loop, eventually(isDone, () => "no round finishes", 90_000)]);
+  }
+
+  async stop(): Promise<void> {
+    this.#isOver = true;
+    await this.#loop;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop().finally(() => this.#db.close());
+  }
+
+  async #play(name: string): Promise<void> {
+    for (let round = 0; !this.#isOver; round++) {
+      const tag = `${name}-${round}`;
+      try {
+        await playEveryVerb(this.#db, released, tag);
+        this.finished.push(tag);
+      } catch (error) {
+        if (!(error instanceof released.TrubaError)) throw error;
+        const { code } = error.code === "EXECABORT" ? (error.cause as current.GroupRefusal) : error;
+        if (!lostConnection.has(code)) throw error;
+        this.interrupted++;
+      }
+      await this.pause;
+    }
+  }
+}
+
+async function upgrade(engine: string, logFlags: readonly string[]): Promise<void> {
+  const config = join(scratch.path, "truba.yaml");
+  const isOwn = logFlags.length === 0;
+  writeFileSync(config, everyVerbKinds + (isOwn ? "" : "documents: {keep: disk}\n"));
+  await using cluster = new ProcessCluster({ flags: [...logFlags, "--config", config] });
+  const players: Player[] = [];
+  for (const name of ["n1", "n2", "n3"])
+    await cluster.add({ main: oldMain, flags: ["--name", name] });
+  const whole = () => (isOwn ? cluster.whole() : Promise.resolve());
+  await whole();
+  await using writes = new ClusterLoad();
+  await writes.start(cluster, { connect: released.connect, connectHttp });
+  for (const [at, { address }] of cluster.nodes.entries())
+    players.push(new Player(await released.connect(address, { discover: false }), `p${at}`));
+  const step = async (title: string, change?: () => Promise<unknown>): Promise<void> => {
+    await change?.();
+    await whole();
+    await Promise.all(players.map((player) => player.nextRound()));
+    const compared = writes.pauseFor(sameDigests(cluster));
+    for (const player of players) player.pause = compared.catch(() => {});
+    await compared;
+    console.log(`${engine}: ${title}; equal digests`);
+  };
+  const restart = (at: number, program: string) => async () => {
+    const { code, stdout, stderr } = await cluster.node(at).end("SIGTERM");
+    assert.equal(code, 0, stderr);
+    assert.doesNotMatch(stdout + stderr, /has lost|copies differ/);
+    await cluster.node(at).start({ main: program });
+  };
+  const command = (...words: string[]) => run([...words, "--address", cluster.node(1).address]);
+  await step("three old nodes");
+  await step("n1 upgraded", restart(0, main));
+  await step("n2 upgraded", restart(1, main));
+  await step("n3 upgraded", restart(2, main));
+  await step("n1 rolled back", restart(0, oldMain));
+  assert.match((await command("upgrade", "finish")).stderr, /n1/);
+  const backup = join(scratch.path, "level-1.backup");
+  assert.equal((await command("backup", backup)).code, 0);
+  await step("n1 upgraded again", restart(0, main));
+  await step("upgrade finished", async () => {
+    const { code, stderr } = await command("upgrade", "finish");
+    assert.equal(code, 0, stderr);
+  });
+  await step("n3 restarted", restart(2, main));
+  for (const player of players) await player[Symbol.asyncDispose]();
+  const { operations, tasks } = await writes.check();
+  const tags = players.flatMap(({ finished }) => finished);
+  for (const { address } of cluster.nodes) await assertKept(address, tags);
+  await sameDigests(cluster);
+  await cluster.node(2).end("SIGTERM");
+  await assert.rejects(cluster.node(2).start({ main: oldMain }), "an old version must not serve");
+  await assertRollsBack(backup, must(tags[0]), config);
+  const interrupted = players.reduce((sum, player) => sum + player.interrupted, 0);
+  console.log(
+    `${engine}: All held: ${tags.length} rounds of every verb (${interrupted} more lost their connection), ${operations} linearizable accesses, ${tasks} tasks done once`,
+  );
+}
+
+async function assertKept(address: string, tags: readonly string[]): Promise<void> {
+  await using db = await released.connect(address, { discover: false });
+  for (const tag of tags) assert.ok(await db.records().get(`{${tag}}key that stays`), tag);
+  const hasAll = async (): Promise<boolean> => {
+    const { value } = await db.document("board").get();
+    return tags.every((tag) => Object.hasOwn(value as object, tag));
+  };
+  await eventually(hasAll, () => `the document of ${address} lacks changes`);
+}
+
+/** The way back after the finish: the old version opens the restore of an earlier backup. */
+async function assertRollsBack(backup: string, tag: string, config: string): Promise<void> {
+  using directory = new TemporaryDirectory();
+  const data = join(directory.path, "data");
+  assert.equal((await run(["restore", backup, "--data", data])).code, 0);
+  writeFileSync(config, everyVerbKinds);
+  await using node = await ServerProcess.start({
+    main: oldMain,
+    data,
+    flags: ["--config", config],
+  });
+  await assertKept(node.address, [tag]);
+  await using db = await released.connect(node.address);
+  await playEveryVerb(db, released, "restored");
+}
+
+await upgrade("own log", []);
+if (noPostgres === false) {
+  await using server = await PostgresServer.create();
+  await upgrade("PostgreSQL", ["--log", server.url]);
+} else console.log(`skipped: ${noPostgres}`);
