@@ -18,8 +18,8 @@ interface ReplyPlace {
 }
 
 export class ReplyQueue implements OutcomeSink {
-  /** Places from `#head` on wait. */
-  #places: ReplyPlace[] = [];
+  /** Places from `#head` on wait. Earlier ones are cleared, since an answer may hold megabytes. */
+  #places: (ReplyPlace | undefined)[] = [];
   #head = 0;
   /** Tag of the place at index 0. */
   #base = 0;
@@ -79,12 +79,12 @@ export class ReplyQueue implements OutcomeSink {
       if (place.run !== undefined) {
         if (!this.#hasRoom()) break;
         const { run } = place;
-        if (place.render === undefined) this.#head++;
+        if (place.render === undefined) this.#places[this.#head++] = undefined;
         place.run = undefined;
         // It may settle at once, which advances too.
         run();
       } else if (place.outcome !== undefined) {
-        this.#head++;
+        this.#places[this.#head++] = undefined;
         must(place.render)(place.outcome);
       } else break;
     }
