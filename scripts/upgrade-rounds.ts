@@ -12,6 +12,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
+import type * as browser from "../src/browser.ts";
 import type * as current from "../src/index.ts";
 import { PostgresServer, noPostgres } from "../test/postgres/postgres-server.ts";
 import { ClusterLoad } from "../test/processes/fixtures/cluster-load.ts";
@@ -36,7 +37,7 @@ const release = values.release ?? buildRelease(join(scratch.path, "release"));
 const oldMain = join(release, "dist", "cli", "main.js");
 const load = (file: string) => import(pathToFileURL(join(release, "dist", file)).href);
 const released = (await load("index.js")) as typeof current;
-const { connect: connectHttp } = (await load("browser.js")) as typeof current;
+const { connect: connectHttp } = (await load("browser.js")) as typeof browser;
 
 function buildRelease(directory: string): string {
   const repository = join(import.meta.dirname, "..");

@@ -216,13 +216,12 @@ export class NodeSimulation {
         continue;
       }
       const batch = decodeBatch(body);
-      // A node raises its feature level while it opens, before its appends are watched.
       if (batch?.operations.some(({ operation }) => operation.kind !== "level") === true) {
         throw new SimulationError(
           `entry ${model.position + 1} of partition ${partition.id} is none that was appended there`,
         );
       }
-      // An own entry of the log: nothing that was appended at or behind it has survived.
+      // The log's own entry, or the level that a start sets: no later append has survived.
       pending = [];
       model.feed(batch);
     }

@@ -77,6 +77,7 @@ suite("the doors", () => {
   test("browsers get the names of Node but for what needs Node", () => {
     const [node = [], browser = []] = names;
     assert.deepEqual(node.filter((name) => !browser.includes(name)).sort(), [
+      "BackupResult",
       "Clock",
       "ConnectOptions",
       "EmbeddedTruba",

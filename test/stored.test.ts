@@ -7,7 +7,7 @@ import { brotliDecompressSync } from "node:zlib";
 import { must } from "../src/base/assert.ts";
 import { limits } from "../src/base/limits.ts";
 import { MemoryFileSystem } from "../src/base/memory-file-system.ts";
-import type { Network } from "../src/base/network.ts";
+import type { Address, Network } from "../src/base/network.ts";
 import { NodeNetwork } from "../src/base/node-network.ts";
 import { SystemClock } from "../src/base/system-clock.ts";
 import { session } from "../src/client/definitions.ts";
@@ -99,10 +99,6 @@ async function withCluster(name: string, start: Start, task: Task): Promise<void
   const credentials = { version: "test", secret: undefined, admits: () => true };
   const cluster = { ...credentials, join: [], deadAfterMs: limits.deadAfterMs, network };
   const nodes: TestNode[] = [];
-  const ownOf = ({ node }: TestNode) => {
-    const { membership, nodeId } = node.identity;
-    return must(membership?.roster.members.find((member) => member.node === nodeId)).address;
-  };
   try {
     for (const data of ["data-1", "data-2", "data-3"])
       nodes.push(await start({ files: storedFiles(join(name, data)), cluster }));
@@ -137,6 +133,11 @@ async function withSchema(
   const { level, timestamp } = must(node.node.partitions[0]);
   assert.equal(level, 1);
   assert.ok(Math.abs(Date.now() + wallOffsetMs - timestamp) < 60_000);
+}
+
+function ownOf({ node }: TestNode): Address {
+  const { membership, nodeId } = node.identity;
+  return must(membership?.roster.members.find((member) => member.node === nodeId)).address;
 }
 
 const portOf = ({ address }: TestNode): number => Number(address.split(":")[1]);

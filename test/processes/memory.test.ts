@@ -1,0 +1,56 @@
+/** `--max-memory` and `maxMemory` in real processes. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { type Truba, TrubaError, connect, open } from "../../src/index.ts";
+import { eventually } from "./fixtures/eventually.ts";
+import { ServerProcess, anyPort, notBuilt, run } from "./fixtures/program.ts";
+
+const mib = 1_048_576;
+const payload = Buffer.alloc(50_000, "task");
+
+/** Pushes from 16 lanes until each is refused; resolves with the number of tasks. */
+async function fill(db: Truba): Promise<number> {
+  let count = 0;
+  const lane = async (): Promise<never> => {
+    for (; ; count++) await db.queue("default").push(payload);
+  };
+  for (const error of await Promise.all(Array.from({ length: 16 }, () => lane().catch((e) => e))))
+    assert.ok(error instanceof TrubaError && error.code === "MEMORYFULL", String(error));
+  return count;
+}
+
+async function workOff(db: Truba, count: number): Promise<void> {
+  const jobs = db.queue("default");
+  assert.equal((await jobs.count()).waiting, count);
+  for (let tasks = await jobs.popMany(50); tasks.length > 0; tasks = await jobs.popMany(50))
+    await Promise.all(tasks.map((task) => task.ack()));
+  const isAccepted = () => jobs.push(payload).then(Boolean, () => false);
+  await eventually(isAccepted, () => "pushes stay refused");
+}
+
+suite("the memory limit", { skip: notBuilt }, () => {
+  test("P8: a server stays below it, reports it, restarts when full, and recovers", async () => {
+    const flags = ["--max-memory", "320MiB"];
+    await using server = await ServerProcess.start({ flags, http: anyPort });
+    await using db = await connect(server.address);
+    const count = await fill(db);
+    assert.ok(count * payload.length > 50 * mib, `only ${count} tasks fit`);
+    assert.ok(server.residentBytes() < 320 * mib);
+    const status = await run(["status", "--address", server.address]);
+    assert.match(status.stdout, /Memory limit.*320/);
+    assert.match(await (await fetch(`${server.url}/metrics`)).text(), /^truba_memory_full 1$/m);
+    await server.kill();
+    await server.start();
+    await workOff(db, count);
+  });
+
+  test("an embedded database refuses at maxMemory; too small a limit is named", async () => {
+    await using db = await open({ memory: true, maxMemory: 32 * mib });
+    const count = await fill(db);
+    assert.ok(count * payload.length < 32 * mib);
+    await workOff(db, count);
+    await assert.rejects(open({ memory: true, maxMemory: 1_000 }), /maxMemory is 1,?000/);
+    const { code, stderr } = await run(["serve", "--max-memory", "1MiB"]);
+    assert.deepEqual([code, /max-memory is .*1MiB/.test(stderr)], [2, true], stderr);
+  });
+});
