@@ -170,17 +170,19 @@ async function assertKept(address: string, tags: readonly string[]): Promise<voi
 /** The way back after the finish: the old version opens the restore of an earlier backup. */
 async function assertRollsBack(backup: string, tag: string, config: string): Promise<void> {
   using directory = new TemporaryDirectory();
-  const data = join(directory.path, "data");
-  assert.equal((await run(["restore", backup, "--data", data])).code, 0);
   writeFileSync(config, everyVerbKinds);
-  await using node = await ServerProcess.start({
-    main: oldMain,
-    data,
-    flags: ["--config", config],
-  });
-  await assertKept(node.address, [tag]);
-  await using db = await released.connect(node.address);
-  await playEveryVerb(db, released, "restored");
+  // The second backup is that of a single old node's folder.
+  for (const name of ["cluster", "single"]) {
+    const data = join(directory.path, name);
+    assert.equal((await run(["restore", backup, "--data", data])).code, 0);
+    const flags = ["--config", config];
+    await using node = await ServerProcess.start({ main: oldMain, data, flags });
+    await assertKept(node.address, [tag]);
+    const db = await released.connect(node.address);
+    await playEveryVerb(db, released, name).finally(() => db.close());
+    await node.kill();
+    assert.equal((await run(["backup", backup, "--data", data])).code, 0);
+  }
 }
 
 await upgrade("own log", []);

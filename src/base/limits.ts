@@ -417,8 +417,10 @@ export const limits = {
   // Backups
   /** Bytes of a file in one record of a backup. */
   backupPieceBytes: 262_144,
-  /** While a node applies writes, its backup works and rests in turns of this length. */
+  /** While its node applies writes, a backup pauses after so long. */
   backupSliceMs: 10,
+  /** The length of that pause. Writes then keep half of their rate, even on two cores. */
+  backupPauseMs: 30,
   /** A backup that is not read for so long is cancelled, and its files are unpinned. */
   backupStallMaxMs: 60_000,
   /** Longest wait of `truba backup` for a node's next bytes; the first follow a checkpoint. */

@@ -141,7 +141,7 @@ export class Backups {
     yield* exportDocuments(this.#node.documents, this.#environment.files);
   }
 
-  /** While the node applies writes, the backup rests for as long as it has worked. */
+  /** While the node applies writes, the backup pauses between slices of its work. */
   async *#paced(chunks: BackupStream): BackupStream {
     const { clock } = this.#environment;
     let sinceMs = clock.monotonicMs();
@@ -150,7 +150,7 @@ export class Backups {
       yield chunk;
       const workedMs = clock.monotonicMs() - sinceMs;
       if (workedMs < limits.backupSliceMs) continue;
-      if (this.#applied > applied) await delay(clock, limits.backupSliceMs);
+      if (this.#applied > applied) await delay(clock, limits.backupPauseMs);
       sinceMs = clock.monotonicMs();
       applied = this.#applied;
     }
