@@ -133,8 +133,13 @@ export async function bundle(root) {
   for (const file of made.flatMap(({ metafile }) => Object.keys(metafile.outputs))) {
     if (file.includes("browser")) continue;
     const output = path.join(root, file);
-    const { code } = await transform(fs.readFileSync(output), { minifyWhitespace: true });
-    fs.writeFileSync(output, (await transform(code)).code);
+    const whole = fs.readFileSync(output, "utf8");
+    // Those that name the packages inside stay, once each.
+    const packages = new Set(
+      whole.match(/^\/\/ node_modules\/(.*\/node_modules\/)?(@[^/]+\/)?[^/]+/gm),
+    );
+    const { code } = await transform(whole, { minifyWhitespace: true });
+    fs.writeFileSync(output, [(await transform(code)).code, ...packages, ""].join("\n"));
   }
   // esbuild makes a `var` of each top-level constant and class, which V8 looks up at every use.
   const door = path.join(root, "dist", "index.js");

@@ -130,8 +130,8 @@ suite("three nodes, asked at a follower", { skip: notBuilt }, () => {
   test("status and metrics show the dead node, and WAIT does not wait for it", async () => {
     await cluster.whole();
     const { stdout } = await run(["status", "-a", follower.address]);
-    assert.match(stdout, /^n1 +\S+ +down +yes +\d+ +[1-9]\d*$/m);
-    assert.match(stdout, /^n[23] +\S+ +leader +yes +[2-9] +\d+$/m);
+    assert.match(stdout, /^n1 +\S+ +down +yes +\d+ +[1-9]\d* +0\.\S+$/m);
+    assert.match(stdout, /^n[23] +\S+ +leader +yes +[2-9] +\d+ +0\.\S+$/m);
     const metrics = await (await fetch(`${follower.url}/metrics`)).text();
     assert.match(metrics, /^truba_member_up\{member="n1"\} 0\ntruba_member_up\{member="n2"\} 1$/m);
     assert.match(metrics, /^truba_member_lag_entries\{member="n1"\} [1-9]/m);
