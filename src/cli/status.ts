@@ -155,7 +155,7 @@ function limitPairs(info: NodeReport["info"]): [string, string][] {
   if (limitBytes === 0) return [];
   const percent = Math.floor(100 * Number(info["truba_memory_fill_ratio"]));
   const refusal = Number(info["truba_memory_full"]) === 1 ? "; new data is refused" : "";
-  return [["Memory limit", `${sizeText(limitBytes)}, ${percent} % full${refusal}`]];
+  return [["Max memory", `${sizeText(limitBytes)}, ${percent} % full${refusal}`]];
 }
 
 function deliveryPairs(info: NodeReport["info"]): [string, string][] {

@@ -37,7 +37,7 @@ suite("the memory limit", { skip: notBuilt }, () => {
     assert.ok(count * payload.length > 50 * mib, `only ${count} tasks fit`);
     assert.ok(server.residentBytes() < 320 * mib);
     const status = await run(["status", "--address", server.address]);
-    assert.match(status.stdout, /Memory limit.*320/);
+    assert.match(status.stdout, /Max memory.*320/);
     assert.match(await (await fetch(`${server.url}/metrics`)).text(), /^truba_memory_full 1$/m);
     await server.kill();
     await server.start();
