@@ -127,7 +127,8 @@ class Target {
     process.once("exit", () => {
       if (target.#isWritten && !existsSync(join(path, "node.json"))) target.#clear();
       lock.release();
-      for (const each of made) if (readdirSync(each).length === 0) rmdirSync(each);
+      for (const each of made.filter((one) => existsSync(one)))
+        if (readdirSync(each).length === 0) rmdirSync(each);
     });
     target.#mustBeEmpty();
     return target;
