@@ -67,6 +67,7 @@ export const operationCodes = {
   scheduleRun: 116,
   scheduleDelete: 117,
   scheduleStep: 118,
+  recordIncrement: 128,
 } as const;
 
 /** The feature level that an operation needs. The codes from 128 on belong to level 2. */
