@@ -20,6 +20,7 @@ import {
   jsonAnswer,
   parametersOf,
 } from "./route.ts";
+import { takesTrace, traceHeader, withTrace } from "./trace-header.ts";
 import { jsonRequestOf, verbSchemas } from "./verb-schemas.ts";
 import { choice } from "./wire-fields.ts";
 import { fromWire } from "./wire.ts";
@@ -73,6 +74,7 @@ function verbRoute<V extends Verb>(
     ...(inQuery || empty
       ? {}
       : { body: { json: rest, optional, maxBytes: limits.httpBodyMaxBytes } }),
+    ...(takesTrace(verb) && { headers: [traceHeader] }),
     once: kind === "write" || kind === "admin",
     answers: Object.fromEntries(
       statuses.map((status) => [status, { description: verbs[verb].answer, json: response }]),
@@ -128,7 +130,7 @@ export async function doRequest(
       signal: "waitMs" in asked.request ? call.signal : undefined,
       consistency: consistencyOf(call),
     };
-    const response = await requests.call(asked.verb, asked.request, context);
+    const response = await requests.call(asked.verb, withTrace(asked, call).request, context);
     return jsonAnswer(response, statusOf(response));
   }
   const response = await take(requests, asked, call.signal);

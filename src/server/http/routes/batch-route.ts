@@ -9,6 +9,7 @@ import type { Requests } from "../../../node/requests.ts";
 import type { AnyRequest, Verb } from "../../../protocol/requests.ts";
 import { type HttpCall, type Route, jsonAnswer } from "../route.ts";
 import { verbNames, verbs } from "../../../protocol/verbs.ts";
+import { traceHeader, withTrace } from "../trace-header.ts";
 import { jsonRequestOf } from "../verb-schemas.ts";
 import { object } from "../wire-fields.ts";
 import { fromWire } from "../wire.ts";
@@ -55,6 +56,7 @@ export function batchRoute(requests: Requests): Route {
     description:
       "The first request that is refused, conditions among them, undoes all: EXECABORT, with the index of the request and the code as cause. Keys are put on one partition with a {tag}.",
     body: { json: body, maxBytes: limits.httpBodyMaxBytes },
+    headers: [traceHeader],
     once: true,
     answers: {
       200: {
@@ -84,6 +86,6 @@ function requestsOf(call: HttpCall): readonly AnyRequest[] {
   };
   return requests.map(({ verb, request }, index) => {
     call.check(must(jsonRequests.get(verb)), request, `request ${index} (${verb}): `);
-    return fromWire(verb, request);
+    return withTrace(fromWire(verb, request), call);
   });
 }

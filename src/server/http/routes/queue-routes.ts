@@ -6,6 +6,7 @@ import { detached } from "../../../machines/owner.ts";
 import type { Requests } from "../../../node/requests.ts";
 import { verbs } from "../../../protocol/verbs.ts";
 import { type HttpCall, type Route, jsonAnswer } from "../route.ts";
+import { traceHeader } from "../trace-header.ts";
 import { doRequest, routeMaker } from "../verb-routes.ts";
 import { jsonRequestOf, verbSchemas } from "../verb-schemas.ts";
 import { fromWire, toWire } from "../wire.ts";
@@ -100,6 +101,7 @@ function pushRoute(requests: Requests): Route {
       "In JSON the payload is `text`, or `payload` in base64. A body of another type is the payload as it is; the options then stand in the query.",
     parameters: { queue: pushed.request.shape.queue },
     query: rawQuery,
+    headers: [traceHeader],
     body: { json: jsonBody, raw: "the payload as it is", maxBytes: limits.httpBodyMaxBytes },
     once: true,
     answers: {
