@@ -37,15 +37,15 @@ function effective({ values, sources, sections }: LoadedConfiguration) {
   };
 }
 
-/** Without its secrets, and without the query of its address, which may hold one. */
+/** Without its secrets. */
 function shownHandler(handler: ConfiguredHandler) {
-  const { source, name, url, keys, headers, trust, timeoutMs, concurrency } = handler;
+  const { source, name, shownUrl, keys, headers, trust, timeoutMs, concurrency } = handler;
   const authentication = [
     ...(keys.length > 0 ? ["signature"] : []),
     ...(Object.keys(headers).length > 0 ? ["headers"] : []),
     ...(trust.certificate === undefined ? [] : ["certificate"]),
   ];
-  return { source, name, url: url.origin + url.pathname, authentication, timeoutMs, concurrency };
+  return { source, name, url: shownUrl, authentication, timeoutMs, concurrency };
 }
 
 function handlersText({ sessions, handlers }: Pick<Effective, "sessions" | "handlers">): string {

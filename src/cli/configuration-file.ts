@@ -16,7 +16,9 @@ import {
 import { errorText, systemErrorCode } from "../base/errors.ts";
 import { readText } from "../base/given-text.ts";
 import { limits } from "../base/limits.ts";
+import { shown } from "../base/shown-value.ts";
 import type { ConfigurationProblem } from "./configuration-problem.ts";
+import type { Variables } from "./variables.ts";
 
 /** Reads configuration files. Tests bring their own. */
 export interface ConfigurationFiles {
@@ -40,8 +42,10 @@ export const systemConfigurationFiles: ConfigurationFiles = {
 export type FileNode =
   | {
       readonly kind: "plain";
-      /** As it is written, without quotes. */
+      /** Without quotes, and with its variables filled in. */
       readonly text: string;
+      /** Before they were filled in. Messages show this, since a variable may hold a secret. */
+      readonly written: string;
       readonly source: string;
     }
   | { readonly kind: "list"; readonly items: readonly FileNode[]; readonly source: string }
@@ -66,7 +70,7 @@ interface FileContent {
 export function readConfigurationFile(
   files: ConfigurationFiles,
   path: string,
-  { required }: { required: boolean },
+  { required, variables }: { required: boolean; variables: Variables },
 ): FileContent {
   const failed = (text: string): FileContent => ({
     settings: [],
@@ -89,7 +93,7 @@ export function readConfigurationFile(
   // Old Macs end lines by CR alone, which YAML takes for a blank in a comment.
   const text = reading.text.replaceAll(/\r\n?/g, "\n");
   if (isDeep(text)) return failed("is nested too deep; it must be lines of NAME: VALUE");
-  return parseSettings(path, text);
+  return parseSettings(path, text, variables);
 }
 
 /**
@@ -111,7 +115,7 @@ function isDeep(text: string): boolean {
   return false;
 }
 
-function parseSettings(path: string, text: string): FileContent {
+function parseSettings(path: string, text: string, variables: Variables): FileContent {
   const lines = new LineCounter();
   const document = parseDocument(text, {
     lineCounter: lines,
@@ -139,9 +143,10 @@ function parseSettings(path: string, text: string): FileContent {
     problems.push({ source, text: "must be lines of NAME: VALUE" });
     return { settings, problems };
   }
-  const reader = new NodeReader(sourceAt, problems);
+  const reader = new NodeReader(sourceAt, problems, variables);
   settings.push(...reader.settingsOf(root));
-  return { settings, problems };
+  // The same holds for values that lack a variable.
+  return { settings: reader.isFilled ? settings : [], problems };
 }
 
 function lineAt(text: string, offset: number): string {
@@ -160,10 +165,17 @@ function quotesWanted(line: string): string {
 
 /** Turns the parser's nodes into ours. */
 class NodeReader {
+  isFilled = true;
+  readonly #variables: Variables;
   readonly #sourceAt: (offset: number) => string;
   readonly #problems: ConfigurationProblem[];
 
-  constructor(sourceAt: (offset: number) => string, problems: ConfigurationProblem[]) {
+  constructor(
+    sourceAt: (offset: number) => string,
+    problems: ConfigurationProblem[],
+    variables: Variables,
+  ) {
+    this.#variables = variables;
     this.#sourceAt = sourceAt;
     this.#problems = problems;
   }
@@ -175,21 +187,35 @@ class NodeReader {
       const source = this.#sourceAt(offsetOf(key));
       if (keyText === undefined) {
         this.#problems.push({ source, text: "the name of an option must be plain text" });
-      } else settings.push({ key: keyText, value: this.#node(value, source), source });
+      } else if (/(?<!\$)\$\{/.test(keyText)) {
+        const text = `the name ${shown(keyText)} has a variable, but only values are filled in; write $$ if the $ is meant literally`;
+        this.#problems.push({ source, text });
+      } else {
+        const name = keyText.replaceAll(/\$(?=\$\{)/g, "");
+        settings.push({ key: name, value: this.#node(value, source, name), source });
+      }
     }
     return settings;
   }
 
   /** `source` is the location to report, even for an empty value. */
-  #node(value: unknown, source: string): FileNode {
-    if (value === null) return { kind: "plain", text: "", source };
-    const text = plainText(value);
+  #node(value: unknown, source: string, key: string): FileNode {
+    const written = value === null ? "" : plainText(value);
     // A plain value is known by the line of its name, also where it begins on the next.
-    if (text !== undefined) return { kind: "plain", text, source };
+    if (written !== undefined)
+      return { kind: "plain", text: this.#filled(written, source, key), written, source };
     if (isMap(value)) return { kind: "map", settings: this.settingsOf(value), source };
     if (!isSeq(value)) return { kind: "other", source };
-    const items = value.items.map((item) => this.#node(item, this.#sourceAt(offsetOf(item))));
+    const items = value.items.map((item) => this.#node(item, this.#sourceAt(offsetOf(item)), key));
     return { kind: "list", items, source };
+  }
+
+  #filled(written: string, source: string, key: string): string {
+    const filled = this.#variables.fill(written);
+    if ("text" in filled) return filled.text;
+    this.#problems.push({ source, text: `${key} ${filled.problem}` });
+    this.isFilled = false;
+    return written;
   }
 }
 

@@ -247,7 +247,7 @@ function isEmpty(section: FileNode): boolean {
 export function whatIs(value: FileNode, part: Part<unknown>): string {
   if (value.kind !== "plain")
     return `is a ${value.kind === "other" ? "alias" : value.kind}; it must be ${part.range}`;
-  const why = refusalOf(part, value.text);
+  const why = refusalOf(part, value.text, value.written);
   if (value.text === "") return `is empty; it ${why}`;
-  return part.hidden === true ? `is not right; it ${why}` : `is ${shown(value.text)}; it ${why}`;
+  return part.hidden === true ? `is not right; it ${why}` : `is ${shown(value.written)}; it ${why}`;
 }

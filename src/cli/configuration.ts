@@ -33,6 +33,7 @@ import {
 } from "./options.ts";
 import { tokenVariable } from "./reach.ts";
 import { type ValueKind, refusalOf } from "./value-kinds.ts";
+import { Variables } from "./variables.ts";
 
 /** The exit code of a process that refuses its configuration. */
 export const badConfigurationExitCode = 2;
@@ -103,9 +104,10 @@ export function loadConfiguration(given: ConfigurationSources): LoadedConfigurat
     if (text !== undefined) layers.set(name, text, "default");
   }
   const configuredFile = flags.get("config") ?? given.environment[environmentNameOf("config")];
-  const files = new NamedFiles(given.files, layers.problems);
-  const sections = readSections(readFile(layers, given.files, configuredFile), files);
-  readEnvironment(layers, given.environment);
+  const variables = new Variables(given.environment);
+  const files = new NamedFiles(given.files, layers.problems, variables);
+  const sections = readSections(readFile(layers, given.files, configuredFile, variables), files);
+  readEnvironment(layers, given.environment, variables.used);
   for (const [name, text] of flags) layers.set(name, text, `--${keyOf(name)}`);
   layers.problems.push(...unplacedProblems(given.unplaced ?? []));
   checkReach(layers, sections);
@@ -129,21 +131,24 @@ class Layers {
   readonly problems: ConfigurationProblem[] = [];
   readonly sources = new Map<OptionName, string>();
   readonly #values = new Map<OptionName, unknown>();
+  readonly #written = new Map<OptionName, string>();
   readonly #refused = new Set<OptionName>();
 
-  /** Sets an option from one source, or records a problem. `key` is its name in that source. */
-  set(name: OptionName, text: string, source: string, key = keyOf(name)): void {
+  /** Sets an option, or records a problem. `key` and `written` are as the source has them. */
+  set(name: OptionName, text: string, source: string, key = keyOf(name), written = text): void {
     const kind = options[name];
     const parsed = kind.parse(text);
     if (parsed === undefined) {
       this.#refused.add(name);
-      const value = text === "" ? "empty" : shown(text);
+      const value = text === "" ? "empty" : shown(written);
       const subject = kind.hidden === true && text !== "" ? key : `${key} is ${value}; it`;
-      this.problems.push({ source, text: `${subject} ${refusalOf(kind, text)}` });
+      this.problems.push({ source, text: `${subject} ${refusalOf(kind, text, written)}` });
       return;
     }
     this.#values.set(name, parsed);
     this.sources.set(name, source);
+    if (written === text) this.#written.delete(name);
+    else this.#written.set(name, written);
   }
 
   /** Whether every source's text for the option was taken. */
@@ -154,7 +159,8 @@ class Layers {
   /** The file that an option names, and where that stands; `undefined`: none. */
   file(name: FileOption): NamedFile | undefined {
     const path = this.all()[name];
-    return path === undefined ? undefined : { path, source: this.sources.get(name) ?? keyOf(name) };
+    const source = this.sources.get(name) ?? keyOf(name);
+    return path === undefined ? undefined : { path, source, written: this.#written.get(name) };
   }
 
   /** Every option of the table, as parsed by its kind. */
@@ -169,12 +175,14 @@ function readFile(
   layers: Layers,
   files: ConfigurationFiles,
   configured: string | undefined,
+  variables: Variables,
 ): readonly FileSetting[] {
   // The option's own check reports an invalid path.
   if (configured !== undefined && options.config.parse(configured) === undefined) return [];
   const path = configured ?? defaultFile;
   const { settings, problems } = readConfigurationFile(files, path, {
     required: configured !== undefined,
+    variables,
   });
   layers.problems.push(...problems);
   const sections: FileSetting[] = [];
@@ -234,12 +242,13 @@ class FileReader {
       return this.#refuse({ source }, `${key} stands at ${other} already, by another name`);
     this.#places.set(name, source);
     const { item } = options[name];
-    if (value.kind === "plain") return this.#layers.set(name, value.text, source, key);
+    if (value.kind === "plain")
+      return this.#layers.set(name, value.text, source, key, value.written);
     if (value.kind === "list" && item !== undefined) {
       const texts = this.#texts(value.items, key, item);
       // An empty list sets nothing.
       if (texts !== undefined && texts.length > 0)
-        this.#layers.set(name, texts.join(","), source, key);
+        this.#layers.set(name, texts.join(","), source, key, writtenList(value.items));
       return undefined;
     }
     const what = item === undefined ? "one plain value, no list," : "one plain value or a list, no";
@@ -263,7 +272,16 @@ class FileReader {
   }
 }
 
-function readEnvironment(layers: Layers, environment: ConfigurationSources["environment"]): void {
+function writtenList(items: readonly FileNode[]): string {
+  return items.map((item) => (item.kind === "plain" ? bareText(item.written) : "")).join(",");
+}
+
+/** `used`: the variables that the file refers to, which need not be options. */
+function readEnvironment(
+  layers: Layers,
+  environment: ConfigurationSources["environment"],
+  used: ReadonlySet<string>,
+): void {
   const names = new Map(optionNames.map((name) => [environmentNameOf(name), name]));
   for (const [variable, text] of Object.entries(environment)) {
     if (!variable.startsWith("TRUBA_") || text === undefined || variable === tokenVariable)
@@ -272,7 +290,7 @@ function readEnvironment(layers: Layers, environment: ConfigurationSources["envi
     if (name !== undefined) {
       const { named } = options[name];
       if (bareText(text) !== "" || named === true) layers.set(name, text, variable);
-    } else if (!isOfService(variable, text)) {
+    } else if (!isOfService(variable, text) && !used.has(variable)) {
       const hint = meantOption(variable, [...names.keys()]);
       layers.problems.push({ source: variable, text: `is not an option${hint}` });
     }

@@ -8,7 +8,12 @@ import type { FileSetting } from "./configuration-file.ts";
 import type { NamedFile, NamedFiles } from "./named-files.ts";
 import { duration, httpUrl, path, whole } from "./value-kinds.ts";
 
-export type ConfiguredHandler = DeliveryRoute & EndpointSettings;
+export type ConfiguredHandler = DeliveryRoute & EndpointSettings & ShownUrl;
+
+interface ShownUrl {
+  /** Without the parts that may hold a secret: the query, and a path that came from a variable. */
+  readonly shownUrl: string;
+}
 
 const optionalFile = { ...path(), default: "" };
 
@@ -57,7 +62,7 @@ export class HandlerReader {
   /** `undefined`: the entry names no handler. Never throws. */
   read(
     entry: HandlerEntry,
-  ): (Omit<HandlerSettings, "source" | "name"> & EndpointSettings) | undefined {
+  ): (Omit<HandlerSettings, "source" | "name"> & EndpointSettings & ShownUrl) | undefined {
     const { handler, timeout, concurrency, delay } = entry.values;
     if (handler === "") {
       this.#refuseAll(entry, Object.keys(handlerParts), "handler: URL");
@@ -66,8 +71,12 @@ export class HandlerReader {
     const url = new URL(handler);
     if (url.protocol !== "https:")
       this.#refuseAll(entry, ["ca", "cert", "key"], "a handler with https://");
+    const written = filledIn(entry, "handler");
+    const showsPath =
+      written === undefined || url.pathname === "/" || written.includes(url.pathname);
     return {
       url,
+      shownUrl: url.origin + (showsPath ? url.pathname : "/…"),
       keys: this.#keys(fileOf(entry, "secret-file")),
       headers: this.#headers(fileOf(entry, "headers-file")),
       trust: url.protocol === "https:" ? this.#trust(entry) : {},
@@ -124,7 +133,8 @@ export class HandlerReader {
     const values: T[] = [];
     for (const [index, line] of text.split("\n").entries()) {
       if (/^\s*(#|$)/.test(line)) continue;
-      const value = read(line.trim());
+      const filled = this.#files.variables.fill(line);
+      const value = "text" in filled ? read(filled.text.trim()) : filled.problem;
       if (typeof value === "string") return refuse(`line ${index + 1} ${value}`);
       values.push(value);
     }
@@ -137,7 +147,14 @@ export class HandlerReader {
   }
 }
 
-function fileOf({ settings, values }: HandlerEntry, name: FileName): NamedFile | undefined {
-  const setting = settings.find(({ key }) => key === name);
-  return setting && { path: values[name], source: setting.source };
+function fileOf(entry: HandlerEntry, name: FileName): NamedFile | undefined {
+  const setting = entry.settings.find(({ key }) => key === name);
+  const written = filledIn(entry, name);
+  return setting && { path: entry.values[name], source: setting.source, written };
+}
+
+/** A setting as it is written, if it has variables. */
+function filledIn({ settings }: HandlerEntry, name: string): string | undefined {
+  const value = settings.find(({ key }) => key === name)?.value;
+  return value?.kind === "plain" && value.written !== value.text ? value.written : undefined;
 }

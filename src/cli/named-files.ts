@@ -9,11 +9,14 @@ import { chainOf, readCertificates, readKey } from "../base/pem.ts";
 import type { ConfigurationFiles } from "./configuration-file.ts";
 import type { ConfigurationProblem } from "./configuration-problem.ts";
 import { readSecret } from "./secret.ts";
+import type { Variables } from "./variables.ts";
 
 /** A path, and where the configuration names it. */
 export interface NamedFile {
   readonly path: string;
   readonly source: string;
+  /** Set if the path came from variables. Problems show this instead. */
+  readonly written?: string | undefined;
 }
 
 type Reading<Value> = Value | { readonly problem: string };
@@ -21,9 +24,11 @@ type Reading<Value> = Value | { readonly problem: string };
 /** No method throws: it adds to `problems` and returns `undefined`, as it does without a file. */
 export class NamedFiles {
   readonly problems: ConfigurationProblem[];
+  readonly variables: Variables;
   readonly #files: ConfigurationFiles;
 
-  constructor(files: ConfigurationFiles, problems: ConfigurationProblem[]) {
+  constructor(files: ConfigurationFiles, problems: ConfigurationProblem[], variables: Variables) {
+    this.variables = variables;
     this.#files = files;
     this.problems = problems;
   }
@@ -35,7 +40,9 @@ export class NamedFiles {
   secret(file: NamedFile | undefined, read = readSecret): string | undefined {
     return this.#read(file, (bytes) => {
       const reading = readText(bytes);
-      return "text" in reading ? read(reading.text) : reading;
+      if ("problem" in reading) return reading;
+      if (!/^\$\{\w+\}$/.test(reading.text.trim())) return read(reading.text);
+      return { problem: "holds a variable, which is not filled in here; it must hold the secret" };
     })?.secret;
   }
 
@@ -68,8 +75,8 @@ export class NamedFiles {
     }
   }
 
-  refuse({ path, source }: NamedFile, text: string): undefined {
-    this.problems.push({ source, text: `${path} ${text}` });
+  refuse({ path, source, written = path }: NamedFile, text: string): undefined {
+    this.problems.push({ source, text: `${written} ${text.split(`'${path}'`).join(written)}` });
   }
 
   #read<Value extends object>(

@@ -34,8 +34,14 @@ export interface ValueKind<Value = unknown> {
   readonly meant?: (given: string) => string;
 }
 
-/** Why a text was refused, to finish "it …". */
-export function refusalOf({ problem, range, meant }: ValueKind, given: string): string {
+/** Why a text was refused, to finish "it …". `written`: before variables were filled in. */
+export function refusalOf(
+  { problem, range, meant }: ValueKind,
+  given: string,
+  written = given,
+): string {
+  // Reasons and suggestions may quote the text, and a variable may hold a secret.
+  if (written !== given) return `must be ${range}`;
   return problem?.(given) ?? `must be ${range}${meant?.(given) ?? ""}`;
 }
 
@@ -210,12 +216,15 @@ const passwordInAddress =
   "has a password, which must not stand in the address, where other programs see it; use --log-password-file or PGPASSWORD";
 
 export function logAddress(): ValueKind<string> {
-  const checked = checkedText("own or postgres://USER@HOST/DATABASE", (text) => {
-    if (text === "own") return undefined;
-    const database = readPostgresAddress(text);
-    if ("problem" in database) return database.problem;
-    return database.hasPassword ? passwordInAddress : undefined;
-  });
+  const checked = checkedText(
+    "own or postgres://USER@HOST/DATABASE, without a password",
+    (text) => {
+      if (text === "own") return undefined;
+      const database = readPostgresAddress(text);
+      if ("problem" in database) return database.problem;
+      return database.hasPassword ? passwordInAddress : undefined;
+    },
+  );
   // An empty variable must not fall back to a log on a disk that may not last.
   return { ...checked, named: true, hidden: true };
 }

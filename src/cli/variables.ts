@@ -1,0 +1,41 @@
+/**
+ * Environment variables in the configuration, written as in a Compose file. Unlike there, a missing
+ * variable is a problem, and other dollar signs stay as they are: passwords and URLs have them.
+ */
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+/** `${…}`, or `$NAME` as a word in capitals. A second `$` before either makes it literal. */
+const reference = /\$?\$\{[^{}]*\}?|(?<![\w$])\$?\$[A-Z_][A-Z\d_]*(?![\w$])/g;
+const forms = /^\$(?:(\w+)|\{([A-Za-z_]\w*)(?:(:?[-?])([^{}]*))?\})$/;
+
+export class Variables {
+  /** The names that were referred to. */
+  readonly used = new Set<string>();
+  readonly #environment: Environment;
+
+  constructor(environment: Environment) {
+    this.#environment = environment;
+  }
+
+  /** The text with its variables filled in. A problem finishes "it …", and shows no value. */
+  fill(written: string): { readonly text: string } | { readonly problem: string } {
+    const problems: string[] = [];
+    const text = written.replaceAll(reference, (found) => {
+      if (found.startsWith("$$")) return found.slice(1);
+      const [, bare, name = bare, operator = ":?", fallback = ""] = forms.exec(found) ?? [];
+      if (name === undefined) {
+        problems.push("has a ${ that is neither ${NAME} nor ${NAME:-DEFAULT}");
+        return "";
+      }
+      this.used.add(name);
+      const value = Object.hasOwn(this.#environment, name) ? this.#environment[name] : undefined;
+      if (value !== undefined && (value !== "" || !operator.startsWith(":"))) return value;
+      if (operator.endsWith("?"))
+        problems.push(`needs the variable ${name}, which is ${value === "" ? "empty" : "not set"}`);
+      return fallback;
+    });
+    if (problems.length === 0) return { text };
+    return { problem: `${problems.join(", and ")}; write $$ if the $ is meant literally` };
+  }
+}
