@@ -137,6 +137,8 @@ export const limits = {
   schedulePayloadMaxBytes: 65_536,
   /** Characters of a schedule's pattern, of its time zone and of its placeholder. */
   scheduleTextMaxCount: 512,
+  /** Failing schedules that the status names; the others are only counted. */
+  schedulesShownMaxCount: 20,
   /** With catch-up `none`, a due time still fires if it is no later than this. */
   scheduleGraceMs: 10_000,
   /** First wait before a refused firing is tried again. */

@@ -164,6 +164,10 @@ function deliveryPairs(info: NodeReport["info"]): [string, string][] {
       const form = /^state=(\w+),requests=(\d+),failures=(\d+),(\w+)=(.*)$/;
       return [["Handler", String(value).replace(form, "$4 $5: $1, $2 requests, $3 failed")]];
     }
+    if (name === "truba_schedules_failing" && value !== 0)
+      return [["Schedules", `${value} failing`]];
+    if (name.startsWith("truba_failing_schedule"))
+      return [["Schedule", String(value).replace(/^error=(\w+),schedule=(.*)$/, "$2: $1")]];
     if (!name.startsWith("truba_due")) return [];
     const [, count, ms, kind] =
       /^sessions=(\d+),overdue_ms=(\d+),kind=(.*)$/.exec(String(value)) ?? [];

@@ -28,6 +28,8 @@ export interface ScheduleOptions extends WriteOptions {
   readonly placeholder?: string;
   /** Of the tasks. Default 0. */
   readonly priority?: Int64;
+  /** Of the tasks. Tasks of one group run one at a time, so firings do not overlap. */
+  readonly group?: string;
 }
 
 const createNames: NamesOf<ScheduleOptions> = {
@@ -37,6 +39,7 @@ const createNames: NamesOf<ScheduleOptions> = {
   catchUp: true,
   placeholder: true,
   priority: true,
+  group: true,
   ...writeNames,
 };
 

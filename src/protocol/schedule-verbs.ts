@@ -14,7 +14,7 @@ import {
   page,
   text,
 } from "./field.ts";
-import { queue, task } from "./queue-fields.ts";
+import { queue, task, taskGroup } from "./queue-fields.ts";
 import { defineVerbs } from "./verb-facts.ts";
 
 const short = { max: limits.scheduleTextMaxCount };
@@ -82,6 +82,7 @@ export const scheduleVerbs = defineVerbs(group, {
       payload: payload.option("PAYLOAD"),
       placeholder: placeholder.option("PLACEHOLDER"),
       priority: priority.option("PRIORITY"),
+      group: taskGroup.option("GROUP"),
     },
     response: { created: flag("false if it replaced one") },
     errors: [...targetErrors, "TOOLARGE", "TOOMANY"],
@@ -90,7 +91,13 @@ export const scheduleVerbs = defineVerbs(group, {
     kind: "read",
     help: "A schedule with its payload.",
     request: named,
-    response: { ...info, priority, placeholder: placeholder.orNull(), payload },
+    response: {
+      ...info,
+      priority,
+      group: taskGroup.optional(),
+      placeholder: placeholder.orNull(),
+      payload,
+    },
     errors: ["NOSCHEDULE"],
   },
   "schedule.list": {

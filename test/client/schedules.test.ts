@@ -19,11 +19,12 @@ for (const way of ways)
       const target = here.db.queue(reports);
       const { schedules } = target;
       await target.create();
-      const options = { at: "2999-01-01T01:00:00+01:00", priority: 2n ** 60n };
+      const options = { at: "2999-01-01T01:00:00+01:00", priority: 2n ** 60n, group: "g" };
       assert.equal(await schedules.create("s", { due: "old" }, options), true);
       assert.equal(await schedules.create("s", { due: "né" }, options), false);
-      const { value, priority, nextAtMs } = await schedules.get("s");
+      const { value, priority, nextAtMs, group } = await schedules.get("s");
       assert.deepEqual([value, priority, nextAtMs], [{ due: "né" }, 2n ** 60n, Date.UTC(2999, 0)]);
+      assert.equal(group, "g");
       assert.equal(await schedules.pause("s"), true);
       assert.equal((await schedules.list())[0]?.state, "paused");
       assert.deepEqual(await here.db.schedules(), await schedules.list());

@@ -6,6 +6,7 @@ import { helloVersion } from "../../src/cluster/messages.ts";
 import { checkUpgrade } from "../../src/cluster/upgrade-check.ts";
 import { levelOperation } from "../../src/machines/members/level.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
+import { detached } from "../../src/machines/owner.ts";
 import { finishUpgrade, upgradeNotice } from "../../src/node/upgrade.ts";
 import { type Machine, Machines, threeNodes } from "./machines.ts";
 
@@ -120,6 +121,18 @@ suite("feature levels", () => {
       partition.submitGroup(group, { settle: (_tag, outcome) => outcomes.push(outcome) }, 0);
       assert.match(JSON.stringify(outcomes), /NOTSUPPORTED/);
     }
+  });
+
+  test("a schedule needs level 2 only if it has a group", async () => {
+    const { world, a, restart } = await oldCluster();
+    await restart(a);
+    const request = { schedule: "s", queue: "default", cron: "0/5 * * * *" };
+    const create = (more: object) =>
+      world.time.drive(
+        a.node.requests.call("schedule.create", { ...request, ...more }, { owner: detached }),
+      );
+    await assert.rejects(create({ group: "g" }), { code: "NOTSUPPORTED" });
+    assert.deepEqual(await create({}), { created: true });
   });
 
   test("a node stops at a level that it does not support", async () => {

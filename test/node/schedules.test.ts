@@ -1,11 +1,13 @@
 /** Schedules on a virtual clock: firing times across sleeps, crashes and refusals. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, suite, test } from "node:test";
+import { operationCodes } from "../../src/machines/operation.ts";
 import { detached } from "../../src/machines/owner.ts";
 import { nextStep } from "../../src/machines/schedules/due-times.ts";
-import { stepOperation } from "../../src/machines/schedules/schedule-operation.ts";
-import { keyOf } from "../../src/machines/schedules/schedule-row.ts";
+import { scheduleSlot, stepOperation } from "../../src/machines/schedules/schedule-operation.ts";
+import { encodeSchedule, keyOf } from "../../src/machines/schedules/schedule-row.ts";
 import type { RequestOf, Verb } from "../../src/protocol/requests.ts";
+import { firstFailingSchedules } from "../../src/server/schedule-status.ts";
 import { type RequestsWorld, textOf, worldWithQueue } from "./requests-world.ts";
 
 const minute = 60_000;
@@ -138,10 +140,57 @@ suite("schedules", () => {
     await create({ cron: "@hourly", catchUp: "all" });
     await sleep(2.5 * hour);
     assert.equal((await call("schedule.get", named)).error, "QUEUEFULL");
+    const failing = [{ ...named, kind: null, error: "QUEUEFULL" }];
+    assert.deepEqual(firstFailingSchedules(world.node), failing);
+    await world.stop();
+    await world.start();
+    assert.deepEqual(firstFailingSchedules(world.node), failing);
     await call("queue.alter", { queue: "q", maxSize: null });
     await world.clock.advance(minute);
     assert.equal(await fired(), "01:00 02:00");
     assert.equal((await call("schedule.get", named)).error, null);
+    assert.deepEqual(firstFailingSchedules(world.node), []);
+  });
+
+  test("P10: a stored schedule fires as before, although its timing would be refused now", async () => {
+    const timing = { cron: "0 12 * * ? *", timeZone: "BST" };
+    await assert.rejects(create(timing), { code: "BADVALUE" });
+    const name = { ...named, kind: null };
+    const rest = { atMs: null, catchUp: "all", priority: "0" } as const;
+    const body = encodeSchedule({ ...name, ...timing, ...rest, ...stamped });
+    const slot = scheduleSlot(name);
+    const code = operationCodes.scheduleCreate;
+    world.node
+      .partitionOf(slot)
+      .submit({ code, slot, encode: (writer) => writer.bytesOf(body) }, { settle: () => {} }, 0);
+    await sleep(2 * hour);
+    assert.equal(await fired(), "00:12 01:12");
+  });
+
+  test("tasks get the schedule's group, until it is replaced without one", async () => {
+    await create({ cron: "@hourly", catchUp: "all", group: "g" });
+    assert.equal((await call("schedule.get", named)).group, "g");
+    await sleep(2.5 * hour);
+    await create({ cron: "@hourly" });
+    assert.equal((await call("schedule.get", named)).group, undefined);
+    await sleep(hour);
+    const { tasks } = await call("queue.pop", { queue: "q", count: 10 });
+    assert.deepEqual(
+      tasks.map(({ group, payload }) => [group, textOf(payload).slice(11, 16)]),
+      [
+        ["g", "01:00"],
+        [undefined, "03:00"],
+      ],
+    );
+    for (const wrong of [
+      { group: "" },
+      { group: "g".repeat(256) },
+      { group: "g", queue: undefined, kind: "job" },
+    ])
+      await assert.rejects(create({ cron: "@hourly", ...wrong }), {
+        code: "BADVALUE",
+        message: /^group /,
+      });
   });
 
   test("a leader that does not know the time zone leaves the due time for later", async () => {

@@ -1,9 +1,10 @@
-/** A schedule on three real nodes. */
+/** Schedules on real nodes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connect } from "../../src/client/connect.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
+import { ServerProcess, anyPort, run } from "./fixtures/program.ts";
 
 test("each due time fires once, although the leader and then all nodes are killed", async () => {
   await using cluster = await ProcessCluster.start({ flags: ["--partitions", "1"] });
@@ -26,4 +27,29 @@ test("each due time fires once, although the leader and then all nodes are kille
   const times = tasks.map(({ value }) => Date.parse(Buffer.from(value).toString()));
   const gaps = times.slice(1).map((timeMs, i) => timeMs - (times[i] ?? 0));
   assert.deepEqual(new Set(gaps), new Set([1_000]));
+});
+
+test("the metrics and the status show a schedule that cannot fire", async () => {
+  await using node = await ServerProcess.start({ http: anyPort });
+  await using db = await connect(node.address);
+  const queue = db.queue("reports");
+  await queue.create();
+  await queue.schedules.create("tick", "a", { cron: "* * * * * *" });
+  await queue.delete();
+  const get = (path: string) => fetch(`${node.url}${path}`);
+  const counts = async (count: number) =>
+    (await (await get("/metrics")).text()).includes(`\ntruba_schedules_failing ${count}\n`);
+  await eventually(
+    () => counts(1),
+    () => "the metric does not rise",
+  );
+  const status = (await (await get("/v1/status")).json()) as Record<string, unknown>;
+  assert.deepEqual(
+    [status["failingSchedulesCount"], status["failingSchedules"]],
+    [1, [{ schedule: "tick", queue: "reports", kind: null, error: "NOQUEUE" }]],
+  );
+  const { stdout } = await run(["status", "--address", node.address]);
+  assert.match(stdout, /Schedules:? +1 failing\nSchedule:? +tick of queue reports: NOQUEUE\n/);
+  await queue.schedules.delete("tick");
+  assert.ok(await counts(0));
 });

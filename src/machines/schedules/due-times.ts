@@ -3,9 +3,7 @@
  * of this runs while the log is applied. A leader works out each step and writes it into the log.
  */
 import { Cron } from "croner";
-import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { shown } from "../../base/shown-value.ts";
 import { type Definition, type Schedule, finished, unplanned } from "./schedule-row.ts";
 
 /** The next change of a schedule. */
@@ -31,28 +29,9 @@ export function nextStep(schedule: Schedule, wallMs: number): ScheduleStep {
   }
 }
 
-/** Throws TrubaError BADVALUE unless the time zone is known and the pattern has due times. */
-export function checkPattern(cron: string, timeZone: string): void {
-  try {
-    if (timeZone !== "UTC") Intl.DateTimeFormat("en", { timeZone });
-  } catch {
-    const wanted = "an IANA time zone, such as Europe/Berlin";
-    throw new TrubaError("BADVALUE", `timeZone is ${shown(timeZone)}; it must be ${wanted}`);
-  }
-  const problem = patternProblem(cron);
-  if (problem !== undefined) throw new TrubaError("BADVALUE", `cron is ${shown(cron)}; ${problem}`);
-}
-
-function patternProblem(cron: string): string | undefined {
-  // Croner would read text with a colon as a date.
-  if (cron.includes(":") || !/^(@\w+|\S+(\s+\S+){4,5})$/.test(cron.trim()))
-    return 'it must be [second] minute hour day month weekday, such as "30 3 * * MON-FRI"';
-  try {
-    const first = after(patternOf({ cron, timeZone: "UTC" }), 0);
-    return first === finished ? "no date matches it" : undefined;
-  } catch (error) {
-    return (error as Error).message.replace("CronPattern: ", "");
-  }
+/** Throws Croner's error for a pattern that it cannot read. */
+export function hasDueTimes(cron: string): boolean {
+  return after(patternOf({ cron, timeZone: "UTC" }), 0) !== finished;
 }
 
 function firstDueTime(schedule: Schedule, wallMs: number): number {

@@ -17,9 +17,10 @@ import { slotOf } from "../../placement/slots.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
 import { type Operation, operationCodes } from "../operation.ts";
 import type { Outcome } from "../outcome.ts";
+import { checkedText } from "../queues/queue-request-check.ts";
 import { checkRequest } from "../request-check.ts";
 import { isKindName } from "../sessions/kinds.ts";
-import { type ScheduleStep, checkPattern } from "./due-times.ts";
+import type { ScheduleStep } from "./due-times.ts";
 import {
   type Definition,
   type Schedule,
@@ -27,6 +28,7 @@ import {
   encodeSchedule,
   keyOf,
 } from "./schedule-row.ts";
+import { checkTimeZone, checkedPattern } from "./timing-check.ts";
 
 type ScheduleVerb = VerbOf<"schedule">;
 
@@ -50,6 +52,7 @@ export function scheduleOperation(asked: Extract<AnyRequest, { verb: ScheduleVer
   return {
     code: codes[verb],
     slot: scheduleSlot(name),
+    ...(verb === "schedule.create" && request.group !== undefined && { level: 2 }),
     encode: (writer) => writer.bytesOf(body, 0, body.length),
   };
 }
@@ -105,18 +108,23 @@ function definitionOf(name: ScheduleName, request: RequestOf<"schedule.create">)
     catchUp = "one",
     placeholder = null,
     priority = 0,
+    group,
   } = request;
   const payload = asBuffer(request.payload ?? new Uint8Array());
   if ((cron === null) === (atMs === null)) refuse("a schedule needs exactly one of cron and at");
-  if (cron !== null) checkPattern(cron, timeZone);
+  if (cron !== null) checkTimeZone(timeZone);
   else if (request.timeZone !== undefined)
     refuse("timeZone goes with cron; a moment has its own offset");
   if (name.kind !== null && request.priority !== undefined)
     refuse("priority goes with a queue; sessions have none");
+  if (name.kind !== null && group !== undefined)
+    refuse("group goes with a queue; sessions have none");
+  if (group !== undefined) checkedText("group", group, limits.taskGroupMaxBytes);
   if (placeholder !== null && (placeholder === "" || !payload.includes(placeholder)))
     refuse(`placeholder is ${shown(placeholder)}; it must be a part of the payload`);
-  const timing = { cron, timeZone: cron === null ? null : timeZone, atMs, catchUp };
-  return { ...name, ...timing, priority: String(priority), placeholder, payload };
+  const pattern = cron === null ? null : checkedPattern(cron);
+  const timing = { cron: pattern, timeZone: cron === null ? null : timeZone, atMs, catchUp };
+  return { ...name, ...timing, priority: String(priority), group, placeholder, payload };
 }
 
 function refuse(text: string): never {

@@ -1,6 +1,7 @@
 /** Reads of schedules. */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
+import { present } from "../../base/present.ts";
 import { partitionOfSlot } from "../../placement/slots.ts";
 import { parseInt64 } from "../../protocol/int64.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
@@ -36,6 +37,7 @@ export function readSchedules(
   return {
     ...infoOf(found),
     priority: must(parseInt64(found.priority)),
+    ...present({ group: found.group }),
     placeholder: found.placeholder,
     payload: Buffer.from(found.payload),
   };

@@ -15,6 +15,8 @@ export interface Definition
   extends ScheduleName, Pick<ScheduleInfo, "cron" | "timeZone" | "atMs" | "catchUp"> {
   /** In decimal digits, because JSON has no numbers of 64 bits. */
   readonly priority: string;
+  /** Needs feature level 2. Without a group the JSON lacks this member, as at level 1. */
+  readonly group?: string | undefined;
   readonly placeholder: string | null;
   readonly payload: Buffer;
 }
@@ -49,6 +51,7 @@ const members: (keyof Schedule)[] = [
   "atMs",
   "catchUp",
   "priority",
+  "group",
   "placeholder",
   "version",
   "paused",

@@ -6,10 +6,14 @@ import { type Schedule, decodeSchedule, encodeSchedule, finished, keyOf } from "
 
 const tableId = 24;
 
+export type FailingSchedule = Pick<Schedule, "schedule" | "queue" | "kind" | "error">;
+
 export class ScheduleTable {
   readonly #table: Table;
   /** (wall time, address). Addresses differ between copies, so applying must not use this order. */
   readonly #steps = new SortedRows(2);
+
+  readonly #failing = new Map<string, FailingSchedule>();
 
   constructor(state: State) {
     this.#table = state.addTable(tableId);
@@ -25,6 +29,11 @@ export class ScheduleTable {
 
   get count(): number {
     return this.#table.count;
+  }
+
+  /** The schedules whose last attempt to fire failed, by key. */
+  get failing(): ReadonlyMap<string, FailingSchedule> {
+    return this.#failing;
   }
 
   /** Wall time of the first step; Infinity if there is none. */
@@ -74,8 +83,13 @@ export class ScheduleTable {
   }
 
   #index(change: "add" | "delete", address: number): void {
-    const { paused, nextAtMs, retryAtMs } = this.#at(address);
+    const row = this.#at(address);
+    const { schedule, queue, kind, error, paused, nextAtMs, retryAtMs } = row;
     if (!paused && nextAtMs !== finished)
       this.#steps[change](Math.max(nextAtMs, retryAtMs), address);
+    if (error === null) return;
+    const key = keyOf(row).toString();
+    if (change === "add") this.#failing.set(key, { schedule, queue, kind, error });
+    else this.#failing.delete(key);
   }
 }

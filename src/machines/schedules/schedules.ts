@@ -4,6 +4,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
+import { present } from "../../base/present.ts";
 import { tagOfKey } from "../../placement/tags.ts";
 import { parseInt64 } from "../../protocol/int64.ts";
 import type { State } from "../../state/state.ts";
@@ -87,7 +88,7 @@ export class ScheduleMachine implements Machine {
       known !== undefined && hasSameTiming(known, definition)
         ? known
         : { paused: false, lastAtMs: 0, firings: 0, ...known, ...fromNow(moment) };
-    this.#put({ ...progress, ...definition, ...noError }, moment);
+    this.#put({ ...progress, ...definition, group: definition.group, ...noError }, moment);
     return changed(known === undefined);
   }
 
@@ -117,7 +118,7 @@ export class ScheduleMachine implements Machine {
   }
 
   #fire(definition: Definition, dueAtMs: number, moment: Moment): Outcome {
-    const { schedule, queue, kind } = definition;
+    const { schedule, queue, kind, group } = definition;
     const payload = payloadAt(definition, dueAtMs);
     if (queue === null) {
       const tag = must(tagOfKey(schedule));
@@ -127,7 +128,7 @@ export class ScheduleMachine implements Machine {
     const priority = must(parseInt64(definition.priority));
     this.#writer ??= new OperationWriter();
     this.#writer.write(
-      queueOperation("queue.push", { queue, payload, priority }, detached),
+      queueOperation("queue.push", { queue, payload, priority, ...present({ group }) }, detached),
       undefined,
     );
     const push = new OperationReader();

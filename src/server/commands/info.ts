@@ -6,6 +6,7 @@ import { type PlainCommand, redisVersion } from "../command.ts";
 import { databaseInfo } from "../database-state.ts";
 import { kindStatuses } from "../kind-status.ts";
 import type { RespClient } from "../resp/resp-client.ts";
+import { failingSchedulesCount, firstFailingSchedules } from "../schedule-status.ts";
 import type { ServerContext } from "../server-context.ts";
 import { clusterIdText } from "./cluster.ts";
 
@@ -179,13 +180,18 @@ function truba(context: ServerContext): readonly InfoLine[] {
   ];
 }
 
-/** A line per kind with due sessions, and per handler. Names come last: they may hold commas. */
+/** Due sessions, failing schedules and handlers. Names come last: they may hold commas. */
 function delivery({ node, deliveries }: ServerContext): readonly InfoLine[] {
   const kinds = kindStatuses(node).filter(({ due }) => due > 0);
   return [
     ...kinds.map(({ kind, due, overdueMs }, i): InfoLine => [
       `truba_due${i}`,
       `sessions=${due},overdue_ms=${overdueMs},kind=${kind}`,
+    ]),
+    ["truba_schedules_failing", failingSchedulesCount(node)],
+    ...firstFailingSchedules(node).map(({ schedule, queue, kind, error }, i): InfoLine => [
+      `truba_failing_schedule${i}`,
+      `error=${error},schedule=${schedule} of ${queue === null ? `kind ${kind}` : `queue ${queue}`}`,
     ]),
     ...(deliveries?.status() ?? []).map(({ source, name, up, requests, failures }, i): InfoLine => [
       `truba_handler${i}`,

@@ -8,6 +8,7 @@ import type { Partition } from "../../partition/partition.ts";
 import { connectionMetrics } from "../database-state.ts";
 import { unready } from "../heartbeat.ts";
 import { kindStatuses } from "../kind-status.ts";
+import { failingSchedulesCount } from "../schedule-status.ts";
 import type { ServerContext } from "../server-context.ts";
 import { documentMetrics } from "./document-metrics.ts";
 import { type Metric, metric, metricsOfEach, samplesBy } from "./metrics-registry.ts";
@@ -219,6 +220,9 @@ function machineMetrics(node: Node): readonly Metric[] {
     ),
     metric("truba_sessions", "Sessions, by state.", () =>
       samplesBy("state", stateTotals(node).sessions),
+    ),
+    metric("truba_schedules_failing", "Schedules whose last attempt to fire failed.", () =>
+      failingSchedulesCount(node),
     ),
   ];
 }

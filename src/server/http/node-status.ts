@@ -8,6 +8,7 @@ import { databaseStatus } from "../database-state.ts";
 import { addressText } from "../../client/addresses.ts";
 import { heartbeatOf, membersOf } from "../heartbeat.ts";
 import { kindStatuses } from "../kind-status.ts";
+import { failingSchedulesCount, firstFailingSchedules } from "../schedule-status.ts";
 import type { ServerContext } from "../server-context.ts";
 import { clusterIdSchema, membersSchema } from "./cluster-schemas.ts";
 import { kindName, verbSchemas } from "./verb-schemas.ts";
@@ -97,6 +98,17 @@ export const statusSchema = object({
       overdueMs: numberOf("how long the oldest of those has waited"),
     }),
   ),
+  failingSchedulesCount: numberOf("schedules whose last attempt to fire failed"),
+  failingSchedules: z
+    .array(
+      verbSchemas["schedule.get"].response.pick({
+        schedule: true,
+        queue: true,
+        kind: true,
+        error: true,
+      }),
+    )
+    .meta({ description: "the first of them, by name" }),
   handlers: z.array(
     object({
       source: z.enum(["kind", "queue"]).meta({ description: "whose handler it is" }),
@@ -191,6 +203,8 @@ export function statusOf(
     queuesCount,
     queues: firstQueues(node),
     kinds: kindStatuses(node),
+    failingSchedulesCount: failingSchedulesCount(node),
+    failingSchedules: firstFailingSchedules(node),
     handlers: context.deliveries?.status() ?? [],
   };
 }
