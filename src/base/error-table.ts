@@ -43,7 +43,8 @@ export const errorKinds = {
   CROSSSLOT: {
     status: 400,
     retryable: false,
-    meaning: "The keys of an atomic group are not on one partition. Give them one {tag}.",
+    meaning:
+      "The keys of an atomic group are not on one partition. Give them one {tag}, or create the database with --partitions 1.",
   },
   EXECABORT: {
     status: 409,

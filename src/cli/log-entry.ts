@@ -37,6 +37,7 @@ const withKey: readonly number[] = [
   operationCodes.recordGet,
   operationCodes.recordCheck,
   operationCodes.recordExpire,
+  operationCodes.recordIncrement,
 ];
 
 /** `undefined` for the empty entry that begins a term. Throws if this version cannot decode it. */

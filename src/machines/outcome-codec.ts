@@ -18,6 +18,7 @@ import { type Outcome, done, recordStatuses, sessionStatuses } from "./outcome.t
  *     settled  u8 10, u32 settled, f64 lease end, u16 lost, f64 for each
  *     count    u8 11, f64 count
  *     session  u8 12, u8 status, f64 epoch, f64 due, f64 records, f64 bytes, u8 id bytes, id
+ *     integer  u8 13, i64 value
  */
 export function encodeOutcome(outcome: Outcome): Buffer {
   switch (outcome.kind) {
@@ -85,6 +86,11 @@ export function encodeOutcome(outcome: Outcome): Buffer {
       bytes[34] = id.length;
       return Buffer.concat([bytes, id]);
     }
+    case "integer": {
+      const bytes = Buffer.alloc(9, 13);
+      bytes.writeBigInt64LE(outcome.value, 1);
+      return bytes;
+    }
     case "tasks":
     case "sessions":
       throw new Error(`an outcome of kind ${outcome.kind} is not remembered`);
@@ -144,7 +150,7 @@ export function decodeNext(cursor: OutcomeCursor): Outcome {
   }
 }
 
-/** The kinds that queues and sessions brought. */
+/** The kinds of queues, sessions and counters. */
 function decodeLater(kind: number, cursor: OutcomeCursor): Outcome {
   const { bytes, at } = cursor;
   switch (kind) {
@@ -180,6 +186,9 @@ function decodeLater(kind: number, cursor: OutcomeCursor): Outcome {
         session: bytes.toString("utf8", at + 34, at + 34 + idBytes),
       };
     }
+    case 13:
+      cursor.at += 8;
+      return { kind: "integer", value: bytes.readBigInt64LE(at) };
     default:
       throw new Error(`a stored outcome has the unknown kind ${kind}`);
   }

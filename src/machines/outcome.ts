@@ -35,6 +35,12 @@ export interface ValueOutcome {
   readonly expiresAtMs?: number;
 }
 
+/** The value of a record after an increment. */
+export interface IntegerOutcome {
+  readonly kind: "integer";
+  readonly value: bigint;
+}
+
 /** Any error inside the server, even before the log. The library throws it as a TrubaError. */
 export interface ErrorOutcome {
   readonly kind: "error";
@@ -138,6 +144,7 @@ export type Outcome =
   | SessionOutcome
   | SessionsOutcome
   | ValueOutcome
+  | IntegerOutcome
   | ErrorOutcome
   | GroupOutcome
   | AbortedOutcome

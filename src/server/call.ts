@@ -2,7 +2,6 @@
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { shown } from "../base/shown-value.ts";
-import { errorOutcome } from "../machines/outcome.ts";
 
 /** Arguments 0 (the name) to `count` - 1, each the bytes start(i) to end(i) of `buffer`. */
 export interface Call {
@@ -108,5 +107,3 @@ export function quoted(call: Call, index: number): string {
 export function checkSyntax(condition: boolean): asserts condition {
   if (!condition) throw new TrubaError("ERR", "syntax error");
 }
-
-export const notInteger = errorOutcome("ERR", "value is not an integer or out of range");

@@ -37,6 +37,7 @@ const flat = fc.oneof(
       leaseEndsAtMs: version,
     }),
     outcomes("count", { count: version }),
+    outcomes("integer", { value: fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }) }),
   ),
   outcomes("session", {
     status: fc.constantFrom(...sessionStatuses),

@@ -14,20 +14,21 @@ import {
   RunningProcess,
   ServerProcess,
 } from "./fixtures/program.ts";
-import { allowedDifferences, sameScripts } from "./fixtures/redis-scripts.ts";
+import { allowedDifferences, sameScripts, sameTextScripts } from "./fixtures/redis-scripts.ts";
 
 function shown(reply: RespReply): string {
   if (reply instanceof RespError) return `-${reply.code}`;
   if (reply instanceof Map) return `{${[...reply].map(shown).join(" ")}}`;
   if (Array.isArray(reply)) return `[${reply.map(shown).join(" ")}]`;
   if (typeof reply === "string") return `+${reply}`;
+  if (typeof reply === "bigint") return String(reply);
   return JSON.stringify(Buffer.isBuffer(reply) ? reply.toString("latin1") : reply);
 }
 
 /** The answers of each script. Commands that follow each other on one connection are pipelined. */
 async function play(
   scripts: readonly string[],
-  at: { port: number; otherPort?: number; version: string },
+  at: { port: number; otherPort?: number; version: string; withTexts?: boolean },
 ): Promise<string[][]> {
   using own = await Client.connect(at.port);
   using other = await Client.connect(at.otherPort ?? at.port);
@@ -40,7 +41,9 @@ async function play(
       if (words[0] === "other") await answers.at(-1)?.then(() => other.call(...words.slice(1)));
       else answers.push(...own.pipeline([words]));
     }
-    all.push((await Promise.all(answers)).map(shown));
+    const textAfter = (reply: RespReply): string =>
+      at.withTexts === true && reply instanceof RespError ? ` ${reply.text}` : "";
+    all.push((await Promise.all(answers)).map((reply) => shown(reply) + textAfter(reply)));
   }
   return all;
 }
@@ -86,7 +89,7 @@ suite("beside redis-server", { skip: notBuilt || missing("redis-server") }, () =
     scripts: readonly string[],
     at: Parameters<typeof play>[1],
   ): Promise<void> {
-    const wanted = await play(scripts, { port, version: at.version });
+    const wanted = await play(scripts, { ...at, port, otherPort: port });
     const got = await play(scripts, at);
     const rows = scripts.map((script, i) => ({
       script,
@@ -101,6 +104,9 @@ suite("beside redis-server", { skip: notBuilt || missing("redis-server") }, () =
 
   test("a node alone answers the same, in RESP2", () =>
     compare(sameScripts, { port: cluster.node(0).port, version: "2" }));
+
+  test("counters and bad expiries get the same answers and error texts", () =>
+    compare(sameTextScripts, { port: cluster.node(0).port, version: "2", withTexts: true }));
 
   test("the allowed differences are as the table says", async () => {
     const scripts = allowedDifferences.map(([script]) => script);

@@ -37,6 +37,23 @@ suite("habits of Redis' users", () => {
       assert.equal(await follower.ask("MULTI; EXEC"), "+OK *-1");
     }));
 
+  test("P3: an increment with a request id is done once, and answers the same again", () =>
+    withFollower(async ({ follower, leader }) => {
+      const once = "INCRBY n 9007199254740993 REQUEST a";
+      assert.equal(await follower.ask(`${once}; DECR n`), ":9007199254740993 :9007199254740992");
+      assert.equal(await leader.ask(`${once}; GET n`), ":9007199254740993 9007199254740992");
+      assert.match(await leader.ask("INCR n REQUEST a"), /^-REQUESTREUSED/);
+      const group = "MULTI; REQUEST b; INCR m; INCR m; EXEC";
+      assert.match(await follower.ask(`${group}; ${group}; GET m`), /:1 :2 .* :1 :2 2$/);
+      const aborted = "SET {t}a x; MULTI; INCR {t}b; INCR {t}a; EXEC; EXISTS {t}b";
+      assert.match(await follower.ask(aborted), /EXECABORT ERR 1 value is not an integer.* :0$/);
+    }));
+
+  test("RECORD.SET keeps BADVALUE for a bad expiry, which the library reports", () =>
+    withFollower(async ({ follower }) => {
+      assert.match(await follower.ask("RECORD.SET a v PX 0"), /^-BADVALUE PX is "0"/);
+    }));
+
   test("P5: FLUSHALL deletes many records on every copy and leaves tasks", () =>
     withFollower(async ({ follower, leader }) => {
       const sets = Array.from({ length: 3_000 }, (_, i) => `SET \xff${i} v`);

@@ -119,6 +119,13 @@ export function encodeRecordExpire(writer: OperationWriter, key: RecordKey, expi
   encodeWhole(writer, key);
 }
 
+/** Writes an INCREMENT's body: u8 0, u8 key bytes, key, [whole key], i64 amount. */
+export function encodeRecordIncrement(writer: OperationWriter, key: RecordKey, by: bigint): void {
+  encodeRecordGet(writer, key);
+  writer.u32(Number(BigInt.asUintN(32, by)));
+  writer.u32(Number(BigInt.asUintN(32, by >> 32n)));
+}
+
 /** A CHECK's body: u8 0, u8 key bytes, key, f64 required version (0 = no record), [whole key]. */
 export function encodeRecordCheck(writer: OperationWriter, key: RecordKey, version: number): void {
   writer.u8(0);

@@ -15,6 +15,7 @@ import {
   encodeRecordDelete,
   encodeRecordExpire,
   encodeRecordGet,
+  encodeRecordIncrement,
   encodeRecordSet,
   plainSet,
 } from "./record-encoding.ts";
@@ -34,6 +35,7 @@ export class RecordOperation implements Operation {
   #deletion: DeleteFields | undefined;
   #version: number | undefined;
   #expiry: Expiry | undefined;
+  #amount = 0n;
   readonly #value = { source: noValue as Buffer, start: 0, end: 0 };
 
   /** Begins as a read of this key. Throws TrubaError BADKEY. */
@@ -90,6 +92,13 @@ export class RecordOperation implements Operation {
     return this;
   }
 
+  /** `amount` has 64 bits, with a sign. */
+  increment(amount: bigint): this {
+    this.code = operationCodes.recordIncrement;
+    this.#amount = amount;
+    return this;
+  }
+
   encode(writer: OperationWriter): void {
     const { code, key } = this;
     if (code === operationCodes.recordSet) encodeRecordSet(writer, key, this.#options, this.#value);
@@ -99,6 +108,8 @@ export class RecordOperation implements Operation {
       encodeRecordExpire(writer, key, must(this.#expiry));
     else if (code === operationCodes.recordCheck)
       encodeRecordCheck(writer, key, must(this.#version));
+    else if (code === operationCodes.recordIncrement)
+      encodeRecordIncrement(writer, key, this.#amount);
     else encodeRecordGet(writer, key);
   }
 }

@@ -16,6 +16,7 @@ import type { Table } from "../../state/table.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
 import type { Outcome, RecordOutcome, RecordStatus, ValueOutcome } from "../outcome.ts";
+import { incremented } from "./counter.ts";
 import {
   flagNx,
   flagXx,
@@ -40,6 +41,7 @@ export class RecordMachine implements TimedMachine {
     operationCodes.recordGet,
     operationCodes.recordCheck,
     operationCodes.recordExpire,
+    operationCodes.recordIncrement,
   ];
   readonly #table: Table;
   /** (expiry, version) → row address. */
@@ -77,6 +79,8 @@ export class RecordMachine implements TimedMachine {
       return this.#check(operation, keyStart, keyBytes);
     if (operation.code === operationCodes.recordExpire)
       return this.#expire(operation, moment, flags, keyStart, keyBytes);
+    if (operation.code === operationCodes.recordIncrement)
+      return this.#increment(operation, moment, keyStart, keyBytes);
     return this.#valueAt(this.find(operation.buffer, keyStart, keyBytes));
   }
 
@@ -243,6 +247,32 @@ export class RecordMachine implements TimedMachine {
     buffer.writeDoubleLE(expiry, body + 8);
     table.put(address);
     return old ?? recordOutcome("updated", moment.number);
+  }
+
+  /** The record keeps its expiry. */
+  #increment(
+    operation: OperationReader,
+    moment: Moment,
+    keyStart: number,
+    keyBytes: number,
+  ): Outcome {
+    const { buffer: source, at, end } = operation;
+    const amountAt = end - 8;
+    const old = this.view(this.find(source, keyStart, keyBytes));
+    const outcome = incremented(old.value, source.readBigInt64LE(amountAt));
+    if (outcome.kind === "error") return outcome;
+    const text = String(outcome.value);
+    const valueAt = bodyHeaderBytes + amountAt - at;
+    const table = this.#table;
+    const address = table.prepare(source, keyStart, keyBytes, valueAt + text.length);
+    const buffer = table.slab.buffer(address);
+    const body = table.bodyStart(address);
+    buffer.writeDoubleLE(moment.number, body);
+    buffer.writeDoubleLE(old.expiresAtMs ?? 0, body + 8);
+    source.copy(buffer, body + bodyHeaderBytes, at, amountAt);
+    buffer.write(text, body + valueAt, "latin1");
+    table.put(address);
+    return outcome;
   }
 
   /** A copy of the record at an address; 0 = none. */

@@ -1,7 +1,8 @@
 /** Connection commands, which stock Redis clients send before their first request. */
 import { TrubaError } from "../../base/errors.ts";
 import { errorOf, errorOutcome } from "../../machines/outcome.ts";
-import { type Call, bytesOf, checkSyntax, integerOf, isWord, notInteger, textOf } from "../call.ts";
+import { notInteger } from "../../machines/records/counter.ts";
+import { type Call, bytesOf, checkSyntax, integerOf, isWord, textOf } from "../call.ts";
 import { type Command, redisVersion, wrongArity } from "../command.ts";
 import { writeResponse } from "../resp/response-writer.ts";
 import type { RespClient } from "../resp/resp-client.ts";

@@ -1,8 +1,9 @@
 /** Commands about the nodes of the cluster. None of them needs a majority. */
 import { TrubaError } from "../../base/errors.ts";
 import { errorOf } from "../../machines/outcome.ts";
+import { notInteger } from "../../machines/records/counter.ts";
 import { placeOfSlot } from "../../node/key-place.ts";
-import { type Call, integerOf, notInteger } from "../call.ts";
+import { type Call, integerOf } from "../call.ts";
 import type { Command } from "../command.ts";
 import { heartbeatOf, membersOf } from "../heartbeat.ts";
 import { keyAt } from "../record-read.ts";

@@ -1,6 +1,8 @@
 /** Parses the options of Redis' record writes. Every function throws TrubaError ERR or BADVALUE. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
+import { errorOf } from "../../machines/outcome.ts";
+import { counterOf, notInteger } from "../../machines/records/counter.ts";
 import {
   type SetFields,
   flagLater,
@@ -9,7 +11,8 @@ import {
   flagXx,
   plainSet,
 } from "../../machines/records/record-encoding.ts";
-import { type Call, bytesOf, checkSyntax, integerOf, isWord, quoted } from "../call.ts";
+import { int64Max, int64Min, parseInt64 } from "../../protocol/int64.ts";
+import { type Call, bytesOf, checkSyntax, integerOf, isWord, quoted, textOf } from "../call.ts";
 
 /** How an expiry is given. */
 export interface ExpiryUnit {
@@ -26,6 +29,7 @@ const expiryUnits: readonly ExpiryUnit[] = [
   { name: "EXAT", ms: 1_000, isMoment: true },
   { name: "PXAT", ms: 1, isMoment: true },
 ];
+const aboutNowMs = BigInt(Date.UTC(2026, 0));
 const setConditions = Object.entries({
   NX: "nx",
   XX: "xx",
@@ -72,10 +76,13 @@ export function expiryFlagsOf(call: Call): number {
   let flags = 0;
   for (let i = 3; i < call.count; i++) {
     const found = expiryConditions.find(([word]) => isWord(call, i, word));
-    checkSyntax(found !== undefined);
+    if (found === undefined) refuse(`Unsupported option ${quoted(call, i).slice(1, -1)}`);
     flags |= found[1];
   }
-  checkSyntax(flags === flagNx || [0, flagLater, flagSooner].includes(flags & ~flagXx));
+  if ((flags & flagNx) !== 0 && flags !== flagNx)
+    refuse("NX and XX, GT or LT options at the same time are not compatible");
+  if ((flags & flagLater) !== 0 && (flags & flagSooner) !== 0)
+    refuse("GT and LT options at the same time are not compatible");
   return flags;
 }
 
@@ -86,10 +93,42 @@ export function expiryUnitAt(call: Call, index: number): ExpiryUnit {
   return unit;
 }
 
-/** An argument as an expiry in ms. `min`: the least number that it may be. */
-export function expiryMsAt(call: Call, index: number, unit: ExpiryUnit, min = 1): number {
+/**
+ * An argument as an expiry in ms. What Redis refuses gets its error, except in RECORD.SET, whose
+ * errors reach the library. `allowsPast`: the number may be 0 or negative.
+ */
+export function expiryMsAt(
+  call: Call,
+  index: number,
+  unit: ExpiryUnit,
+  allowsPast = false,
+): number {
   const max = (limits.expiryMaxSeconds * (unit.isMoment ? 2 : 1) * 1_000) / unit.ms;
-  return numberAt(call, index, unit.name, min, max) * unit.ms;
+  const usual = integerOf(call, index) ?? 0;
+  if (usual >= 1 && usual <= max) return usual * unit.ms;
+  if (!isWord(call, 0, "RECORD.SET")) {
+    const number = parseInt64(textOf(call, index).replace(/^\+(?=\d)/, ""));
+    if (number === undefined) throw errorOf(notInteger);
+    const ms = BigInt(number) * BigInt(unit.ms);
+    // Redis adds the present time to a duration, and the sum must have 64 bits.
+    const overflows = ms < int64Min || ms > int64Max - (unit.isMoment ? 0n : aboutNowMs);
+    if (overflows || (ms <= 0n && !allowsPast))
+      refuse(`invalid expire time in '${textOf(call, 0).toLowerCase()}' command`);
+    if (ms <= 0n) return Number(ms);
+  }
+  return numberAt(call, index, unit.name, 1, max) * unit.ms;
+}
+
+/** The amount in `INCRBY key amount`; with `sign` -1, in DECRBY. */
+export function amountOf(call: Call, sign: bigint): bigint {
+  const amount = counterOf(bytesOf(call, 2));
+  if (amount === undefined) throw errorOf(notInteger);
+  if (amount * sign > int64Max) refuse("decrement would overflow");
+  return amount * sign;
+}
+
+function refuse(text: string): never {
+  throw new TrubaError("ERR", text);
 }
 
 function numberAt(call: Call, index: number, name: string, min: number, max: number): number {

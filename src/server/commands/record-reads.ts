@@ -2,7 +2,8 @@
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { type ValueOutcome, errorOutcome } from "../../machines/outcome.ts";
-import { type Call, integerOf, notInteger } from "../call.ts";
+import { notInteger } from "../../machines/records/counter.ts";
+import { type Call, integerOf } from "../call.ts";
 import { type CommandFacts, type ReadCommand, keysCount } from "../command.ts";
 import { findRecord, keyAt, viewRecord } from "../record-read.ts";
 import { writeResponse } from "../resp/response-writer.ts";

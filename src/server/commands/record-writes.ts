@@ -1,6 +1,7 @@
 /**
  * Writes of records: Redis' own, with its replies, and RECORD.*, with status, copies and version.
  */
+import { assert } from "../../base/assert.ts";
 import { type Outcome, outcomeOf } from "../../machines/outcome.ts";
 import { type Expiry, flagOld, flagXx, plainSet } from "../../machines/records/record-encoding.ts";
 import {
@@ -16,6 +17,7 @@ import { writeResponse } from "../resp/response-writer.ts";
 import type { RespClient } from "../resp/resp-client.ts";
 import {
   type ExpiryUnit,
+  amountOf,
   expiryFlagsOf,
   expiryMsAt,
   expiryUnitAt,
@@ -123,7 +125,7 @@ function exact(command: Omit<WriteCommand, "arity">): WriteCommand {
     arity: -count,
     usage: `${command.usage} [REQUEST id]`,
     parse(call, client) {
-      checkSyntax(call.count === count);
+      if (call.count !== count) throw wrongArity(command.name);
       return command.parse(call, client);
     },
   };
@@ -152,7 +154,7 @@ function expire(name: string, unit: ExpiryUnit): WriteCommand {
     help: "Sets a record's expiry; 1 if so. NX: if it had none, XX: if it had one, GT: if later, LT: if sooner. A past time deletes it.",
     parse(call, client) {
       const flags = expiryFlagsOf(call);
-      const ms = expiryMsAt(call, 2, unit, -1_000_000_000);
+      const ms = expiryMsAt(call, 2, unit, true);
       return recordAt(call, client).expire({ ms, isMoment: unit.isMoment, flags });
     },
     render: renderDone,
@@ -171,6 +173,22 @@ function deleteIfEqual(name: string, usage: string): WriteCommand {
       return recordAt(call, client).delete(undefined, { value: bytesOf(call, call.count - 1) });
     },
     render: renderDone,
+  });
+}
+
+function increment(name: string, usage: string, sign: bigint): WriteCommand {
+  return exact({
+    ...setting,
+    name,
+    since: "0.5.0",
+    usage,
+    help: `${sign > 0n ? "Increments" : "Decrements"} a signed 64-bit integer and answers the result. A missing record counts as 0; an expiry is kept.`,
+    parse: (call, client) =>
+      recordAt(call, client).increment(call.count === 2 ? sign : amountOf(call, sign)),
+    render(outcome, reply) {
+      assert(outcome.kind === "integer", "an increment answers an integer");
+      reply.integer(outcome.value);
+    },
   });
 }
 
@@ -219,6 +237,10 @@ export const recordWrites: readonly WriteCommand[] = [
     parse: (call, client) => setAt(call, client).with({ ...plainSet, condition: "nx" }),
     render: renderDone,
   }),
+  increment("INCR", "key", 1n),
+  increment("DECR", "key", -1n),
+  increment("INCRBY", "key amount", 1n),
+  increment("DECRBY", "key amount", -1n),
   deleteIfEqual("DELEX", "key IFEQ value"),
   deleteIfEqual("DELIFEQ", "key value"),
   expire("EXPIRE", { name: "seconds", ms: 1_000, isMoment: false }),

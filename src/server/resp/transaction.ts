@@ -34,7 +34,7 @@ interface Queued {
 
 const crossSlot = errorOutcome(
   "CROSSSLOT",
-  "the keys of a group must be on one partition; give them one {tag}",
+  "the keys of a group must be on one partition; give them one {tag}, or create the database with --partitions 1",
 );
 
 export class Transaction implements OperationGroup {

@@ -29,7 +29,7 @@ export const substitutes: readonly (readonly [names: string, advice: string])[] 
     "there are no scripts; use WATCH and MULTI, or DELEX key IFEQ token to release a lock",
   ],
   [
-    "INCR INCRBY INCRBYFLOAT DECR DECRBY APPEND SETRANGE SETBIT BITFIELD",
+    "INCRBYFLOAT APPEND SETRANGE SETBIT BITFIELD",
     "use RECORD.GET, then SET with IFVERSION, and repeat if it answers nil",
   ],
   [
