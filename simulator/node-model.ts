@@ -240,6 +240,8 @@ export function textOfOutcome(outcome: Outcome): string {
       return `aborted ${outcome.index} ${outcome.code}`;
     case "error":
       return `error ${outcome.code}`;
+    case "integer":
+      return `integer ${outcome.value}`;
     case "done":
       return "done";
     // Of queues and sessions, which this simulation does not play.
