@@ -355,7 +355,7 @@ export class Requests {
     if (other < 0) return partition;
     throw new TrubaError(
       "CROSSSLOT",
-      `requests 0 and ${other} of the group are on different partitions; give their keys one {tag}`,
+      `requests 0 and ${other} of the group are on different partitions; give their keys one {tag}, or create the database with --partitions 1`,
     );
   }
 
