@@ -37,6 +37,33 @@ suite("truba repl from a pipe", { skip: notBuilt }, () => {
 
   const port = (): string[] => ["-P", String(server.port)];
 
+  test("record get, set and delete take any key, and so do counters", async () => {
+    const steps = [
+      ["record set {trip-7}result 'hotel booked' NX PX 60000", "Created (1 replicas)"],
+      ["record get {trip-7}result", "hotel booked"],
+      ["GET {trip-7}result", "Error: Key is not a proper UUID4"],
+      ["record set {trip-7}result other NX", "Error: the record exists with version N"],
+      ["record delete {trip-7}result", "Deleted (1 replicas)"],
+      ["record delete {trip-7}result", "Not found"],
+      ["record set {trip-7}result other XX", "Error: the record does not exist"],
+      [String.raw`record set "ключ a\tb" 5`, "Created (1 replicas)"],
+      ["RECORD.GET 'ключ a\tb'", "5"],
+      ["incrby 'ключ a\tb' 9007199254740990", "9007199254740995"],
+      ["DECR hits REQUEST once", "-1"],
+      ["DECR hits REQUEST once", "-1"],
+      ["INCRBY hits", "Error: invalid command; usage: INCRBY key amount"],
+    ];
+    const { stdout } = await piped(port(), steps.map(([line]) => line).join("\n"));
+    assert.deepEqual(
+      stdout
+        .toString()
+        .replace(/version \d+/, "version N")
+        .trimEnd()
+        .split("\n"),
+      steps.map(([, answer]) => answer),
+    );
+  });
+
   test("answers only, one for each command, exit code 0 when all succeeded", async () => {
     const lines = [`SET ${key} ${value}`, "", `GET ${key}`, `DELETE ${key}`, `GET ${key}`];
     const { code, stdout, stderr } = await piped(port(), `${lines.join("\n")}\n`);

@@ -32,8 +32,10 @@ export function answerOf(request: TypedRequest, reply: RespReply, screen: Screen
   if (reply instanceof RespError) return errorAnswer(reply.text === "" ? reply.code : reply.text);
   if (request.verb === "WHERE") return { text: placeText(reply), succeeded: true };
   const fields = fieldsOf(reply);
-  if (request.verb === "GET") return valueAnswer(fields, screen);
-  if (request.verb === "SET" || request.verb === "DELETE") return recordAnswer(fields);
+  const name = request.verb.replace("record.", "").toUpperCase();
+  if (name === "GET") return valueAnswer(fields, screen);
+  if (name === "SET" || name === "DELETE") return recordAnswer(fields);
+  if (isNumber(reply)) return { text: plainText(reply), succeeded: true };
   return { text: verbText(fields, screen), succeeded: true };
 }
 
@@ -57,6 +59,11 @@ const recordTexts: ReadonlyMap<string, string> = new Map([
 /** `Created (2 replicas)`, in this wording for every number. */
 function recordAnswer(fields: ReplyFields): PrintedAnswer {
   const status = plainText(fields.get("status") ?? null);
+  if (status === "exists" || status === "conflict")
+    return errorAnswer(
+      `the record exists with version ${plainText(fields.get("version") ?? null)}`,
+    );
+  if (status === "notfound") return errorAnswer("the record does not exist");
   const done = recordTexts.get(status);
   if (done === undefined) return { text: "Not found", succeeded: true };
   return { text: `${done} (${plainText(fields.get("copies") ?? null)} replicas)`, succeeded: true };

@@ -4,10 +4,17 @@
  */
 import type { RespReply } from "../../protocol/resp-reply.ts";
 import type { VerbField } from "../../protocol/verb-facts.ts";
-import { type WordVerb, wordVerbNames } from "../../protocol/verbs.ts";
 import { fieldsOf, textOf } from "./reply-fields.ts";
 import { commandWords } from "./typed-line.ts";
-import { factsOf, findVerb, placedFields, verbGroups, wordField } from "./verb-usage.ts";
+import {
+  type TypedVerb,
+  factsOf,
+  findVerb,
+  placedFields,
+  typedVerbNames,
+  verbGroups,
+  wordField,
+} from "./verb-usage.ts";
 
 export interface Completion {
   /** All that could stand there. */
@@ -63,7 +70,7 @@ export class Completer {
     return verb === undefined ? [] : this.#fieldWords(verb, before.slice(1));
   }
 
-  async #fieldWords(verb: WordVerb, given: readonly string[]): Promise<readonly string[]> {
+  async #fieldWords(verb: TypedVerb, given: readonly string[]): Promise<readonly string[]> {
     const facts = factsOf(verb);
     const placed = placedFields(facts);
     const next = placed[given.length];
@@ -86,11 +93,11 @@ export class Completer {
 
 /** Offers dotted names only after a dot was typed. */
 function firstWords(begun: string): readonly string[] {
-  return begun.includes(".") ? wordVerbNames.map((verb) => verb.toUpperCase()) : commandWords;
+  return begun.includes(".") ? typedVerbNames.map((verb) => verb.toUpperCase()) : commandWords;
 }
 
 function verbsOf(group: string): readonly string[] {
-  return wordVerbNames
+  return typedVerbNames
     .filter((verb) => verb.startsWith(`${group}.`))
     .map((verb) => verb.slice(group.length + 1));
 }

@@ -1,19 +1,22 @@
 /** The output of `help`, built from the tables of verbs. */
 import { shown } from "../../base/shown-value.ts";
 import { suggestion } from "../../base/suggestion.ts";
-import { type WordVerb, wordVerbNames } from "../../protocol/verbs.ts";
 import { pairsText } from "../output.ts";
 import { bold, errorAnswer, type PrintedAnswer, type Screen } from "./answer-text.ts";
-import { recordVerbs } from "./record-verbs.ts";
+import { counterVerbs, recordVerbs } from "./record-verbs.ts";
 import {
+  type TypedVerb,
   factsOf,
   findVerb,
   placeOf,
   typedName,
+  typedVerbNames,
   usageOf,
   verbGroups,
   wordUsage,
 } from "./verb-usage.ts";
+
+const shortVerbs = [...recordVerbs, ...counterVerbs];
 
 const own: readonly (readonly [string, string])[] = [
   ["help [command]", "this list, or all about one command"],
@@ -25,7 +28,7 @@ const own: readonly (readonly [string, string])[] = [
 export function helpAnswer(topic: string, screen: Screen): PrintedAnswer {
   const wanted = topic.trim().toLowerCase();
   if (wanted === "") return { text: overviewText(screen), succeeded: true };
-  const record = recordVerbs.find(({ name }) => name.toLowerCase() === wanted);
+  const record = shortVerbs.find(({ name }) => name.toLowerCase() === wanted);
   if (record !== undefined) {
     const { usage, help, answer } = record;
     return { text: `${usage}\n\n${help}\nAnswers: ${answer}`, succeeded: true };
@@ -35,27 +38,27 @@ export function helpAnswer(topic: string, screen: Screen): PrintedAnswer {
   if (verb !== undefined) return { text: verbHelp(verb), succeeded: true };
   const line = own.find(([usage]) => usage.split(" ")[0] === wanted);
   if (line !== undefined) return { text: `${line[0]}\n\n${line[1]}`, succeeded: true };
-  const known = [...recordVerbs.map(({ name }) => name), ...wordVerbNames.map(typedName)];
+  const known = [...shortVerbs.map(({ name }) => name), ...typedVerbNames.map(typedName)];
   return errorAnswer(`there is no command ${shown(topic)}${suggestion(topic, known)}`);
 }
 
 function overviewText(screen: Screen): string {
-  const records = recordVerbs.map(({ usage, help }): [string, string] => [
+  const records = shortVerbs.map(({ usage, help }): [string, string] => [
     usage,
     firstSentence(help),
   ]);
   return [
-    heading("Records", screen),
+    heading("Records under UUID keys, and counters", screen),
     indented(records),
     ...verbGroups.map((group) => groupText(group, screen)),
     heading("Here", screen),
     indented(own),
-    "Words of queues, sessions, schedules and documents may be quoted as in a shell; durations have units (500ms, 1m30s) or are seconds.",
+    "Except in SET, GET, DELETE and WHERE, words may be quoted as in a shell; durations have units (500ms, 1m30s) or are seconds.",
   ].join("\n");
 }
 
 function groupText(group: string, screen: Screen): string {
-  const verbs = wordVerbNames.filter((verb) => verb.startsWith(`${group}.`));
+  const verbs = typedVerbNames.filter((verb) => verb.startsWith(`${group}.`));
   const pairs = verbs.map((verb): [string, string] => [
     shortUsage(verb),
     firstSentence(factsOf(verb).help),
@@ -66,7 +69,7 @@ function groupText(group: string, screen: Screen): string {
 }
 
 /** The verb with its required fields. */
-function shortUsage(verb: WordVerb): string {
+function shortUsage(verb: TypedVerb): string {
   const fields = factsOf(verb).fields;
   const placed = fields
     .filter(({ word }) => word === undefined)
@@ -74,8 +77,11 @@ function shortUsage(verb: WordVerb): string {
   return [typedName(verb), ...placed, ...(placed.length < fields.length ? ["…"] : [])].join(" ");
 }
 
-function verbHelp(verb: WordVerb): string {
-  const { fields, help, answer } = factsOf(verb);
+function verbHelp(verb: TypedVerb): string {
+  const { fields, help } = factsOf(verb);
+  // `record set` answers as SET does.
+  const { answer } =
+    recordVerbs.find(({ command }) => command === verb.toUpperCase()) ?? factsOf(verb);
   const pairs = fields.map((field): [string, string] => [
     field.word === undefined ? placeOf(field) : wordUsage(field),
     field.help,

@@ -17,7 +17,7 @@ export const recordVerbs: readonly RecordCommand[] = [
     command: "RECORD.SET",
     kind: "write",
     usage: "SET key value",
-    help: "Sets a record. The value is the rest of the line, quotes and blanks included; the key is a UUID of version 4.",
+    help: "Sets a record. The value is the rest of the line, quotes and blanks included; the key is a UUID of version 4. For other keys use record set.",
     answer: "Created (n replicas) or Updated (n replicas): copies that hold it",
   },
   {
@@ -25,7 +25,7 @@ export const recordVerbs: readonly RecordCommand[] = [
     command: "RECORD.GET",
     kind: "read",
     usage: "GET key",
-    help: "The value of a record.",
+    help: "The value of a record. For keys that are not UUIDs use record get.",
     answer: "the value, or Not found",
   },
   {
@@ -33,7 +33,7 @@ export const recordVerbs: readonly RecordCommand[] = [
     command: "RECORD.DELETE",
     kind: "write",
     usage: "DELETE key",
-    help: "Deletes a record.",
+    help: "Deletes a record. For keys that are not UUIDs use record delete.",
     answer: "Deleted (n replicas), or Not found",
   },
   {
@@ -45,3 +45,22 @@ export const recordVerbs: readonly RecordCommand[] = [
     answer: "slot and partition, then a line for each node, the leader first",
   },
 ];
+
+export interface CounterCommand extends Pick<RecordCommand, "usage" | "help" | "answer"> {
+  readonly name: "INCR" | "DECR" | "INCRBY" | "DECRBY";
+}
+
+/** Redis' counters. They take any key, quoted as in a shell. */
+export const counterVerbs: readonly CounterCommand[] = (
+  [
+    ["INCR", "key", "Adds 1 to a counter."],
+    ["DECR", "key", "Subtracts 1 from a counter."],
+    ["INCRBY", "key amount", "Adds to a counter."],
+    ["DECRBY", "key amount", "Subtracts from a counter."],
+  ] as const
+).map(([name, words, help]) => ({
+  name,
+  usage: `${name} ${words}`,
+  help,
+  answer: "the new value",
+}));

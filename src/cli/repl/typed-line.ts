@@ -1,16 +1,21 @@
 /**
- * Parses a typed line. Records use Warehouse's syntax: `SET key rest of the line`. Other commands
- * follow the table of verbs, with shell quoting: `queue push emails "hello world" PRIORITY
- * 3` or `QUEUE.PUSH emails …`.
+ * Parses a typed line. SET, GET and DELETE use Warehouse's syntax: `SET key rest of the line`.
+ * Other commands follow the table of verbs, with shell quoting:
+ * `queue push emails "hello world" PRIORITY 3` or `QUEUE.PUSH emails …`.
  */
 import { shown } from "../../base/shown-value.ts";
 import { suggestion } from "../../base/suggestion.ts";
 import { RecordKeyParser } from "../../machines/records/record-key.ts";
 import { LineRequest } from "../../protocol/line-request.ts";
 import type { VerbFacts } from "../../protocol/verb-facts.ts";
-import type { WordVerb } from "../../protocol/verbs.ts";
-import { type RecordCommand, recordVerbs } from "./record-verbs.ts";
 import {
+  type CounterCommand,
+  type RecordCommand,
+  counterVerbs,
+  recordVerbs,
+} from "./record-verbs.ts";
+import {
+  type TypedVerb,
   changes,
   factsOf,
   findVerb,
@@ -25,7 +30,7 @@ import { splitWords } from "./words.ts";
 /** One command for the node. */
 export interface TypedRequest {
   readonly kind: "request";
-  readonly verb: RecordCommand["name"] | WordVerb;
+  readonly verb: RecordCommand["name"] | CounterCommand["name"] | TypedVerb;
   /** The words to send, without a request id of ours. */
   readonly words: readonly (string | Uint8Array)[];
   readonly writes: boolean;
@@ -44,7 +49,11 @@ export type TypedLine =
 
 /** Words that are for the program, not for the node. */
 const ownWords = ["help", "auth", "exit", "quit"];
-export const commandWords = [...recordVerbs.map(({ name }) => name), ...verbGroups, ...ownWords];
+export const commandWords = [
+  ...[...recordVerbs, ...counterVerbs].map(({ name }) => name),
+  ...verbGroups,
+  ...ownWords,
+];
 
 /** Reads one line, without its end. A line that begins with `#` is a comment. */
 export function readTypedLine(given: Buffer): TypedLine {
@@ -56,7 +65,7 @@ export function readTypedLine(given: Buffer): TypedLine {
   if (shape === "malformed") return refused("invalid command; usage: REQUEST id SET key value");
   const record = recordVerbs.find(({ name }) => name === request.verb);
   if (record !== undefined) return recordRequest(line, request, record);
-  const words = splitWords(line);
+  const words = splitWords(given);
   if ("problem" in words) return refused(`invalid command: ${words.problem}`);
   return wordsRequest(words);
 }
@@ -120,6 +129,8 @@ function wordsRequest(words: readonly Buffer[]): TypedLine {
       return refused("invalid command; usage: auth token");
     return { kind: "auth", secret };
   }
+  const counter = counterVerbs.find(({ name }) => name === first.toUpperCase());
+  if (counter !== undefined) return counterRequest(counter, words);
   if (verbGroups.includes(first)) {
     const name = `${first} ${text(1)}`;
     const verb = findVerb(name);
@@ -133,8 +144,22 @@ function wordsRequest(words: readonly Buffer[]): TypedLine {
   return refused(`unknown command ${shown(text(0))}${guess}`);
 }
 
+function counterRequest({ name, usage }: CounterCommand, words: readonly Buffer[]): TypedLine {
+  const count = usage.split(" ").length;
+  const hasId = words.length === count + 2 && /^REQUEST$/i.test(String(words[count]));
+  if (words.length !== count && !hasId) return refused(`invalid command; usage: ${usage}`);
+  return {
+    kind: "request",
+    verb: name,
+    words,
+    writes: true,
+    takesRequestId: !hasId,
+    onlyOnce: false,
+  };
+}
+
 /** Checks the words against the table to report missing or unknown ones. The node checks values. */
-function verbRequest(verb: WordVerb, given: readonly Buffer[]): TypedLine {
+function verbRequest(verb: TypedVerb, given: readonly Buffer[]): TypedLine {
   const facts = factsOf(verb);
   const sent: (string | Uint8Array)[] = [verb.toUpperCase()];
   let at = 0;

@@ -1,26 +1,34 @@
 /** The REPL's syntax, derived from the table of verbs: names, usage lines and word positions. */
 import type { FieldType } from "../../protocol/field.ts";
+import { recordVerbs } from "../../protocol/record-verbs.ts";
 import type { VerbFacts, VerbField } from "../../protocol/verb-facts.ts";
-import { type WordVerb, wordVerbNames, wordVerbs } from "../../protocol/verbs.ts";
+import { type WordVerb, wordVerbs } from "../../protocol/verbs.ts";
 
-export function factsOf(verb: WordVerb): VerbFacts {
-  return wordVerbs[verb];
+/** `record.check` is left out: it is for groups, which the REPL does not have. */
+const { "record.check": _, ...typedRecordVerbs } = recordVerbs;
+const typedVerbs: Readonly<Record<TypedVerb, VerbFacts>> = { ...typedRecordVerbs, ...wordVerbs };
+
+export type TypedVerb = Exclude<keyof typeof recordVerbs, "record.check"> | WordVerb;
+export const typedVerbNames = Object.keys(typedVerbs) as readonly TypedVerb[];
+
+export function factsOf(verb: TypedVerb): VerbFacts {
+  return typedVerbs[verb];
 }
 
 /** `queue.push` or `queue push`, ignoring case; `undefined` if there is no such verb. */
-export function findVerb(name: string): WordVerb | undefined {
+export function findVerb(name: string): TypedVerb | undefined {
   const wanted = name.toLowerCase().replace(" ", ".");
-  return wordVerbNames.find((verb) => verb === wanted);
+  return typedVerbNames.find((verb) => verb === wanted);
 }
 
 /** `queue push`: a verb as people type it. */
-export function typedName(verb: WordVerb): string {
+export function typedName(verb: TypedVerb): string {
   return verb.replace(".", " ");
 }
 
-/** The first words of typed names: `queue`, `session`, `doc`. */
+/** The first words of typed names: `record`, `queue`, `session`, `doc`. */
 export const verbGroups: readonly string[] = [
-  ...new Set(wordVerbNames.map((verb) => verb.slice(0, verb.indexOf(".")))),
+  ...new Set(typedVerbNames.map((verb) => verb.slice(0, verb.indexOf(".")))),
 ];
 
 /** The fields that stand first, in their order, each required. */
@@ -54,7 +62,7 @@ const placeholders: Partial<Record<FieldType, string>> = {
 };
 
 /** `queue push queue payload [PRIORITY number] …` */
-export function usageOf(verb: WordVerb): string {
+export function usageOf(verb: TypedVerb): string {
   const facts = factsOf(verb);
   const fields = facts.fields.map((field) =>
     field.word === undefined ? placeOf(field) : `[${wordUsage(field)}]`,
@@ -64,7 +72,8 @@ export function usageOf(verb: WordVerb): string {
 
 /** `PRIORITY number`, `IFABSENT`, `TYPE fifo|priority|range`, `MAXSIZE number|NONE`. */
 export function wordUsage(field: VerbField): string {
-  const value = field.choices?.join("|") ?? placeholders[field.type] ?? field.type;
+  const type = field.inMs === true ? "milliseconds" : field.type;
+  const value = field.choices?.join("|") ?? placeholders[field.type] ?? type;
   const orNone = field.nullable === true ? "|NONE" : "";
   return `${field.word ?? ""} ${value}${orNone}`.trimEnd();
 }

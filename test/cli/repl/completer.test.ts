@@ -24,13 +24,17 @@ suite("completion", () => {
   };
 
   for (const [line, expected] of [
-    ["", ": SET GET DELETE WHERE queue session schedule doc help auth exit quit"],
+    [
+      "",
+      ": SET GET DELETE WHERE INCR DECR INCRBY DECRBY record queue session schedule doc help auth exit quit",
+    ],
     ["q", "q: queue quit"],
     ["se", "se: SET session"],
     [
       "QUEUE.P",
       "QUEUE.P: QUEUE.PUSH QUEUE.PUSHMANY QUEUE.POP QUEUE.PROGRESS QUEUE.PEEK QUEUE.PURGE QUEUE.PAUSE",
     ],
+    ["record ", ": set delete get"],
     ["queue pu", "pu: push pushmany purge"],
     ["  queue   pu", "pu: push pushmany purge"],
     ["help queue pu", "pu: push pushmany purge"],
