@@ -12,6 +12,12 @@ export interface Clock {
    * process, pending input is read first. The timer keeps the process alive only with `keepsAlive`.
    */
   after(delayMs: number, task: () => void, keepsAlive?: boolean): Timer;
+  /**
+   * As {@link after}, for a periodic check that finds nothing new while nothing else happens. The
+   * clock may postpone it through idle time, until `latestMs` from now. Only a clock that never
+   * stalls, and knows of every change of its wall time, may have this method.
+   */
+  afterOrLater?(delayMs: number, task: () => void, latestMs: number): Timer;
   /** Runs `task` once in the next turn of the event loop, after ready input has been read. */
   soon(task: () => void): void;
   /** Runs `task` when all promise callbacks have run, and theirs too; before any input is read. */
@@ -22,6 +28,16 @@ export interface Clock {
 export interface Timer {
   /** The task will not run; nothing happens if it has run. */
   cancel(): void;
+}
+
+/** Sets the timer of a periodic check: {@link Clock.afterOrLater} if the clock has it. */
+export function checkAfter(
+  clock: Clock,
+  delayMs: number,
+  task: () => void,
+  latestMs = Infinity,
+): Timer {
+  return clock.afterOrLater?.(delayMs, task, latestMs) ?? clock.after(delayMs, task);
 }
 
 /** A timer this late means that the process stalled: SIGSTOP, a paused container, a migration. */

@@ -6,25 +6,35 @@
  *     await using db = await open({ memory: true, clock });
  *     ...
  *     await clock.advance(3_600_000);
+ *
+ * A node checks its disk, its memory and the wall clock every second. In virtual time these change
+ * only by an event: a call of `advance` or `shiftWall`, or a timer that cannot wait. So checks run
+ * on time for a few seconds after each event, and are then postponed until the next one.
  */
 import { assert } from "./assert.ts";
 import type { Clock, Timer } from "./clock.ts";
 
 interface PendingTimer {
+  readonly setAt: number;
   readonly at: number;
-  readonly order: number;
+  /** Later than `at` only for a check. */
+  readonly latestAt: number;
   readonly task: () => void;
 }
 
 /** After so many idle turns of the event loop, all work counts as finished. */
 const quietTurns = 3;
 
+/** Checks set within this time after an event run on time: one may start work for the next. */
+const settleMs = 2_000;
+
 /** A clock for tests, which moves by {@link VirtualClock.advance} only. */
 export class VirtualClock implements Clock {
   readonly #startMs: number;
   #elapsedMs = 0;
   #shiftMs = 0;
-  #order = 0;
+  /** The monotonic time of the last event. */
+  #eventMs = 0;
   #soon = 0;
   readonly #timers = new Set<PendingTimer>();
 
@@ -45,9 +55,12 @@ export class VirtualClock implements Clock {
 
   /** Runs `task` once when it has been advanced so far. */
   after(delayMs: number, task: () => void): Timer {
-    const waiting = { at: this.#elapsedMs + Math.max(0, delayMs), order: this.#order++, task };
-    this.#timers.add(waiting);
-    return { cancel: () => this.#timers.delete(waiting) };
+    return this.#set(delayMs, task, delayMs);
+  }
+
+  /** As {@link after}, but idle time may postpone `task`, until `latestMs` from now. */
+  afterOrLater(delayMs: number, task: () => void, latestMs: number): Timer {
+    return latestMs > delayMs ? this.#set(delayMs, task, latestMs) : this.after(delayMs, task);
   }
 
   /** Runs `task` one turn of the event loop later, whatever the time. */
@@ -63,9 +76,11 @@ export class VirtualClock implements Clock {
   async advance(ms: number): Promise<void> {
     assert(ms >= 0, "time does not go back");
     const end = this.#elapsedMs + ms;
+    this.#eventMs = this.#elapsedMs;
     await this.#rest();
     for (let next = this.#first(end); next !== undefined; next = this.#first(end)) {
-      this.#elapsedMs = Math.max(this.#elapsedMs, next.at);
+      this.#elapsedMs = Math.max(this.#elapsedMs, this.#runsAt(next, end));
+      if (this.#elapsedMs >= next.latestAt) this.#eventMs = this.#elapsedMs;
       this.#timers.delete(next);
       next.task();
       await this.#rest();
@@ -77,20 +92,33 @@ export class VirtualClock implements Clock {
   /** Shifts only the wall time, as sleep or a clock change does. Nothing runs until `advance`. */
   shiftWall(ms: number): void {
     this.#shiftMs += ms;
+    this.#eventMs = this.#elapsedMs;
   }
 
+  #set(delayMs: number, task: () => void, latestMs: number): Timer {
+    const setAt = this.#elapsedMs;
+    const at = setAt + Math.max(0, delayMs);
+    const timer = { setAt, at, latestAt: Math.max(at, setAt + latestMs), task };
+    this.#timers.add(timer);
+    return { cancel: () => this.#timers.delete(timer) };
+  }
+
+  /** The next timer to run up to `end`. Of those with one time, it is the one that was set first. */
   #first(end: number): PendingTimer | undefined {
     let first: PendingTimer | undefined;
+    let firstAt = Infinity;
     for (const each of this.#timers) {
-      if (each.at > end) continue;
-      if (
-        first === undefined ||
-        each.at < first.at ||
-        (each.at === first.at && each.order < first.order)
-      )
-        first = each;
+      const at = this.#runsAt(each, end);
+      if (each.at > end || at >= firstAt) continue;
+      first = each;
+      firstAt = at;
     }
     return first;
+  }
+
+  /** An event before `end` makes a postponed check overdue, so that it runs right after it. */
+  #runsAt({ setAt, at, latestAt }: PendingTimer, end: number): number {
+    return setAt > this.#eventMs + settleMs ? Math.min(latestAt, end) : at;
   }
 
   async #rest(): Promise<void> {

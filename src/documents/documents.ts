@@ -6,7 +6,7 @@
  *     Document    one document, loaded or not; its files are in storage/
  *     Replica     the order and its fold, without I/O; in order/
  */
-import { type Clock, nextTurn, type Timer } from "../base/clock.ts";
+import { checkAfter, type Clock, nextTurn, type Timer } from "../base/clock.ts";
 import { errorText, TrubaError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import { limits } from "../base/limits.ts";
@@ -589,7 +589,7 @@ export class Documents implements DocumentService, DocumentExchange {
   }
 
   #scheduleUnloading(): void {
-    this.#idleTimer = this.#parts.clock.after(limits.documentIdleMs / 4, () => {
+    this.#idleTimer = checkAfter(this.#parts.clock, limits.documentIdleMs / 4, () => {
       void this.#unloadIdle().finally(() => {
         if (this.#failed === undefined) this.#scheduleUnloading();
       });

@@ -6,7 +6,7 @@
  * During a slow sync operations gather, while messages, reads and applying go on.
  */
 import { must } from "../base/assert.ts";
-import type { Clock, Timer } from "../base/clock.ts";
+import { checkAfter, type Clock, type Timer } from "../base/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { RaftLogs } from "../log/raft-logs.ts";
@@ -198,7 +198,7 @@ export class Turns {
    * meanwhile.
    */
   #everySecond(): void {
-    const timer = this.#clock.after(lookEveryMs, () => {
+    const timer = checkAfter(this.#clock, lookEveryMs, () => {
       if (this.#node.hasEnded()) return;
       this.#replicas.logClock.now();
       for (const partition of this.#replicas.partitions) partition.look();

@@ -1,5 +1,5 @@
 /** Rings at one moment of log time. Log time may lag behind timers, so it is checked on waking. */
-import type { Clock, Timer } from "../base/clock.ts";
+import { checkAfter, type Clock, type Timer } from "../base/clock.ts";
 
 /** Log time, as stamped or as estimated here. */
 export interface TimeLine {
@@ -35,13 +35,15 @@ export class LogAlarm {
     this.#timer = undefined;
     this.#at = at;
     if (at === Infinity) return;
-    const leftMs = Math.min(Math.max(0, at - this.#time().now()), timerMaxMs);
+    const leftMs = Math.max(0, at - this.#time().now());
     const { restMs } = this.#time();
-    this.#timer = this.#clock.after(Math.max(leftMs, restMs), () => {
+    const look = (): void => {
       // The process may have stood still until now: sockets are read before anything ends.
       if (restMs > 0) this.#clock.soon(() => this.#look(at));
       else this.#look(at);
-    });
+    };
+    const delayMs = Math.max(Math.min(leftMs, timerMaxMs), restMs);
+    this.#timer = checkAfter(this.#clock, delayMs, look, leftMs);
   }
 
   /** As {@link set}, but an earlier moment stays: one needless ring is cheaper than many timers. */

@@ -45,7 +45,9 @@ export class LogClock {
     const before = this.#time;
     const wall = Math.min(this.#clock.wallMs(), monotonic + this.#boundOffsetMs);
     this.#time = Math.max(wall, before + elapsed * (1 - limits.logTimeSlewRatio));
-    this.#look(before + Math.min(elapsed, logClockLookMs), wall);
+    // A clock that postpones the regular readings never stalls.
+    const gapMaxMs = this.#clock.afterOrLater === undefined ? logClockLookMs : Infinity;
+    this.#look(before + Math.min(elapsed, gapMaxMs), wall);
     return Math.floor(this.#time);
   }
 

@@ -6,8 +6,7 @@
  * is changed or the next one is handled. So names disappear oldest first, even across a power cut.
  */
 import { must } from "../base/assert.ts";
-import { nextTurn } from "../base/clock.ts";
-import type { Clock, Timer } from "../base/clock.ts";
+import { checkAfter, type Clock, nextTurn, type Timer } from "../base/clock.ts";
 import { errorText, isOutOfFiles, isOutOfSpace, TrubaError } from "../base/errors.ts";
 import type { FileHandle, FileSystem } from "../base/file-system.ts";
 import { limits } from "../base/limits.ts";
@@ -175,7 +174,7 @@ export class SegmentPool {
       return;
     }
     this.#wake();
-    this.#timer = this.#options.clock.after(limits.diskCheckEveryMs, () => this.#check());
+    this.#timer = checkAfter(this.#options.clock, limits.diskCheckEveryMs, () => this.#check());
   }
 
   /** Compares free and needed space, and reports the level. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { delay } from "../../src/base/clock.ts";
+import { checkAfter, delay } from "../../src/base/clock.ts";
 import { VirtualClock } from "../../src/base/virtual-clock.ts";
 
 suite("a clock that stands still", () => {
@@ -46,5 +46,28 @@ suite("a clock that stands still", () => {
     await clock.advance(100);
     await walked;
     assert.deepEqual(seen, [10, 20, 30, 40, 50]);
+  });
+
+  test("a check runs on time after each event, and is postponed through idle time", async () => {
+    const clock = new VirtualClock(0);
+    const seconds: number[] = [];
+    const check = (): void => {
+      seconds.push(clock.monotonicMs() / 1_000);
+      checkAfter(clock, 1_000, check);
+    };
+    checkAfter(clock, 1_000, check);
+    clock.after(50_000, () => {});
+    await clock.advance(100_000);
+    assert.deepEqual(seconds, [1, 2, 3, 50, 51, 52, 53, 100]);
+  });
+
+  test("a check is not postponed beyond its latest moment", async () => {
+    const clock = new VirtualClock(0);
+    const seen: number[] = [];
+    checkAfter(clock, 10_000, () =>
+      checkAfter(clock, 10_000, () => seen.push(clock.monotonicMs()), 30_000),
+    );
+    await clock.advance(100_000);
+    assert.deepEqual(seen, [40_000]);
   });
 });
