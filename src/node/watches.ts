@@ -1,7 +1,7 @@
 /** Reads that wait: for the end of a task, or for events of a queue. They cost the log nothing. */
 import { offAbort, onAbort } from "../base/abort.ts";
 import { must } from "../base/assert.ts";
-import { type Clock, nextTurn } from "../base/clock.ts";
+import { checkAfter, type Clock, nextTurn } from "../base/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { checkedCount, checkedMilliseconds } from "../machines/checked-count.ts";
@@ -128,7 +128,9 @@ export class Watches {
         },
       };
       const wake = (): void => watcher.wake();
-      const timer = this.#clock.after(leftMs, wake);
+      // A reader of events only asks again after an empty answer, so that answer may be late.
+      const latestMs = wait.task === undefined ? Infinity : leftMs;
+      const timer = checkAfter(this.#clock, leftMs, wake, latestMs);
       this.#waiting++;
       watchers.enter(watcher);
       onAbort(wait.signal, wake);
