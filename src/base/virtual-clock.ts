@@ -5,14 +5,16 @@
  *     const clock = new VirtualClock();
  *     await using db = await open({ memory: true, clock });
  *     ...
- *     await clock.advance(3_600_000);
+ *     await clock.advance("1h");
  *
  * A node checks its disk, its memory and the wall clock every second. In virtual time these change
  * only by an event: a call of `advance` or `shiftWall`, or a timer that cannot wait. So checks run
  * on time for a few seconds after each event, and are then postponed until the next one.
  */
-import { assert } from "./assert.ts";
 import type { Clock, Timer } from "./clock.ts";
+import { durationExamples, meantDuration, readDuration } from "./duration.ts";
+import { TrubaError } from "./errors.ts";
+import { shown } from "./shown-value.ts";
 
 interface PendingTimer {
   readonly setAt: number;
@@ -72,10 +74,12 @@ export class VirtualClock implements Clock {
     });
   }
 
-  /** Advances by `ms`. Runs each due timer at its time, and waits for the work that it starts. */
-  async advance(ms: number): Promise<void> {
-    assert(ms >= 0, "time does not go back");
-    const end = this.#elapsedMs + ms;
+  /**
+   * Advances by milliseconds, or by text with units such as `"3d"`. Runs each due timer at its
+   * time, and waits for the work that it starts. Rejects with TrubaError BADVALUE.
+   */
+  async advance(duration: number | string): Promise<void> {
+    const end = this.#elapsedMs + advanceMs(duration);
     this.#eventMs = this.#elapsedMs;
     await this.#rest();
     for (let next = this.#first(end); next !== undefined; next = this.#first(end)) {
@@ -103,7 +107,7 @@ export class VirtualClock implements Clock {
     return { cancel: () => this.#timers.delete(timer) };
   }
 
-  /** The next timer to run up to `end`. Of those with one time, it is the one that was set first. */
+  /** The next timer to run up to `end`. Of those with one time, the one that was set first. */
   #first(end: number): PendingTimer | undefined {
     let first: PendingTimer | undefined;
     let firstAt = Infinity;
@@ -127,4 +131,15 @@ export class VirtualClock implements Clock {
         setImmediate(resolve);
       });
   }
+}
+
+/** Unlike other durations, a number keeps its fraction, as monotonic time has one. */
+function advanceMs(duration: number | string): number {
+  const isText = typeof duration === "string";
+  const ms = isText ? readDuration(duration) : duration;
+  if (ms !== undefined && Number.isFinite(ms) && ms >= 0) return ms;
+  throw new TrubaError(
+    "BADVALUE",
+    `the time to advance is ${shown(duration)}; it must be a number of milliseconds from 0 on, or text with units such as ${durationExamples}${isText ? meantDuration(duration) : ""}`,
+  );
 }

@@ -70,4 +70,18 @@ suite("a clock that stands still", () => {
     await clock.advance(100_000);
     assert.deepEqual(seen, [40_000]);
   });
+
+  test("advances by text with units, and by fractions of a millisecond", async () => {
+    const clock = new VirtualClock(0);
+    for (const duration of ["3d", "1m30s", 0.5]) await clock.advance(duration);
+    assert.equal(clock.monotonicMs(), 3 * 86_400_000 + 90_000.5);
+  });
+
+  test("rejects any other duration with BADVALUE, and does not move", async () => {
+    const clock = new VirtualClock(0);
+    for (const duration of [-1, NaN, Infinity, "", "-1s", "100", undefined, null, new Date(0)])
+      await assert.rejects(clock.advance(duration as number), { code: "BADVALUE" });
+    await assert.rejects(clock.advance("3 days"), /advance is "3 days"; .* did you mean 3d\?$/);
+    assert.equal(clock.monotonicMs(), 0);
+  });
 });
