@@ -1,7 +1,8 @@
 /**
  * Bundles src/ with all its dependencies. Each entry point of the library is one file, and the
  * command line loads its parts on demand. So users install nothing else, and `import "truba"` reads
- * one file. A database that listens loads the ports of the command line.
+ * one file. A database that listens loads the ports of the command line, and the command line takes
+ * the node and the client from the library's file.
  */
 import fs from "node:fs";
 import { createRequire } from "node:module";
@@ -54,57 +55,143 @@ const browser = {
 };
 
 const ports = "cli/embedded-ports";
+const commandLine = { "cli/main": "src/cli/main.ts", [ports]: "src/server/embedded-ports.ts" };
+
+/** Commands that start without reading the library, and so have their own copy of what they use. */
+const lightCommands = [
+  "main",
+  "bench",
+  "config-check",
+  "dev",
+  "node-commands",
+  "repl/run",
+  "status",
+  "token",
+].map((name) => `src/cli/${name}.ts`);
 
 /**
- * The library's door has the node, for the command line too, and leaves the servers to that.
- * @type {import("esbuild").Plugin}
+ * The names that the command line takes from the library, by the path of their module.
+ * @typedef {ReadonlyMap<string, ReadonlySet<string>>} Shared
  */
-const nodeInside = {
-  name: "node-inside",
-  setup(build) {
-    build.onLoad({ filter: /\/src\/index\.ts$/ }, ({ path: file }) => ({
-      contents: `${fs.readFileSync(file, "utf8")}\nexport { Node as $Node } from "./node/node.ts";\n`,
-      loader: "ts",
-    }));
-    build.onResolve({ filter: /\/server\/embedded-ports\.ts$/ }, () => ({
-      path: `./${ports}.js`,
-      external: true,
-    }));
-  },
-};
 
 /**
- * So that the package has the node once.
- * @type {import("esbuild").Plugin}
+ * Finds what the command line imports of the library's modules, except those of light commands.
+ * @param {string} root
+ * @param {typeof import("esbuild").build} build
+ * @returns {Promise<Shared>}
  */
-const nodeOfDoor = {
-  name: "node-of-door",
-  setup(build) {
-    build.onResolve({ filter: /\/node\/node\.ts$/ }, () => ({ path: "node", namespace: "door" }));
-    build.onLoad({ filter: /^node$/, namespace: "door" }, () => ({
-      contents: `export { $Node as Node } from "../index.js";`,
-    }));
-    build.onResolve({ filter: /^\.\.\/index\.js$/, namespace: "door" }, ({ path: door }) => ({
-      path: door,
-      external: true,
-    }));
-  },
-};
-
-/** @type {readonly import("esbuild").BuildOptions[]} */
-const parts = [
-  { ...node, entryPoints: { index: "src/index.ts" }, plugins: [nodeInside] },
-  { ...browser, entryPoints: { browser: "src/browser.ts" } },
-  { ...browser, entryPoints: { "truba.browser": "src/browser.ts" }, minify: true },
-  {
+async function sharedNames(root, build) {
+  const { metafile } = await build({
     ...node,
-    entryPoints: { "cli/main": "src/cli/main.ts", [ports]: "src/server/embedded-ports.ts" },
+    entryPoints: ["src/index.ts", ...Object.values(commandLine)],
+    absWorkingDir: root,
+    outdir: "dist",
+    bundle: true,
+    format: "esm",
     splitting: true,
-    chunkNames: "cli/[name]-[hash]",
-    banner: { js: withRequire },
-    plugins: [nodeOfDoor],
-  },
-];
+    packages: "external",
+    logLevel: "error",
+    metafile: true,
+    write: false,
+  });
+  /** @param {string} file */
+  const importsOf = (file) =>
+    metafile.inputs[file]?.imports.filter(({ kind }) => kind === "import-statement") ?? [];
+  /** @param {readonly string[]} entries */
+  const loadedBy = (entries) => {
+    const files = new Set(entries);
+    for (const file of files) for (const each of importsOf(file)) files.add(each.path);
+    return files;
+  };
+  const library = loadedBy(["src/index.ts"]);
+  const light = loadedBy(lightCommands);
+  /** @type {Map<string, Set<string>>} */
+  const shared = new Map();
+  for (const file of Object.keys(metafile.inputs).sort()) {
+    if (library.has(file)) continue;
+    const source = fs.readFileSync(path.join(root, file), "utf8");
+    // An import of another form stops the build with "No matching export".
+    const statements = source.matchAll(/^(?:import|export) \{([^}]*)\} from "(\.[^"]+)"/gm);
+    for (const [, list = "", from = ""] of statements) {
+      const target = path.posix.join(file, "..", from);
+      if (!library.has(target) || light.has(target)) continue;
+      const names = list.replace(/\btype \w+| as \w+/g, "").match(/\w+/g) ?? [];
+      shared.set(target, new Set([...(shared.get(target) ?? []), ...names]));
+    }
+  }
+  return shared;
+}
+
+/**
+ * The library's door exports the shared names as `$shared`, and leaves the servers to the command
+ * line.
+ * @param {Shared} shared
+ * @returns {import("esbuild").Plugin}
+ */
+function sharingDoor(shared) {
+  const imports = [...shared.keys()].map((file, at) => `import * as $${at} from "../${file}";`);
+  const modules = [...shared].map(
+    ([file, names], at) => `"${file}": { ${[...names].map((n) => `${n}: $${at}.${n}`).join()} }`,
+  );
+  const added = `${imports.join("\n")}\nexport const $shared = { ${modules.join()} };`;
+  return {
+    name: "sharing-door",
+    setup(build) {
+      build.onLoad({ filter: /[\\/]src[\\/]index\.ts$/ }, ({ path: file }) => ({
+        contents: `${fs.readFileSync(file, "utf8")}\n${added}`,
+        loader: "ts",
+      }));
+      build.onResolve({ filter: /\/server\/embedded-ports\.ts$/ }, () => ({
+        path: `./${ports}.js`,
+        external: true,
+      }));
+    },
+  };
+}
+
+/**
+ * The command line gets the shared names from the door, so that the package has their code once.
+ * @param {Shared} shared
+ * @returns {import("esbuild").Plugin}
+ */
+function sharedFromDoor(shared) {
+  return {
+    name: "shared-from-door",
+    setup(build) {
+      const root = fs.realpathSync(build.initialOptions.absWorkingDir ?? ".");
+      build.onLoad({ filter: /\.ts$/ }, ({ path: whole }) => {
+        const file = path.relative(root, whole).replaceAll(path.sep, "/");
+        const names = shared.get(file);
+        if (names === undefined) return undefined;
+        const exported = `export const { ${[...names].join()} } = $shared["${file}"];`;
+        return { contents: `import { $shared } from "../index.js";\n${exported}` };
+      });
+      build.onResolve({ filter: /^\.\.\/index\.js$/ }, ({ path: door, importer }) =>
+        importer.endsWith(".ts") ? { path: door, external: true } : undefined,
+      );
+    },
+  };
+}
+
+/**
+ * @param {Shared} shared
+ * @returns {readonly import("esbuild").BuildOptions[]}
+ */
+function partsOf(shared) {
+  return [
+    { ...node, entryPoints: { index: "src/index.ts" }, plugins: [sharingDoor(shared)] },
+    { ...browser, entryPoints: { browser: "src/browser.ts" } },
+    { ...browser, entryPoints: { "truba.browser": "src/browser.ts" }, minify: true },
+    {
+      ...node,
+      entryPoints: commandLine,
+      splitting: true,
+      chunkNames: "cli/[name]-[hash]",
+      banner: { js: withRequire },
+      plugins: [sharedFromDoor(shared)],
+    },
+  ];
+}
 
 /**
  * Bundles the sources of a checkout into its dist/, with the licences of the packages that went in.
@@ -113,6 +200,7 @@ const parts = [
 export async function bundle(root) {
   // Not as an import at the head of this file: it may not be installed yet.
   const { build, transform } = createRequire(import.meta.url)("esbuild");
+  const parts = partsOf(await sharedNames(root, build));
   /** @type {import("esbuild").BuildResult<{ metafile: true }>[]} */
   const made = await Promise.all(
     parts.map((part) =>
