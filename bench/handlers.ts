@@ -135,10 +135,14 @@ async function postBare(url: URL): Promise<void> {
       const event = {
         type: "session.due",
         identity: [sent],
+        atMs: 0,
         data,
         traceparent: undefined,
       } as const;
-      await endpoint.post(webhookPost(event, keys, Date.now()), signal);
+      await endpoint.post(webhookPost(event, keys, Date.now()), signal, {
+        needsNewConnection: false,
+        isConnecting: false,
+      });
     }
   };
   await Promise.all(Array.from({ length: concurrency }, loop));

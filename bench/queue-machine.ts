@@ -8,6 +8,8 @@
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import type { Moment } from "../src/machines/machine.ts";
+import { maxLevel } from "../src/base/feature-level.ts";
+import { Notices } from "../src/machines/notices.ts";
 import { OperationReader, OperationWriter } from "../src/machines/operation.ts";
 import { type Owner, detached } from "../src/machines/owner.ts";
 import type { Outcome } from "../src/machines/outcome.ts";
@@ -48,7 +50,10 @@ class Machine {
 
   constructor(indexSeed: number) {
     this.state = new State(indexSeed);
-    this.queues = new QueueMachine(this.state, this.moment);
+    this.queues = new QueueMachine(this.state, this.moment, {
+      level: () => maxLevel,
+      notices: new Notices(),
+    });
   }
 
   write(operation: ReturnType<typeof queueOperation>): void {

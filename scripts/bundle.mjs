@@ -22,13 +22,14 @@ const require = requireOf(import.meta.url);`;
 const node = { platform: "node", target: "node20.19", minifySyntax: true, external: ["pg"] };
 
 /**
- * Evaluates the summary of the verbs now, so that browsers do not load the table with all its help.
+ * Evaluates the summary of the verbs and the table of errors now, so that browsers load neither the
+ * help of verbs nor the meanings of errors.
  * @type {import("esbuild").Plugin}
  */
-const verbSummary = {
-  name: "verb-summary",
+const withoutHelp = {
+  name: "without-help",
   setup(build) {
-    build.onLoad({ filter: /verb-summary\.ts$/ }, async ({ path: file }) => {
+    build.onLoad({ filter: /(verb-summary|error-table)\.ts$/ }, async ({ path: file }) => {
       const made = await build.esbuild.build({
         entryPoints: [file],
         bundle: true,
@@ -36,10 +37,12 @@ const verbSummary = {
         write: false,
       });
       const source = encodeURIComponent(made.outputFiles[0]?.text ?? "");
-      return {
-        contents: JSON.stringify(await import(`data:text/javascript,${source}`)),
-        loader: "json",
-      };
+      /** @type {unknown} */
+      const exported = await import(`data:text/javascript,${source}`);
+      const contents = JSON.stringify(exported, (name, /** @type {unknown} */ value) =>
+        name === "meaning" ? undefined : value,
+      );
+      return { contents, loader: "json" };
     });
   },
 };
@@ -51,7 +54,7 @@ const browser = {
   minifySyntax: true,
   define: { "Symbol.asyncDispose": "asyncDispose" },
   inject: ["scripts/async-dispose.js"],
-  plugins: [verbSummary],
+  plugins: [withoutHelp],
 };
 
 const ports = "cli/embedded-ports";

@@ -8,6 +8,7 @@
  *     npm run simulate -- --documents --seeds 50    every run has documents
  *     npm run simulate -- --lifecycle --seeds 50    every run has backups, a restore, an upgrade
  *     npm run simulate -- --handlers --seeds 50     the nodes deliver to a handler that misbehaves
+ *     npm run simulate -- --attempts --seeds 50     poison, throttling, outages, orderly restarts
  *     npm run simulate -- --network streams         every run has this network, or `datagrams`
  *     npm run simulate -- --store --seeds 50        nodes on one database, in the place of Raft
  *
@@ -39,6 +40,7 @@ const { values } = parseArgs({
     network: { type: "string" },
     trace: { type: "boolean", default: false },
     handlers: { type: "boolean", default: false },
+    attempts: { type: "boolean", default: false },
     lifecycle: { type: "boolean", default: false },
     store: { type: "boolean", default: false },
     documents: { type: "boolean", default: false },
@@ -46,12 +48,12 @@ const { values } = parseArgs({
 });
 const first = Number(values.seed ?? 1);
 const count = values.seeds === undefined ? Infinity : Number(values.seeds);
-const { documents, handlers, lifecycle, store } = values;
+const { documents, handlers, attempts, lifecycle, store } = values;
 const network = (["streams", "datagrams"] as const).find((one) => one === values.network);
 if (network !== values.network)
   throw new Error(`--network is streams or datagrams, not ${values.network}`);
 const run = store ? runStoreSeed : runSeed;
-const wanted = `${documents ? " --documents" : ""}${handlers ? " --handlers" : ""}${lifecycle ? " --lifecycle" : ""}${store ? " --store" : ""}${network === undefined ? "" : ` --network ${network}`}`;
+const wanted = `${documents ? " --documents" : ""}${handlers ? " --handlers" : ""}${attempts ? " --attempts" : ""}${lifecycle ? " --lifecycle" : ""}${store ? " --store" : ""}${network === undefined ? "" : ` --network ${network}`}`;
 const minutes = values.minutes === undefined ? Infinity : Number(values.minutes);
 if (!Number.isSafeInteger(first)) throw new Error(`--seed is a whole number, not ${values.seed}`);
 if (!(count >= 1)) throw new Error(`--seeds is a number from 1 on, not ${values.seeds}`);
@@ -94,7 +96,7 @@ const last = alone ? first : first + count - 1;
 for (let seed = first; seed <= last; seed++) {
   if (clock.monotonicMs() - startedMs > minutes * 60_000) break;
   const onLine = values.trace ? ({ text }: TraceLine) => console.log(text) : undefined;
-  const report = await run(seed, { onLine, documents, handlers, lifecycle, network });
+  const report = await run(seed, { onLine, documents, handlers, attempts, lifecycle, network });
   played++;
   const counts: Partial<Record<(typeof numbers)[number], number>> = report;
   for (const name of numbers)
@@ -134,6 +136,7 @@ async function tellViolation({ seed, hash, violation }: SeedReport | StoreReport
   const again = await run(seed, {
     documents,
     handlers,
+    attempts,
     lifecycle,
     network,
     onLine: (line) => {

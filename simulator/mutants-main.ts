@@ -53,6 +53,7 @@ const firstSeed = Number(values.seed);
 
 /** Flags of the simulator, by the first word of a mutant's name. */
 const modes: Readonly<Record<string, readonly string[]>> = {
+  attempts: ["--attempts"],
   backup: ["--network", "streams", "--lifecycle"],
   level: ["--network", "streams", "--lifecycle"],
   restore: ["--network", "streams", "--lifecycle", "--documents"],

@@ -156,7 +156,7 @@ class WatchedChannel extends LocalChannel {
     options?: CallOptions,
   ): Promise<ResponseOf<V>> {
     const response = await super.call(verb, request, options);
-    if (verb === "session.store")
+    if (verb === "session.store" || ("next" in request && request.next === "retry"))
       must(this.checks).stored(
         request as SessionHandle,
         "reason" in request ? delayMs / 2 : undefined,

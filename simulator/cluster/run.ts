@@ -9,6 +9,7 @@ import { Cluster } from "./cluster.ts";
 import { drawDocuments } from "./document-shape.ts";
 import type { DocumentShape } from "./document-shape.ts";
 import { Drills } from "./drills.ts";
+import { AttemptsWorkload, attemptsSwarm } from "./attempts-workload.ts";
 import { HandlerWorkload, handlerSwarm } from "./handler-workload.ts";
 import { Liveness } from "./liveness.ts";
 import { withLimits } from "./small-limits.ts";
@@ -53,6 +54,8 @@ export interface RunOptions {
   readonly adjust?: ((swarm: Swarm) => Swarm) | undefined;
   /** The nodes deliver to a handler, in the place of all other load. */
   readonly handlers?: boolean | undefined;
+  /** Poison jobs, throttling, outages and orderly restarts, in the place of all other load. */
+  readonly attempts?: boolean | undefined;
   /** In the place of the network that the seed draws. */
   readonly network?: Swarm["network"] | undefined;
   /** Forces backups into the run, and over streams a rolling upgrade. Default: every fourth seed. */
@@ -68,9 +71,15 @@ export interface RunOptions {
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<SeedReport> {
   const random = new SeededRandom(seed);
   const drawn = drawSwarm(random, new SeededRandom(seed ^ 0x51ce), options.network);
-  const fitted = options.handlers === true ? handlerSwarm(drawn) : drawn;
+  const fitted = ownLoadOf(options)?.swarmOf(drawn) ?? drawn;
   const swarm = options.adjust?.(fitted) ?? fitted;
   return withLimits(swarm.limits, () => runSwarm(seed, random, swarm, options));
+}
+
+/** A load that takes the place of all others. */
+function ownLoadOf({ handlers, attempts }: RunOptions) {
+  if (attempts === true) return { swarmOf: attemptsSwarm, Load: AttemptsWorkload };
+  return handlers === true ? { swarmOf: handlerSwarm, Load: HandlerWorkload } : undefined;
 }
 
 async function runSwarm(
@@ -83,10 +92,9 @@ async function runSwarm(
   const trace = new Trace(() => time.monotonicMs(), options.onLine);
   trace.say("fault", -1, `seed ${seed}: ${JSON.stringify(swarm)}`);
   const documentRandom = new SeededRandom(~seed);
+  const own = ownLoadOf(options);
   const documentsDrawn =
-    options.handlers === true
-      ? undefined
-      : drawDocuments(documentRandom, swarm.hosts, options.documents);
+    own === undefined ? drawDocuments(documentRandom, swarm.hosts, options.documents) : undefined;
   const shape =
     options.adjustDocuments === undefined
       ? documentsDrawn
@@ -95,7 +103,7 @@ async function runSwarm(
   if (shape !== undefined) trace.say("fault", -1, `documents: ${JSON.stringify(shape)}`);
   // A generator of its own, so that the seed's other draws stay the same.
   const operator = new SeededRandom(seed ^ 0xbac);
-  const hasLifecycle = options.lifecycle === true || (seed % 4 === 0 && options.handlers !== true);
+  const hasLifecycle = options.lifecycle === true || (seed % 4 === 0 && own === undefined);
   const upgrade = hasLifecycle ? operator : undefined;
   const cluster = new Cluster({ time, random, trace, swarm, documents, upgrade });
   const backups = hasLifecycle ? new Backups(cluster, operator) : undefined;
@@ -109,10 +117,7 @@ async function runSwarm(
     kinds: swarm.kinds,
     slowestWallMs: () => Math.min(...cluster.machines.map(({ clock }) => clock?.wallMs() ?? 0)),
   });
-  const handled =
-    options.handlers === true
-      ? new HandlerWorkload(cluster, new SeededRandom(random.u32()))
-      : undefined;
+  const handled = own && new own.Load(cluster, new SeededRandom(random.u32()));
   let violation: SeedReport["violation"];
   let undecided = 0;
   try {

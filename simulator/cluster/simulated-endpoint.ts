@@ -19,6 +19,7 @@ export class SimulatedEndpoint implements Endpoint {
   readonly #parts: EndpointParts;
   readonly #deliveries = new Set<string>();
   #open = 0;
+  #probeMs = -Infinity;
   /** Times of the connections that were refused since any request ended in another way. */
   #refusalsMs: number[] = [];
 
@@ -58,10 +59,13 @@ export class SimulatedEndpoint implements Endpoint {
   #checkSlots(delivery: string): void {
     const { cluster, concurrency } = this.#parts;
     const openedMs = this.#refusalsMs[limits.breakerFailuresCount - 1] ?? Infinity;
-    const isProbe = openedMs < cluster.time.monotonicMs() && !this.#deliveries.has(delivery);
+    const nowMs = cluster.time.monotonicMs();
+    const isProbe = openedMs < nowMs && !this.#deliveries.has(delivery);
+    const isTooSoon = isProbe && nowMs - this.#probeMs < limits.probeMinMs;
+    if (isProbe) this.#probeMs = nowMs;
     this.#deliveries.add(delivery);
-    if (++this.#open <= (isProbe ? 1 : concurrency)) return;
-    const bound = isProbe ? "its handler is down" : `its concurrency is ${concurrency}`;
+    if (++this.#open <= concurrency && !isTooSoon) return;
+    const bound = isTooSoon ? "its handler is down" : `its concurrency is ${concurrency}`;
     cluster.violate(
       new Violation(-1, `handlers: a node has ${this.#open} requests open; ${bound}`),
     );

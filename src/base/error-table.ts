@@ -58,7 +58,11 @@ export const errorKinds = {
       "The protocol or option is known and this node does not offer it, or it needs `truba upgrade finish` first.",
   },
   // Conditions
-  EXISTS: { status: 409, retryable: false, meaning: "The record exists and the request said NX." },
+  EXISTS: {
+    status: 409,
+    retryable: false,
+    meaning: "The record exists and the request said NX, or another kind has the number.",
+  },
   NOTFOUND: {
     status: 404,
     retryable: false,
@@ -205,6 +209,11 @@ export const errorKinds = {
     retryable: false,
     meaning:
       "The session is not among the dead: it was revived already, or never died. Nothing was changed.",
+  },
+  SIGNALLED: {
+    status: 409,
+    retryable: false,
+    meaning: "More signals wait than the session's owner has seen. Nothing was changed.",
   },
   NOKIND: {
     status: 404,

@@ -123,12 +123,20 @@ export const limits = {
   handlerAnswerMaxBytes: 8_388_608,
   /** The back-off after failed deliveries doubles up to this, unless `delay` is longer. */
   handlerBackoffMaxMs: 300_000,
-  /** Requests in a row that find a handler down before its breaker opens. */
+  /** Requests in a row that find a handler down before its breaker opens. A refusal opens it. */
   breakerFailuresCount: 5,
   /** Pause before the first probe of a handler that is down. */
   probeMinMs: 250,
   /** Longest pause between two probes. */
   probeMaxMs: 5_000,
+  /** How long the node searches for fresh work to probe with. */
+  probeSearchMs: 250,
+  /** Tasks or sessions that it takes for that search, at most. */
+  probeSearchMaxCount: 64,
+  /** Failed tasks or sessions that a node remembers for one handler. */
+  breakerMemoryMaxCount: 10_000,
+  /** A warning is logged if a handler still runs so long after its timeout. */
+  timeoutGraceMs: 1_000,
 
   // Schedules
   /** Schedules of one partition. */
@@ -486,6 +494,8 @@ export const limits = {
   notLeaderRetryAfterMs: 100,
   /** How long a stop may take before the process ends anyway. */
   shutdownMaxMs: 10_000,
+  /** How often a stopping node checks whether its holders have settled their work. */
+  finishWorkCheckMs: 10,
 
   // A log in PostgreSQL
   /** Bytes that one round trip appends, and that it reads; at least one entry of each log. */

@@ -5,15 +5,16 @@ const shownMaxLength = 64;
 
 /** Quotes and escapes text, names the type of objects, and prints the rest. Never throws. */
 export function shown(value: unknown): string {
-  if (typeof value === "string") return shownText(value);
+  if (typeof value === "string") return escaped(JSON.stringify(shortened(value)));
   if (Array.isArray(value)) return `a list of ${value.length}`;
   if (typeof value === "function") return "a function";
   if (typeof value === "object" && value !== null) return "an object";
   return shortened(String(value));
 }
 
-function shownText(text: string): string {
-  return JSON.stringify(shortened(text)).replace(/[\u007f-\u009f]|[^\S ]|\p{Cf}/gu, (character) => {
+/** The text on one line, with control and invisible characters as escapes. */
+export function escaped(text: string): string {
+  return text.replace(/\p{Cc}|[^\S ]|\p{Cf}/gu, (character) => {
     return character
       .split("")
       .map((unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`)

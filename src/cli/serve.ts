@@ -59,7 +59,7 @@ interface ServingNode {
   readonly http: HttpPort | undefined;
   readonly links: Links;
   readonly deliveries: Deliveries;
-  /** The part of a stop that handlers get to finish their deliveries. */
+  /** The part of a stop that handlers and workers get to finish their work. */
   readonly graceMs: number;
   /** Writes can no longer be made durable: however the process ends, its exit code must say so. */
   failed: boolean;
@@ -284,13 +284,13 @@ async function stopInOrder(
   logger: Logger,
   waitFor: (text: string) => void,
 ): Promise<number> {
-  const { node, port, http, links } = running;
+  const { node, port, http, links, deliveries, graceMs } = running;
   try {
     waitFor("the transfer of leadership");
     await node.peers.transferLeadership();
     // The ports stay open meanwhile, because a handler may be a client too.
-    waitFor("handlers");
-    await running.deliveries.stop(running.graceMs);
+    waitFor("handlers and workers");
+    await Promise.all([deliveries.stop(graceMs), node.finishWork(graceMs)]);
     links.stop();
     await port.close();
     // HTTP stops accepting too; its last answers finish while the node drains.

@@ -164,6 +164,7 @@ function deliveryPairs(info: NodeReport["info"]): [string, string][] {
       const form = /^state=(\w+),requests=(\d+),failures=(\d+),(\w+)=(.*)$/;
       return [["Handler", String(value).replace(form, "$4 $5: $1, $2 requests, $3 failed")]];
     }
+    if (name.startsWith("truba_down_reason")) return [["Down because", String(value)]];
     if (name === "truba_schedules_failing" && value !== 0)
       return [["Schedules", `${value} failing`]];
     if (name.startsWith("truba_failing_schedule"))

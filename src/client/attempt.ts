@@ -1,10 +1,11 @@
 /** One run of a user's handler. Its signal aborts on a lost lease or epoch, close or timeout. */
 import { offAbort, onAbort } from "../base/abort.ts";
 import type { Clock, Timer } from "../base/clock.ts";
+import { limits } from "../base/limits.ts";
 
 /** The second argument of a handler. */
 export interface HandlerContext {
-  /** Aborted when the task or session is lost, on timeout, and when the database is closed. */
+  /** Aborted on timeout, when the work is lost or cancelled, and when the database is closed. */
   readonly signal: AbortSignal;
 }
 
@@ -25,12 +26,17 @@ export class Attempt implements HandlerContext {
   #ended: Error | undefined;
   readonly #timer: Timer | undefined;
   #timedOut: ((error: HandlerTimeout) => void) | undefined;
+  #isRunning = false;
 
-  /** `sources` are called only when the handler reads its signal. */
+  /**
+   * `sources` are called only when the handler reads its signal. `onOverdue` is called if the
+   * handler ignores its timeout.
+   */
   constructor(
     clock: Clock,
     timeoutMs: number | undefined,
     sources: readonly (() => AbortSignal)[],
+    onOverdue?: () => void,
   ) {
     this.#sources = sources;
     if (timeoutMs === undefined) return;
@@ -40,6 +46,8 @@ export class Attempt implements HandlerContext {
       this.#timedOut?.(error);
       // Give the work back first, so that a handler that ignores the signal finds it gone.
       clock.soon(() => this.#controller?.abort(error));
+      if (onOverdue !== undefined)
+        clock.after(limits.timeoutGraceMs, () => this.#isRunning && onOverdue());
     });
   }
 
@@ -66,7 +74,10 @@ export class Attempt implements HandlerContext {
     return new Promise((resolve, reject) => {
       this.#timedOut = reject;
       // A handler that throws before its first await rejects as well.
-      new Promise<T>((settle) => settle(handler())).then(resolve, reject);
+      this.#isRunning = true;
+      new Promise<T>((settle) => settle(handler()))
+        .then(resolve, reject)
+        .finally(() => (this.#isRunning = false));
     });
   }
 

@@ -22,7 +22,7 @@ import type { Accepted } from "../protocol/documents.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
 import { verbKinds } from "../protocol/verb-summary.ts";
 import { Backoff, pause } from "./backoff.ts";
-import type { CallOptions, Channel } from "./channel.ts";
+import type { CallOptions, Channel, GroupRefusal } from "./channel.ts";
 import { findChange, markedPatch } from "./marked-change.ts";
 import type { NamesOf } from "./options.ts";
 import { RequestIds } from "./request-ids.ts";
@@ -117,6 +117,11 @@ export class Caller {
     this.#hold = parts.hold;
     this.#ids = new RequestIds(parts.random);
     this.#backoff = new Backoff(parts.random, limits.clientRetryMinMs, limits.clientRetryMaxMs);
+  }
+
+  /** Whether the cluster has feature level 2. Below it, the library does as version 0.4.0 did. */
+  get hasLevel2(): boolean {
+    return (this.channel.level ?? 1) >= 2;
   }
 
   /** Does one request. Rejects with TrubaError, or with the signal's reason. */
@@ -322,6 +327,25 @@ export function isTriedAgain(error: unknown): error is TrubaError {
   if (!(error instanceof TrubaError)) return false;
   return error.code === "UNKNOWNOUTCOME" || (error.retryable && !leftToTheCaller.has(error.code));
 }
+
+/** Whether a write failed because its value is invalid, or because there is no room for it. */
+export function isUnstorable(error: unknown): boolean {
+  if (!(error instanceof TrubaError)) return true;
+  return unstorable.has(refusedCode(error));
+}
+
+/** The error's code; of a group, that of the operation that was refused. */
+export function refusedCode(error: TrubaError): string | undefined {
+  return error.code === "EXECABORT" ? (error.cause as GroupRefusal | undefined)?.code : error.code;
+}
+
+const unstorable: ReadonlySet<string | undefined> = new Set([
+  "BADVALUE",
+  "TOOLARGE",
+  "SESSIONTOOLONG",
+  "DISKFULL",
+  "MEMORYFULL",
+]);
 
 /** The change may have happened: version 0.3.0 says STOPPED if it is written but not final. */
 const openOutcomes: ReadonlySet<ErrorCode> = new Set(["UNKNOWNOUTCOME", "STOPPED"]);

@@ -10,6 +10,7 @@ import type {
 } from "../protocol/document-requests.ts";
 import type { DocumentEvent } from "../protocol/documents.ts";
 import type { KeyPlace } from "../protocol/heartbeat.ts";
+import type { Notice } from "../protocol/notice.ts";
 import type {
   AnyRequest,
   DeliveredSession,
@@ -32,6 +33,8 @@ export interface TaskDemand {
   readonly queue: string;
   readonly leaseMs?: number;
   readonly credit: number;
+  /** The part of the credit for tasks that cannot start at once. Needs feature level 2. */
+  readonly ahead?: number | undefined;
 }
 
 export interface SessionDemand {
@@ -51,8 +54,8 @@ export interface SubscriptionSink<Item> {
 }
 
 export interface Subscription {
-  /** Allows `count` more items. */
-  credit(count: number): void;
+  /** Allows `count` more items. With `ahead` (see {@link TaskDemand}), `count` may be 0. */
+  credit(count: number, ahead?: number): void;
   /** Stops deliveries. Delivered items stay held. */
   close(): void;
   /** Called after `close`, once no item is held. Some channels keep a stream open until then. */
@@ -68,6 +71,8 @@ export interface Channel {
   readonly comesAndGoes?: boolean;
   /** An answer is lost only with the node, so writes need no request ids. */
   readonly isLossless?: boolean;
+  /** The feature level that the node has reported. Default 1. */
+  readonly level?: number;
   /** How often such a channel has gone to another node. */
   readonly moves?: number;
   /**
@@ -103,6 +108,8 @@ export interface Channel {
    * gone back. Absent in a channel without connections.
    */
   onLoss?(listener: () => void): void;
+  /** Calls `listener` with news of the tasks and sessions that are held, unless detached. */
+  onNotice?(listener: (notice: Notice) => void): void;
   /** Estimated log time, ms since 1970; leases end by it. A reading from the node may lower it. */
   serverNowMs(): number;
   /**
@@ -112,7 +119,7 @@ export interface Channel {
   askTime?(): Promise<void>;
   /** Calls `listener` when log time has jumped ahead. */
   onTimeJump?(listener: () => void): void;
-  /** Held tasks and sessions go back at once, unless they are detached. */
+  /** Held tasks and sessions go back at once and uncounted, unless they are detached. */
   close(): Promise<void>;
 }
 

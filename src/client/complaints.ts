@@ -1,5 +1,5 @@
 /** Reports background errors to `onError` or the log, so that no worker fails silently. */
-import { errorText } from "../base/errors.ts";
+import { reasonOf } from "../protocol/reason.ts";
 import type { Caller } from "./caller.ts";
 
 /** Receives an error and its task or session, if there is one. */
@@ -15,6 +15,7 @@ export class Complaints<Subject> {
   readonly #of: string;
   #quietUntilMs = -Infinity;
   #untold = 0;
+  #overdueQuietUntilMs = -Infinity;
 
   constructor(caller: Caller, of: string, onError: OnError<Subject> | undefined) {
     this.#caller = caller;
@@ -39,6 +40,17 @@ export class Complaints<Subject> {
     this.#warn(`the handler of ${this.#of} failed`, error, { ...facts, ...more });
   }
 
+  /** A handler still runs after its timeout. This is no error of a task, so it is always logged. */
+  overdue(): void {
+    const nowMs = this.#caller.clock.monotonicMs();
+    if (nowMs < this.#overdueQuietUntilMs) return;
+    this.#overdueQuietUntilMs = nowMs + quietMs;
+    this.#caller.logger.warn(
+      {},
+      `the handler of ${this.#of} still runs after its timeout, so more than its concurrency may run at once; make it stop when its signal aborts`,
+    );
+  }
+
   /** It has ended and does nothing more. */
   ended(error: Error): void {
     if (this.#onError !== undefined) this.#hear(this.#onError, error, undefined);
@@ -57,6 +69,6 @@ export class Complaints<Subject> {
   }
 
   #warn(what: string, error: unknown, facts: object): void {
-    this.#caller.logger.warn({ ...facts, error }, `${what}: ${errorText(error)}`);
+    this.#caller.logger.warn({ ...facts, error }, `${what}: ${reasonOf(error)}`);
   }
 }

@@ -2,6 +2,7 @@
 import type { Caller } from "./caller.ts";
 import type { Duration } from "./duration.ts";
 import { type FeedListener, FeedReader, type Running } from "./feed-reader.ts";
+import type { HeldTask } from "./held-task.ts";
 import type { LeaseKeeper } from "./lease-keeper.ts";
 import { atLeastOne, type NamesOf } from "./options.ts";
 import { type Task, type TaskCodecs, taskOf } from "./task.ts";
@@ -39,11 +40,17 @@ export interface ConsumerParts<Out> extends TaskCodecs<Out> {
 export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDisposable {
   readonly #parts: ConsumerParts<Out>;
   readonly #reader: FeedReader<TaskFeed>;
+  /** Calls of `next` that wait. */
+  #waiting = 0;
+  #last: HeldTask | undefined;
 
   constructor(parts: ConsumerParts<Out>, options: ConsumeOptions) {
     this.#parts = parts;
     const prefetch = atLeastOne(options.prefetch ?? (parts.isLimited ? 1 : 16), "prefetch");
-    const open = (listener: FeedListener) => new TaskFeed(parts, prefetch, options.lease, listener);
+    // A loop that has settled its task is about to ask for the next.
+    const freeHandlers = (started: number): number => Math.max(this.#waiting, 1 - started);
+    const feed = { prefetch, lease: options.lease, freeHandlers };
+    const open = (listener: FeedListener) => new TaskFeed(parts, feed, listener);
     this.#reader = new FeedReader(parts.running, options.signal, open);
   }
 
@@ -55,16 +62,17 @@ export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDis
   async next(): Promise<IteratorResult<Task<Out>, undefined>> {
     do {
       const held = this.#reader.isOpen ? this.#reader.feed.take() : undefined;
-      if (held !== undefined)
-        return { done: false, value: await taskOf(held, this.#parts.keeper, this.#parts) };
-    } while (await this.#reader.wait());
+      if (held === undefined) continue;
+      this.#last = held;
+      return { done: false, value: await taskOf(held, this.#parts.keeper, this.#parts) };
+    } while (await this.#wait());
     return { done: true, value: undefined };
   }
 
   /** Ends the iteration. A loop calls it on early exit. */
   async return(): Promise<IteratorResult<Task<Out>, undefined>> {
-    this.close();
-    await this.#parts.keeper.settled();
+    if (this.#reader.isOpen && this.#last !== undefined) this.#last.abandoned = true;
+    await this[Symbol.asyncDispose]();
     return { done: true, value: undefined };
   }
 
@@ -74,6 +82,17 @@ export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDis
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.return();
+    this.close();
+    await this.#parts.keeper.settled();
+  }
+
+  async #wait(): Promise<boolean> {
+    this.#waiting++;
+    this.#reader.feed.handlersChanged();
+    try {
+      return await this.#reader.wait();
+    } finally {
+      this.#waiting--;
+    }
   }
 }

@@ -8,14 +8,19 @@ import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { present } from "../base/present.ts";
 import { slotOf } from "../placement/slots.ts";
-import type { Int64, QueueOrder, QueueSettings } from "../protocol/requests.ts";
+import {
+  type Int64,
+  policyDefaults,
+  type QueueOrder,
+  type QueueSettings,
+} from "../protocol/requests.ts";
 import { type Duration, optionalMs } from "./duration.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { policiesOf, policyOptionNames, type Rate } from "./queue-policies.ts";
 import { rawValues, SchemaValues, type ValueCodec } from "./values.ts";
 
-/** The input type of a definition without a schema. */
-export type RawIn = Uint8Array | string;
+/** The input type of a definition without a schema: bytes, text, or a value stored as JSON. */
+export type RawIn = Uint8Array | string | number | boolean | null | object;
 type SchemaOrNone = StandardSchemaV1 | undefined;
 /** The input type. Tests for a member, since without `strict` `undefined` passes for a schema. */
 export type InOf<S extends SchemaOrNone> = "~standard" extends keyof S
@@ -26,12 +31,24 @@ export type OutOf<S extends SchemaOrNone> = "~standard" extends keyof S
   ? StandardSchemaV1.InferOutput<NonNullable<S>>
   : Uint8Array;
 
+/**
+ * A schema that gives JSON values a type and checks nothing.
+ *
+ * ```ts
+ * const mails = queue("mails", { schema: json<{ to: string }>() });
+ * ```
+ */
+export function json<T = unknown>(): StandardSchemaV1<T, T> {
+  const validate = (value: unknown) => ({ value: value as T });
+  return { "~standard": { version: 1, vendor: "truba", validate } };
+}
+
 /** Settings of a queue, for {@link queue}. */
 export interface QueueOptions<
   S extends SchemaOrNone = undefined,
   R extends SchemaOrNone = undefined,
 > {
-  /** The schema of tasks. Without it, push a Uint8Array or a string and receive a Uint8Array. */
+  /** The schema of tasks. Without it, push bytes, text or JSON, and `value` is the bytes. */
   readonly schema?: S;
   /** The schema of results. Workers then store return values, and `keep` defaults to 1 h. */
   readonly result?: R;
@@ -100,8 +117,8 @@ export function queue<S extends SchemaOrNone = undefined, R extends SchemaOrNone
 }
 
 /**
- * Settings of a session kind, for {@link session}. All but `record` configure the node: `open`
- * applies them, `connect` ignores them.
+ * Settings of a session kind, for {@link session}. All but `record` take effect through `create`,
+ * or through the option `sessions` of `open`.
  */
 export interface SessionOptions<S extends SchemaOrNone = undefined> {
   /** The schema of its records. Without it they are bytes. */
@@ -155,7 +172,7 @@ export interface SessionDefinition<In, Out> {
  *
  * ```ts
  * const checkout = session("checkout", { record: z.object({ step: z.string() }), silence: "15s" });
- * const db = await open("./data", { sessions: [checkout] });
+ * await db.sessions(checkout).create();
  * ```
  *
  * Throws TrubaError BADVALUE for an invalid duration.
@@ -224,6 +241,7 @@ function queueSettings(
     implementation: implementationOf(name, priorities),
     ...present({ order, priorityMin: range?.min, priorityMax: range?.max }),
     ...(result === undefined ? {} : { keepMs: limits.keepDefaultMs }),
+    ...(policies.rate ? { ratePeriodMs: policyDefaults.ratePeriodMs } : {}),
     ...policiesOf(policies, name),
     ...present({ deadLetter: deadLetter === true ? deadLetterOf(name) : deadLetter }),
   };

@@ -37,9 +37,14 @@ export function optionalMs(duration: Duration | undefined, name: string): number
   return duration === undefined ? undefined : durationMs(duration, name);
 }
 
-/** As {@link optionalMs}, but a negative delay, as from `moment - Date.now()`, becomes 0. */
+/** As {@link durationMs}, but a negative delay, as from `moment - Date.now()`, becomes 0. */
+export function delayMsOf(delay: Duration, name: string): number {
+  return typeof delay === "number" && delay < 0 ? 0 : durationMs(delay, name);
+}
+
+/** The same, but `undefined` passes through. */
 export function optionalDelayMs(delay: Duration | undefined, name: string): number | undefined {
-  return typeof delay === "number" && delay < 0 ? 0 : optionalMs(delay, name);
+  return delay === undefined ? undefined : delayMsOf(delay, name);
 }
 
 /** A moment in milliseconds since 1970. Throws TrubaError BADVALUE. */

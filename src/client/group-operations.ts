@@ -10,7 +10,7 @@ import type {
   Verb,
 } from "../protocol/requests.ts";
 import type { QueueDefinition, RecordDefinition, SessionDefinition } from "./definitions.ts";
-import { type Duration, optionalDelayMs } from "./duration.ts";
+import { delayMsOf, type Duration, optionalDelayMs } from "./duration.ts";
 import { isSessionLoss, type SessionKeeper } from "./held-session.ts";
 import { nameGiven, optionsOf } from "./options.ts";
 import { type Pushed, pushRequest, taskNames, type TaskOptions } from "./queue-options.ts";
@@ -26,6 +26,7 @@ import { Session } from "./session.ts";
 import {
   placeNames,
   type SessionPlace,
+  signalRequest,
   startNames,
   type StartOptions,
   startRequest,
@@ -161,9 +162,9 @@ export class GroupSessions<In, Out> {
 
   /** Wakes a session. The group is not applied if the session is gone or dead. */
   signal(id: string, data?: In): void {
-    const session = nameGiven(id, "the id of a session");
-    const request = withData({ session }, this.#encode(data));
-    this.#record({ verb: "session.signal", request, key: { text: session, of: "session" } });
+    const target = signalRequest(this.#keeper.caller, this.#definition.kind, id);
+    const request = withData(target, this.#encode(data));
+    this.#record({ verb: "session.signal", request, key: { text: id, of: "session" } });
   }
 
   #encode(record: In | undefined): PendingBytes | undefined {
@@ -183,12 +184,12 @@ export class GroupSession<In, Out> {
 
   /** Adds a record. */
   append(record: In): void {
-    this.#write("session.append", record, (known) => [...this.#session.records, known]);
+    this.#write("session.append", record);
   }
 
   /** Drops the records so far and keeps this one. */
   replace(record: In): void {
-    this.#write("session.replace", record, (known) => [known]);
+    this.#write("session.replace", record);
   }
 
   /** A condition: the group is not applied unless the session is still yours. */
@@ -208,6 +209,13 @@ export class GroupSession<In, Out> {
     return this.#end({ verb: "session.store", ...owned, request }, "stored");
   }
 
+  /** As `sleep` of a session. */
+  sleep(duration: Duration): void {
+    const owned = this.#owned();
+    const turn = { next: "sleep", afterMs: delayMsOf(duration, "sleep") } as const;
+    this.#end({ verb: "session.turn", ...owned, request: { ...owned.request, ...turn } }, "stored");
+  }
+
   /** The parts of every operation on the session. Throws TrubaError FENCED unless it is held. */
   #owned(): Pick<GroupOperation, "key" | "undone"> & { request: SessionHandle } {
     const { held, keeper } = Session.partsOf(this.#session);
@@ -221,19 +229,20 @@ export class GroupSession<In, Out> {
     };
   }
 
-  #write(
-    verb: "session.append" | "session.replace",
-    record: In,
-    next: (known: Out) => readonly Out[],
-  ): void {
+  #write(verb: "session.append" | "session.replace", record: In): void {
     const owned = this.#owned();
-    const { values } = Session.partsOf(this.#session);
+    const { held, values } = Session.partsOf(this.#session);
     const encoded = values.encode(record);
     this.#record({
       ...owned,
       verb,
       request: withBytes(encoded, (data) => ({ ...owned.request, data })),
-      done: async () => Session.remember(this.#session, next(await values.decode(await encoded))),
+      done: async (response) => {
+        held.answered(response);
+        const decoded = await values.decode(await encoded);
+        if (verb === "session.replace") Session.forget(this.#session);
+        Session.remember(this.#session, response.recordsCount - 1, decoded);
+      },
     });
   }
 
@@ -243,6 +252,7 @@ export class GroupSession<In, Out> {
       ...one,
       done(response) {
         keeper.end(held, fate);
+        held.answered(response as object);
         return response;
       },
       undone(code, error) {

@@ -29,6 +29,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   /** Aborted when the database is closed under the handlers. */
   readonly #closed = new AbortController();
   readonly #waiters: (() => void)[] = [];
+  readonly #onOverdue = (): void => this.#complaints.overdue();
   #isTaking = true;
   #failure: Error | undefined;
 
@@ -43,7 +44,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     this.#timeoutMs = optionalMs(options.timeout, "timeout");
   }
 
-  /** Takes no more work and waits until the work in hand settles. Rejects if an error ended it. */
+  /** Takes no more work and waits for the running handlers. Rejects if an error ended it. */
   stop(): Promise<void> {
     this.#stopTaking();
     return this.finished();
@@ -92,7 +93,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
 
   protected attempt(held: { readonly signal: AbortSignal }): Attempt {
     const sources = [() => held.signal, () => this.#closed.signal];
-    return new Attempt(this.#clock, this.#timeoutMs, sources);
+    return new Attempt(this.#clock, this.#timeoutMs, sources, this.#onOverdue);
   }
 
   protected report(error: unknown, subject: Subject | undefined, facts: object): void {

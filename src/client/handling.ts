@@ -3,11 +3,18 @@ import { TrubaError } from "../base/errors.ts";
 import type { DeliveredSession } from "../protocol/requests.ts";
 import type { HandlerContext } from "./attempt.ts";
 import type { BackoffOptions } from "./backoff.ts";
+import { isUnstorable } from "./caller.ts";
 import type { Duration } from "./duration.ts";
 import type { Running } from "./feed-reader.ts";
 import { HandlerPool } from "./handler-pool.ts";
-import { type HeldSession, type SessionKeeper, signsInSilence } from "./held-session.ts";
+import {
+  type HeldSession,
+  repeatsUsedUp,
+  type SessionKeeper,
+  signsInSilence,
+} from "./held-session.ts";
 import { LastingSubscription } from "./lasting-subscription.ts";
+import { type Answer, answerOf, type NextOperation, Unstored } from "./next-operation.ts";
 import type { NamesOf } from "./options.ts";
 import { Session } from "./session.ts";
 import { processing } from "./traced-caller.ts";
@@ -22,9 +29,9 @@ export interface HandleOptions {
    * stored with back-off. Default: none.
    */
   readonly timeout?: Duration;
-  /** Delay of a failed session: 1 s, doubled per repeat up to 5 min, less up to half at random. */
+  /** Delay of a failed session: 1 s, doubled per failure in a row up to 5 min, with jitter. */
   readonly backoff?: BackoffOptions;
-  /** Stops the handling: no session is taken any more, and those in hand are finished. */
+  /** Stops the handling: running steps finish, and their sessions go back uncounted. */
   readonly signal?: AbortSignal;
   /**
    * Receives handler errors, failed session writes, and the error that ended the handling. Default:
@@ -40,16 +47,6 @@ export const handleNames: NamesOf<HandleOptions> = {
   signal: true,
   onError: true,
 };
-
-/**
- * A handler's next step. After `append` and `replace` it is called again with the updated records;
- * `delete` and `store` end its turn.
- */
-export type NextOperation<In> =
-  | { readonly append: In }
-  | { readonly replace: In }
-  | { readonly delete: true }
-  | { readonly store: Duration };
 
 /**
  * Returns the next operation, or nothing after using the session's own methods. If it throws, or
@@ -105,8 +102,10 @@ export class Handling<In, Out> extends HandlerPool<Session<never, unknown>> {
     const { keeper, kind } = this.#parts;
     try {
       const { kinds } = await keeper.caller.call("session.kinds", {});
-      const silenceMs = kinds.find((one) => one.kind === kind)?.silenceMs;
-      if (silenceMs === undefined)
+      const silenceMs = Math.min(
+        ...kinds.map((one) => (one.kind === kind ? one.silenceMs : Infinity)),
+      );
+      if (silenceMs === Infinity)
         throw new TrubaError("NOKIND", `the node knows no kind of sessions "${kind}"`);
       this.#touchEveryMs = silenceMs / signsInSilence;
     } catch (error) {
@@ -144,20 +143,30 @@ export class Handling<In, Out> extends HandlerPool<Session<never, unknown>> {
   }
 
   async #handle(held: HeldSession, delivered: DeliveredSession): Promise<void> {
+    const { keeper } = this.#parts;
     let session: Session<In, Out> | undefined;
     const { kind: destination, session: id, repeats: attempt, traceparent } = delivered;
     const run = async (): Promise<void> => {
       try {
         session = await this.#sessionOf(held, delivered);
-        for (let more = true; more;) more = await this.#step(session, held);
+        do await this.#step(session, held);
+        while (!session.settled && (this.isTaking || !keeper.caller.hasLevel2));
+        // The handling stops, and another one goes on with the next step.
+        if (!session.settled) await keeper.release(held);
       } catch (error) {
-        await this.#putOff(held, attempt, session, error);
-        throw error;
+        const failure = error instanceof Unstored ? error.cause : error;
+        await this.#putOff(held, delivered, error).catch((last: unknown) => {
+          // The node stores it after its silence.
+          keeper.lose(held, last as Error);
+          this.report(last, session, { session: id });
+        });
+        throw failure;
       }
+      if (held.isDead) throw repeatsUsedUp(delivered);
     };
     const work = { destination, id, attempt, traceparent };
-    await processing(this.#parts.keeper.caller, work, run).catch((error: unknown) =>
-      this.report(error, session, { session: held.session }),
+    await processing(keeper.caller, work, run).catch((error: unknown) =>
+      this.report(error, session, { session: id }),
     );
   }
 
@@ -168,55 +177,44 @@ export class Handling<In, Out> extends HandlerPool<Session<never, unknown>> {
     return new Session({ held, keeper, values }, { kind, repeats, createdAtMs, records });
   }
 
-  /** Calls the handler once and applies its answer. True if it must be called again. */
-  async #step(session: Session<In, Out>, held: HeldSession): Promise<boolean> {
+  /** Calls the handler once and applies its answer. */
+  async #step(session: Session<In, Out>, held: HeldSession): Promise<void> {
     const attempt = this.attempt(held);
     try {
       const next = await attempt.run(() => this.#handler(session, attempt));
       if (held.lostBy !== undefined) throw held.lostBy;
-      if (session.settled) return false;
-      return await doNext(session, next);
+      if (session.settled) return;
+      if (typeof next !== "object" || next === null) {
+        const text = `the handler of session ${session.id} returned without deleting or storing it`;
+        throw new TrubaError("BADVALUE", text);
+      }
+      await this.#apply(session, held, answerOf(next));
     } finally {
       attempt.end();
     }
   }
 
-  async #putOff(
-    held: HeldSession,
-    repeats: number,
-    session: Session<In, Out> | undefined,
-    failure: unknown,
-  ): Promise<void> {
-    if (held.fate !== "held") return;
+  async #apply(session: Session<In, Out>, held: HeldSession, answer: Answer<In>): Promise<void> {
+    const { keeper, values } = this.#parts;
+    const { write, end } = answer;
     try {
-      // A handler that the end of the database interrupted has not failed.
-      if (this.isClosed) await this.#parts.keeper.store(held, 0);
-      else await this.#parts.keeper.fail(held, this.backoff.delayMs(repeats), failure);
-    } catch (error) {
-      // The node stores it after its silence.
-      this.#parts.keeper.lose(held, error as Error);
-      this.report(error, session, { session: held.session });
+      if (end !== undefined) {
+        const last = write && { how: write.how, data: await values.encode(write.record) };
+        held.mustBeHeld();
+        await keeper.finish(held, end, last);
+      } else if (write !== undefined) await session[write.how](write.record);
+    } catch (cause) {
+      throw write !== undefined && isUnstorable(cause) ? new Unstored(cause) : cause;
     }
   }
-}
 
-async function doNext<In, Out>(
-  session: Session<In, Out>,
-  next: NextOperation<In> | undefined | void,
-): Promise<boolean> {
-  if (next === undefined || next === null || typeof next !== "object")
-    throw new TrubaError(
-      "BADVALUE",
-      `the handler of session ${session.id} returned without deleting or storing it`,
-    );
-  if ("append" in next) await session.append(next.append);
-  else if ("replace" in next) await session.replace(next.replace);
-  else if ("store" in next) await session.store(next.store);
-  else if (next.delete) await session.delete();
-  else
-    throw new TrubaError(
-      "BADVALUE",
-      `the handler of session ${session.id} answered ${Object.keys(next).join(", ")}; it may answer append, replace, delete or store`,
-    );
-  return !session.settled;
+  async #putOff(held: HeldSession, delivered: DeliveredSession, failure: unknown): Promise<void> {
+    if (held.fate !== "held") return;
+    const { keeper } = this.#parts;
+    const afterMs = this.backoff.delayMs(keeper.failureNumber(delivered));
+    if (failure instanceof Unstored) await keeper.failToStore(held, afterMs, failure.cause);
+    // A handler that the end of the database interrupted has not failed.
+    else if (this.isClosed) await keeper.release(held);
+    else await keeper.fail(held, afterMs, failure);
+  }
 }

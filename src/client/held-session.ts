@@ -1,16 +1,21 @@
 /** The sessions that a client holds: keeps those being handled alive, and signals their loss. */
 import type { Timer } from "../base/clock.ts";
-import { type ErrorCode, TrubaError } from "../base/errors.ts";
+import { TrubaError } from "../base/errors.ts";
 import { present } from "../base/present.ts";
+import type { Notice } from "../protocol/notice.ts";
 import { reasonOf } from "../protocol/reason.ts";
 import type {
+  AnyRequest,
+  DeliveredSession,
   RequestOf,
   ResponseOf,
   SessionHandle,
   StoredResponse,
   VerbOf,
+  WaitingSignal,
 } from "../protocol/requests.ts";
-import type { Caller, WriteOptions } from "./caller.ts";
+import { type Caller, refusedCode, type WriteOptions } from "./caller.ts";
+import type { Answer } from "./next-operation.ts";
 import type { Traced } from "./traced-caller.ts";
 
 /** `held` alone can be written to. `grouped`: an atomic group is about to end it. */
@@ -18,6 +23,14 @@ export type SessionFate = "held" | "grouped" | "deleted" | "stored" | "lost";
 
 /** Signs of life per silence period of a kind. */
 export const signsInSilence = 3;
+
+/** A record that is written together with the end of a delivery. */
+export interface LastRecord {
+  readonly how: "append" | "replace";
+  readonly data: Uint8Array;
+}
+
+type Turn = Omit<RequestOf<"session.turn">, keyof SessionHandle>;
 
 export class HeldSession implements SessionHandle {
   readonly session: string;
@@ -32,6 +45,11 @@ export class HeldSession implements SessionHandle {
   #controller: AbortController | undefined;
   /** Why it is lost. */
   lostBy: Error | undefined;
+  /** It was stored at its repeat limit, or given up. */
+  isDead = false;
+  /** The signals that wait for the end of this delivery, as far as they are known. */
+  readonly signals: WaitingSignal[] = [];
+  onSignal: ((signal: WaitingSignal) => void) | undefined;
 
   constructor(handle: SessionHandle & Traced, detached: boolean, nowMs: number) {
     this.session = handle.session;
@@ -47,6 +65,19 @@ export class HeldSession implements SessionHandle {
       if (this.lostBy !== undefined) this.#controller.abort(this.lostBy);
     }
     return this.#controller.signal;
+  }
+
+  /** Notices and answers repeat each other. After a gap, the next answer brings them all. */
+  signalled(index: number, signal: WaitingSignal): void {
+    if (index !== this.signals.length) return;
+    this.signals.push(signal);
+    this.onSignal?.(signal);
+  }
+
+  /** Takes note of the answer to one of its writes. */
+  answered({ status, signals = [] }: Partial<ResponseOf<"session.turn">>): void {
+    this.isDead ||= status === "dead";
+    for (const [index, signal] of signals.entries()) this.signalled(index, signal);
   }
 
   lose(error: Error): void {
@@ -87,11 +118,19 @@ export class SessionKeeper {
     return held;
   }
 
-  append(held: HeldSession, data: Uint8Array, options?: WriteOptions): Promise<unknown> {
+  append(
+    held: HeldSession,
+    data: Uint8Array,
+    options?: WriteOptions,
+  ): Promise<ResponseOf<"session.append">> {
     return this.#write(held, "session.append", { data }, inTraceOf(held, options));
   }
 
-  replace(held: HeldSession, data: Uint8Array, options?: WriteOptions): Promise<unknown> {
+  replace(
+    held: HeldSession,
+    data: Uint8Array,
+    options?: WriteOptions,
+  ): Promise<ResponseOf<"session.replace">> {
     return this.#write(held, "session.replace", { data }, inTraceOf(held, options));
   }
 
@@ -109,10 +148,64 @@ export class SessionKeeper {
     return this.#write(held, "session.store", present({ afterMs }), inTraceOf(held, options));
   }
 
-  /** Stores it, and keeps the error's text as its last error. */
-  fail(held: HeldSession, afterMs: number, error: unknown): Promise<StoredResponse> {
+  /** Ends the delivery as a handler has answered. Its last record is written too, or nothing. */
+  finish(
+    held: HeldSession,
+    end: NonNullable<Answer<never>["end"]>,
+    last?: LastRecord,
+  ): Promise<unknown> {
+    // A deleted session has no records, so its last one need not be written.
+    if (end.how === "delete") return this.delete(held);
+    const { afterMs } = end;
+    if (end.how === "sleep") return this.sleep(held, { afterMs, last });
+    if (last === undefined) return this.store(held, afterMs);
+    const { session, epoch } = held;
+    const requests: AnyRequest[] = [
+      { verb: `session.${last.how}`, request: { session, epoch, data: last.data } },
+      { verb: "session.store", request: { session, epoch, afterMs } },
+    ];
     this.end(held, "stored");
-    return this.#write(held, "session.store", { afterMs, reason: reasonOf(error) });
+    return this.#send(held, async () => (await this.caller.atomic(requests))[1] as StoredResponse);
+  }
+
+  /** Stores it, with a record perhaps, and resets its repeats. Needs feature level 2. */
+  sleep(
+    held: HeldSession,
+    { afterMs, last }: { readonly afterMs: number; readonly last?: LastRecord | undefined },
+    options?: WriteOptions,
+  ): Promise<unknown> {
+    const written = last && { records: [last.data], replace: last.how === "replace" };
+    return this.#leave(held, { ...written, next: "sleep", afterMs }, inTraceOf(held, options));
+  }
+
+  /** Which failure in a row the end of this delivery would be, for the back-off. */
+  failureNumber({ repeats, failures = 0 }: DeliveredSession): number {
+    return this.caller.hasLevel2 ? failures + 1 : repeats;
+  }
+
+  /** Stores it, and keeps the error's text as its last error. */
+  fail(held: HeldSession, afterMs: number, error: unknown): Promise<unknown> {
+    return this.#leaveOrStore(held, "retry", { afterMs, reason: reasonOf(error) });
+  }
+
+  /** Its step is done, but cannot be recorded. It is dead, so that the step is not repeated. */
+  failToStore(held: HeldSession, afterMs: number, error: unknown): Promise<unknown> {
+    if (!this.caller.hasLevel2) return this.fail(held, afterMs, error);
+    const reason = `its result cannot be stored: ${reasonOf(error)}`;
+    return this.#leave(held, { next: "dead", reason });
+  }
+
+  /** Stores it without counting this delivery. */
+  release(held: HeldSession, afterMs = 0): Promise<unknown> {
+    return this.#leaveOrStore(held, "release", { afterMs });
+  }
+
+  noticed(notice: Extract<Notice, SessionHandle>): void {
+    for (const held of this.#held) {
+      if (held.session !== notice.session || held.epoch !== notice.epoch) continue;
+      if (notice.type === "signalled") held.signalled(notice.index, notice);
+      else this.lose(held, new TrubaError("NOSESSION", `session ${held.session} was removed`));
+    }
   }
 
   lose(held: HeldSession, error: Error): void {
@@ -144,21 +237,46 @@ export class SessionKeeper {
     this.#watchOn();
   }
 
-  async #write<V extends VerbOf<"session">>(
+  #leave(held: HeldSession, turn: Turn, options?: WriteOptions): Promise<unknown> {
+    this.end(held, "stored");
+    return this.#write(held, "session.turn", turn, options);
+  }
+
+  /** Below feature level 2 there is only `store`, which counts and rounds up to a second. */
+  #leaveOrStore(
+    held: HeldSession,
+    next: "retry" | "release",
+    fields: Pick<Turn, "afterMs" | "reason">,
+  ): Promise<unknown> {
+    if (this.caller.hasLevel2) return this.#leave(held, { next, ...fields });
+    this.end(held, "stored");
+    return this.#write(held, "session.store", fields);
+  }
+
+  #write<V extends VerbOf<"session">>(
     held: HeldSession,
     verb: V,
     fields: Omit<RequestOf<V>, keyof SessionHandle>,
     options?: WriteOptions,
   ): Promise<ResponseOf<V>> {
-    const { session, epoch, fate } = held;
+    const { session, epoch } = held;
     const request = { session, epoch, ...fields } as RequestOf<V>;
+    return this.#send(held, () => this.caller.call(verb, request, options));
+  }
+
+  async #send<Response extends object>(
+    held: HeldSession,
+    send: () => Promise<Response>,
+  ): Promise<Response> {
+    const { fate } = held;
     try {
-      const response = await this.caller.call(verb, request, options);
+      const response = await send();
       held.signMs = this.caller.channel.serverNowMs();
+      held.answered(response);
       return response;
     } catch (error) {
-      const isLast = verb === "session.delete" || verb === "session.store";
-      if (error instanceof TrubaError && isSessionLoss(error.code)) this.lose(held, error);
+      const isLast = fate === "deleted" || fate === "stored";
+      if (error instanceof TrubaError && isSessionLoss(refusedCode(error))) this.lose(held, error);
       else if (isLast && held.fate === fate) {
         // The owner keeps the session and may retry.
         held.fate = "held";
@@ -200,8 +318,14 @@ export class SessionKeeper {
 }
 
 /** Whether an error says that the session is somebody else's, or gone. */
-export function isSessionLoss(code: ErrorCode | undefined): boolean {
+export function isSessionLoss(code: string | undefined): boolean {
   return code === "FENCED" || code === "NOSESSION" || code === "REPEATLIMIT";
+}
+
+/** The report of a session that its handler stored without a failure, and that died of it. */
+export function repeatsUsedUp({ session, repeats }: DeliveredSession): TrubaError {
+  const text = `session ${session} is dead: it was stored after ${repeats} deliveries, the limit of its kind; a sleep does not count`;
+  return new TrubaError("REPEATLIMIT", text);
 }
 
 function inTraceOf({ traceparent }: HeldSession, options?: WriteOptions): WriteOptions & Traced {

@@ -8,7 +8,7 @@ export type TaskFate = "held" | "grouped" | "acknowledged" | "given back" | "los
 /** Hands tasks to the user, and gains room for another when a task is gone. */
 export interface TaskHolder {
   /** Settled or lost; told once for each task. */
-  gone(): void;
+  gone(held: HeldTask): void;
 }
 
 export class HeldTask {
@@ -34,6 +34,10 @@ export class HeldTask {
   kept = false;
   /** An extension is on its way. */
   extending = false;
+  /** Its work is done, and this error kept its result from being stored. */
+  unstored: { readonly error: unknown } | undefined;
+  /** Its consumer left the loop without settling it, as it does when its code throws. */
+  abandoned = false;
   #controller: AbortController | undefined;
   /** Why it is lost. */
   lostBy: Error | undefined;

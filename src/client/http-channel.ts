@@ -16,6 +16,7 @@ import type {
   DocumentVerb,
 } from "../protocol/document-requests.ts";
 import type { KeyPlace } from "../protocol/heartbeat.ts";
+import type { Notice } from "../protocol/notice.ts";
 import type {
   AnyRequest,
   DeliveredSession,
@@ -69,6 +70,8 @@ const failures = new Set([
 export class HttpChannel implements Channel {
   readonly comesAndGoes = true;
   moves = 0;
+  level = 1;
+  readonly #noticeListeners: ((notice: Notice) => void)[] = [];
   readonly #options: HttpChannelOptions;
   readonly #streams = new Set<HttpStream>();
   readonly #failover: HttpFailover;
@@ -117,8 +120,9 @@ export class HttpChannel implements Channel {
     return responses.map(fromWire);
   }
 
-  tasks({ queue, leaseMs, credit }: TaskDemand, sink: SubscriptionSink<DeliveredTask>): HttpStream {
-    const query = queryText({ credit, leaseMs });
+  tasks(demand: TaskDemand, sink: SubscriptionSink<DeliveredTask>): HttpStream {
+    const { queue, leaseMs, credit, ahead } = demand;
+    const query = queryText({ credit, leaseMs, ahead });
     return this.#stream(`/v1/queues/${encodeURIComponent(queue)}/tasks${query}`, sink);
   }
 
@@ -145,9 +149,13 @@ export class HttpChannel implements Channel {
   }
 
   watch(document: string, sink: WatchSink): Watching {
-    const stream = this.#stream(`${documentPath(document)}/events`, sink);
+    const stream = this.#stream(`${documentPath(document)}/events`, sink, false);
     // Nothing that it brought is held, so it need not stay.
     return { close: () => stream.release() };
+  }
+
+  onNotice(listener: (notice: Notice) => void): void {
+    this.#noticeListeners.push(listener);
   }
 
   /** HTTP has no heartbeats, so reading the time refreshes it now and then. */
@@ -173,16 +181,16 @@ export class HttpChannel implements Channel {
     const { url } = this.#failover;
     const status = await this.#status(url, untilMs);
     this.#time.stamped(status.timeMs, asked);
+    this.level = status.level ?? 1;
     this.#failover.learn(url, status);
     if (!status.ready) this.#failover.failed(url);
   }
 
-  close(): Promise<void> {
-    if (this.#closed) return Promise.resolve();
+  async close(): Promise<void> {
+    if (this.#closed) return;
+    await Promise.all([...this.#streams].map((stream) => stream.finish()));
     this.#closed = true;
-    for (const stream of this.#streams) stream.release();
     for (const controller of this.#inFlight) controller.abort(channelClosed());
-    return Promise.resolve();
   }
 
   async #status(url: string, untilMs: number | undefined): Promise<NodeStatus> {
@@ -197,12 +205,16 @@ export class HttpChannel implements Channel {
     return new SharedStreams({ clock, fetch: (sent) => this.#fetch(url, sent) });
   }
 
-  #stream<Item>(path: string, sink: SubscriptionSink<Item>): HttpStream {
+  #stream<Item>(path: string, sink: SubscriptionSink<Item>, holds = true): HttpStream {
     if (this.#closed) throw channelClosed();
     const stream = new HttpStream({
       clock: this.#options.clock,
       open: (signal) => this.#shared.open(path, signal),
-      tell: (sent) => void this.#send(sent).catch(() => {}),
+      tell: (sent) => this.#send(sent).catch(() => {}),
+      notice: (notice) => {
+        for (const listener of this.#noticeListeners) listener(notice);
+      },
+      holds,
       sink: {
         items: (items: readonly Item[]) => sink.items(items),
         ended: (error) => {

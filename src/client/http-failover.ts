@@ -9,6 +9,7 @@ export interface NodeStatus {
   readonly timeMs: number;
   readonly ready: boolean;
   readonly clusterId?: string;
+  readonly level?: number;
   readonly nodes?: readonly { readonly http?: string }[];
 }
 

@@ -2,11 +2,13 @@
 import { afterSilence, type Clock, type Timer } from "../base/clock.ts";
 import { errorText, TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
+import type { Notice } from "../protocol/notice.ts";
 import type { Subscription, SubscriptionSink } from "./channel.ts";
 import { EventStreamDecoder, type ServerEvent } from "./event-stream.ts";
 import {
   badAnswer,
   errorFrom,
+  fromWire,
   type HttpExchange,
   itemsFrom,
   post,
@@ -18,7 +20,10 @@ export interface HttpStreamParts {
   /** Begins the stream. */
   open(signal: AbortSignal): Promise<Response>;
   /** Sends a request about the subscription. If it does not arrive, the stream has ended too. */
-  tell(sent: HttpExchange): void;
+  tell(sent: HttpExchange): Promise<unknown>;
+  notice(notice: Notice): void;
+  /** It brings tasks or sessions, which go back when it ends. */
+  readonly holds: boolean;
   readonly sink: SubscriptionSink<unknown>;
   /** The stream has ended. */
   over(): void;
@@ -34,11 +39,16 @@ export class HttpStream implements Subscription {
   #id: string | undefined;
   /** Granted before the node told the id. */
   #credit = 0;
+  #ahead: number | undefined;
+  /** Resolves when the node knows that the stream ends in order, or when it has ended. */
+  readonly #stopped: Promise<void>;
+  #onStopped = (): void => {};
   #state: "open" | "closing" | "over" = "open";
   #watch: Timer | undefined;
 
   constructor(parts: HttpStreamParts) {
     this.#parts = parts;
+    this.#stopped = new Promise((resolve) => (this.#onStopped = resolve));
   }
 
   begin(): void {
@@ -52,8 +62,9 @@ export class HttpStream implements Subscription {
     );
   }
 
-  credit(count: number): void {
+  credit(count: number, ahead = this.#ahead): void {
     if (this.#state !== "open") return;
+    this.#ahead = ahead;
     this.#credit += count;
     this.#tell();
   }
@@ -66,8 +77,24 @@ export class HttpStream implements Subscription {
   }
 
   release(): void {
+    void this.finish();
+  }
+
+  /** Ends it in order, so that items in flight go back uncounted. Waits for at most a second. */
+  async finish(): Promise<void> {
+    if (this.#parts.holds) {
+      this.close();
+      const timer = this.#parts.clock.after(1_000, this.#onStopped);
+      await this.#stopped;
+      timer.cancel();
+    }
+    this.#abort();
+  }
+
+  #abort(): void {
     if (this.#state === "over") return;
     this.#state = "over";
+    this.#onStopped();
     this.#watch?.cancel();
     this.#controller.abort();
     this.#parts.over();
@@ -93,6 +120,7 @@ export class HttpStream implements Subscription {
     else if (event === "tasks" || event === "sessions") this.#items(itemsFrom(value));
     // Document events need no conversion.
     else if (event === "snapshot" || event === "change") this.#items([value as object]);
+    else if (event === "notice") this.#parts.notice(fromWire(value) as Notice);
     else if (event === "ended") this.#ended(errorFrom(value, 500));
   }
 
@@ -118,9 +146,13 @@ export class HttpStream implements Subscription {
   #tell(): void {
     if (this.#id === undefined) return;
     const path = `subscriptions/${this.#id}`;
-    if (this.#state !== "open") this.#parts.tell({ method: "DELETE", path: `/v1/${path}` });
-    else if (this.#credit > 0) this.#parts.tell(post(`${path}/credit`, { count: this.#credit }));
+    const credit = { count: this.#credit, ahead: this.#ahead };
+    if (this.#state !== "open")
+      void this.#parts.tell({ method: "DELETE", path: `/v1/${path}` }).then(this.#onStopped);
+    else if (credit.count > 0 || credit.ahead !== undefined)
+      void this.#parts.tell(post(`${path}/credit`, credit));
     this.#credit = 0;
+    this.#ahead = undefined;
   }
 
   /** Something came. */
@@ -134,7 +166,7 @@ export class HttpStream implements Subscription {
   /** Ends it, and tells the sink why. */
   end(error: TrubaError): void {
     const wasOpen = this.#state === "open";
-    this.release();
+    this.#abort();
     if (wasOpen) this.#parts.sink.ended(error);
   }
 }

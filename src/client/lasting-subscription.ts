@@ -9,7 +9,9 @@ export interface LastingOptions<Item> {
   /** Items that may be with the consumer at one time. */
   readonly credit: number;
   /** May throw the same errors that `ended` reports. */
-  subscribe(credit: number, sink: SubscriptionSink<Item>): Subscription;
+  subscribe(credit: number, sink: SubscriptionSink<Item>, ahead?: number): Subscription;
+  /** The part of the credit that is for prefetching now; `undefined`: the node is not told. */
+  ahead?(): number | undefined;
   items(items: readonly Item[]): void;
   /** Resolves when the node has been told of all that was given back. */
   settled(): Promise<void>;
@@ -26,6 +28,7 @@ export class LastingSubscription<Item> {
   #free: number;
   /** The part of it that is not granted yet. */
   #untold = 0;
+  #toldAhead: number | undefined;
   #tellingSoon = false;
   #failures = 0;
   #retry: Timer | undefined;
@@ -47,6 +50,11 @@ export class LastingSubscription<Item> {
     if (!this.#open) this.#maybeRelease();
     if (!this.#open || this.#retry !== undefined) return;
     this.#untold += count;
+    this.tellSoon();
+  }
+
+  /** The credit, or the part of it that is for prefetching, may have changed. */
+  tellSoon(): void {
     if (this.#tellingSoon) return;
     this.#tellingSoon = true;
     this.#options.caller.clock.soon(() => this.#tell());
@@ -70,11 +78,15 @@ export class LastingSubscription<Item> {
 
   #tell(): void {
     this.#tellingSoon = false;
-    if (!this.#open || this.#retry !== undefined || this.#untold === 0) return;
+    if (!this.#open || this.#retry !== undefined) return;
+    const ahead = this.#options.ahead?.();
+    const newAhead = ahead === this.#toldAhead ? undefined : ahead;
+    if (this.#untold === 0 && newAhead === undefined) return;
     if (this.#current === undefined) this.#subscribe();
     else {
-      this.#current.credit(this.#untold);
+      this.#current.credit(this.#untold, newAhead);
       this.#untold = 0;
+      this.#toldAhead = ahead;
     }
   }
 
@@ -93,7 +105,8 @@ export class LastingSubscription<Item> {
       },
     };
     try {
-      const subscription = this.#options.subscribe(this.#free, sink);
+      this.#toldAhead = this.#options.ahead?.();
+      const subscription = this.#options.subscribe(this.#free, sink, this.#toldAhead);
       // It may have ended before it was here.
       if (round === this.#round) this.#current = subscription;
     } catch (error) {

@@ -5,8 +5,9 @@
 import type { Timer } from "../base/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
+import { reasonOf } from "../protocol/reason.ts";
 import type { DeliveredTask, Lease, RequestOf } from "../protocol/requests.ts";
-import type { Caller } from "./caller.ts";
+import { type Caller, isUnstorable } from "./caller.ts";
 import { HeldTask, type TaskHolder } from "./held-task.ts";
 import { TaskEnds } from "./task-ends.ts";
 
@@ -84,7 +85,7 @@ export class LeaseKeeper {
   ack(held: HeldTask, result?: Uint8Array): Promise<void> {
     this.#mustBeHeld(held);
     this.release(held, "acknowledged");
-    if (result !== undefined) return this.#add(this.#open({ ...acknowledge, result }), held);
+    if (result !== undefined) return this.#ackWithResult(held, result);
     // With no other task in hand or on its way, a turn's wait would gather nothing.
     if (held.holder === undefined && this.#held.size === 0 && this.#batches.length === 0)
       return new Promise(
@@ -99,6 +100,34 @@ export class LeaseKeeper {
     this.#mustBeHeld(held);
     this.release(held, "given back");
     return this.#add(this.#batchOf({ ...manner, verb: "queue.nack" }), held);
+  }
+
+  /** Returns an unsettled task uncounted; with an unstored result it is dead. As {@link ack}. */
+  giveBack(held: HeldTask): Promise<void> {
+    const { unstored } = held;
+    return this.nack(held, unstored === undefined ? { uncounted: true } : deadBy(unstored.error));
+  }
+
+  /**
+   * The client closes, and the node will return its tasks uncounted. But a program may close
+   * because its code has thrown. So a task counts if it was popped or its loop was left.
+   */
+  beforeClose(): void {
+    const hasConnection = this.#caller.channel.onLoss !== undefined;
+    const reason = "its consumer was closed without settling it";
+    for (const held of this.#held) {
+      if (held.fate !== "held") continue;
+      if (held.unstored !== undefined) this.#drop(held, deadBy(held.unstored.error));
+      else if (held.abandoned || (held.holder === undefined && hasConnection))
+        this.#drop(held, { reason });
+    }
+  }
+
+  cancelled({ task, lease }: Lease): void {
+    for (const held of this.#held) {
+      if (held.task !== task || held.lease !== lease) continue;
+      return this.lose(held, leaseLost(this.queue, held, "it was cancelled"));
+    }
   }
 
   /** The lease begins anew. Throws and rejects as {@link ack}. */
@@ -123,16 +152,13 @@ export class LeaseKeeper {
 
   /** Returns a buffered task without counting the delivery. */
   refuse(held: HeldTask): void {
-    this.release(held, "given back");
-    this.#add(this.#batchOf({ verb: "queue.nack", uncounted: true }), held).catch(() => {
-      // It comes back when its lease ends.
-    });
+    this.#drop(held, { uncounted: true });
   }
 
   lose(held: HeldTask, error: Error): void {
     const wasHeld = this.#held.delete(held);
     held.lose(error);
-    if (wasHeld) held.holder?.gone();
+    if (wasHeld) held.holder?.gone(held);
   }
 
   /** The tasks of one holder have gone back to the queue. */
@@ -152,6 +178,23 @@ export class LeaseKeeper {
     return new Promise((resolve) => void this.#idle.push(resolve));
   }
 
+  #drop(held: HeldTask, manner: NackManner): void {
+    this.release(held, "given back");
+    this.#add(this.#batchOf({ ...manner, verb: "queue.nack" }), held).catch(() => {
+      // It comes back when its lease ends.
+    });
+  }
+
+  /** If the node has no room for the result, the task is dead, so that its work is not repeated. */
+  async #ackWithResult(held: HeldTask, result: Uint8Array): Promise<void> {
+    try {
+      await this.#add(this.#open({ ...acknowledge, result }), held);
+    } catch (error) {
+      if (isUnstorable(error)) this.#drop(held, deadBy(error));
+      throw error;
+    }
+  }
+
   #mustBeHeld(held: HeldTask): void {
     // Asked once for all that is settled in one turn.
     if (this.#batches.length === 0) this.#turnMs = this.#caller.channel.serverNowMs();
@@ -169,7 +212,7 @@ export class LeaseKeeper {
   release(held: HeldTask, fate: "acknowledged" | "given back"): void {
     held.fate = fate;
     // A group may be answered after its task was taken for lost, which has told the holder.
-    if (this.#held.delete(held)) held.holder?.gone();
+    if (this.#held.delete(held)) held.holder?.gone(held);
   }
 
   #batchOf(manner: Manner): SettlementBatch {
@@ -263,6 +306,8 @@ export class LeaseKeeper {
       const leastMs = Math.min(leftMs, held.seenMs + held.grantedMs - ownMs);
       if (held.buffered && leastMs < held.leaseMs / 2) this.refuse(held);
       else if (leftMs <= 0) hasEnded = true;
+      else if (held.unstored !== undefined && !held.kept && leastMs < held.leaseMs / 4)
+        this.#drop(held, deadBy(held.unstored.error));
       else if (held.kept && !held.extending && leastMs < (held.leaseMs * 2) / 3) this.#keep(held);
     }
     if (hasEnded) void this.#endAll();
@@ -295,6 +340,10 @@ export class LeaseKeeper {
     };
     this.extend(held, held.leaseMs).then(ended, ended);
   }
+}
+
+function deadBy(error: unknown): NackManner {
+  return { dead: true, reason: `its result cannot be stored: ${reasonOf(error)}` };
 }
 
 function leaseLost(queue: string, held: HeldTask, why: string): TrubaError {

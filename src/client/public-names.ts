@@ -6,6 +6,7 @@ export type { CallLimits, ListOptions, WriteOptions } from "./caller.ts";
 export type { GroupRefusal } from "./channel.ts";
 export type { Consumer, ConsumeOptions } from "./consumer.ts";
 export {
+  json,
   queue,
   type QueueDefinition,
   type QueueOptions,
@@ -36,7 +37,8 @@ export type {
   GroupSessions,
   Later,
 } from "./group-operations.ts";
-export type { HandleOptions, Handling, NextOperation, SessionHandler } from "./handling.ts";
+export type { HandleOptions, Handling, SessionHandler } from "./handling.ts";
+export type { NextOperation } from "./next-operation.ts";
 export type {
   CreateOptions,
   MoveOptions,
@@ -51,8 +53,9 @@ export type { QueueChanges, Rate } from "./queue-policies.ts";
 export type { Queue } from "./queue.ts";
 export type { SeenTask, TaskStatus } from "./seen-task.ts";
 export type { DeleteOptions, Records, RecordValue, SetOptions, SetResult } from "./records.ts";
-export type { Session } from "./session.ts";
+export type { Session, SessionSignal } from "./session.ts";
 export type {
+  CreateKindOptions,
   NewSessionOptions,
   SeenSession,
   SessionListOptions,
@@ -65,6 +68,7 @@ export type { ResultOptions } from "./task-ends.ts";
 export type { AckOptions, NackOptions, Task } from "./task.ts";
 export type { ScheduleOptions, Schedules, SeenSchedule } from "./schedules.ts";
 export type { Truba, TrubaOptions } from "./truba.ts";
+export type { ReadableValue } from "./values.ts";
 export type { TaskHandler, Worker, WorkOptions } from "./worker.ts";
 export type { Json, JsonArray, JsonObject } from "../base/json.ts";
 export type {

@@ -2,10 +2,10 @@
 import { TrubaError } from "../base/errors.ts";
 import { present } from "../base/present.ts";
 import type { QueuePolicies } from "../protocol/requests.ts";
-import { type Duration, durationMs, optionalMs } from "./duration.ts";
+import { type Duration, optionalMs } from "./duration.ts";
 import { type NamesOf, optionsOf } from "./options.ts";
 
-/** At most `max` deliveries in any period of length `per` (default 1 s). */
+/** At most `max` deliveries in any period `per`. Default 1 s; in `alter`, the queue's period. */
 export interface Rate {
   readonly max: number;
   readonly per?: Duration;
@@ -58,6 +58,6 @@ function rateOf(rate: Rate | null, name: string): QueuePolicies {
   if (rate === null) return { rate };
   if (rate.max === undefined)
     throw new TrubaError("BADVALUE", `${name} has no max; write it as { max: 10, per: "1s" }`);
-  const { per = "1s" } = optionsOf(rate, { max: true, per: true }, name);
-  return { rate: rate.max, ratePeriodMs: durationMs(per, `per of ${name}`) };
+  const { per } = optionsOf(rate, { max: true, per: true }, name);
+  return present({ rate: rate.max, ratePeriodMs: optionalMs(per, `per of ${name}`) });
 }

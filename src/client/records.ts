@@ -12,7 +12,7 @@ import {
 import type { RecordDefinition } from "./definitions.ts";
 import { type Duration, optionalMs } from "./duration.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
-import { pooledBytes } from "./values.ts";
+import { pooledBytes, readable, type ReadableValue } from "./values.ts";
 
 /** Conditions and expiry of a `set`; at most one condition. */
 export interface SetOptions {
@@ -51,7 +51,7 @@ export interface SetResult {
 }
 
 /** A record that was read. */
-export interface RecordValue<Out> {
+export interface RecordValue<Out> extends ReadableValue {
   readonly value: Out;
   /** For `ifVersion`. */
   readonly version: number;
@@ -97,7 +97,7 @@ export class Records<In, Out> {
     const limited = optionsOf(options, limitNames, "get");
     const { value, version } = await this.#caller.call("record.get", request, limited);
     if (value === null) return undefined;
-    return { value: await this.#definition.values.decode(value), version };
+    return readable({ value: await this.#definition.values.decode(value), version }, value);
   }
 
   /** True if the record existed. A failed condition rejects with VERSIONCONFLICT or NOTFOUND. */

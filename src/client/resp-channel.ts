@@ -13,6 +13,7 @@ import type {
   DocumentVerb,
 } from "../protocol/document-requests.ts";
 import type { KeyPlace } from "../protocol/heartbeat.ts";
+import type { Notice } from "../protocol/notice.ts";
 import type {
   AnyRequest,
   DeliveredSession,
@@ -52,6 +53,8 @@ export class RespChannel implements Channel {
   readonly #byId = new Map<number, RespSubscription>();
   readonly #unsent: Unsent[] = [];
   #lossListeners: (() => void)[] = [];
+  readonly #noticeListeners: ((notice: Notice) => void)[] = [];
+  #level = 1;
   #closed = false;
   /** Times out all requests; runs while any is pending. */
   #timer: Timer | undefined;
@@ -60,12 +63,25 @@ export class RespChannel implements Channel {
     this.#options = options;
     this.#failover = new Failover(options, {
       connected: (link) => {
+        const level = link.heartbeat?.level;
+        this.#level = level ?? 1;
+        // A node that reports no level has no notices either.
+        if (level !== undefined) void link.ask(["SUBSCRIPTION.NOTICES"]);
         for (const unsent of this.#unsent.splice(0)) unsent.send(link);
       },
       lost: (_link, reason) => this.#lose(reason),
       unreachable: (error) => this.#refuseUnsent(error),
-      push: ([kind, id, ...content]) => this.#byId.get(id as number)?.pushed(textIn(kind), content),
+      beat: ({ heartbeat }) => (this.#level = heartbeat?.level ?? 1),
+      push: ([kind, id, ...content]) => {
+        if (typeof id === "number") this.#byId.get(id)?.pushed(textIn(kind), content);
+        else if (id instanceof Map && textIn(kind) === "truba.notice")
+          for (const listener of this.#noticeListeners) listener(responseIn(id) as Notice);
+      },
     });
+  }
+
+  get level(): number {
+    return this.#level;
   }
 
   call<V extends Verb>(
@@ -104,10 +120,11 @@ export class RespChannel implements Channel {
   }
 
   tasks(demand: TaskDemand, sink: SubscriptionSink<DeliveredTask>): RespSubscription {
-    const { queue, leaseMs, credit } = demand;
+    const { queue, leaseMs, credit, ahead } = demand;
     const lease = leaseMs === undefined ? [] : ["LEASE", secondsText(leaseMs)];
     const tooLate = (tasks: readonly DeliveredTask[]): void => this.#giveBackTasks(queue, tasks);
-    return this.#subscribe({ words: ["QUEUE.SUBSCRIBE", queue, ...lease], credit, sink, tooLate });
+    const words = ["QUEUE.SUBSCRIBE", queue, ...lease];
+    return this.#subscribe({ words, credit, ahead, sink, tooLate });
   }
 
   sessions(demand: SessionDemand, sink: SubscriptionSink<DeliveredSession>): RespSubscription {
@@ -122,6 +139,10 @@ export class RespChannel implements Channel {
 
   onLoss(listener: () => void): void {
     this.#lossListeners.push(listener);
+  }
+
+  onNotice(listener: (notice: Notice) => void): void {
+    this.#noticeListeners.push(listener);
   }
 
   serverNowMs(): number {
@@ -148,6 +169,8 @@ export class RespChannel implements Channel {
     this.#closed = true;
     this.#timer?.cancel();
     this.#refuseUnsent(channelClosed());
+    // It tells an orderly end from a crash.
+    void this.#failover.link?.ask(["QUIT"]);
     const over = this.#failover.close();
     this.#endSubscriptions(channelClosed());
     await over;
@@ -275,8 +298,12 @@ export class RespChannel implements Channel {
   #giveBackSessions(sessions: readonly DeliveredSession[]): void {
     if (this.#closed) return;
     for (const { session, epoch } of sessions) {
+      const told =
+        this.#level < 2
+          ? this.call("session.store", { session, epoch, afterMs: 0 })
+          : this.call("session.turn", { session, epoch, next: "release" });
       // If it cannot be told, its silence tells it.
-      this.call("session.store", { session, epoch, afterMs: 0 }).catch(() => {});
+      told.catch(() => {});
     }
   }
 }

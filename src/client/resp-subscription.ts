@@ -14,6 +14,7 @@ export interface RespSubscriptionParts {
   readonly words: readonly string[];
   /** Absent for a document, which needs none. */
   readonly credit?: number;
+  readonly ahead?: number | undefined;
   readonly sink: SubscriptionSink<object>;
   /** Gives back items that arrived after `close`. */
   tooLate?(items: readonly object[]): void;
@@ -32,6 +33,8 @@ export class RespSubscription implements Subscription, Unsent {
   #id: number | undefined;
   /** Granted before it could be told. */
   #credit: number;
+  /** Changed, and not told yet. */
+  #ahead: number | undefined;
   #state: "open" | "closing" | "over" = "open";
   #drained: (() => void) | undefined;
 
@@ -39,6 +42,7 @@ export class RespSubscription implements Subscription, Unsent {
     this.#parts = parts;
     this.#registry = registry;
     this.#credit = parts.credit ?? 0;
+    this.#ahead = parts.ahead;
   }
 
   /** Subscribes over a connection. The channel reports the loss of that connection. */
@@ -46,13 +50,13 @@ export class RespSubscription implements Subscription, Unsent {
     if (this.#state !== "open") return;
     const { words, credit } = this.#parts;
     this.#link = link;
-    link.write(credit === undefined ? words : [...words, "CREDIT", String(this.#credit)]);
-    this.#credit = 0;
+    link.write(credit === undefined ? words : [...words, "CREDIT", ...this.#takeCredit()]);
     link.expect({ reply: (value) => this.#opened(value) });
   }
 
-  credit(count: number): void {
+  credit(count: number, ahead = this.#ahead): void {
     if (this.#state !== "open") return;
+    this.#ahead = ahead;
     this.#credit += count;
     this.#tell();
   }
@@ -111,11 +115,18 @@ export class RespSubscription implements Subscription, Unsent {
     } else if (this.#state === "closing") {
       link.write(["SUBSCRIPTION.CLOSE", String(this.#id)]);
       link.expect({ reply: () => this.#end(), lost: () => this.#end() });
-    } else if (this.#credit > 0) {
+    } else if (this.#credit > 0 || this.#ahead !== undefined) {
       // The reply does not matter, even if the subscription has just ended.
-      void link.ask(["SUBSCRIPTION.CREDIT", String(this.#id), String(this.#credit)]);
-      this.#credit = 0;
+      void link.ask(["SUBSCRIPTION.CREDIT", String(this.#id), ...this.#takeCredit()]);
     }
+  }
+
+  #takeCredit(): string[] {
+    const words = [String(this.#credit)];
+    if (this.#ahead !== undefined) words.push("AHEAD", String(this.#ahead));
+    this.#credit = 0;
+    this.#ahead = undefined;
+    return words;
   }
 
   #end(): void {

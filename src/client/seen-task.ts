@@ -2,17 +2,18 @@
 import { TrubaError } from "../base/errors.ts";
 import type { PeekedTask, ResponseOf } from "../protocol/requests.ts";
 import type { QueueDefinition } from "./definitions.ts";
-import { withValue } from "./values.ts";
+import { readable, type ReadableValue, withValue } from "./values.ts";
 
 /** A task that was looked at, not taken. */
-export interface SeenTask<Out> extends Omit<PeekedTask, "payload" | "progress"> {
+export interface SeenTask<Out> extends Omit<PeekedTask, "payload" | "progress">, ReadableValue {
   /** The pushed value. Throws TrubaError BADVALUE if it does not fit the schema. */
   readonly value: Out;
   readonly progress?: unknown;
 }
 
 /** A task that is still there has the fields of {@link SeenTask}; an ended one has `endedAtMs`. */
-export interface TaskStatus<Out, Result> extends Omit<ResponseOf<"queue.task">, keyof Encoded> {
+export interface TaskStatus<Out, Result>
+  extends Omit<ResponseOf<"queue.task">, keyof Encoded>, Partial<ReadableValue> {
   readonly value?: Out;
   readonly result?: Result;
   readonly progress?: unknown;
@@ -31,7 +32,7 @@ export async function decoded<Seen>(
 ): Promise<Seen> {
   const facts = progress === undefined ? rest : { ...rest, progress: progressOf(progress) };
   if (payload !== undefined)
-    return (await withValue(facts, "value", () => values.decode(payload))) as Seen;
+    return readable(await withValue(facts, "value", () => values.decode(payload)), payload) as Seen;
   if (result === undefined) return facts as Seen;
   const decode = (): unknown => (results === undefined ? result : results.decode(result));
   return (await withValue(facts, "result", decode)) as Seen;
@@ -46,11 +47,11 @@ export function progressOf(text: string): unknown {
   }
 }
 
-/** Of an ended task. Throws TrubaError TASKFAILED, or BADVALUE if it does not fit the schema. */
-export function resultOf<Result>(
+/** Of an ended task. Rejects with TASKFAILED, or with BADVALUE if it does not fit the schema. */
+export async function resultOf<Result>(
   end: ResponseOf<"queue.task">,
   { name, results }: QueueDefinition<never, unknown, Result>,
-): Result | Promise<Result> {
+): Promise<Result> {
   const { task, state, result, to, reason = end.failures?.at(-1)?.reason } = end;
   const subject = `task ${task} of queue "${name}"`;
   if (state !== "done") {
@@ -62,5 +63,9 @@ export function resultOf<Result>(
   }
   if (results === undefined) return (result ?? new Uint8Array()) as Result;
   if (result !== undefined) return results.decode(result);
-  throw new TrubaError("BADVALUE", `${subject} was acknowledged without a result`);
+  try {
+    return (await results.check?.(undefined)) as Result;
+  } catch (cause) {
+    throw new TrubaError("BADVALUE", `${subject} was acknowledged without a result`, { cause });
+  }
 }

@@ -1,12 +1,12 @@
 /** A session as its owner has it. */
 import { TrubaError } from "../base/errors.ts";
 import { shown } from "../base/shown-value.ts";
-import type { StoredResponse } from "../protocol/requests.ts";
+import type { StoredResponse, WaitingSignal } from "../protocol/requests.ts";
 import { writeNames, type WriteOptions } from "./caller.ts";
-import { type Duration, optionalDelayMs } from "./duration.ts";
+import { delayMsOf, type Duration, optionalDelayMs } from "./duration.ts";
 import type { HeldSession, SessionKeeper } from "./held-session.ts";
 import { optionsOf } from "./options.ts";
-import type { ValueCodec } from "./values.ts";
+import { attempted, type ValueCodec, withField } from "./values.ts";
 
 /** A session's data when it is opened or delivered. */
 export interface SessionFacts<Out> {
@@ -15,6 +15,13 @@ export interface SessionFacts<Out> {
   readonly repeats: number;
   readonly createdAtMs: number;
   readonly records: readonly Out[];
+}
+
+/** A signal that was sent while you own the session. */
+export interface SessionSignal<Out> {
+  /** Throws TrubaError BADVALUE if it does not fit the schema. */
+  readonly record: Out;
+  readonly at: Date;
 }
 
 export interface SessionParts<In, Out> {
@@ -32,11 +39,21 @@ export class Session<In, Out> implements AsyncDisposable {
   readonly #parts: SessionParts<In, Out>;
   readonly #facts: SessionFacts<Out>;
   #records: readonly Out[];
+  /** The records by their place. Parallel appends leave holes until all are answered. */
+  #placed: Out[];
+  #signals: readonly SessionSignal<Out>[] = [];
+  /** Set while an asynchronous schema decodes signals. */
+  #decoding: Promise<void> | undefined;
+  readonly #writes = new Set<Promise<void>>();
+  #replacing: Promise<void> | undefined;
 
   constructor(parts: SessionParts<In, Out>, facts: SessionFacts<Out>) {
     this.#parts = parts;
     this.#facts = facts;
     this.#records = facts.records;
+    this.#placed = [...facts.records];
+    parts.held.onSignal = (signal) => this.#addSignal(signal);
+    for (const signal of parts.held.signals) this.#addSignal(signal);
   }
 
   /** For atomic groups. */
@@ -46,9 +63,15 @@ export class Session<In, Out> implements AsyncDisposable {
     return session.#parts;
   }
 
-  /** For atomic groups that have changed the session's records. */
-  static remember<Out>(session: Session<never, Out>, records: readonly Out[]): void {
-    session.#records = records;
+  /** For atomic groups: a record was stored at `place`, from 0. */
+  static remember<Out>(session: Session<never, Out>, place: number, record: Out): void {
+    session.#placed[place] = record;
+    session.#records = session.#placed.filter(() => true);
+  }
+
+  /** For atomic groups: the records were dropped. */
+  static forget(session: Session<never, unknown>): void {
+    session.#placed = [];
   }
 
   /** `{tag}` and 16 hexadecimal digits. */
@@ -79,7 +102,19 @@ export class Session<In, Out> implements AsyncDisposable {
     return this.#records;
   }
 
-  /** Aborted when the session is lost: it was stored or given to somebody else. */
+  /**
+   * The signals with a record that have arrived during this delivery, oldest first. When the
+   * session is stored they become records, and it is due at once. `delete` drops them.
+   *
+   * ```ts
+   * if (session.signals.some(({ record }) => record.step === "cancel")) return { delete: true };
+   * ```
+   */
+  get signals(): readonly SessionSignal<Out>[] {
+    return this.#signals;
+  }
+
+  /** Aborted when the session is lost: it was stored, removed or given to somebody else. */
   get signal(): AbortSignal {
     return this.#parts.held.signal;
   }
@@ -91,22 +126,16 @@ export class Session<In, Out> implements AsyncDisposable {
 
   /** Adds a record. Over the kind's limit, rejects with SESSIONTOOLONG and changes nothing. */
   async append(record: In, options?: WriteOptions): Promise<void> {
-    const { held, keeper, values } = this.#parts;
     const limited = optionsOf(options, writeNames, "append");
-    const data = await values.encode(record);
-    held.mustBeHeld();
-    await keeper.append(held, data, limited);
-    this.#records = [...this.#records, await values.decode(data)];
+    await this.#track(this.#write("append", record, limited, this.#replacing));
   }
 
   /** Drops the records so far and keeps this one. */
   async replace(record: In, options?: WriteOptions): Promise<void> {
-    const { held, keeper, values } = this.#parts;
     const limited = optionsOf(options, writeNames, "replace");
-    const data = await values.encode(record);
-    held.mustBeHeld();
-    await keeper.replace(held, data, limited);
-    this.#records = [await values.decode(data)];
+    const earlier = this.#writes.size === 0 ? undefined : Promise.allSettled(this.#writes);
+    this.#replacing = this.#write("replace", record, limited, earlier);
+    await this.#track(this.#replacing);
   }
 
   /** Tells that its owner is alive: its silence begins anew. Every other write tells it too. */
@@ -115,6 +144,7 @@ export class Session<In, Out> implements AsyncDisposable {
     const limited = optionsOf(options, writeNames, "touch");
     held.mustBeHeld();
     await keeper.touch(held, limited);
+    await this.#decoding;
   }
 
   /** The session is done; it goes. */
@@ -136,6 +166,17 @@ export class Session<In, Out> implements AsyncDisposable {
     return keeper.store(held, optionalDelayMs(after, "after"), limited);
   }
 
+  /**
+   * Hands the session to its handler after this time, or at a signal. Unlike `store`, it resets the
+   * repeats, so a session may sleep any number of times.
+   */
+  async sleep(duration: Duration, options?: WriteOptions): Promise<void> {
+    const { held, keeper } = this.#parts;
+    const limited = optionsOf(options, writeNames, "sleep");
+    held.mustBeHeld();
+    await keeper.sleep(held, { afterMs: delayMsOf(duration, "sleep") }, limited);
+  }
+
   /** Stores it, due at once, unless it is settled. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.settled) return;
@@ -145,5 +186,43 @@ export class Session<In, Out> implements AsyncDisposable {
       const { fate } = held;
       if (!(error instanceof TrubaError && fate === "lost")) throw error;
     });
+  }
+
+  /** Appends run in parallel, since each answer names its place. A replacement runs alone. */
+  async #write(
+    how: "append" | "replace",
+    record: In,
+    options: WriteOptions,
+    earlier: Promise<unknown> | undefined,
+  ): Promise<void> {
+    const { held, keeper, values } = this.#parts;
+    const data = await values.encode(record);
+    if (earlier !== undefined) await earlier.catch(() => {});
+    held.mustBeHeld();
+    const { recordsCount } = await keeper[how](held, data, options);
+    const decoded = await values.decode(data);
+    if (how === "replace") Session.forget(this);
+    Session.remember(this, recordsCount - 1, decoded);
+    await this.#decoding;
+  }
+
+  async #track(write: Promise<void>): Promise<void> {
+    this.#writes.add(write);
+    try {
+      await write;
+    } finally {
+      this.#writes.delete(write);
+      if (this.#replacing === write) this.#replacing = undefined;
+    }
+  }
+
+  #addSignal({ record, atMs }: WaitingSignal): void {
+    const add = (read: () => Out): void => {
+      const signal = { at: new Date(atMs) };
+      this.#signals = [...this.#signals, withField(signal, "record", read)];
+    };
+    const read = attempted(() => this.#parts.values.decode(record));
+    if (this.#decoding === undefined && !(read instanceof Promise)) return add(read);
+    this.#decoding = Promise.all([read, this.#decoding]).then(([settled]) => add(settled));
   }
 }

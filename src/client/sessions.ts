@@ -10,7 +10,13 @@ import type {
   SessionState,
   StoredResponse,
 } from "../protocol/requests.ts";
-import { type CallLimits, limitNames, writeNames, type WriteOptions } from "./caller.ts";
+import {
+  type Caller,
+  type CallLimits,
+  limitNames,
+  writeNames,
+  type WriteOptions,
+} from "./caller.ts";
 import type { SessionDefinition } from "./definitions.ts";
 import { type Duration, optionalDelayMs } from "./duration.ts";
 import type { Running } from "./feed-reader.ts";
@@ -18,7 +24,7 @@ import { handleNames, type HandleOptions, Handling, type SessionHandler } from "
 import type { SessionKeeper } from "./held-session.ts";
 import { handlerGiven, nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { Schedules } from "./schedules.ts";
-import { Session } from "./session.ts";
+import { Session, type SessionSignal } from "./session.ts";
 import { withValue } from "./values.ts";
 
 /** Options of `new`. */
@@ -50,6 +56,21 @@ export const startNames: NamesOf<StartOptions> = { tag: true, after: true };
 export function startRequest(kind: string, { tag, after }: StartOptions): RequestOf<"session.new"> {
   const afterMs = optionalDelayMs(after, "after") ?? 0;
   return { kind, afterMs, ...(tag === undefined ? {} : { tag }) };
+}
+
+/** The request of `signal`, without its record. Version 0.4.0 cannot check the kind. */
+export function signalRequest(
+  { hasLevel2 }: Caller,
+  kind: string,
+  id: string,
+): RequestOf<"session.signal"> {
+  return { session: nameGiven(id, "the id of a session"), ...(hasLevel2 ? { kind } : {}) };
+}
+
+/** Options of `create`. */
+export interface CreateKindOptions extends WriteOptions {
+  /** Alters an existing kind to the definition, defaults included. Default false. */
+  readonly alter?: boolean;
 }
 
 /** Options of `list`. */
@@ -85,6 +106,8 @@ const listNames: NamesOf<SessionListOptions> = {
 export interface SeenSession<Out> extends Omit<SessionInfo, "records"> {
   /** Throws TrubaError BADVALUE if one of them does not fit the schema. */
   readonly records: readonly Out[];
+  /** Of an active session: the signals that wait, if any. */
+  readonly signals?: readonly SessionSignal<Out>[];
 }
 
 /** Sessions of one kind. Records are written as `In` and read as `Out`. */
@@ -110,6 +133,21 @@ export class Sessions<In, Out> {
   /** The schedules that open sessions of this kind, for its handler. */
   get schedules(): Schedules<In, Out> {
     return new Schedules({ kind: this.kind }, this.#definition.values, this.#keeper.caller);
+  }
+
+  /**
+   * Creates the kind unless it exists; true if it was created. A kind in a node's configuration
+   * keeps the settings that it has there. Rejects with EXISTS if another kind has its number.
+   *
+   * ```ts
+   * await db.sessions(checkout).create({ alter: true });   // at each start of the program
+   * ```
+   */
+  async create(options?: CreateKindOptions): Promise<boolean> {
+    const given = optionsOf(options, { alter: true, ...writeNames }, "create");
+    const { kind, settings } = this.#definition;
+    const request = { kind, ...settings, ...present({ alter: given.alter }) };
+    return (await this.#keeper.caller.call("session.createkind", request, given)).created;
   }
 
   /**
@@ -149,16 +187,24 @@ export class Sessions<In, Out> {
 
   /**
    * Wakes a stored session, with one more record perhaps. Resolves with false if the session is
-   * active: then both happen when its owner stores it. Rejects with NOSESSION, REPEATLIMIT (it is
-   * dead) or SESSIONTOOLONG.
+   * active: its owner finds the record in `signals`, and both happen when it stores the session.
+   * Rejects with NOSESSION (also for another kind), REPEATLIMIT (it is dead) or SESSIONTOOLONG.
    */
   async signal(id: string, data?: In, options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "signal");
-    const request = {
-      session: nameGiven(id, "the id of a session"),
-      ...(await this.#dataOf(data)),
-    };
-    return (await this.#keeper.caller.call("session.signal", request, limited)).woken;
+    const { caller } = this.#keeper;
+    const request = { ...signalRequest(caller, this.kind, id), ...(await this.#dataOf(data)) };
+    return (await caller.call("session.signal", request, limited)).woken;
+  }
+
+  /**
+   * Removes a session in any state; says whether it was there. Its owner's signal aborts. Rejects
+   * with NOSESSION if it has another kind.
+   */
+  async remove(id: string, options?: WriteOptions): Promise<boolean> {
+    const request = { session: nameGiven(id, "the id of a session"), kind: this.kind };
+    const limited = optionsOf(options, writeNames, "remove");
+    return (await this.#keeper.caller.call("session.remove", request, limited)).removed;
   }
 
   /**
@@ -227,8 +273,8 @@ export class Sessions<In, Out> {
   }
 
   /**
-   * Refuses new sessions of this kind until a node that names the kind starts again. Existing
-   * sessions are still delivered. False if it was closed already. Throws TrubaError NOKIND.
+   * Refuses new sessions of this kind until it is created again, or a node that names it starts.
+   * Existing sessions are still delivered. False if it was closed already. Rejects with NOKIND.
    */
   async closeKind(options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "closeKind");
@@ -240,9 +286,13 @@ export class Sessions<In, Out> {
     return record === undefined ? {} : { data: await this.#definition.values.encode(record) };
   }
 
-  async #seen({ records = [], ...info }: ListedSession): Promise<SeenSession<Out>> {
+  async #seen({ records = [], signals, ...info }: ListedSession): Promise<SeenSession<Out>> {
     const { values } = this.#definition;
-    return withValue(info, "records", () =>
+    const decoded = signals?.map(({ record, atMs }) =>
+      withValue({ at: new Date(atMs) }, "record", () => values.decode(record)),
+    );
+    const facts = decoded === undefined ? info : { ...info, signals: await Promise.all(decoded) };
+    return withValue(facts, "records", () =>
       Promise.all(records.map((record) => values.decode(record))),
     );
   }

@@ -9,7 +9,7 @@ import type { HeldTask } from "./held-task.ts";
 import { jsonText } from "./json-value.ts";
 import { type NamesOf, optionsOf } from "./options.ts";
 import type { NackManner, LeaseKeeper } from "./lease-keeper.ts";
-import { rawValues, type ValueCodec } from "./values.ts";
+import { jsonOf, rawValues, textOf, type ValueCodec } from "./values.ts";
 
 /** Options of `nack`. */
 export interface NackOptions {
@@ -19,13 +19,15 @@ export interface NackOptions {
   readonly reason?: unknown;
   /** No further delivery: the task is dead at once. */
   readonly dead?: boolean;
+  /** The delivery does not count, as when a service that the task needs is down. */
+  readonly uncounted?: boolean;
 }
 
-const nackNames: NamesOf<NackOptions> = { delay: true, reason: true, dead: true };
+const nackNames: NamesOf<NackOptions> = { delay: true, reason: true, dead: true, uncounted: true };
 
 /** Options of `ack`. */
 export interface AckOptions {
-  /** Kept for `queue.result`. Must fit the `result` schema; without a schema, bytes or text. */
+  /** Kept for `queue.result`. Must fit the `result` schema; without one: bytes, text or JSON. */
   readonly result?: unknown;
 }
 
@@ -76,18 +78,38 @@ export class Task<Out> implements AsyncDisposable {
   /** For workers and atomic groups. Rejects with TrubaError BADVALUE or TOOLARGE. */
   static async encodeResult(task: Task<unknown>, result: unknown): Promise<Uint8Array> {
     const codec: ValueCodec<unknown, unknown> = task.#results ?? rawValues;
-    const bytes = await codec.encode(result);
-    if (bytes.length <= limits.valueMaxBytes) return bytes;
-    throw new TrubaError(
-      "TOOLARGE",
-      `result is ${bytes.length} bytes; the limit is ${limits.valueMaxBytes}`,
-    );
+    try {
+      const bytes = await codec.encode(result);
+      if (bytes.length <= limits.valueMaxBytes) return bytes;
+      const text = `result is ${bytes.length} bytes; the limit is ${limits.valueMaxBytes}`;
+      throw new TrubaError("TOOLARGE", text);
+    } catch (error) {
+      task.#held.unstored = { error };
+      throw error;
+    }
   }
 
   /** The pushed value. Throws TrubaError BADVALUE if it does not fit the schema. */
   get value(): Out {
     if (this.#decoded instanceof TrubaError) throw this.#decoded;
     return this.#decoded;
+  }
+
+  /** The payload as UTF-8 text. Throws TrubaError BADVALUE if it is not. */
+  text(): string {
+    return textOf(this.#held.payload);
+  }
+
+  /**
+   * The payload parsed as JSON, without a check of its type. Throws TrubaError BADVALUE.
+   *
+   * ```ts
+   * await mails.push({ to: "ann" });
+   * mails.work((task) => send(task.json<{ to: string }>().to));
+   * ```
+   */
+  json<T = unknown>(): T {
+    return jsonOf(this.#held.payload) as T;
   }
 
   /** Its number, the same in every delivery. */
@@ -140,6 +162,7 @@ export class Task<Out> implements AsyncDisposable {
   /**
    * Marks the task done; resolves when that is durable. The acknowledgements of one event loop turn
    * are batched. Rejects with TrubaError LEASELOST if the lease is lost or the task was settled.
+   * If the result cannot be stored, it rejects too, and the task ends dead unless you settle it.
    */
   async ack(options?: AckOptions): Promise<void> {
     const { result } = optionsOf(options, ackNames, "ack");
@@ -168,7 +191,7 @@ export class Task<Out> implements AsyncDisposable {
   /** Gives it back uncounted unless it is settled. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.settled) return;
-    await this.#keeper.nack(this.#held, { uncounted: true }).catch((error: unknown) => {
+    await this.#keeper.giveBack(this.#held).catch((error: unknown) => {
       // Lost: then it has gone back already.
       if (!(error instanceof TrubaError && error.code === "LEASELOST")) throw error;
     });
@@ -177,12 +200,13 @@ export class Task<Out> implements AsyncDisposable {
 
 /** The options of a nack as fields of its request. */
 export function nackManner(options: NackOptions | undefined): NackManner {
-  const { delay, reason, dead } = optionsOf(options, nackNames, "nack");
+  const { delay, reason, dead, uncounted } = optionsOf(options, nackNames, "nack");
   const delayMs = optionalDelayMs(delay, "delay");
   return {
     ...(delayMs === undefined ? {} : { delayMs }),
     ...(reason === undefined ? {} : { reason: reasonOf(reason) }),
     ...(dead === true ? { dead } : {}),
+    ...(uncounted === true ? { uncounted } : {}),
   };
 }
 

@@ -66,6 +66,7 @@ const stepping: ReadonlySet<Verb> = new Set([
   "session.append",
   "session.replace",
   "session.store",
+  "session.turn",
   "session.delete",
   "session.signal",
 ]);

@@ -95,10 +95,14 @@ export class Truba implements AsyncDisposable {
     this.#running = new HeldSet(world.hold);
     this.#sessionKeeper = new SessionKeeper(this.#caller);
     channel.onLoss?.(() => this.#lose());
+    channel.onNotice?.((notice) => {
+      if (notice.type === "cancelled") this.#leaseKeepers.get(notice.queue)?.cancelled(notice);
+      else this.#sessionKeeper.noticed(notice);
+    });
   }
 
   /**
-   * A queue, by its definition, or by its name for tasks of bytes. Asks nothing and makes nothing.
+   * A queue, by its definition, or by its name without a schema. Asks nothing and makes nothing.
    *
    * ```ts
    * await db.queue("default").push("hello");
@@ -246,6 +250,7 @@ export class Truba implements AsyncDisposable {
     for (const one of this.#running) one.close();
     // Handlers that heed their signals end now.
     await nextTurn(this.#caller.clock);
+    for (const keeper of this.#leaseKeepers.values()) keeper.beforeClose();
     await Promise.all([...this.#leaseKeepers.values()].map((keeper) => keeper.settled()));
     await this.#caller.channel.close();
     const error = new TrubaError("CLOSED", "the database was closed");

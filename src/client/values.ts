@@ -1,16 +1,26 @@
 /**
  * Users' values as bytes. With a schema a value is JSON, checked in its stored form, so no
  * unreadable value can be pushed. Readers get the schema's output, so transformations apply once.
- * Without a schema bytes pass unchanged.
+ * Without a schema bytes pass unchanged, text becomes UTF-8, and all else JSON.
  */
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { TrubaError } from "../base/errors.ts";
-import { jsonText, kindOf } from "./json-value.ts";
+import { jsonText } from "./json-value.ts";
 
 /** Encodes and decodes values. Both directions throw, or reject with, TrubaError BADVALUE. */
 export interface ValueCodec<In, Out> {
   encode(value: In, toBytes?: (text: string) => Uint8Array): Uint8Array | Promise<Uint8Array>;
   decode(bytes: Uint8Array): Out | Promise<Out>;
+  /** Checks a value that was never encoded, such as a missing result. */
+  check?(value: unknown): Out | Promise<Out>;
+}
+
+/** A stored value, read without a schema. Both methods throw TrubaError BADVALUE. */
+export interface ReadableValue {
+  /** The value as UTF-8 text. */
+  text(): string;
+  /** The value parsed as JSON, without a check of its type. */
+  json<T = unknown>(): T;
 }
 
 const encoder = new TextEncoder();
@@ -23,18 +33,42 @@ export function pooledBytes(text: string): Uint8Array {
   return nodeBuffer?.from(text, "utf8") ?? ownBytes(text);
 }
 
-/** Bytes as they are; text as UTF-8. */
-export const rawValues: ValueCodec<Uint8Array | string, Uint8Array> = {
+export const rawValues: ValueCodec<unknown, Uint8Array> = {
   encode(value, toBytes = ownBytes) {
     if (typeof value === "string") return toBytes(value);
     if (value instanceof Uint8Array) return value;
-    throw new TrubaError(
-      "BADVALUE",
-      `without a schema a value is a Uint8Array or a string, not ${kindOf(value)}`,
-    );
+    return toBytes(jsonText(value, "the value"));
   },
   decode: (bytes) => bytes,
 };
+
+export function textOf(bytes: Uint8Array): string {
+  try {
+    return toText.decode(bytes);
+  } catch (error) {
+    const text = `the value is ${bytes.length} bytes that are not UTF-8`;
+    throw new TrubaError("BADVALUE", text, { cause: error });
+  }
+}
+
+export function jsonOf(bytes: Uint8Array, of = "the value"): unknown {
+  try {
+    return JSON.parse(toText.decode(bytes));
+  } catch (error) {
+    const text = `${of} is ${bytes.length} bytes that are not JSON`;
+    throw new TrubaError("BADVALUE", text, { cause: error });
+  }
+}
+
+/** Adds `text` and `json`. They are not enumerable, so the object still compares as plain data. */
+export function readable<Facts extends object>(
+  facts: Facts,
+  bytes: Uint8Array,
+): Facts & ReadableValue {
+  Object.defineProperty(facts, "text", { value: () => textOf(bytes) });
+  Object.defineProperty(facts, "json", { value: () => jsonOf(bytes) });
+  return facts as Facts & ReadableValue;
+}
 
 /** JSON checked by a schema (https://standardschema.dev); `name` appears in error messages. */
 export class SchemaValues<In, Out> implements ValueCodec<In, Out> {
@@ -54,7 +88,7 @@ export class SchemaValues<In, Out> implements ValueCodec<In, Out> {
   }
 
   decode(bytes: Uint8Array): Out | Promise<Out> {
-    return this.check(this.#fromJson(bytes));
+    return this.check(jsonOf(bytes, `the value of ${this.#name}`));
   }
 
   /** The schema's output for a value. */
@@ -73,15 +107,6 @@ export class SchemaValues<In, Out> implements ValueCodec<In, Out> {
       { cause: result.issues },
     );
   }
-
-  #fromJson(bytes: Uint8Array): unknown {
-    try {
-      return JSON.parse(toText.decode(bytes));
-    } catch (error) {
-      const text = `the value of ${this.#name} is ${bytes.length} bytes that are not JSON`;
-      throw new TrubaError("BADVALUE", text, { cause: error });
-    }
-  }
 }
 
 /** Adds the decoded value as `name`. A decoding error is thrown only when that field is read. */
@@ -90,15 +115,38 @@ export async function withValue<Facts extends object, Name extends string, Value
   name: Name,
   decode: () => Value | Promise<Value>,
 ): Promise<Facts & { readonly [N in Name]: Value }> {
+  return withField(facts, name, await attempted(decode));
+}
+
+const throws = (error: unknown) => (): never => {
+  throw error;
+};
+
+/** A function that gives the result of `decode` or throws its error. At once, if `decode` is. */
+export function attempted<Value>(
+  decode: () => Value | Promise<Value>,
+): (() => Value) | Promise<() => Value> {
+  const gives = (value: Value) => (): Value => value;
+  try {
+    const value = decode();
+    return value instanceof Promise ? value.then(gives, throws) : gives(value);
+  } catch (error) {
+    return throws(error);
+  }
+}
+
+/** A copy with the field `name`. If `read` throws, so does the field. */
+export function withField<Facts extends object, Name extends string, Value>(
+  facts: Facts,
+  name: Name,
+  read: () => Value,
+): Facts & { readonly [N in Name]: Value } {
   const seen = { ...facts } as Facts & { readonly [N in Name]: Value };
   try {
-    return Object.assign(seen, { [name]: await decode() });
-  } catch (error) {
-    const get = (): never => {
-      throw error;
-    };
+    return Object.assign(seen, { [name]: read() });
+  } catch {
     // Not enumerable, so that the rest can be printed.
-    return Object.defineProperty(seen, name, { get });
+    return Object.defineProperty(seen, name, { get: read });
   }
 }
 

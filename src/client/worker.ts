@@ -16,7 +16,8 @@ export interface WorkOptions {
   readonly concurrency?: number;
   /**
    * The most tasks held, running ones included; at least `concurrency`. Default: twice
-   * `concurrency`, or once if the definition has a concurrency or a rate.
+   * `concurrency`, or once if the definition has a concurrency or a rate. Only first deliveries
+   * are fetched ahead.
    */
   readonly prefetch?: number;
   /** The length of a lease, which is extended while the handler runs. Default: the queue's. */
@@ -65,7 +66,12 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     this.#handler = handler;
     const ahead = parts.isLimited ? 0 : this.concurrency;
     const prefetch = atLeastOne(options.prefetch ?? this.concurrency + ahead, "prefetch");
-    this.#feed = new TaskFeed(parts, Math.max(prefetch, this.concurrency), options.lease, {
+    const feed = {
+      prefetch: Math.max(prefetch, this.concurrency),
+      lease: options.lease,
+      freeHandlers: () => this.concurrency - this.#inHand,
+    };
+    this.#feed = new TaskFeed(parts, feed, {
       ready: () => this.#fill(),
       ended: (error) => this.fail(error),
     });
@@ -114,7 +120,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
           return this.#handler(task, attempt);
         }),
       );
-      const hasResult = results !== undefined && !task.settled;
+      const hasResult = results !== undefined && returned !== undefined && !task.settled;
       const result = hasResult ? await Task.encodeResult(task, returned) : undefined;
       // Its work was in vain, and will be done again.
       if (held.lostBy !== undefined) throw held.lostBy;
@@ -126,13 +132,15 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
       attempt.end();
       this.#inHand--;
       this.#fill();
+      this.#feed.handlersChanged();
       this.maybeFinish();
     }
   }
 
   #putOff(held: HeldTask, reason: unknown): Promise<void> {
+    const isDone = held.unstored !== undefined && held.unstored.error === reason;
     // A handler that the end of the worker interrupted has not failed.
-    if (this.isClosed) return this.#parts.keeper.nack(held, { uncounted: true });
+    if (isDone || this.isClosed) return this.#parts.keeper.giveBack(held);
     const delay = this.backoff.delayMs(held.deliveries);
     return this.#parts.keeper.nack(held, nackManner({ delay, reason }));
   }

@@ -51,7 +51,7 @@ export class Deliveries {
     for (const dispatcher of this.#dispatchers) dispatcher.run();
   }
 
-  /** Lets deliveries finish for up to `graceMs`. The rest is dropped, and is due again at once. */
+  /** Lets deliveries finish for up to `graceMs`. The rest is dropped, and returns uncounted. */
   async stop(graceMs: number): Promise<void> {
     const { clock, channel } = this.#caller;
     await new Promise<void>((resolve) => {

@@ -1,6 +1,9 @@
 /**
  * Keeps the slots of one handler busy. It takes no more than there are free slots, so a backlog
  * stays in the log's state, where every other node can take it.
+ *
+ * While the breaker is open it sends probes. The work that opened the breaker is first in its
+ * queue, and may be bad. So it is set aside in a short search for fresh work.
  */
 import type { Timer } from "../base/clock.ts";
 import { errorText } from "../base/errors.ts";
@@ -13,10 +16,19 @@ import type { RemoteHandler } from "./remote-handler.ts";
 export interface Courier<Item> {
   /** May throw TrubaError. */
   subscribe(credit: number, sink: SubscriptionSink<Item>): Subscription;
-  /** Resolves when the item is out of this node's hands. Never rejects. */
-  deliver(item: Item): Promise<void>;
+  /** Holds an item, and keeps it alive until it is delivered or released. */
+  hold(item: Item): Delivery;
   /** Drops the deliveries that run. */
   abandon(error: Error): void;
+}
+
+export interface Delivery {
+  /** Names its task or session. */
+  readonly key: string;
+  /** Resolves when the item has left this node. Never rejects. */
+  deliver(): Promise<void>;
+  /** Returns the item unsent and uncounted. Absent if that would count. */
+  readonly release: (() => void) | undefined;
 }
 
 export class Dispatcher<Item> {
@@ -28,7 +40,11 @@ export class Dispatcher<Item> {
   /** Items that the subscription may still bring. */
   #credit = 0;
   #retry: Timer | undefined;
-  #lastRefusal = "";
+  /** Work that has met a trouble before, taken in the search for a probe. */
+  readonly #setAside: Delivery[] = [];
+  #search: Timer | undefined;
+  /** A probe with such work is unanswered. */
+  #isRetrying = false;
   #adjustsSoon = false;
   #draining = false;
 
@@ -39,7 +55,7 @@ export class Dispatcher<Item> {
     caller.channel.onLoss?.(() =>
       courier.abandon(new Error("the node is cut off from its cluster")),
     );
-    handler.onSlots = () => this.#adjust();
+    handler.onChange = () => this.#adjust();
   }
 
   run(): void {
@@ -51,6 +67,7 @@ export class Dispatcher<Item> {
     this.#draining = true;
     this.#retry?.cancel();
     this.#unsubscribe();
+    this.#endSearch();
     await Promise.all(this.#running);
   }
 
@@ -63,7 +80,10 @@ export class Dispatcher<Item> {
   /** Makes the credit equal to the free slots. */
   #adjust(): void {
     if (this.#draining || this.#retry !== undefined) return;
-    const free = Math.max(0, this.handler.slots - this.#running.size);
+    const { breaker, settings } = this.handler;
+    if (!breaker.mayProbe) this.#endSearch();
+    const most = breaker.isOpen ? Number(breaker.mayProbe) : Infinity;
+    const free = Math.max(0, Math.min(most, settings.concurrency - this.#running.size));
     // Credit cannot be taken back.
     if (free < this.#credit) this.#unsubscribe();
     const more = free - this.#credit;
@@ -87,11 +107,11 @@ export class Dispatcher<Item> {
     try {
       this.#subscription = this.#courier.subscribe(this.#credit, {
         items: (items) => {
-          for (const item of items) this.#begin(item);
+          for (const item of items) this.#take(this.#courier.hold(item));
         },
         ended: (error) => this.#refused(error),
       });
-      this.#lastRefusal = "";
+      this.handler.obstacle = undefined;
     } catch (error) {
       this.#refused(error);
     }
@@ -108,21 +128,58 @@ export class Dispatcher<Item> {
     const { clock, logger } = this.#caller;
     this.#unsubscribe();
     const text = errorText(error);
-    if (!isTriedAgain(error) && text !== this.#lastRefusal)
-      logger.warn({}, `the handler of ${this.handler.title} waits: ${text}`);
-    this.#lastRefusal = text;
+    if (!isTriedAgain(error)) {
+      if (text !== this.handler.obstacle)
+        logger.warn({}, `the handler of ${this.handler.title} waits: ${text}`);
+      this.handler.obstacle = text;
+    }
     this.#retry = clock.after(limits.probeMinMs, () => {
       this.#retry = undefined;
       this.#adjust();
     });
   }
 
-  #begin(item: Item): void {
+  #take(delivery: Delivery): void {
+    const { breaker } = this.handler;
     this.#credit--;
-    const delivery = this.#courier.deliver(item).finally(() => {
-      this.#running.delete(delivery);
+    if (!breaker.isOpen) return void this.#begin(delivery);
+    this.#adjustSoon();
+    if (breaker.troubledAtMs(delivery.key) === undefined || delivery.release === undefined) {
+      breaker.probed();
+      this.#endSearch();
+      return void this.#begin(delivery);
+    }
+    if (this.#setAside.push(delivery) >= limits.probeSearchMaxCount) return this.#retryOldest();
+    this.#search ??= this.#caller.clock.after(limits.probeSearchMs, () => this.#retryOldest());
+  }
+
+  /** No fresh work was found, so the probe is the work that was tried longest ago. */
+  #retryOldest(): void {
+    const { breaker } = this.handler;
+    const triedMs = ({ key }: Delivery): number => breaker.troubledAtMs(key) ?? 0;
+    this.#setAside.sort((a, b) => triedMs(a) - triedMs(b));
+    // Such work may hang, and must leave the other slots to fresh work.
+    const oldest = this.#isRetrying ? undefined : this.#setAside.shift();
+    breaker.probed();
+    this.#endSearch();
+    this.#adjust();
+    if (oldest === undefined) return;
+    this.#isRetrying = true;
+    void this.#begin(oldest).then(() => (this.#isRetrying = false));
+  }
+
+  #endSearch(): void {
+    this.#search?.cancel();
+    this.#search = undefined;
+    for (const { release } of this.#setAside.splice(0)) release?.();
+  }
+
+  #begin(delivery: Delivery): Promise<void> {
+    const running = delivery.deliver().finally(() => {
+      this.#running.delete(running);
       this.#adjustSoon();
     });
-    this.#running.add(delivery);
+    this.#running.add(running);
+    return running;
   }
 }

@@ -1,35 +1,36 @@
-/** The answer of a session's handler. Anything but one well-formed operation is refused. */
+/** The answer of a session's handler over HTTP. Anything that is not well-formed is refused. */
 import { isUtf8 } from "node:buffer";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
-import { type Duration, durationMs } from "../client/duration.ts";
+import { type Answer, answerOf, Unstored } from "../client/next-operation.ts";
+import type { Reply } from "./endpoint.ts";
+import { encodingProblem } from "./failed-reply.ts";
 import { base64Bytes } from "./webhook.ts";
 
-export type NextStep =
-  | { readonly operation: "append" | "replace"; readonly record: Buffer }
-  | { readonly operation: "delete" }
-  | { readonly operation: "store"; readonly afterMs: number };
-
-const forms = '{"append": …}, {"replace": …}, {"delete": true} or {"store": "30s"}';
+const forms =
+  '{"append": …}, {"replace": …}, {"delete": true}, {"sleep": "1d"} or {"store": "30s"}';
 
 /** Throws an Error whose text is kept as the session's last error. */
-export function readNextStep(body: Buffer): NextStep {
+export function readNextStep(reply: Reply): Answer<Buffer> {
+  const { body } = reply;
   if (body.length > limits.handlerAnswerMaxBytes)
-    throw new Error(`the answer is longer than ${limits.handlerAnswerMaxBytes} bytes`);
-  if (!isUtf8(body)) throw new Error("the answer is not UTF-8");
+    throw new Unstored(`the answer is longer than ${limits.handlerAnswerMaxBytes} bytes`);
+  const problem = encodingProblem(reply) ?? (isUtf8(body) ? undefined : "the answer is not UTF-8");
+  if (problem !== undefined) throw new Error(problem);
   // Trimming takes a byte-order mark off, too.
   const text = body.toString("utf8").trim();
-  const [operation, value] = onlyMember(parsed(text));
-  if (operation === "append" || operation === "replace")
-    return { operation, record: recordOf(operation, value) };
-  if (operation === "delete" && value === true) return { operation };
-  if (operation === "store" && (typeof value === "string" || typeof value === "number"))
-    return { operation, afterMs: durationMs(value as Duration, "store") };
-  throw new Error(`the answer is ${text === "" ? "empty" : shown(text)}; it must be ${forms}`);
+  const members = membersOf(parsed(text));
+  const hasBadDelete = members.some(([name, value]) => name === "delete" && value !== true);
+  if (members.length === 0 || hasBadDelete)
+    throw new Error(`the answer is ${text === "" ? "empty" : shown(text)}; it must be ${forms}`);
+  const { write, ...rest } = answerOf<unknown>(Object.fromEntries(members));
+  if (write === undefined) return rest;
+  return { ...rest, write: { how: write.how, record: recordOf(write.how, write.record) } };
 }
 
 function recordOf(operation: string, value: unknown): Buffer {
-  const [form, text] = typeof value === "string" ? ["text", value] : onlyMember(value);
+  const [only, second] = typeof value === "string" ? [["text", value]] : membersOf(value);
+  const [form, text] = second === undefined ? (only ?? []) : [];
   // UTF-8 has no bytes for half a surrogate pair.
   if (form === "text" && typeof text === "string" && !/\p{Cs}/u.test(text))
     return Buffer.from(text);
@@ -48,9 +49,8 @@ function parsed(text: string): unknown {
   }
 }
 
-/** Members that are null do not count: many languages write every field of a structure. */
-function onlyMember(value: unknown): readonly [name?: string, value?: unknown] {
-  if (typeof value !== "object" || value === null) return [];
-  const [first, second] = Object.entries(value).filter(([, member]) => member !== null);
-  return first !== undefined && second === undefined ? first : [];
+/** Members that are null or false do not count: many languages write every field of a structure. */
+function membersOf(value: unknown): [name: string, value: unknown][] {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return [];
+  return Object.entries(value).filter(([, member]) => member !== null && member !== false);
 }

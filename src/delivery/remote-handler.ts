@@ -1,13 +1,15 @@
 /** One handler as this node sees it: timed requests, the breaker, back-off and counters. */
-import { errorText, systemErrorCode } from "../base/errors.ts";
+import { systemErrorCode } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
-import { shown } from "../base/shown-value.ts";
+import { present } from "../base/present.ts";
 import { Attempt } from "../client/attempt.ts";
 import { Backoff } from "../client/backoff.ts";
 import type { Caller } from "../client/caller.ts";
 import { Complaints } from "../client/complaints.ts";
-import { Breaker } from "./breaker.ts";
-import type { Endpoint, Post, Reply } from "./endpoint.ts";
+import { reasonOf } from "../protocol/reason.ts";
+import { Breaker, type Trouble } from "./breaker.ts";
+import type { Endpoint, Post, Reply, Sending } from "./endpoint.ts";
+import { FailedReply } from "./failed-reply.ts";
 import { type WebhookEvent, webhookPost } from "./webhook.ts";
 
 export interface HandlerSettings {
@@ -26,8 +28,10 @@ export interface HandlerSettings {
 
 /** Counted by this node since its start. */
 export interface HandlerStatus extends Pick<HandlerSettings, "source" | "name"> {
-  /** The breaker is closed. */
+  /** Its queue exists, and its breaker is closed. */
   readonly up: boolean;
+  /** Why it is not up. */
+  readonly reason?: string;
   readonly requests: number;
   /** Time of all those requests. */
   readonly requestsMs: number;
@@ -35,22 +39,41 @@ export interface HandlerStatus extends Pick<HandlerSettings, "source" | "name"> 
   readonly lastError?: string;
 }
 
-/** These speak of the service. Any other status may be caused by one session or task. */
-const downStatuses: ReadonlySet<number> = new Set([429, 502, 503, 504]);
+/** A request that has failed for a reason outside its work. The delivery does not count. */
+export class HandlerDown extends Error {
+  /** The least delay before the work is due again; `undefined`: its back-off. */
+  readonly afterMs: number | undefined;
+
+  constructor(cause: unknown, afterMs: number | undefined) {
+    super(reasonOf(cause), { cause });
+    this.afterMs = afterMs;
+  }
+}
+
+/** A delivery that has failed. */
+export interface Failure {
+  /** Of the task or session. */
+  readonly id: string | number;
+  /** Which failure in a row it is, for the back-off. */
+  readonly attempt: number;
+}
 
 export class RemoteHandler {
   readonly settings: HandlerSettings;
   /** `kind "checkout"`, for the log. */
   readonly title: string;
-  /** Called when {@link slots} may have changed. */
-  onSlots: (() => void) | undefined;
+  readonly breaker: Breaker;
+  /** Called when the breaker has changed. */
+  onChange: (() => void) | undefined;
+  /** Why nothing can be taken for it, such as a missing queue. */
+  obstacle: string | undefined;
   readonly #caller: Caller;
   readonly #endpoint: Endpoint;
-  readonly #breaker: Breaker;
   readonly #backoff: Backoff;
   readonly #complaints: Complaints<never>;
   readonly #counters = { requests: 0, requestsMs: 0, failures: 0 };
   #lastError: string | undefined;
+  #wasOpen = false;
 
   constructor(caller: Caller, settings: HandlerSettings, endpoint: Endpoint) {
     const { source, name, delayMs } = settings;
@@ -58,93 +81,102 @@ export class RemoteHandler {
     this.title = `${source} ${JSON.stringify(name)}`;
     this.#caller = caller;
     this.#endpoint = endpoint;
-    this.#breaker = new Breaker(caller.clock, () => this.onSlots?.());
+    this.breaker = new Breaker(caller.clock, () => this.#changed());
     const maxMs = Math.max(delayMs, limits.handlerBackoffMaxMs);
     this.#backoff = new Backoff(caller.random, delayMs, maxMs);
     this.#complaints = new Complaints(caller, this.title, undefined);
   }
 
-  /** Deliveries that may run at once now. */
-  get slots(): number {
-    return this.#breaker.slots(this.settings.concurrency);
-  }
-
   get status(): HandlerStatus {
     const { source, name } = this.settings;
-    const status = { source, name, up: this.#breaker.isClosed, ...this.#counters };
-    return this.#lastError === undefined ? status : { ...status, lastError: this.#lastError };
+    const reason = this.obstacle ?? this.breaker.reason;
+    const texts = present({ lastError: this.#lastError, reason });
+    return { source, name, up: reason === undefined, ...this.#counters, ...texts };
   }
 
-  /** Posts an event, and rejects unless the status is 2xx. `lost` drops the request. */
-  async ask(event: WebhookEvent, lost: AbortSignal): Promise<Reply> {
+  /**
+   * Posts an event about the work named `key`, and rejects unless the status is 2xx: with
+   * {@link HandlerDown} if the work is not at fault. `lost` drops the request.
+   */
+  async ask(key: string, event: WebhookEvent, lost: AbortSignal): Promise<Reply> {
     lost.throwIfAborted();
     const { clock } = this.#caller;
     const post = webhookPost(event, this.settings.keys, clock.wallMs());
     const attempt = new Attempt(clock, this.settings.timeoutMs, [() => lost]);
-    const startMs = clock.monotonicMs();
-    let isUp = false;
+    const sending = { needsNewConnection: false, isConnecting: false };
+    const sent = this.breaker.sent(key);
     try {
-      const reply = await attempt.run(() => this.#send(post, attempt.signal));
-      isUp = !downStatuses.has(reply.status);
+      const reply = await attempt.run(() => this.#send(post, attempt.signal, sending));
       if (reply.status < 200 || reply.status > 299) throw new FailedReply(reply, clock.wallMs());
+      this.breaker.answered(sent, true);
       return reply;
+    } catch (error) {
+      if (lost.aborted) throw error;
+      const trouble = troubleOf(error, sending);
+      if (trouble === undefined) {
+        this.breaker.answered(sent, false);
+        throw error;
+      }
+      const retryAfterMs = retryAfterOf(error);
+      if (this.breaker.failed(sent, { trouble, retryAfterMs, reason: reasonOf(error) }))
+        throw error;
+      // While the breaker is open, its pauses delay the work, which so keeps its place.
+      throw new HandlerDown(error, this.breaker.isOpen ? retryAfterMs : undefined);
     } finally {
       attempt.end();
       this.#counters.requests++;
-      this.#counters.requestsMs += clock.monotonicMs() - startMs;
-      if (!lost.aborted) this.#found(isUp);
+      this.#counters.requestsMs += clock.monotonicMs() - sent.startMs;
     }
   }
 
   /** Counts and logs a failed delivery. Returns the back-off in milliseconds. */
-  failed(
-    error: unknown,
-    facts: { readonly attempt: number; readonly id: string | number },
-  ): number {
+  failed(error: unknown, facts: Failure): number {
     this.#counters.failures++;
-    this.#lastError = errorText(error);
+    this.#lastError = reasonOf(error);
     this.#complaints.failed(this.#lastError, undefined, facts);
-    const askedMs = error instanceof FailedReply ? error.retryAfterMs : 0;
-    return Math.max(this.#backoff.delayMs(facts.attempt), askedMs);
+    const cause = error instanceof HandlerDown ? error.cause : error;
+    return Math.max(this.#backoff.delayMs(facts.attempt), retryAfterOf(cause));
   }
 
   close(): void {
-    this.#breaker.stop();
+    this.breaker.stop();
     this.#endpoint.close();
   }
 
   /** A server may close an idle connection just as it is used, so a reset gets a second try. */
-  async #send(post: Post, signal: AbortSignal): Promise<Reply> {
+  async #send(post: Post, signal: AbortSignal, sending: Sending): Promise<Reply> {
     try {
-      return await this.#endpoint.post(post, signal);
+      return await this.#endpoint.post(post, signal, sending);
     } catch (error) {
       const code = systemErrorCode(error);
-      if (signal.aborted || (code !== "ECONNRESET" && code !== "EPIPE")) throw error;
-      return await this.#endpoint.post(post, signal);
+      const isReset = code === "ECONNRESET" || code === "EPIPE";
+      if (signal.aborted || sending.isConnecting || !isReset) throw error;
+      const again = { needsNewConnection: true, isConnecting: false };
+      return await this.#endpoint.post(post, signal, again).catch((last: unknown) => {
+        // The first try may have crashed the handler, so a refusal of the second excuses nothing.
+        throw troubleOf(last, again) === "unreachable" ? error : last;
+      });
     }
   }
 
-  #found(isUp: boolean): void {
+  #changed(): void {
     const { logger } = this.#caller;
-    const wasClosed = this.#breaker.isClosed;
-    if (isUp) this.#breaker.answered();
-    else this.#breaker.unanswered();
-    if (wasClosed === this.#breaker.isClosed) return;
-    if (isUp) logger.info({}, `the handler of ${this.title} answers again`);
-    else logger.warn({}, `the handler of ${this.title} is down: it gets one probe at a time`);
+    const { isOpen, reason } = this.breaker;
+    if (isOpen && !this.#wasOpen)
+      logger.warn({ reason }, `the handler of ${this.title} is down: it is paused and probed`);
+    if (!isOpen && this.#wasOpen) logger.info({}, `the handler of ${this.title} answers again`);
+    this.#wasOpen = isOpen;
+    this.onChange?.();
   }
 }
 
-/** An answer whose status is not 2xx. */
-class FailedReply extends Error {
-  /** From Retry-After, which is seconds or a date (RFC 9110 §10.2.3); 0 without it. */
-  readonly retryAfterMs: number;
+function troubleOf(error: unknown, { isConnecting }: Sending): Trouble | undefined {
+  if (error instanceof FailedReply) return error.trouble;
+  // With TLS 1.3, a refused client certificate is reported after the connection is ready.
+  const isRefused = /^(?:ECONNREFUSED$|ERR_SSL_)/.test(systemErrorCode(error) ?? "");
+  return isConnecting || isRefused ? "unreachable" : "unanswered";
+}
 
-  constructor({ status, body, retryAfter = "" }: Reply, nowMs: number) {
-    const text = body.toString("utf8", 0, 256).trim();
-    super(`the handler answered ${status}${text === "" ? "" : `: ${shown(text)}`}`);
-    const isSeconds = /^\d+$/.test(retryAfter);
-    const ms = isSeconds ? Number(retryAfter) * 1_000 : Date.parse(retryAfter) - nowMs;
-    this.retryAfterMs = ms > 0 ? Math.min(ms, limits.handlerWaitMaxMs) : 0;
-  }
+function retryAfterOf(error: unknown): number {
+  return error instanceof FailedReply ? error.retryAfterMs : 0;
 }

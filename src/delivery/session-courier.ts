@@ -3,19 +3,23 @@
  * delivery, so a node that has lost the session changes nothing.
  */
 import { TrubaError } from "../base/errors.ts";
-import type { Caller } from "../client/caller.ts";
+import { type Caller, isUnstorable } from "../client/caller.ts";
 import type { Subscription, SubscriptionSink } from "../client/channel.ts";
-import { type HeldSession, SessionKeeper, signsInSilence } from "../client/held-session.ts";
-import type { DeliveredSession } from "../protocol/requests.ts";
-import type { Courier } from "./dispatcher.ts";
+import {
+  type HeldSession,
+  repeatsUsedUp,
+  SessionKeeper,
+  signsInSilence,
+} from "../client/held-session.ts";
+import { Unstored } from "../client/next-operation.ts";
+import type { DeliveredSession, WaitingSignal } from "../protocol/requests.ts";
+import type { Courier, Delivery } from "./dispatcher.ts";
 import { readNextStep } from "./next-step.ts";
-import type { RemoteHandler } from "./remote-handler.ts";
+import { HandlerDown, type RemoteHandler } from "./remote-handler.ts";
 import { jsonBytes } from "./webhook.ts";
 
 /** The handler goes on as an ordinary client, with the epoch that it was given. */
 const acceptedStatus = 202;
-
-const noRepeatsLeft = "it stored a session that had no repeats left, so the session is dead";
 
 export class SessionCourier implements Courier<DeliveredSession> {
   readonly #keeper: SessionKeeper;
@@ -26,6 +30,9 @@ export class SessionCourier implements Courier<DeliveredSession> {
     this.#keeper = new SessionKeeper(caller);
     this.#handler = handler;
     this.#touchEveryMs = silenceMs / signsInSilence;
+    caller.channel.onNotice?.((notice) => {
+      if (notice.type !== "cancelled") this.#keeper.noticed(notice);
+    });
   }
 
   subscribe(credit: number, sink: SubscriptionSink<DeliveredSession>): Subscription {
@@ -33,17 +40,22 @@ export class SessionCourier implements Courier<DeliveredSession> {
     return this.#keeper.caller.channel.sessions({ kinds, credit }, sink);
   }
 
-  async deliver(delivered: DeliveredSession): Promise<void> {
+  hold(delivered: DeliveredSession): Delivery {
     const keeper = this.#keeper;
     const held = keeper.hold(delivered, { detached: false, touchEveryMs: this.#touchEveryMs });
-    try {
-      await this.#converse(held, delivered);
-    } catch (error) {
-      if (held.fate !== "held") return;
-      const afterMs = this.#handler.failed(error, { id: held.session, attempt: delivered.repeats });
-      // If this write fails too, the session comes back after its silence.
-      await keeper.fail(held, afterMs, error).catch((last: Error) => keeper.lose(held, last));
-    }
+    // If a last write fails, the session comes back after its silence.
+    const lose = (error: Error): void => keeper.lose(held, error);
+    const release = (): void => {
+      if (held.fate === "held") keeper.release(held).catch(lose);
+    };
+    return {
+      key: held.session,
+      deliver: () =>
+        this.#converse(held, delivered).catch((error: unknown) =>
+          this.#putOff(held, delivered, error).catch(lose),
+        ),
+      release: keeper.caller.hasLevel2 ? release : undefined,
+    };
   }
 
   abandon(error: Error): void {
@@ -52,28 +64,55 @@ export class SessionCourier implements Courier<DeliveredSession> {
 
   async #converse(held: HeldSession, delivered: DeliveredSession): Promise<void> {
     const keeper = this.#keeper;
-    const { session, kind, epoch, repeats: attempt, createdAtMs, traceparent } = delivered;
+    const { session, kind, epoch, repeats: attempt, createdAtMs: atMs, traceparent } = delivered;
     const records = delivered.records.map(jsonBytes);
-    const data = { session, kind, attempt, epoch, records };
     for (let step = 0; held.fate === "held"; step++) {
+      // Another request has paused the handler, so the next step waits too.
+      if (step > 0 && this.#handler.breaker.isOpen && keeper.caller.hasLevel2)
+        return void (await keeper.release(held));
+      const data = {
+        session,
+        kind,
+        attempt,
+        epoch,
+        records,
+        signals: held.signals.map(jsonSignal),
+      };
       // The time tells apart the sessions of two databases that share a handler.
-      const identity = [session, createdAtMs, epoch, step];
-      const event = { type: "session.due", identity, data, traceparent } as const;
-      const reply = await this.#handler.ask(event, held.signal);
-      if (reply.status === acceptedStatus) {
-        keeper.lose(held, new TrubaError("FENCED", "the handler has taken the session over"));
-        return;
+      const identity = [session, atMs, epoch, step];
+      const event = { type: "session.due", identity, atMs, data, traceparent } as const;
+      const reply = await this.#handler.ask(session, event, held.signal);
+      if (reply.status === acceptedStatus)
+        return keeper.lose(
+          held,
+          new TrubaError("FENCED", "the handler has taken the session over"),
+        );
+      const { write, end } = readNextStep(reply);
+      try {
+        if (end !== undefined)
+          await keeper.finish(held, end, write && { how: write.how, data: write.record });
+        else if (write !== undefined) await keeper[write.how](held, write.record);
+      } catch (cause) {
+        throw write !== undefined && isUnstorable(cause) ? new Unstored(cause) : cause;
       }
-      const next = readNextStep(reply.body);
-      if (next.operation === "delete") await keeper.delete(held);
-      else if (next.operation === "store") {
-        const { status } = await keeper.store(held, next.afterMs);
-        if (status === "dead") this.#handler.failed(noRepeatsLeft, { id: session, attempt });
-      } else {
-        await keeper[next.operation](held, next.record);
-        if (next.operation === "replace") records.length = 0;
-        records.push(jsonBytes(next.record));
-      }
+      if (write?.how === "replace") records.length = 0;
+      if (write !== undefined) records.push(jsonBytes(write.record));
     }
+    if (held.isDead) this.#handler.failed(repeatsUsedUp(delivered), { id: session, attempt });
   }
+
+  async #putOff(held: HeldSession, delivered: DeliveredSession, error: unknown): Promise<void> {
+    if (held.fate !== "held") return;
+    const keeper = this.#keeper;
+    const facts = { id: held.session, attempt: keeper.failureNumber(delivered) };
+    const afterMs = this.#handler.failed(error, facts);
+    if (error instanceof Unstored) await keeper.failToStore(held, afterMs, error.cause);
+    else if (error instanceof HandlerDown && keeper.caller.hasLevel2)
+      await keeper.release(held, error.afterMs ?? afterMs);
+    else await keeper.fail(held, afterMs, error);
+  }
+}
+
+function jsonSignal({ record, atMs }: WaitingSignal): object {
+  return { record: jsonBytes(record), at: new Date(atMs).toISOString() };
 }

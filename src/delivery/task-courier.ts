@@ -5,8 +5,8 @@ import type { HeldTask } from "../client/held-task.ts";
 import { LeaseKeeper } from "../client/lease-keeper.ts";
 import { reasonOf } from "../protocol/reason.ts";
 import type { DeliveredTask } from "../protocol/requests.ts";
-import type { Courier } from "./dispatcher.ts";
-import type { RemoteHandler } from "./remote-handler.ts";
+import type { Courier, Delivery } from "./dispatcher.ts";
+import { HandlerDown, type RemoteHandler } from "./remote-handler.ts";
 import { jsonBytes } from "./webhook.ts";
 
 export class TaskCourier implements Courier<DeliveredTask> {
@@ -18,18 +18,29 @@ export class TaskCourier implements Courier<DeliveredTask> {
     this.#caller = caller;
     this.#keeper = new LeaseKeeper(caller, handler.settings.name);
     this.#handler = handler;
+    caller.channel.onNotice?.((notice) => {
+      if (notice.type === "cancelled" && notice.queue === this.#keeper.queue)
+        this.#keeper.cancelled(notice);
+    });
   }
 
   subscribe(credit: number, sink: SubscriptionSink<DeliveredTask>): Subscription {
     return this.#caller.channel.tasks({ queue: this.#keeper.queue, credit }, sink);
   }
 
-  async deliver(delivered: DeliveredTask): Promise<void> {
-    const held = this.#keeper.hold(delivered, undefined);
-    if (this.#keeper.hasEnded(held)) return this.#keeper.refuse(held);
+  hold(delivered: DeliveredTask): Delivery {
+    const keeper = this.#keeper;
+    const held = keeper.hold(delivered, undefined);
     held.kept = true;
-    // A task that cannot be settled comes back when its lease ends.
-    return this.#settle(held, delivered).catch(() => {});
+    const release = (): void => {
+      if (held.fate === "held") keeper.refuse(held);
+    };
+    const deliver = async (): Promise<void> => {
+      if (keeper.hasEnded(held)) release();
+      // A task that cannot be settled comes back when its lease ends.
+      else await this.#settle(held, delivered).catch(() => {});
+    };
+    return { key: String(held.task), deliver, release };
   }
 
   abandon(error: Error): void {
@@ -42,11 +53,14 @@ export class TaskCourier implements Courier<DeliveredTask> {
     const data = { queue, task, attempt, lease, group, payload: jsonBytes(delivered.payload) };
     // Without the lease: every attempt has the same id, so the handler can drop duplicates by it.
     const identity = [queue, task, pushedAtMs];
+    const event = { type: "task.due", identity, atMs: pushedAtMs, data, traceparent } as const;
     try {
-      await this.#handler.ask({ type: "task.due", identity, data, traceparent }, held.signal);
+      await this.#handler.ask(String(task), event, held.signal);
     } catch (error) {
       held.mustBeHeld(queue);
       const delayMs = this.#handler.failed(error, { id: task, attempt });
+      if (error instanceof HandlerDown)
+        return this.#keeper.nack(held, { delayMs: error.afterMs ?? delayMs, uncounted: true });
       return this.#keeper.nack(held, { delayMs, reason: reasonOf(error) });
     }
     return this.#keeper.ack(held);

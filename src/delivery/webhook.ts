@@ -8,17 +8,19 @@ export interface WebhookEvent {
   readonly type: "session.due" | "task.due";
   /** Tells this event from all others; `webhook-id` is made from it. */
   readonly identity: readonly (string | number)[];
+  /** When the task was pushed or the session opened. Only the header moves with each attempt. */
+  readonly atMs: number;
   readonly data: object;
   readonly traceparent: string | undefined;
 }
 
 /** The request for an event, with one signature for each key. */
 export function webhookPost(event: WebhookEvent, keys: readonly Buffer[], nowMs: number): Post {
-  const { type, identity, data, traceparent } = event;
+  const { type, identity, atMs, data, traceparent } = event;
   // Hashed, because names may have characters that neither a header nor the signed text allows.
   const id = `msg_${sha256Hex(JSON.stringify([type, ...identity])).slice(0, 32)}`;
   const seconds = String(Math.floor(nowMs / 1_000));
-  const timestamp = new Date(nowMs).toISOString();
+  const timestamp = new Date(atMs).toISOString();
   const body = Buffer.from(JSON.stringify({ type, timestamp, data }));
   const headers: Record<string, string> = {
     "content-type": "application/json",

@@ -1,5 +1,4 @@
 /** The embedded database: a node on disk or in memory, a direct channel, and optional ports. */
-import { checksum } from "../base/checksum.ts";
 import type { Clock } from "../base/clock.ts";
 import { consoleLogger } from "../base/console-logger.ts";
 import { unitsMs } from "../base/duration.ts";
@@ -22,7 +21,7 @@ import { type Duration, optionalMs } from "../client/duration.ts";
 import { type NamesOf, optionsOf } from "../client/options.ts";
 import { checkedOpenTelemetry } from "../client/traced-caller.ts";
 import { clientTimeoutMs, trubaNames, type TrubaOptions } from "../client/truba.ts";
-import { kindDefaults, type KindSettings } from "../machines/sessions/kinds.ts";
+import { kindOfClient } from "../machines/sessions/kinds.ts";
 import { LocalChannel } from "../node/local-channel.ts";
 import { Node } from "../node/node.ts";
 import type { StoreOptions } from "../node/store/store-start.ts";
@@ -44,7 +43,10 @@ export interface SessionKind {
 
 /** Options of `open`. */
 export interface OpenOptions extends TrubaOptions {
-  /** All kinds, from `session()`. An omitted kind takes no new sessions. Absent: no change. */
+  /**
+   * The configured kinds, from `session()`. One that was configured and is now omitted takes no new
+   * sessions, unless a client has created it. Absent: no change.
+   */
   readonly sessions?: readonly SessionKind[];
   /**
    * Where the log is: `"own"` (default), in the directory, or
@@ -163,7 +165,7 @@ export async function open(
         walSegmentBytes: options.segmentBytes ?? embeddedSegmentBytes,
         diskReserveBytes: options.diskReserveBytes,
         waitForDataMs: optionalMs(options.waitForData, "waitForData"),
-        kinds: options.sessions?.map(kindOf),
+        kinds: options.sessions?.map(({ kind, settings }) => kindOfClient(kind, settings)),
         requestIdsBytes: options.requestIdsBytes,
         memory,
         chainsTurns: true,
@@ -205,12 +207,6 @@ function directoryOf(where: unknown, options: object | undefined): string {
   return refuse(
     `the folder to open is ${shown(given)}; it ${reading.problem}. For a database in memory: open({ memory: true })`,
   );
-}
-
-/** A kind's default number is derived from its name. */
-function kindOf({ kind, settings }: SessionKind): KindSettings {
-  const number = settings.number ?? checksum(Buffer.from(kind, "utf8"));
-  return { ...kindDefaults, ...settings, name: kind, number };
 }
 
 const ranges = [

@@ -19,6 +19,8 @@ const addingNothing = [
   codes.digest,
   codes.disconnected,
   codes.restarted,
+  codes.closed,
+  codes.stopped,
   codes.forget,
   codes.ended,
   codes.digestSaid,
@@ -41,6 +43,7 @@ const addingNothing = [
   codes.sessionStore,
   codes.sessionTake,
   codes.sessionRevive,
+  codes.sessionRemove,
   codes.dueByWall,
   codes.schedulePause,
   codes.scheduleDelete,
@@ -55,6 +58,7 @@ const changingSettings = [
   codes.sessionKinds,
   codes.sessionNameKinds,
   codes.sessionCloseKind,
+  codes.sessionCreateKind,
   codes.scheduleResume,
 ];
 
@@ -64,6 +68,8 @@ const finishingWork = [
   codes.sessionAppend,
   codes.sessionReplace,
   codes.sessionSignal,
+  codes.sessionSignalOfKind,
+  codes.sessionTurn,
 ];
 
 /** With one of these, a group is the outcome of a task or a step of a session. */
@@ -75,6 +81,7 @@ const settling: ReadonlySet<number> = new Set([
   codes.sessionReplace,
   codes.sessionStore,
   codes.sessionDelete,
+  codes.sessionTurn,
 ]);
 
 const byCode: ReadonlyMap<number, Growth> = new Map<number, Growth>([
@@ -87,12 +94,16 @@ export function growthOf(code: number): Growth {
   return byCode.get(code) ?? growths.data;
 }
 
-export function growthOfGroup(operations: Iterable<Pick<Operation, "code">>): Growth {
+export function growthOfOperation({ code, growth }: Pick<Operation, "code" | "growth">): Growth {
+  return growth ?? growthOf(code);
+}
+
+export function growthOfGroup(operations: Iterable<Pick<Operation, "code" | "growth">>): Growth {
   let highest: Growth = growths.none;
   let settles = false;
-  for (const { code } of operations) {
-    if (growthOf(code) > highest) highest = growthOf(code);
-    settles ||= settling.has(code);
+  for (const operation of operations) {
+    if (growthOfOperation(operation) > highest) highest = growthOfOperation(operation);
+    settles ||= settling.has(operation.code);
   }
   return settles && highest === growths.data ? growths.finishing : highest;
 }

@@ -68,6 +68,12 @@ export const operationCodes = {
   scheduleDelete: 117,
   scheduleStep: 118,
   recordIncrement: 128,
+  closed: 129,
+  stopped: 130,
+  sessionTurn: 131,
+  sessionRemove: 132,
+  sessionSignalOfKind: 133,
+  sessionCreateKind: 134,
 } as const;
 
 /** The feature level that an operation needs. The codes from 128 on belong to level 2. */
@@ -83,6 +89,8 @@ export interface Operation {
   readonly slot: number;
   /** Set if one of its fields needs a higher feature level than its code. */
   readonly level?: number;
+  /** 0 if it adds nothing, although others of its code do: see `growth.ts`. */
+  readonly growth?: 0 | undefined;
   /** Writes the body, between the writer's `begin` and `end`. */
   encode(writer: OperationWriter): void;
 }

@@ -4,7 +4,7 @@
  */
 import { unreachable } from "../base/assert.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
-import type { DeliveredSession, DeliveredTask } from "../protocol/requests.ts";
+import type { DeliveredSession, DeliveredTask, WaitingSignal } from "../protocol/requests.ts";
 
 /** The index is the stored byte. `exists`, `notfound`, `conflict`: failed condition, no change. */
 export const recordStatuses = [
@@ -126,6 +126,8 @@ export interface SessionOutcome {
   readonly dueAtMs: number;
   readonly recordsCount: number;
   readonly bytes: number;
+  /** For its owner, if any wait. Never remembered: a repeat reads them again. */
+  readonly signals?: readonly WaitingSignal[];
 }
 
 /** The sessions of a take. Records are copies. Never remembered: a take has no request id. */

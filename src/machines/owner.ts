@@ -16,6 +16,9 @@ export interface Owner {
   readonly connection: number;
 }
 
+/** No run has this number, so beside it every run counts as an earlier one. */
+export const noRun = 0;
+
 export const detached: Owner = { node: 0, run: 0, connection: 0 };
 
 export function isDetached(owner: Owner): boolean {
@@ -40,10 +43,19 @@ export function readOwner(reader: OperationReader): Owner {
 export interface Holder {
   /** How many rows an owner holds. */
   heldBy(owner: Owner): number;
+  /** How many rows the owners of a node hold. */
+  heldOn(node: number): number;
   /** Gives back up to `maxRows` of an owner's rows, lowest numbers first; returns how many. */
-  release(owner: Owner, moment: Moment, maxRows: number): number;
+  release(owner: Owner, release: Release): number;
   /** As {@link release}, for all owners of a node but those of `run`. */
-  releaseEarlier(node: number, run: number, moment: Moment, maxRows: number): number;
+  releaseEarlier(node: number, run: number, release: Release): number;
+}
+
+export interface Release {
+  readonly moment: Moment;
+  readonly maxRows: number;
+  /** The owners have stopped in order, so the deliveries do not count. */
+  readonly isOrderly: boolean;
 }
 
 /** The numbers held by each owner: an index that a table's hook maintains. */
@@ -88,6 +100,13 @@ export class Holdings {
   /** How many numbers an owner holds. */
   countOf(owner: Owner): number {
     return this.#of(owner)?.size ?? 0;
+  }
+
+  /** How many numbers the owners of a node hold. */
+  countOn(node: number): number {
+    let count = 0;
+    for (const { all } of this.#nodes.get(node)?.values() ?? []) count += all.size;
+    return count;
   }
 
   /** The numbers held by a node's runs other than `run`; ascending, at most `maxCount`. */

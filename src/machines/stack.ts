@@ -7,10 +7,11 @@ import type { State } from "../state/state.ts";
 import type { Machine, Moment } from "./machine.ts";
 import { LevelMachine } from "./members/level.ts";
 import { RosterMachine } from "./members/members.ts";
+import { Notices } from "./notices.ts";
 import { Once } from "./once/once.ts";
 import { ReleasedOutcomes } from "./once/released-outcomes.ts";
 import { OperationReader, levelOfCode, operationCodes } from "./operation.ts";
-import { type Holder, type Owner, readOwner } from "./owner.ts";
+import { type Holder, type Owner, type Release, noRun, readOwner } from "./owner.ts";
 import {
   type AbortedOutcome,
   type GroupOutcome,
@@ -32,6 +33,7 @@ const tooMuchRead = {
 } as const;
 
 export class MachineStack {
+  readonly notices = new Notices();
   readonly records: RecordMachine;
   readonly queues: QueueMachine;
   readonly sessions: SessionMachine;
@@ -54,8 +56,9 @@ export class MachineStack {
     this.records = new RecordMachine(state, moment);
     this.releasedOnce = new ReleasedOutcomes(state, options.releasedMaxBytes);
     this.once = new Once(state, this.releasedOnce);
-    this.queues = new QueueMachine(state, moment);
-    this.sessions = new SessionMachine(state);
+    const context = { level: () => this.level.current, notices: this.notices };
+    this.queues = new QueueMachine(state, moment, context);
+    this.sessions = new SessionMachine(state, context);
     this.members = new RosterMachine(state);
     this.level = new LevelMachine(state);
     this.schedules = new ScheduleMachine(state, this.queues, this.sessions);
@@ -91,6 +94,7 @@ export class MachineStack {
     if (recalled !== undefined) {
       moment.number++;
       if (recalled.kind === "group") return this.#readAgain(operation, moment, recalled);
+      if (recalled.kind === "session") return this.sessions.withSignals(recalled);
       return recalled.kind === "value" ? this.#read(operation, moment) : recalled;
     }
     const number = moment.number + 1;
@@ -130,10 +134,14 @@ export class MachineStack {
     return this.#holders.reduce((sum, holder) => sum + holder.heldBy(owner), 0);
   }
 
+  /** How many rows the owners of a node hold. */
+  heldOn(node: number): number {
+    return this.#holders.reduce((sum, holder) => sum + holder.heldOn(node), 0);
+  }
+
   /** Gives back the work held by the clients of a dead node, in all its runs. */
   releaseNode(node: number, moment: Moment): Outcome {
-    const noRun = 0;
-    return this.#giveBack((holder, rows) => holder.releaseEarlier(node, noRun, moment, rows));
+    return this.#giveBack(moment, false, (holder, how) => holder.releaseEarlier(node, noRun, how));
   }
 
   /** For a restore: forgets the old cluster's members, and returns the work that is in flight. */
@@ -156,14 +164,18 @@ export class MachineStack {
     }
     if (operation.code === operationCodes.forget)
       return { kind: "count", count: this.once.forget(operation.f64(), limits.dueMaxRows) };
-    if (operation.code === operationCodes.disconnected) {
+    const { code } = operation;
+    if (code === operationCodes.disconnected || code === operationCodes.closed) {
       const owner = readOwner(operation);
-      return this.#giveBack((holder, rows) => holder.release(owner, moment, rows));
+      const isOrderly = code === operationCodes.closed;
+      return this.#giveBack(moment, isOrderly, (holder, how) => holder.release(owner, how));
     }
-    if (operation.code === operationCodes.restarted) {
+    if (code === operationCodes.restarted || code === operationCodes.stopped) {
       const node = operation.f64();
       const run = operation.f64();
-      return this.#giveBack((holder, rows) => holder.releaseEarlier(node, run, moment, rows));
+      return this.#giveBack(moment, code === operationCodes.stopped, (holder, how) =>
+        holder.releaseEarlier(node, run, how),
+      );
     }
     return this.#applyOne(operation, moment);
   }
@@ -186,6 +198,7 @@ export class MachineStack {
     const inner = this.#inner;
     let at = operation.at;
     let readBytes = 0;
+    const noticesBefore = this.notices.pending.length;
     this.#state.undo.begin();
     for (let index = 0; index < count; index++) {
       at = inner.open(operation.buffer, at);
@@ -196,6 +209,7 @@ export class MachineStack {
       const reason = readBytes > limits.answerMaxBytes ? tooMuchRead : abortReason(outcome);
       if (reason !== undefined) {
         this.#state.undo.rollback();
+        this.notices.pending.length = noticesBefore;
         return { kind: "aborted", index, code: reason.code, text: reason.text };
       }
       outcomes.push(outcome);
@@ -230,9 +244,14 @@ export class MachineStack {
   }
 
   /** Gives back one slice. A full count tells the caller that more may remain. */
-  #giveBack(of: (holder: Holder, maxRows: number) => number): Outcome {
+  #giveBack(
+    moment: Moment,
+    isOrderly: boolean,
+    of: (holder: Holder, release: Release) => number,
+  ): Outcome {
     let count = 0;
-    for (const holder of this.#holders) count += of(holder, limits.sweepMaxRows - count);
+    for (const holder of this.#holders)
+      count += of(holder, { moment, isOrderly, maxRows: limits.sweepMaxRows - count });
     return { kind: "count", count };
   }
 

@@ -8,6 +8,7 @@ import type {
   Channel,
   Subscription,
   SubscriptionSink,
+  TaskDemand,
   Watching,
   WatchSink,
 } from "../client/channel.ts";
@@ -15,6 +16,7 @@ import type { DocumentService } from "../documents/vocabulary.ts";
 import type { Owner } from "../machines/owner.ts";
 import { recordKey } from "../machines/records/record-request.ts";
 import type { KeyPlace } from "../protocol/heartbeat.ts";
+import type { Notice } from "../protocol/notice.ts";
 import type {
   AnyDocumentRequest,
   DocumentRequestOf,
@@ -61,6 +63,7 @@ export class LocalChannel implements Channel {
   /** Calls since the last yield: a loop of instant reads must not starve the event loop. */
   #inTurn = 0;
   readonly #lossListeners: (() => void)[] = [];
+  readonly #noticeListeners: ((notice: Notice) => void)[] = [];
   #closed = false;
 
   /** `onClose` stops the node, if it was opened for this channel. */
@@ -70,9 +73,14 @@ export class LocalChannel implements Channel {
     this.#requests = requests;
     this.#documents = documents;
     this.#clock = clock;
-    this.#owner = requests.openOwner(() => {
-      requests.owners.giveBack(this.#owner);
-      for (const listener of this.#lossListeners) listener();
+    this.#owner = requests.openOwner({
+      cutOff: () => {
+        requests.owners.giveBack(this.#owner, true);
+        for (const listener of this.#lossListeners) listener();
+      },
+      notice: (notice) => {
+        for (const listener of this.#noticeListeners) listener(notice);
+      },
     });
     this.#onClose = onClose;
     this.#hold = hold;
@@ -81,6 +89,10 @@ export class LocalChannel implements Channel {
   /** In a cluster, installing a peer's checkpoint can lose answers. */
   get isLossless(): boolean {
     return this.#requests.isAlone;
+  }
+
+  get level(): number {
+    return this.#requests.level;
   }
 
   async call<V extends Verb>(
@@ -138,10 +150,7 @@ export class LocalChannel implements Channel {
     }
   }
 
-  tasks(
-    request: { readonly queue: string; readonly leaseMs?: number; readonly credit: number },
-    sink: SubscriptionSink<DeliveredTask>,
-  ): Subscription {
+  tasks(request: TaskDemand, sink: SubscriptionSink<DeliveredTask>): Subscription {
     this.#mustBeOpen();
     return this.#keep(this.#requests.takes.tasks(request, this.#owner, sink));
   }
@@ -207,6 +216,10 @@ export class LocalChannel implements Channel {
     this.#lossListeners.push(listener);
   }
 
+  onNotice(listener: (notice: Notice) => void): void {
+    this.#noticeListeners.push(listener);
+  }
+
   onTimeJump(listener: () => void): void {
     this.#requests.onTimeJump(listener);
   }
@@ -218,14 +231,14 @@ export class LocalChannel implements Channel {
     for (const waiting of this.#waiting) waiting.abort(closed());
     for (const subscription of this.#subscriptions) subscription.close();
     for (const watch of this.#watches) watch.close();
-    this.#requests.closeOwner(this.#owner);
+    this.#requests.closeOwner(this.#owner, true);
     await this.#onClose();
   }
 
   #keep(subscription: TakeSubscription): Subscription {
     this.#subscriptions.add(subscription);
     return {
-      credit: (count) => subscription.credit(count),
+      credit: (count, ahead) => subscription.credit(count, ahead),
       close: () => {
         this.#subscriptions.delete(subscription);
         subscription.close();

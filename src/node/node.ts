@@ -146,6 +146,7 @@ export class Node {
             : options.replication.watch,
         idRoom,
         wake,
+        onNotice: (owner, notice) => this.requests.owners.tell(owner, notice),
         onCutOff: (partition, isDone) =>
           clock.soon(() => this.requests.owners.cutOff(partition, isDone)),
       },
@@ -269,15 +270,28 @@ export class Node {
     this.#turns.wake();
   }
 
-  /** Refuses new operations and waits for those in hand. */
+  /** Hands out nothing more, and gives the holders up to `graceMs` to settle their work. */
+  async finishWork(graceMs: number): Promise<void> {
+    const { clock } = this.#environment;
+    const { owners, takes } = this.requests;
+    owners.isStopping = true;
+    takes.pause();
+    const endMs = clock.monotonicMs() + graceMs;
+    // One wait in any case, for the pops that are in the log already.
+    do await delay(clock, limits.finishWorkCheckMs);
+    while (this.#failure === undefined && owners.holdAny && clock.monotonicMs() < endMs);
+  }
+
+  /** Refuses new operations, waits for those in flight, and gives back the work that is held. */
   async drain(): Promise<void> {
     const { clock } = this.#environment;
     this.#condition.drain();
     const { outcome } = must(this.#condition.refusal);
     for (const partition of this.partitions) partition.waiters.refuseAll(outcome);
-    this.store?.giveBack();
-    const isIdle = (): boolean =>
-      this.partitions.every((partition) => partition.idle) && this.#documents?.idle !== false;
+    const isIdle = (): boolean => {
+      this.requests.owners.giveBackAll();
+      return this.partitions.every(({ idle }) => idle) && this.#documents?.idle !== false;
+    };
     // Without a majority nothing is committed any more: `stop` gives it up.
     const endMs = clock.monotonicMs() + (this.#replicated ? limits.peerSilenceMaxMs : Infinity);
     while (this.#failure === undefined && !isIdle() && clock.monotonicMs() < endMs) {

@@ -25,7 +25,7 @@ import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/reques
 import { Everywhere } from "./everywhere.ts";
 import { kindOf, operationOf, responseOf } from "./request-operation.ts";
 import { readOf, slotOfRequest } from "./request-read.ts";
-import { Owners } from "./owners.ts";
+import { type OwnerListener, Owners } from "./owners.ts";
 import { Room } from "./room.ts";
 import { Sweep } from "./sweep.ts";
 import { Takes } from "./takes.ts";
@@ -88,6 +88,11 @@ export class Requests {
     return this.#node.isAlone();
   }
 
+  /** The feature level that every partition has applied here. */
+  get level(): number {
+    return Math.min(...this.#node.replicas.partitions.map(({ level }) => level));
+  }
+
   /** Log time: by it leases and expiries are measured, and clients are told it. */
   get logTimeMs(): number {
     return must(this.#node.replicas.partitions[0]).time.now();
@@ -104,16 +109,13 @@ export class Requests {
   }
 
   /** An owner for a connection that begins. */
-  openOwner(onCutOff?: () => void): Owner {
-    return this.owners.open(onCutOff);
+  openOwner(listener?: OwnerListener): Owner {
+    return this.owners.open(listener);
   }
 
-  /**
-   * The connection has ended: its holdings are released, after all its requests. Its waiting takes
-   * must have been given up.
-   */
-  closeOwner(owner: Owner): void {
-    this.owners.close(owner);
+  /** Releases an ended connection's holdings. Its waiting takes must have been given up. */
+  closeOwner(owner: Owner, isOrderly = false): void {
+    this.owners.close(owner, isOrderly);
   }
 
   /** The owner may hold something on this slot from now on. */
@@ -256,7 +258,7 @@ export class Requests {
       return this.takes.take(asked.request, context.owner, sink, tag);
     const operation = this.operation(verb, request, context);
     const requestId = requestIdOf(context);
-    if (asked.verb === "session.closekind") {
+    if (asked.verb === "session.closekind" || asked.verb === "session.createkind") {
       const everywhere = new Everywhere(this.#node.replicas.partitions.length, sink, tag);
       for (const partition of this.#node.replicas.partitions)
         partition.submit(operation, everywhere, 0, requestId);

@@ -7,6 +7,7 @@ import { checkedMilliseconds } from "../machines/checked-count.ts";
 import type { Operation } from "../machines/operation.ts";
 import { type Outcome, errorOf } from "../machines/outcome.ts";
 import { type Owner, detached } from "../machines/owner.ts";
+import { popOperation } from "../machines/queues/queue-operation.ts";
 import { giveBackOperation } from "../machines/sessions/session-operation.ts";
 import { AbsentLog } from "../partition/absent-log.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
@@ -24,8 +25,8 @@ export interface ItemsSink<Item> {
 }
 
 export interface TakeSubscription {
-  /** It may bring so many more. */
-  credit(count: number): void;
+  /** It may bring so many more. `ahead`: as in {@link Takes.tasks}; default: as before. */
+  credit(count: number, ahead?: number): void;
   close(): void;
 }
 
@@ -41,6 +42,7 @@ const nobody: OutcomeSink = { settle: () => {} };
 
 export class Takes {
   readonly #parts: TakesParts;
+  #isPaused = false;
 
   constructor(parts: TakesParts) {
     this.#parts = parts;
@@ -53,6 +55,12 @@ export class Takes {
     return count;
   }
 
+  /** The node is about to stop. Subscriptions stay open, since their end would end their leases. */
+  pause(): void {
+    this.#isPaused = true;
+    for (const { waiters } of this.#parts.partitions()) waiters.isPaused = true;
+  }
+
   /** Returns how to give up waiting. Throws TrubaError for a bad request. */
   pop(
     request: RequestOf<"queue.pop">,
@@ -61,6 +69,7 @@ export class Takes {
     tag: number,
   ): (() => void) | undefined {
     const { partition, operation, asked } = this.#queue(request, owner);
+    this.#mustNotBePaused();
     const waitMs = checkedWait(request.waitMs);
     this.#parts.holds(owner, partition.id);
     // A missing queue is an error, which the log decides; `default` is made by its first push.
@@ -100,12 +109,16 @@ export class Takes {
     );
   }
 
-  /** Throws TrubaError for a bad request, NOTLEADER, OVERLOADED. */
+  /**
+   * `ahead`: so much of the credit is for tasks that the consumer cannot start at once. Throws
+   * TrubaError for a bad request, NOTLEADER, OVERLOADED.
+   */
   tasks(
     request: {
       readonly queue: string;
       readonly leaseMs?: number | undefined;
       readonly credit: number;
+      readonly ahead?: number | undefined;
     },
     owner: Owner,
     sink: ItemsSink<DeliveredTask>,
@@ -116,16 +129,21 @@ export class Takes {
     if (!partition.stack.queues.has(queue) && queue !== "default")
       throw new TrubaError("NOQUEUE", `there is no queue ${JSON.stringify(queue)}`);
     this.#parts.holds(owner, partition.id);
-    return this.#subscribe(
-      { partitions: [partition], source: { queue }, operation, giveBack: this.#nack(queue) },
-      request.credit,
-      {
-        items: (outcome) => {
-          if (outcome.kind === "tasks") sink.items(outcome.tasks);
-        },
-        ended: (error) => sink.ended(error),
+    // The partition's object may be replaced while the subscription lasts.
+    const present = (): Partition => must(this.#parts.partitions()[partition.id]);
+    const parts: WaitingParts = {
+      partitions: [partition],
+      source: { queue },
+      operation: (count, startable) => operation(count, present().level < 2 ? count : startable),
+      mayPrefetch: () => present().level < 2 || present().stack.queues.mayPrefetchNext(queue),
+      giveBack: this.#nack(queue),
+    };
+    return this.#subscribe(parts, request, {
+      items: (outcome) => {
+        if (outcome.kind === "tasks") sink.items(outcome.tasks);
       },
-    );
+      ended: (error) => sink.ended(error),
+    });
   }
 
   /** Throws TrubaError for a bad request, NOTLEADER, OVERLOADED. */
@@ -137,7 +155,7 @@ export class Takes {
     // A subscription would leave out for good a replica that is still loading.
     for (const partition of this.#parts.partitions())
       if (!(partition.log instanceof AbsentLog)) partition.mustTake();
-    return this.#subscribe(this.#sessions({ kinds: request.kinds }, owner), request.credit, {
+    return this.#subscribe(this.#sessions({ kinds: request.kinds }, owner), request, {
       items: (outcome) => {
         if (outcome.kind === "sessions") sink.items(outcome.sessions);
       },
@@ -149,9 +167,9 @@ export class Takes {
   #queue(
     request: RequestOf<"queue.pop">,
     owner: Owner,
-  ): { partition: Partition; operation: (count: number) => Operation; asked: Operation } {
-    const operation = (count: number): Operation =>
-      operationOf({ verb: "queue.pop", request: { ...request, count } }, { owner, tag: "" });
+  ): { partition: Partition; operation: WaitingParts["operation"]; asked: Operation } {
+    const operation = (count: number, startable: number): Operation =>
+      popOperation({ ...request, count }, owner, startable);
     const asked = operationOf({ verb: "queue.pop", request }, { owner, tag: "" });
     const partitions = this.#parts.partitions();
     const partition = partitions[partitionOfSlot(asked.slot, partitions.length)] as Partition;
@@ -169,7 +187,7 @@ export class Takes {
     // An unknown kind is an error, not something to wait for.
     for (const kind of request.kinds) first.stack.sessions.mustHaveKind(kind);
     for (const { id } of partitions) this.#parts.holds(owner, id);
-    return { partitions, source: { kinds: request.kinds }, operation, giveBack: this.#store };
+    return { partitions, source: { kinds: request.kinds }, operation, giveBack: this.giveBack };
   }
 
   #wait(
@@ -188,26 +206,35 @@ export class Takes {
 
   #subscribe(
     parts: WaitingParts,
-    credit: number,
+    { credit, ahead = 0 }: { readonly credit: number; readonly ahead?: number | undefined },
     sink: { items: (outcome: Outcome) => void; ended: (error: TrubaError) => void },
   ): TakeSubscription {
     checkCredit(credit, 0);
+    checkCredit(ahead, 0, "ahead");
     this.#mustHaveRoom();
     const waiter = new CreditWaiter(parts, {
       credit,
+      ahead,
       items: sink.items,
       ended: (outcome) => sink.ended(errorOf(outcome)),
     });
     return {
-      credit: (count) => {
-        checkCredit(count, 1);
-        waiter.credit(count);
+      credit: (count, nowAhead) => {
+        checkCredit(count, nowAhead === undefined ? 1 : 0);
+        checkCredit(nowAhead ?? 0, 0, "ahead");
+        waiter.credit(count, nowAhead);
       },
       close: () => waiter.close(),
     };
   }
 
+  #mustNotBePaused(): void {
+    if (!this.#isPaused) return;
+    throw new TrubaError("SHUTTINGDOWN", "the node is stopping", { retryAfterMs: 1_000 });
+  }
+
   #mustHaveRoom(): void {
+    this.#mustNotBePaused();
     if (this.waiting < limits.waitersMaxCount) return;
     throw new TrubaError(
       "OVERLOADED",
@@ -230,7 +257,8 @@ export class Takes {
     };
   }
 
-  readonly #store = (outcome: Outcome): void => {
+  /** Returns unwanted sessions as if they had never been handed out. */
+  readonly giveBack = (outcome: Outcome): void => {
     if (outcome.kind !== "sessions") return;
     for (const session of outcome.sessions)
       this.#parts.submit(giveBackOperation(session), nobody, 0);
@@ -241,10 +269,10 @@ function checkedWait(waitMs = 0): number {
   return checkedMilliseconds("waitMs", waitMs, 0, limits.waitMaxMs);
 }
 
-function checkCredit(count: number, least: number): void {
+function checkCredit(count: number, least: number, name = "credit"): void {
   if (Number.isSafeInteger(count) && count >= least && count <= limits.creditMaxCount) return;
   throw new TrubaError(
     "BADVALUE",
-    `credit is ${count}; it must be ${least} to ${limits.creditMaxCount}`,
+    `${name} is ${count}; it must be ${least} to ${limits.creditMaxCount}`,
   );
 }

@@ -15,8 +15,10 @@ import type { WorkSource, Waiter } from "../partition/waiters.ts";
 export interface WaitingParts {
   readonly partitions: readonly Partition[];
   readonly source: WorkSource;
-  /** The pop or take of so many. */
-  operation(count: number): Operation;
+  /** The pop or take of so many, of which the consumer can start `startable` at once. */
+  operation(count: number, startable: number): Operation;
+  /** Whether a pop for a consumer without a free handler would get anything. Default: yes. */
+  mayPrefetch?(): boolean;
   /** Gives back an outcome's items when the waiter has left. */
   giveBack(outcome: Outcome): void;
 }
@@ -98,7 +100,7 @@ export class WaitingTake implements Waiter {
   }
 
   operation(count: number): Operation {
-    return this.#parts.operation(count);
+    return this.#parts.operation(count, count);
   }
 
   asked(): void {
@@ -144,6 +146,8 @@ export class CreditWaiter implements Waiter {
   readonly #items: (outcome: Outcome) => void;
   readonly #ended: (outcome: ErrorOutcome) => void;
   #credit: number;
+  /** The part of the credit that is for prefetching; the rest stands for free handlers. */
+  #ahead: number;
   #pending = 0;
   #over = false;
 
@@ -152,12 +156,14 @@ export class CreditWaiter implements Waiter {
     parts: WaitingParts,
     wait: {
       credit: number;
+      ahead: number;
       items: (outcome: Outcome) => void;
       ended: (outcome: ErrorOutcome) => void;
     },
   ) {
     this.#parts = parts;
     this.#credit = wait.credit;
+    this.#ahead = wait.ahead;
     this.#items = wait.items;
     this.#ended = wait.ended;
     try {
@@ -168,9 +174,10 @@ export class CreditWaiter implements Waiter {
     }
   }
 
-  credit(count: number): void {
+  credit(count: number, ahead = this.#ahead): void {
     if (this.#over) return;
     this.#credit += count;
+    this.#ahead = ahead;
     const { source } = this.#parts;
     if ("kinds" in source) for (const { waiters } of oldestFirst(this.#parts)) waiters.ask(source);
     else noteQueues(this.#parts);
@@ -182,11 +189,13 @@ export class CreditWaiter implements Waiter {
   }
 
   wanted(): number {
-    return this.#over ? 0 : this.#credit - this.#pending;
+    const wanted = this.#over ? 0 : this.#credit - this.#pending;
+    const isPrefetch = wanted > 0 && wanted <= this.#ahead;
+    return isPrefetch && this.#parts.mayPrefetch?.() === false ? 0 : wanted;
   }
 
   operation(count: number): Operation {
-    return this.#parts.operation(count);
+    return this.#parts.operation(count, Math.max(0, this.#credit - this.#pending - this.#ahead));
   }
 
   asked(count: number): void {

@@ -45,10 +45,12 @@ export class Watches {
 
   events(request: RequestOf<"queue.events">, signal?: AbortSignal): Promise<Page> {
     let next = request;
+    const mustBeSameQueue = this.#sameQueue(request.queue);
     return this.#until({
       ...request,
       signal,
       read: ({ stack }) => {
+        mustBeSameQueue();
         const page = stack.queues.read("queue.events", next);
         next = { ...request, after: page.last };
         return page;
@@ -65,12 +67,14 @@ export class Watches {
   ): TakeSubscription {
     const { queue } = request;
     const { last } = this.#partitionOf(queue).stack.queues.read("queue.events", { queue });
+    const mustBeSameQueue = this.#sameQueue(queue);
     const closed = new AbortController();
     let after = request.after ?? last;
     let left = 0;
     const run = async (): Promise<void> => {
       while (left > 0) {
         await nextTurn(this.#clock);
+        mustBeSameQueue();
         const page = await this.events(
           { ...request, after, waitMs: limits.waitMaxMs },
           closed.signal,
@@ -135,6 +139,16 @@ export class Watches {
       watchers.enter(watcher);
       onAbort(wait.signal, wake);
     });
+  }
+
+  /** Event numbers begin anew in a queue that is created again, so its readers must not go on. */
+  #sameQueue(queue: string): () => void {
+    const numberNow = (): number => this.#partitionOf(queue).stack.queues.numberOf(queue);
+    const number = numberNow();
+    return () => {
+      if (numberNow() === number) return;
+      throw new TrubaError("NOQUEUE", `queue ${JSON.stringify(queue)} was deleted`);
+    };
   }
 
   #partitionOf(queue: string): Partition {

@@ -7,7 +7,7 @@ import { limits } from "../base/limits.ts";
 import { type OperationWriter, operationCodes } from "../machines/operation.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { Outcome } from "../machines/outcome.ts";
-import { type Owner, writeOwner } from "../machines/owner.ts";
+import { type Owner, noRun, writeOwner } from "../machines/owner.ts";
 import type { OutcomeSink } from "./answer.ts";
 import type { NotedDigest } from "./digest-check.ts";
 import type { Proposing } from "./proposing.ts";
@@ -80,6 +80,16 @@ export function disconnected(owner: Owner): OwnOperation {
     rows: (stack) => stack.heldBy(owner),
     encode: (writer) => writeOwner(writer, owner),
   };
+}
+
+/** As {@link disconnected}, after an orderly end: the deliveries do not count. Feature level 2. */
+export function closed(owner: Owner): OwnOperation {
+  return { ...disconnected(owner), code: operationCodes.closed };
+}
+
+/** A node stops in order: all its holdings are released uncounted. Feature level 2. */
+export function stopped(node: number): OwnOperation {
+  return { ...restarted(node, noRun), code: operationCodes.stopped };
 }
 
 /** A node has started: the holdings of its earlier runs are released. Body: f64 node, f64 run. */

@@ -19,7 +19,7 @@ import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 import { LogTime } from "../client/log-time.ts";
 import type { SharedLog } from "../log/shared-log.ts";
-import { type Growth, growthOf, growthOfGroup, growths } from "../machines/growth.ts";
+import { type Growth, growthOfOperation, growthOfGroup, growths } from "../machines/growth.ts";
 import type { Moment } from "../machines/machine.ts";
 import { levelOperation } from "../machines/members/level.ts";
 import {
@@ -31,8 +31,10 @@ import {
 import { type ErrorOutcome, type Outcome, errorOf, errorOutcome } from "../machines/outcome.ts";
 import type { KindSettings } from "../machines/sessions/kinds.ts";
 import { kindsOperation } from "../machines/sessions/session-operation.ts";
+import type { Owner } from "../machines/owner.ts";
 import { MachineStack } from "../machines/stack.ts";
 import type { CheckpointStore } from "../state/checkpoint-store.ts";
+import type { Notice } from "../protocol/notice.ts";
 import { State } from "../state/state.ts";
 import { AbsentLog } from "./absent-log.ts";
 import type { OutcomeSink, BatchWaiters } from "./answer.ts";
@@ -83,6 +85,8 @@ export interface PartitionParts {
   readonly targetLevel?: () => number;
   /** This node is declared dead (`isDone`), or soon will be: clients lose leases and sessions. */
   readonly onCutOff?: (partition: number, isDone: boolean) => void;
+  /** News for a holder on this node, told after the answers of the same entry. */
+  readonly onNotice?: (owner: Owner, notice: Notice) => void;
   /** Asks for a turn of the node: something was gathered. */
   readonly wake: () => void;
 }
@@ -160,6 +164,7 @@ export class Partition implements Proposing {
     this.#isAbsent = parts.log instanceof AbsentLog;
     this.state = new State(parts.random.u32());
     this.stack = new MachineStack(this.state, this.#moment, parts);
+    this.stack.notices.run = parts.run;
     const { clock, logClock, log } = parts;
     const followed = new LogTime(clock);
     this.#followed = followed;
@@ -366,7 +371,7 @@ export class Partition implements Proposing {
 
   /** The entry point for every surface: the outcome goes to `sink`, a refusal at once. */
   submit(operation: Operation, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
-    const growth = this.#refusal === undefined ? growths.data : growthOf(operation.code);
+    const growth = this.#refusal === undefined ? growths.data : growthOfOperation(operation);
     const refusal = this.admit(growth, requestId) ?? this.#whyUnsupported(operation);
     if (refusal !== undefined) {
       sink.settle(tag, refusal);
@@ -532,7 +537,10 @@ export class Partition implements Proposing {
 
   /** Bookkeeping after entries were applied. */
   #applied(): void {
-    const { idRoom } = this.#parts;
+    const { idRoom, onNotice } = this.#parts;
+    const { pending } = this.stack.notices;
+    if (pending.length > 0)
+      for (const { owner, notice } of pending.splice(0)) onNotice?.(owner, notice);
     idRoom.note(this.id, this.stack.once.bytes);
     this.#barriers.applied(this.#moment.position);
     if (this.#leadership === undefined && this.#apply.stampMs > 0)
@@ -583,13 +591,14 @@ export class Partition implements Proposing {
     else this.#changed = true;
   }
 
-  /** Before a node serves: sets the level and its kinds, and releases its earlier runs' work. */
+  /** Before a node serves: releases its earlier runs' work, and sets the level and its kinds. */
   #beginnings(): OwnOperation[] {
     const { node, run } = this.#parts;
     const kinds = this.#newKinds;
     const { queues, sessions } = this.stack;
-    const operations = this.#levelChanges();
-    if (queues.totals.leased + sessions.totals.active > 0) operations.push(restarted(node, run));
+    const holds = queues.totals.leased + sessions.totals.active > 0;
+    // That work is released by the rules of the level at which it was taken.
+    const operations = [...(holds ? [restarted(node, run)] : []), ...this.#levelChanges()];
     if (kinds !== undefined) operations.push(kindsOperation(kinds, node));
     return operations;
   }

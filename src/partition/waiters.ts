@@ -55,6 +55,8 @@ interface Asked {
 export class Waiters implements OutcomeSink {
   /** Reads that wait. Like waiters, they outlast a state that is replaced. */
   readonly watchers = new Watchers();
+  /** The node is about to stop: waiters stay, and get nothing more. */
+  isPaused = false;
   #stack: MachineStack;
   #partition: Proposing;
   /** Rings when sessions are due that somebody waits for. */
@@ -231,7 +233,7 @@ export class Waiters implements OutcomeSink {
 
   /** No alarm while proposing is barred, or it would ring in a loop; {@link serve} comes later. */
   #setDue(): void {
-    this.#due.set(this.#partition.mayPropose ? this.#nextDue() : Infinity);
+    this.#due.set(this.#partition.mayPropose && !this.isPaused ? this.#nextDue() : Infinity);
   }
 
   /** Log time at which an awaited session is next due, as known now; Infinity = none. */
@@ -247,7 +249,7 @@ export class Waiters implements OutcomeSink {
 
   #serve(waitQueue: WaitQueue, nowMs: number): void {
     const partition = this.#partition;
-    if (!partition.mayPropose) return;
+    if (!partition.mayPropose || this.isPaused) return;
     let available = this.#available(waitQueue, nowMs);
     for (let turns = waitQueue.waiters.size; turns > 0 && available > 0; turns--) {
       // To the end of the wait queue, whatever its turn brings.
@@ -260,8 +262,8 @@ export class Waiters implements OutcomeSink {
       waitQueue.claimed += count;
       const tag = this.#nextTag++;
       this.#asked.set(tag, { waitQueue, waiter, count });
-      waiter.asked(count);
       const operation = waiter.operation(count);
+      waiter.asked(count);
       partition.open().write(operation, undefined);
       partition.enqueue(this, tag);
     }

@@ -52,7 +52,9 @@ export type QueueEvent = ResponseOf<"queue.events">["events"][number];
 export type SessionHandle = ResponseOf<"session.new">;
 export type DeliveredSession = ResponseOf<"session.take">["sessions"][number];
 /** A session without its records. */
-export type SessionInfo = Omit<ResponseOf<"session.get">, "records">;
+export type SessionInfo = Omit<ResponseOf<"session.get">, "records" | "signals">;
+/** A signal with a record, sent to an active session. */
+export type WaitingSignal = NonNullable<ResponseOf<"session.get">["signals"]>[number];
 /** In somebody's hands; stored until it is due; dead after its last repeat. */
 export type SessionState = SessionInfo["state"];
 /** When a stored session comes back, or that it is dead. */

@@ -38,6 +38,10 @@ const length = {
   recordsCount: count("its records", { example: 2 }),
   bytes: count("bytes of its records", { example: 10 }),
 };
+const signals = list(
+  object({ record: bytes("its record"), atMs: moment("when it was sent") }),
+  "signals with a record that wait for the end of this delivery, if any",
+).optional();
 const putOff = {
   status: choice(["stored", "dead"], "stored, or dead after its last repeat"),
   dueAtMs: moment("when it comes back"),
@@ -51,18 +55,22 @@ const info = {
   createdAtMs,
   dueAtMs: moment("active: when it counts as hung; stored: when it is due; dead: 0"),
   ...length,
-  lastError: text("the reason of its last store, if that had one").optional(),
+  lastError: text("why its last delivery failed, or why it is dead").optional(),
 };
-const kindInfo = object({
-  kind,
+const kindSettings = {
   number: count("number of the kind"),
   delayMs: duration("delay of a stored session"),
   spreadMs: duration("random spread of the delay"),
   maxRepeats: count("deliveries after which a session is dead; 0 = never"),
   maxBytes: count("bytes of its records, at most"),
   silenceMs: duration("silence after which an active one counts as hung"),
-  closed: flag("it takes no new sessions"),
-});
+};
+const kindInfo = object({ kind, ...kindSettings, closed: flag("it takes no new sessions") });
+const failures = count("deliveries in a row that ended with a retry, if any").optional();
+const ofKind = kind.option("KIND", "only if the session has this kind");
+
+/** How a turn ends. The index is the byte in the operation. */
+export const turnEnds = ["hold", "sleep", "retry", "release", "dead", "delete"] as const;
 
 /** Errors of the verbs that name an epoch. */
 const held = ["NOSESSION", "FENCED", "REPEATLIMIT"] as const;
@@ -88,21 +96,21 @@ export const sessionVerbs = defineVerbs(group, {
     kind: "write",
     help: "Adds a record.",
     request: { session, epoch, data: bytes("the record") },
-    response: length,
+    response: { ...length, signals },
     errors: [...held, "SESSIONTOOLONG"],
   },
   "session.replace": {
     kind: "write",
     help: "Drops the records so far and keeps this one.",
     request: { session, epoch, data: bytes("the record") },
-    response: length,
+    response: { ...length, signals },
     errors: [...held, "SESSIONTOOLONG"],
   },
   "session.touch": {
     kind: "write",
     help: "Its owner is alive: its silence begins anew. In MULTI: nothing is applied unless the epoch holds.",
     request: { session, epoch },
-    response: { dueAtMs: moment("when it counts as hung") },
+    response: { dueAtMs: moment("when it counts as hung"), signals },
     errors: held,
   },
   "session.delete": {
@@ -124,11 +132,38 @@ export const sessionVerbs = defineVerbs(group, {
     response: putOff,
     errors: held,
   },
+  "session.turn": {
+    kind: "write",
+    since: "0.5.0",
+    help: "Adds records and says what comes next, in one write. New records and a sleep reset the repeats.",
+    request: {
+      session,
+      epoch,
+      records: records
+        .with({ type: "payloads", min: 1, max: limits.sessionRecordsMaxCount })
+        .option("RECORDS", "the number of records to add, then each of them"),
+      replace: flag("drops the records so far").option("REPLACE"),
+      next: choice(
+        turnEnds,
+        "hold (default); sleep; retry after a failure; release without counting the delivery; dead; delete",
+      ).option("NEXT"),
+      afterMs: afterMs.option("AFTER", "when it comes back after sleep, retry or release (0)"),
+      reason: text("with retry or dead: kept as its last error").option("REASON"),
+      seen: count("refused if more than so many signals with a record wait").option("SEEN"),
+    },
+    response: {
+      status: choice(["active", "stored", "dead", "deleted"], "state of the session now"),
+      dueAtMs: info.dueAtMs,
+      ...length,
+      signals,
+    },
+    errors: [...held, "SESSIONTOOLONG", "SIGNALLED"],
+  },
   "session.signal": {
     kind: "write",
     since: "0.4.0",
-    help: "Wakes a stored session. An active one is woken when its owner stores it.",
-    request: { session, data: bytes("a record to add").option("DATA") },
+    help: "Wakes a stored session. An active one shows the signal to its owner, and is woken when it is stored.",
+    request: { session, data: bytes("a record to add").option("DATA"), kind: ofKind },
     response: { woken: flag("false if it is active, and the signal waits") },
     errors: ["NOSESSION", "REPEATLIMIT", "SESSIONTOOLONG"],
   },
@@ -137,7 +172,9 @@ export const sessionVerbs = defineVerbs(group, {
     help: "Takes due sessions, as their handler. With WAIT it waits for the first.",
     request: { kinds, ...taking },
     response: {
-      sessions: list(object({ session, epoch, kind, repeats, createdAtMs, records, traceparent })),
+      sessions: list(
+        object({ session, epoch, kind, repeats, createdAtMs, records, traceparent, failures }),
+      ),
     },
     errors: ["NOKIND"],
   },
@@ -145,7 +182,7 @@ export const sessionVerbs = defineVerbs(group, {
     kind: "read",
     help: "A session with its records.",
     request: { session },
-    response: { ...info, records },
+    response: { ...info, records, signals },
     errors: ["NOSESSION"],
   },
   "session.list": {
@@ -161,7 +198,7 @@ export const sessionVerbs = defineVerbs(group, {
       after: session.option("AFTER", "those behind this one"),
       count: page.count,
     },
-    response: { sessions: list(object({ ...info, records: records.optional() })) },
+    response: { sessions: list(object({ ...info, records: records.optional(), signals })) },
     errors: ["NOKIND"],
   },
   "session.revive": {
@@ -171,11 +208,38 @@ export const sessionVerbs = defineVerbs(group, {
     response: putOff,
     errors: ["NOSESSION", "NOTDEAD"],
   },
+  "session.remove": {
+    kind: "write",
+    since: "0.5.0",
+    help: "Removes a session in any state. Its owner loses it.",
+    request: { session, kind: ofKind },
+    response: { removed: flag("false if there is no such session") },
+    errors: ["NOSESSION"],
+  },
+  "session.createkind": {
+    kind: "admin",
+    since: "0.5.0",
+    help: "Creates a kind unless it exists. A kind in a node's configuration keeps its settings.",
+    request: {
+      kind,
+      number: kindSettings.number.option("NUMBER", "its identity; default: derived from the name"),
+      delayMs: kindSettings.delayMs.option("DELAY"),
+      spreadMs: kindSettings.spreadMs.option("SPREAD"),
+      maxRepeats: kindSettings.maxRepeats.option("REPEATS"),
+      maxBytes: kindSettings.maxBytes.option("MAXBYTES"),
+      silenceMs: kindSettings.silenceMs.option("SILENCE"),
+      alter: flag("an existing kind takes these settings, defaults included").option("ALTER"),
+    },
+    response: { created: flag("false if it was there") },
+    errors: ["EXISTS", "TOOMANY"],
+  },
   "session.closekind": {
     kind: "admin",
     since: "0.4.0",
     help: "The kind takes no new sessions; those that are there stay and are delivered.",
-    request: { kind: kind.with({ help: "until a node that names it starts again" }) },
+    request: {
+      kind: kind.with({ help: "until it is created again, or a node that names it starts" }),
+    },
     response: { closed: flag("false if it was closed already") },
     errors: ["NOKIND"],
   },

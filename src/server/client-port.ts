@@ -106,6 +106,7 @@ export class ClientPort {
 
   /** Flushes answers and closes every connection. The node must be drained. */
   async stop(): Promise<void> {
+    this.#context.isStopping = true;
     this.#flush();
     for (const socket of this.#sockets) socket.connection.end();
     const { clock } = this.#context;

@@ -58,6 +58,8 @@ export class ServerContext {
   readonly processFacts: ProcessFacts | undefined;
   readonly connectionsMaxCount: number;
   readonly deliveries: Deliveries | undefined;
+  /** The client port closes its connections. */
+  isStopping = false;
   readonly counters = { ...zeroCounters };
   /** Room for the request being parsed: a parsed operation is encoded before the next is parsed. */
   readonly operation = new RecordOperation();

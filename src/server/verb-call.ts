@@ -53,7 +53,7 @@ export class VerbParser {
       const plan = places[i] as Plan;
       if (at >= call.count) throw new TrubaError("ERR", `${this.#name} needs its ${plan.label}`);
       if (plan.field.type === "leases") at = this.#leases(call, at, request);
-      else if (plan.field.type === "payloads") at = this.#payloads(call, at, request);
+      else if (plan.field.type === "payloads") at = this.#payloads(call, at, request, plan);
       else request[plan.field.name] = valueOf(plan, call, at++);
     }
     while (at < call.count) at = this.#option(call, at, request);
@@ -73,6 +73,7 @@ export class VerbParser {
     }
     if (at + 1 >= call.count)
       throw new TrubaError("ERR", `${plan.label} of ${this.#name} needs a value behind it`);
+    if (type === "payloads") return this.#payloads(call, at + 1, request, plan);
     request[name] = valueOf(plan, call, at + 1);
     return at + 2;
   }
@@ -93,15 +94,15 @@ export class VerbParser {
   }
 
   /** A count, and so many payloads. */
-  #payloads(call: Call, at: number, request: ParsedRequest): number {
-    const count = countOf(call, at, { least: 1, label: "the number of payloads" });
+  #payloads(call: Call, at: number, request: ParsedRequest, { field }: Plan): number {
+    const count = countOf(call, at, { least: 1, label: `the number of ${field.name}` });
     const first = at + 1;
     if (first + count > call.count)
       throw new TrubaError(
         "ERR",
-        `${this.#name} announces ${count} payloads and has ${call.count - first}`,
+        `${this.#name} announces ${count} ${field.name} and has ${call.count - first}`,
       );
-    request["payloads"] = Array.from({ length: count }, (_, i) => bytesOf(call, first + i));
+    request[field.name] = Array.from({ length: count }, (_, i) => bytesOf(call, first + i));
     return first + count;
   }
 

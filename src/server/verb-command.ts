@@ -189,7 +189,8 @@ const values: Partial<Record<FieldType, string>> = {
 
 function usageOf(field: VerbField): string {
   const { word, type, nullable = false, choices = [] } = field;
-  if (type === "payloads") return "count payload [payload ...]";
+  if (type === "payloads")
+    return word === undefined ? "count payload [payload ...]" : `[${word} count data [data ...]]`;
   if (word === undefined) return type === "leases" ? "task lease [task lease ...]" : field.name;
   if (type === "flag") return `[${word}]`;
   if (type === "choice") return `[${choices.map((choice) => `${word} ${choice}`).join(" | ")}]`;

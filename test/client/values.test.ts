@@ -13,6 +13,7 @@ import {
   type QueueOptions,
   records,
   session,
+  type RawIn,
 } from "../../src/client/definitions.ts";
 import { type Duration, durationMs } from "../../src/client/duration.ts";
 import { slotOf } from "../../src/placement/slots.ts";
@@ -95,13 +96,15 @@ suite("schemas (Standard Schema)", () => {
     assert.throws(() => any.encode(() => 1), isBadValue);
   });
 
-  test("without a schema a value is bytes, or text as UTF-8, and nothing else", () => {
+  test("without a schema bytes stay, text is UTF-8, and all else is JSON or refused", () => {
     const { values } = queue("raw");
     assert.deepEqual([...(values.encode("é") as Uint8Array)], [0xc3, 0xa9]);
     const bytes = Uint8Array.of(1, 2);
     assert.equal(values.encode(bytes), bytes);
-    assert.throws(() => values.encode({} as unknown as string), /not an object/);
-    assert.throws(() => values.encode(7 as unknown as string), /not number/);
+    for (const value of [{ to: "ann" }, [1], 7, false, null])
+      assert.equal(String(Buffer.from(values.encode(value) as Uint8Array)), JSON.stringify(value));
+    for (const value of [new Map(), new ArrayBuffer(1), NaN, undefined as never])
+      assert.throws(() => values.encode(value), /the value is .*, which JSON does not have/);
   });
 });
 
@@ -122,7 +125,7 @@ suite("definitions", () => {
     const ofArktype = queue("q", { schema: type("string.numeric.parse") });
     const arktypeTypes: Same<TypesOf<typeof ofArktype>, [string, number]> = true;
     const raw = queue("q");
-    const rawTypes: Same<TypesOf<typeof raw>, [Uint8Array | string, Uint8Array]> = true;
+    const rawTypes: Same<TypesOf<typeof raw>, [RawIn, Uint8Array]> = true;
     assert.deepEqual([zodTypes, valibotTypes, arktypeTypes, rawTypes], [true, true, true, true]);
   });
 

@@ -8,9 +8,9 @@ import { type Machine, type Machines, threeNodes } from "./machines.ts";
 async function lease(
   world: Machines,
   { node: { requests } }: Machine,
-  onCutOff?: () => void,
+  cutOff = () => {},
 ): Promise<void> {
-  const context = { owner: requests.openOwner(onCutOff) };
+  const context = { owner: requests.openOwner({ cutOff }) };
   const queue = "default";
   await world.time.drive(requests.call("queue.push", { queue, payload: Buffer.of(1) }, context));
   await world.time.drive(requests.call("queue.pop", { queue, leaseMs: 3_600_000 }, context));
@@ -140,7 +140,7 @@ suite("cluster: failover", () => {
     const { world, a, c } = await threeNodes();
     let told = 0;
     await lease(world, c, () => told++);
-    c.node.requests.openOwner(() => assert.fail("it holds nothing"));
+    c.node.requests.openOwner({ cutOff: () => assert.fail("it holds nothing") });
     for (const host of ["a", "b"]) world.network.partition(host, "c");
     await world.pass(4_000);
     assert.equal(told, 0);

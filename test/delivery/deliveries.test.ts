@@ -25,7 +25,14 @@ suite("handlers over HTTP: sessions", () => {
     for (const [records, next] of steps) {
       const request = await here.next();
       const { epoch, recordsCount } = await here.jobs.get(session);
-      assert.deepEqual(request.data, { session, kind: "job", attempt: 1, epoch, records });
+      assert.deepEqual(request.data, {
+        session,
+        kind: "job",
+        attempt: 1,
+        epoch,
+        records,
+        signals: [],
+      });
       assert.equal(recordsCount, records.length);
       ids.add(request.headers["webhook-id"]);
       sockets.add(request.response.socket);
@@ -96,7 +103,12 @@ suite("handlers over HTTP: sessions", () => {
       ["<html>", /^the answer is "<html>"/],
       ["null", /^the answer is "null"/],
       ['{"delete":"yes"}', /^the answer is/],
-      ['{"delete":true,"append":"x"}', /^the answer is/],
+      ['{"delete":true,"store":"1s"}', /^the handler's answer has both delete and store/],
+      ['{"append":"x","stor":"1s"}', /^the handler's answer has "stor"; did you mean store/],
+      [
+        (response) => response.writeHead(200, { "content-encoding": "gzip" }).end("x"),
+        /^the answer has Content-Encoding gzip/,
+      ],
       ['{"append":{"step":1}}', /^append is .*step.*; it must be Unicode text/],
       ['{"append":"\\ud800"}', /^append is/],
       ['{"replace":{"base64":"a b!"}}', /^replace is/],
@@ -107,9 +119,12 @@ suite("handlers over HTTP: sessions", () => {
       [(response) => response.write(Buffer.alloc(limits.handlerAnswerMaxBytes + 1)), /longer than/],
       [
         (response) => response.writeHead(500).end("no stock\n"),
-        /^the handler answered 500: "no stock"$/,
+        /^the handler answered 500: no stock$/,
       ],
-      [(response) => response.writeHead(307, { location: "/other" }).end(), /answered 307$/],
+      [
+        (response) => response.writeHead(307, { location: "/other" }).end(),
+        /answered 307 with Location \/other$/,
+      ],
       [
         (response) => response.writeHead(200, { "webhook-id": "msg_1" }).end('{"delete":true}'),
         /another request/,
@@ -143,7 +158,7 @@ suite("handlers over HTTP: sessions", () => {
     const id = await here.jobs.start();
     for (const [status, headers, leastS, mostS] of [
       [500, {}, 60, 120],
-      [429, { "retry-after": "900" }, 900, 900],
+      [500, { "retry-after": "900" }, 900, 900],
       [200, {}, 7_200, 7_200],
     ] as const) {
       const beforeMs = here.channel.serverNowMs();
@@ -164,7 +179,7 @@ suite("handlers over HTTP: sessions", () => {
     const id = await here.jobs.start();
     (await here.next()).answer({ store: "1s" });
     await here.seen(id, "dead");
-    assert.match(here.warnings.join(), /no repeats left/);
+    assert.match(here.warnings.join(), /is dead: it was stored after 1 deliveries/);
   });
 
   test("after 202 the handler owns the session, and the slot is free", async () => {
@@ -183,10 +198,11 @@ suite("handlers over HTTP: sessions", () => {
     const start = (length: number) => Promise.all(Array.from({ length }, () => here.jobs.start()));
     await start(5);
     for (let i = 0; i < 5; i++) (await here.next()).response.writeHead(503).end();
-    await until(async () => (await active()) === 0, "all are stored");
+    await until(() => here.deliveries.status()[0]?.up === false, "the breaker is open");
+    assert.equal(here.deliveries.status()[0]?.reason, "the handler answered 503");
     await start(20);
     const probe = await here.next();
-    assert.deepEqual([await active(), here.deliveries.status()[0]?.up], [1, false]);
+    assert.deepEqual(here.inbox, []);
     probe.answer({ delete: true });
     await until(() => here.inbox.length === 5, "all slots are used");
     assert.deepEqual([await active(), here.deliveries.status()[0]?.up], [5, true]);
@@ -209,7 +225,8 @@ suite("handlers over HTTP: sessions", () => {
     const id = await here.jobs.start();
     await here.next();
     await here.deliveries.stop(1);
-    assert.ok((await here.seen(id, "stored")).dueAtMs <= here.channel.serverNowMs());
+    const { dueAtMs, repeats } = await here.seen(id, "stored");
+    assert.deepEqual([dueAtMs <= here.channel.serverNowMs(), repeats], [true, 0]);
   });
 
   test("with ca, cert and key both sides are verified", { skip: noOpenssl }, async () => {
@@ -232,7 +249,10 @@ suite("handlers over HTTP: sessions", () => {
       files: { ...files, ca: stranger.certificate },
       tls,
     });
-    assert.match((await wary.seen(await wary.jobs.start(), "dead")).lastError ?? "", /certificate/);
+    const id = await wary.jobs.start();
+    await until(() => wary.deliveries.status()[0]?.up === false, "the handler is paused");
+    assert.match(wary.deliveries.status()[0]?.reason ?? "", /certificate/);
+    assert.equal((await wary.seen(id, "stored")).repeats, 0);
   });
 });
 
@@ -240,6 +260,10 @@ suite("handlers over HTTP: tasks", () => {
   test("a queue is waited for; its task is posted under one id until a 2xx acknowledges it", async () => {
     await using here = await deliveryWorld();
     assert.match(here.warnings.join(), /queue "mails" waits: there is no queue/);
+    assert.deepEqual(
+      [here.deliveries.status()[1]?.up, here.deliveries.status()[1]?.reason],
+      [false, 'there is no queue "mails"'],
+    );
     const mails = here.db.queue("mails");
     await mails.create();
     const { task } = await mails.push("hello");
@@ -255,8 +279,11 @@ suite("handlers over HTTP: tasks", () => {
       payload: { text: "hello" },
     });
     assert.equal(second.headers["webhook-id"], first.headers["webhook-id"]);
+    const [stamp, again] = [first, second].map(({ body }) => /"timestamp":"(.*?)"/.exec(body)?.[1]);
+    assert.equal(again, stamp);
     const [seen] = await mails.peek({ state: "leased" });
-    assert.equal(seen?.failures?.[0]?.reason, 'the handler answered 500: "no relay"');
+    assert.equal(seen?.failures?.[0]?.reason, "the handler answered 500: no relay");
+    assert.equal(Date.parse(must(stamp)), seen.pushedAtMs);
     second.response.writeHead(204).end();
     await here.deliveries.stop(60_000);
     assert.deepEqual(await mails.count(), { waiting: 0, delayed: 0, leased: 0, dead: 0 });

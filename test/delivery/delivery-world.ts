@@ -11,6 +11,7 @@ import { nodeDeliveries } from "../../src/cli/node-deliveries.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
 import { load } from "../cli/configuration-fixture.ts";
+import { engineLog } from "../engine.ts";
 import { openNode } from "../node-builder.ts";
 import { eventually } from "../processes/fixtures/eventually.ts";
 import { listenLocally } from "../resources.ts";
@@ -27,12 +28,14 @@ export interface Received {
 interface WorldOptions {
   /** Settings of the kind `job` beside its number and handler. */
   readonly kind?: Readonly<Record<string, string | number>>;
+  /** Settings of the handler of the queue `mails`. */
+  readonly queue?: Readonly<Record<string, string | number>>;
   readonly files?: Readonly<Record<string, string>>;
   readonly tls?: https.ServerOptions;
 }
 
 /** The kind `job` and the queue `mails` have the same handler. */
-export async function deliveryWorld({ kind, files = {}, tls }: WorldOptions = {}) {
+export async function deliveryWorld({ kind, queue, files = {}, tls }: WorldOptions = {}) {
   const inbox: Received[] = [];
   const receive = (request: http.IncomingMessage, response: http.ServerResponse): void =>
     void text(request).then(
@@ -57,14 +60,15 @@ export async function deliveryWorld({ kind, files = {}, tls }: WorldOptions = {}
   };
   const settings = {
     sessions: { job: { number: 1, ...common, ...kind } },
-    queues: { mails: common },
+    queues: { mails: { ...common, ...queue } },
   };
   const { sections, problems } = load({ file: JSON.stringify(settings), others: files });
   assert.deepEqual(problems, []);
   const warnings: string[] = [];
   const logger = { ...silentLogger, warn: (_: object, line: string) => void warnings.push(line) };
   const world = { clock: new SystemClock(), random: new SystemRandom(), logger };
-  const node = await openNode({ ...world, partitions: undefined, kinds: sections.sessions });
+  const kinds = sections.sessions;
+  const node = await openNode({ ...world, partitions: undefined, kinds, log: engineLog() });
   const deliveries = nodeDeliveries(node, world, sections.handlers);
   deliveries.run();
   const channel = new LocalChannel(node, world.clock, () => node.stop());
@@ -75,6 +79,8 @@ export async function deliveryWorld({ kind, files = {}, tls }: WorldOptions = {}
     channel,
     jobs,
     deliveries,
+    server,
+    port,
     inbox,
     warnings,
     async next(): Promise<Received> {

@@ -42,11 +42,11 @@ suite("the timing of a new schedule", () => {
     });
 
   test("an abbreviation of a time zone is refused if it has several meanings", () => {
-    for (const zone of "BST AST ART IST CST est MST PST ECT SystemV/EST5EDT".split(" "))
+    for (const zone of "BST AST ART IST cst PST ECT SystemV/EST5EDT".split(" "))
       assert.throws(() => checkTimeZone(zone), /IANA time zone.*not an abbreviation/, zone);
     for (const zone of "CEST GMT+3 Berlin".split(" "))
       assert.throws(() => checkTimeZone(zone), /IANA time zone/, zone);
-    for (const zone of "UTC utc GMT CET Japan EST5EDT Etc/GMT+3 US/Eastern".split(" "))
+    for (const zone of "UTC utc GMT CET EST Japan EST5EDT Etc/GMT+3 US/Eastern".split(" "))
       checkTimeZone(zone);
   });
 });

@@ -10,6 +10,8 @@ import { PostgresServer, noPostgres } from "./postgres-server.ts";
 
 const library = [
   "atomic",
+  "attempts",
+  "session-turns",
   "queues",
   "refusals",
   "sessions",
@@ -20,7 +22,9 @@ const library = [
 ];
 const given = process.argv.slice(2);
 const words =
-  given.length > 0 ? given : ["acceptance/", ...library.map((name) => `client/${name}.`)];
+  given.length > 0
+    ? given
+    : ["acceptance/", "delivery/attempts", ...library.map((name) => `client/${name}.`)];
 
 if (noPostgres === false) {
   await using server = await PostgresServer.create();

@@ -13,4 +13,12 @@ suite("simulated nodes that deliver to a handler", () => {
     }
     assert.ok(jobs > 100, `${jobs} jobs`);
   });
+
+  test("among outages and restarts only poison work dies, and good work goes on", async () => {
+    for (let seed = 1; seed <= 3; seed++) {
+      const { violation, writes } = await runSeed(seed, { attempts: true });
+      assert.equal(violation?.text, undefined, `npm run simulate -- --attempts --seed ${seed}`);
+      assert.ok(writes > 100, `${writes} jobs`);
+    }
+  });
 });

@@ -190,6 +190,9 @@ function verbRequest(verb: TypedVerb, given: readonly Buffer[]): TypedLine {
     if (value === undefined)
       return refused(`invalid command: nothing follows ${word.toUpperCase()}; ${usage}`);
     sent.push(value);
+    if (field?.type !== "payloads" || !/^\d+$/.test(String(value))) continue;
+    sent.push(...given.slice(at, at + Number(String(value))));
+    at += Number(String(value));
   }
   return {
     kind: "request",

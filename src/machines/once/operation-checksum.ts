@@ -15,6 +15,11 @@ interface Sender {
 const senders: ReadonlyMap<number, Sender> = new Map([
   [operationCodes.sessionNew, { ownerBytes }],
   [operationCodes.sessionOpen, { ownerBytes, untracedCode: operationCodes.sessionNew }],
+  // A repetition after an upgrade names the kind, which stands where a traceparent would.
+  [
+    operationCodes.sessionSignalOfKind,
+    { ownerBytes: 0, untracedCode: operationCodes.sessionSignal },
+  ],
   [operationCodes.queuePushTraced, { ownerBytes: 0, untracedCode: operationCodes.queuePush }],
 ]);
 

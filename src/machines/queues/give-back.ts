@@ -16,7 +16,7 @@ export interface GiveBackOptions {
   readonly dead?: boolean;
   /** The holder's reason, which is always noted. */
   readonly reason?: string | undefined;
-  /** The node's reason. It is noted if the task has notes already or its queue keeps events. */
+  /** The node's reason. It is noted if the task has notes, its queue keeps events, or it dies. */
   readonly cause?: string;
 }
 
@@ -25,6 +25,7 @@ export const leaseEnded: GiveBackOptions = {
   uncounted: false,
   cause: "the lease ended",
 };
+export const notHandled: GiveBackOptions = { delayMs: 0, uncounted: true };
 export const holderGone: GiveBackOptions = {
   ...leaseEnded,
   cause: "the holder's connection ended",
@@ -49,7 +50,9 @@ export function giveBack(
   const { maxDeliveries } = queue.rules;
   const expiry = tables.tasks.expiresAtMs(task);
   const notes = tables.notes.of(number);
-  const isNoted = notes !== undefined || queue.rules.keepMs !== null;
+  const dies = options.dead === true || (maxDeliveries > 0 && deliveries >= maxDeliveries);
+  const isNoted =
+    notes !== undefined || queue.rules.keepMs !== null || (dies && tables.context.level() >= 2);
   const reason = options.reason ?? (isNoted ? options.cause : undefined);
   if (reason !== undefined) {
     const failure = { delivery: counted, atMs: moment.timestamp, reason };
@@ -58,7 +61,7 @@ export function giveBack(
   }
   const detail = reason === undefined ? undefined : Buffer.from(reason, "utf8");
   if (!options.uncounted) announce(tables, moment, queue, number, { type: "failed", detail });
-  if (options.dead === true || (maxDeliveries > 0 && deliveries >= maxDeliveries)) {
+  if (dies) {
     announceEnd(tables, moment, number, task, { type: "dead", detail });
     bury(tables, moment, { number, task, queue, deliveries });
   } else if (expiry !== 0 && expiry <= moment.timestamp) endTask(tables, moment, number, expired);

@@ -7,6 +7,7 @@ import { type Owner, readOwner } from "../owner.ts";
 import type { ErrorOutcome, TasksOutcome } from "../outcome.ts";
 import { queueFor, readName } from "./queue-admin.ts";
 import type { QueueTables } from "./queue-tables.ts";
+import type { QueueState } from "./queue.ts";
 import { endTask, expired } from "./task-end.ts";
 
 interface Lending {
@@ -16,7 +17,10 @@ interface Lending {
   readonly owner: Owner;
 }
 
-/** Body: name, u16 count, f64 lease ms (0 = that of the queue), owner. */
+/**
+ * Body: name, u16 count, f64 lease ms (0 = that of the queue), owner, [u16 tasks that the consumer
+ * can start at once; default all].
+ */
 export function popTasks(
   tables: QueueTables,
   operation: OperationReader,
@@ -27,6 +31,7 @@ export function popTasks(
   const count = Math.min(operation.u16(), tables.allowance(queue));
   const leaseMs = operation.f64();
   const owner = readOwner(operation);
+  const startable = operation.at < operation.end ? operation.u16() : count;
   const tasks: DeliveredTask[] = [];
   const lentMs = leaseMs === 0 ? queue.rules.leaseMs : leaseMs;
   const lending = {
@@ -47,6 +52,7 @@ export function popTasks(
       dropped++;
       continue;
     }
+    if (tasks.length >= startable && !mayPrefetch(tables, queue, number)) break;
     bytes += tables.tasks.payloadBytes(task);
     if (tasks.length > 0 && bytes > limits.takeMaxBytes) break;
     tasks.push(lend(tables, number, task, lending));
@@ -56,6 +62,18 @@ export function popTasks(
     tables.rates.put({ lease: lending.lease, queue: queue.number, count: tasks.length, untilMs });
   }
   return { kind: "tasks", tasks };
+}
+
+/**
+ * A prefetched task is counted if its holder dies, although no handler has seen it. So only a first
+ * delivery is prefetched, and only if another may follow.
+ */
+export function mayPrefetch(
+  { deliveries }: QueueTables,
+  queue: QueueState,
+  number: number,
+): boolean {
+  return queue.rules.maxDeliveries !== 1 && deliveries.deliveriesAt(deliveries.find(number)) === 0;
 }
 
 function lend(

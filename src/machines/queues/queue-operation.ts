@@ -68,6 +68,18 @@ export function queueOperation<V extends QueueVerb>(
 }
 
 /**
+ * A pop for a consumer that can start only `startable` of its tasks at once. If these are fewer
+ * than it asks for, the partition must have feature level 2.
+ */
+export function popOperation(
+  request: RequestOf<"queue.pop">,
+  owner: Owner,
+  startable: number,
+): Operation {
+  return new PopOperation(request, owner, startable);
+}
+
+/**
  * `upTo` is the highest task number to purge; 0 = the operation's own number. So a purge in several
  * operations ends, however fast others push.
  */
@@ -221,8 +233,9 @@ class PopOperation implements Operation {
   readonly #count: number;
   readonly #leaseMs: number;
   readonly #owner: Owner;
+  readonly #startable: number;
 
-  constructor(request: RequestOf<"queue.pop">, owner: Owner) {
+  constructor(request: RequestOf<"queue.pop">, owner: Owner, startable = Infinity) {
     const { queue, count = 1, leaseMs, waitMs = 0 } = request;
     this.#name = new Name(queue);
     this.slot = this.#name.slot;
@@ -230,6 +243,7 @@ class PopOperation implements Operation {
     this.#leaseMs = leaseMs === undefined ? 0 : checkedLeaseMs(leaseMs);
     checkedMilliseconds("waitMs", waitMs, 0, limits.waitMaxMs);
     this.#owner = owner;
+    this.#startable = startable;
   }
 
   encode(writer: OperationWriter): void {
@@ -237,6 +251,7 @@ class PopOperation implements Operation {
     writer.u16(this.#count);
     writer.f64(this.#leaseMs);
     writeOwner(writer, this.#owner);
+    if (this.#startable < this.#count) writer.u16(this.#startable);
   }
 }
 

@@ -8,6 +8,7 @@
  */
 import { must } from "../../base/assert.ts";
 import type { State } from "../../state/state.ts";
+import type { MachineContext } from "../notices.ts";
 import { NumberSet } from "../number-set.ts";
 import { Holdings } from "../owner.ts";
 import { SortedRows } from "../sorted-rows.ts";
@@ -32,6 +33,7 @@ export interface QueueTotals {
 }
 
 export class QueueTables {
+  readonly context: MachineContext;
   readonly queues: QueueRows;
   readonly tasks: TaskRows;
   readonly deliveries: DeliveryRows;
@@ -65,7 +67,8 @@ export class QueueTables {
   /** The groups of tasks in all queues. */
   groupsCount = 0;
 
-  constructor(state: State) {
+  constructor(state: State, context: MachineContext) {
+    this.context = context;
     this.queues = new QueueRows(state);
     this.tasks = new TaskRows(state);
     this.deliveries = new DeliveryRows(state);

@@ -7,18 +7,18 @@
  * A deadline has the same effect however late it is handled. An expired task is never handed out,
  * even while its row remains. A lease holds until the `due` operation that ends it.
  */
-import { limits } from "../../base/limits.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/requests.ts";
 import { mapEntryBytes } from "../../state/ordered-map.ts";
 import type { State } from "../../state/state.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
+import type { MachineContext } from "../notices.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";
-import type { Holder, Owner } from "../owner.ts";
+import type { Holder, Owner, Release } from "../owner.ts";
 import type { Outcome } from "../outcome.ts";
 import { waiting } from "./delivery-row.ts";
 import { sortedEntryBytes } from "../sorted-rows.ts";
-import { giveBack, holderGone, leaseEnded } from "./give-back.ts";
-import { popTasks } from "./hand-out.ts";
+import { giveBack, holderGone, leaseEnded, notHandled } from "./give-back.ts";
+import { mayPrefetch, popTasks } from "./hand-out.ts";
 import { cancelTask, moveTask } from "./move.ts";
 import { pushTask, readBytes } from "./push.ts";
 import { alterQueue, createQueue, deleteQueue, pauseQueue } from "./queue-admin.ts";
@@ -52,9 +52,9 @@ export class QueueMachine implements TimedMachine, Holder {
   readonly #tables: QueueTables;
   readonly #reader: QueueReader;
 
-  constructor(state: State, moment: Moment) {
+  constructor(state: State, moment: Moment, context: MachineContext) {
     this.#moment = moment;
-    this.#tables = new QueueTables(state);
+    this.#tables = new QueueTables(state, context);
     this.#reader = new QueueReader(this.#tables);
   }
 
@@ -86,11 +86,21 @@ export class QueueMachine implements TimedMachine, Holder {
     return Math.min(ready, this.#tables.allowance(found));
   }
 
+  /** Whether the queue's next task may go to a consumer that cannot start it at once. */
+  mayPrefetchNext(queue: string): boolean {
+    const found = this.#tables.named(queue);
+    return found !== undefined && mayPrefetch(this.#tables, found, found.next());
+  }
+
   has(queue: string): boolean {
     return this.#tables.named(queue) !== undefined;
   }
 
-  /** Tasks of all queues, by state. */
+  /** Tells a queue from earlier ones of its name; 0 if there is none. */
+  numberOf(queue: string): number {
+    return this.#tables.named(queue)?.number ?? 0;
+  }
+
   /** An estimate of the indexes on the heap. */
   get indexBytes(): number {
     const { totals, dedup, groupsCount } = this.#tables;
@@ -98,6 +108,7 @@ export class QueueMachine implements TimedMachine, Holder {
     return sortedEntryBytes * tasks + mapEntryBytes * (dedup.table.count + 3 * groupsCount);
   }
 
+  /** Tasks of all queues, by state. */
   get totals(): QueueTotals {
     return this.#tables.totals;
   }
@@ -195,22 +206,22 @@ export class QueueMachine implements TimedMachine, Holder {
     return this.#tables.holdings.countOf(owner);
   }
 
-  release(owner: Owner, moment: Moment, maxRows: number): number {
-    const numbers = this.#tables.holdings.of(owner, Math.min(maxRows, limits.sweepMaxRows));
-    return this.#giveBackAll(numbers, moment);
+  heldOn(node: number): number {
+    return this.#tables.holdings.countOn(node);
   }
 
-  releaseEarlier(node: number, run: number, moment: Moment, maxRows: number): number {
-    const { holdings } = this.#tables;
-    const numbers = holdings.ofEarlier(node, run, Math.min(maxRows, limits.sweepMaxRows));
-    return this.#giveBackAll(numbers, moment);
+  release(owner: Owner, release: Release): number {
+    return this.#giveBackAll(this.#tables.holdings.of(owner, release.maxRows), release);
+  }
+
+  releaseEarlier(node: number, run: number, release: Release): number {
+    return this.#giveBackAll(this.#tables.holdings.ofEarlier(node, run, release.maxRows), release);
   }
 
   /** Ends every lease, detached ones too, without counting its delivery. */
   releaseAll(moment: Moment): void {
     const { leases } = this.#tables;
-    while (leases.size > 0)
-      giveBack(this.#tables, moment, leases.first(1), { delayMs: 0, uncounted: true });
+    while (leases.size > 0) giveBack(this.#tables, moment, leases.first(1), notHandled);
   }
 
   #endDelay(number: number): void {
@@ -218,8 +229,9 @@ export class QueueMachine implements TimedMachine, Holder {
     deliveries.putWaiting(number, deliveries.deliveriesAt(deliveries.find(number)));
   }
 
-  #giveBackAll(numbers: readonly number[], moment: Moment): number {
-    for (const number of numbers) giveBack(this.#tables, moment, number, holderGone);
+  #giveBackAll(numbers: readonly number[], { moment, isOrderly }: Release): number {
+    const options = isOrderly ? notHandled : holderGone;
+    for (const number of numbers) giveBack(this.#tables, moment, number, options);
     return numbers.length;
   }
 }

@@ -25,9 +25,19 @@ export function endTask(
   end: Happening,
   task = tables.tasks.find(number),
 ): void {
+  if (end === cancelled) tellHolder(tables, number, task);
   announceEnd(tables, moment, number, task, end);
   tables.removeTask(number, task);
   tables.notes.remove(number);
+}
+
+function tellHolder(tables: QueueTables, number: number, task: number): void {
+  const { deliveries, context } = tables;
+  const delivery = deliveries.find(number);
+  if (delivery === 0 || !deliveries.isHeld(delivery)) return;
+  const lease = deliveries.leaseAt(delivery);
+  const notice = { queue: tables.queueOf(task).name, task: number, lease };
+  context.notices.add(deliveries.ownerAt(delivery), { type: "cancelled", ...notice });
 }
 
 /** Must precede the change of rows by which a task is removed, moved away or dead. */

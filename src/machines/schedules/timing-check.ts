@@ -7,8 +7,8 @@ import { TrubaError } from "../../base/errors.ts";
 import { shown } from "../../base/shown-value.ts";
 import { hasDueTimes } from "./due-times.ts";
 
-/** The names of three letters with one meaning. Intl reads BST as Dhaka, and EST as Panama. */
-const clearZones = /^(UTC|UCT|GMT|[CEMW]ET|HST|JST|[CE]AT|PRC|RO[CK])$/i;
+/** The short names that IANA has, or that have one meaning. Intl reads BST as Dhaka. */
+const clearZones = /^(UTC|UCT|GMT|[CEMW]ET|[EHM]ST|JST|[CE]AT|PRC|RO[CK])$/i;
 
 const fieldsText = '[second] minute hour day month weekday, such as "30 3 * * MON-FRI"';
 

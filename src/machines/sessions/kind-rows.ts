@@ -4,12 +4,16 @@
  * alone had named. Only a command closes a kind that another node has named. A closed kind takes no
  * new sessions; existing sessions are still delivered.
  *
+ * A client may *create* a kind too. No node's start closes such a kind, but while a node names it,
+ * it has that node's settings.
+ *
  *     key of a row     u32 number of the kind
  *     body of a row    f64 delay, f64 spread, f64 greatest number of repeats, f64 greatest bytes,
- *                      f64 silence, u8 flags (1 closed, 2 named), [f64 node], name
+ *                      f64 silence, u8 flags (1 closed, 2 named, 4 created), [f64 node], name
  *
  * `node` is the only node that has named the kind, or {@link severalNodes}. Rows of released
- * versions have none: the first node that names kinds takes them over.
+ * versions have none: the first node that names kinds takes them over. Nor has a created kind that
+ * no node names.
  *
  * Two rows may share a name: after a renumbering, the closed old kind keeps its sessions.
  */
@@ -18,12 +22,14 @@ import { limits } from "../../base/limits.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
 import type { OperationReader, OperationWriter } from "../operation.ts";
+import type { Outcome } from "../outcome.ts";
 import type { KindSettings } from "./kinds.ts";
+import { numberTaken, tooManyKinds } from "./session-refusals.ts";
 
 const tableId = 9;
 const keyBytes = 4;
 const flagsAt = 40;
-const flags = { closed: 1, named: 2 } as const;
+const flags = { closed: 1, named: 2, created: 4 } as const;
 /** In the place of a node's id, which is never 0. */
 const severalNodes = 0;
 
@@ -34,6 +40,7 @@ export interface Kind extends KindSettings {
 interface KindRow extends Kind {
   /** The only node that has named it, or {@link severalNodes}; `undefined` in released rows. */
   readonly node: number | undefined;
+  readonly isCreated: boolean;
 }
 
 /**
@@ -102,10 +109,10 @@ export class KindRows {
   }
 
   /** The kind that new sessions of this name have, or else a closed one. */
-  forNew(name: string): Kind | undefined {
-    let found: Kind | undefined;
+  forNew(name: string): KindRow | undefined {
+    let found: KindRow | undefined;
     for (const number of this.numbersOf(name)) {
-      const kind = this.of(number);
+      const kind = must(this.#byNumber.get(number));
       if (found === undefined || !kind.closed) found = kind;
     }
     return found;
@@ -126,19 +133,42 @@ export class KindRows {
 
   /** A node names its kinds. Unused closed kinds are forgotten when there are too many. */
   name(node: number, kinds: readonly KindSettings[], isUsed: (number: number) => boolean): void {
-    for (const kind of this.#leftOut(node, kinds)) this.#put({ ...kind, closed: true });
-    for (const kind of kinds) {
-      const named = this.#named(node, kind);
-      if (!this.#has(named)) this.#put(named);
+    const named = kinds.map((kind) => this.#named(node, kind));
+    for (const row of this.#leftOut(node, kinds)) {
+      const heir = kinds.find(({ name }) => name === row.name);
+      if (!row.isCreated) this.#put({ ...row, closed: true });
+      else if (heir === undefined) this.#put({ ...row, node: undefined });
+      // The configuration has another number, and its settings hold for the older sessions too.
+      else this.#put({ ...row, ...heir, number: row.number, closed: true, isCreated: false });
     }
+    for (const row of named) if (!this.#has(row)) this.#put(row);
     this.#forgetClosed(isUsed);
+  }
+
+  /** A client creates a kind, or opens a closed one. The count is 1 unless it was open already. */
+  create(kind: KindSettings, alters: boolean, isUsed: (number: number) => boolean): Outcome {
+    const known = this.forNew(kind.name);
+    if (known?.closed === false) {
+      const takes = alters && known.node === undefined;
+      const row = { ...known, ...(takes ? kind : {}), number: known.number, isCreated: true };
+      if (!this.#has(row)) this.#put(row);
+      return { kind: "count", count: 0 };
+    }
+    const number = known?.number ?? kind.number;
+    const other = this.#byNumber.get(number);
+    if (other !== undefined && other !== known) return numberTaken(kind.name, other);
+    if (this.all().filter(({ closed }) => !closed).length >= limits.kindsMaxCount)
+      return tooManyKinds(kind.name);
+    this.#put({ ...kind, number, closed: false, node: undefined, isCreated: true });
+    this.#forgetClosed(isUsed);
+    return { kind: "count", count: 1 };
   }
 
   /** Closes the open kinds of this name; returns whether there was one. */
   close(name: string): boolean {
     const open = this.numbersOf(name).map((number) => must(this.#byNumber.get(number)));
     const closing = open.filter((kind) => !kind.closed);
-    for (const kind of closing) this.#put({ ...kind, closed: true });
+    for (const kind of closing) this.#put({ ...kind, closed: true, isCreated: false });
     return closing.length > 0;
   }
 
@@ -152,7 +182,7 @@ export class KindRows {
     for (const kind of this.all())
       if (!kind.closed && !numbers.has(kind.number)) this.#put({ ...kind, closed: true });
     for (const kind of kinds) {
-      const row = { ...kind, closed: false, node: undefined };
+      const row = { ...kind, closed: false, node: undefined, isCreated: false };
       if (!this.#has(row)) this.#put(row);
     }
     this.#forgetClosed(isUsed);
@@ -164,7 +194,7 @@ export class KindRows {
       (row) =>
         !row.closed &&
         !kinds.some(({ number }) => number === row.number) &&
-        (row.node === undefined ||
+        ((row.node === undefined && !row.isCreated) ||
           row.node === node ||
           kinds.some(({ name }) => name === row.name)),
     );
@@ -175,7 +205,8 @@ export class KindRows {
     const known = this.#byNumber.get(kind.number);
     const isOthers =
       known !== undefined && !known.closed && known.node !== undefined && known.node !== node;
-    return { ...kind, closed: false, node: isOthers ? severalNodes : node };
+    const isCreated = known?.isCreated === true || this.forNew(kind.name)?.isCreated === true;
+    return { ...kind, closed: false, node: isOthers ? severalNodes : node, isCreated };
   }
 
   #forgetClosed(isUsed: (number: number) => boolean): void {
@@ -195,6 +226,7 @@ export class KindRows {
       known !== undefined &&
       known.node === kind.node &&
       known.closed === kind.closed &&
+      known.isCreated === kind.isCreated &&
       known.name === kind.name &&
       known.delayMs === kind.delayMs &&
       known.spreadMs === kind.spreadMs &&
@@ -221,7 +253,9 @@ export class KindRows {
     buffer.writeDoubleLE(kind.maxBytes, body + 24);
     buffer.writeDoubleLE(kind.silenceMs, body + 32);
     buffer[body + flagsAt] =
-      (kind.closed ? flags.closed : 0) | (kind.node === undefined ? 0 : flags.named);
+      (kind.closed ? flags.closed : 0) |
+      (kind.node === undefined ? 0 : flags.named) |
+      (kind.isCreated ? flags.created : 0);
     if (kind.node !== undefined) buffer.writeDoubleLE(kind.node, body + flagsAt + 1);
     name.copy(buffer, body + nameAt);
     this.#table.put(address);
@@ -241,6 +275,7 @@ export class KindRows {
       maxBytes: buffer.readDoubleLE(body + 24),
       silenceMs: buffer.readDoubleLE(body + 32),
       closed: (set & flags.closed) !== 0,
+      isCreated: (set & flags.created) !== 0,
       node: isNamed ? buffer.readDoubleLE(body + flagsAt + 1) : undefined,
     };
   }

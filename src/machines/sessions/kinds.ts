@@ -1,4 +1,5 @@
 /** Session kinds as configured. A kind's number identifies it for ever; its name may change. */
+import { checksum } from "../../base/checksum.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 
@@ -30,6 +31,12 @@ export const kindDefaults = {
   maxBytes: limits.sessionDefaultBytes,
   silenceMs: limits.silenceDefaultMs,
 } as const satisfies Omit<KindSettings, "name" | "number">;
+
+/** A kind as a program defines it. Its default number is derived from its name. */
+export function kindOfClient(name: string, settings: Partial<KindSettings>): KindSettings {
+  const number = settings.number ?? checksum(Buffer.from(name, "utf8"));
+  return { ...kindDefaults, ...settings, name, number };
+}
 
 const nameForm = /^[\x21-\x2b\x2d-\x7e]+$/;
 

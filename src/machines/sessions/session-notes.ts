@@ -6,13 +6,23 @@
  *           1          the reason of its last failure, as text
  *           2          it was signalled while active: u32 records that wait, u32 their bytes
  *           3 …        those records
+ *           65,535     f64 deliveries in a row that ended with a retry (feature level 2)
+ *           65,536 …   f64 log time of each of those signals (feature level 2)
  */
 import { must } from "../../base/assert.ts";
+import type { WaitingSignal } from "../../protocol/requests.ts";
 import type { State } from "../../state/state.ts";
 import { SessionRecords } from "./session-records.ts";
 
 const tableId = 20;
-const places = { traceparent: 0, reason: 1, signals: 2, firstRecord: 3 } as const;
+const places = {
+  traceparent: 0,
+  reason: 1,
+  signals: 2,
+  firstRecord: 3,
+  failures: 0xffff,
+  firstTime: 0x1_0000,
+} as const;
 
 type TextNote = "traceparent" | "reason";
 
@@ -47,9 +57,29 @@ export class SessionNotes {
     return { recordsCount: row.readUInt32LE(0), bytes: row.readUInt32LE(4) };
   }
 
-  addSignal(session: number, record: Buffer | undefined): void {
+  failures(session: number): number {
+    return this.#number(session, places.failures) ?? 0;
+  }
+
+  setFailures(session: number, count: number): void {
+    if (count === 0) this.#rows.maybeRemove(session, places.failures);
+    else this.#putNumber(session, places.failures, count);
+  }
+
+  /** Copies of the waiting signals. Those stored at feature level 1 have the time `otherwiseMs`. */
+  signals(session: number, otherwiseMs: number): WaitingSignal[] {
+    return Array.from({ length: this.waiting(session).recordsCount }, (_, i) => ({
+      record: must(this.#rows.get(session, places.firstRecord + i)),
+      atMs: this.#number(session, places.firstTime + i) ?? otherwiseMs,
+    }));
+  }
+
+  addSignal(session: number, record: Buffer | undefined, atMs: number | undefined): void {
     const { recordsCount, bytes } = this.waiting(session);
-    if (record !== undefined) this.#rows.put(session, places.firstRecord + recordsCount, record);
+    if (record !== undefined) {
+      this.#rows.put(session, places.firstRecord + recordsCount, record);
+      if (atMs !== undefined) this.#putNumber(session, places.firstTime + recordsCount, atMs);
+    }
     const row = Buffer.alloc(8);
     row.writeUInt32LE(recordsCount + (record === undefined ? 0 : 1), 0);
     row.writeUInt32LE(bytes + (record?.length ?? 0), 4);
@@ -64,12 +94,24 @@ export class SessionNotes {
       must(this.#rows.get(session, places.firstRecord + i)),
     );
     this.#rows.drop(session, places.firstRecord, places.firstRecord + recordsCount);
+    for (let i = 0; i < recordsCount; i++) this.#rows.maybeRemove(session, places.firstTime + i);
     return records;
   }
 
   dropAll(session: number): void {
     this.setText(session, "traceparent", "");
     this.setText(session, "reason", "");
+    this.setFailures(session, 0);
     this.takeSignals(session);
+  }
+
+  #number(session: number, place: number): number | undefined {
+    return this.#rows.get(session, place)?.readDoubleLE();
+  }
+
+  #putNumber(session: number, place: number, value: number): void {
+    const row = Buffer.alloc(8);
+    row.writeDoubleLE(value);
+    this.#rows.put(session, place, row);
   }
 }

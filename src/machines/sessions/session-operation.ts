@@ -11,6 +11,10 @@
  *     store            id, f64 epoch, f64 after ms
  *                      (-1 = as the kind says, -2 = at once, not handled), [reason]
  *     signal           id, u8 flags (1 data), [data]
+ *     signal of kind   u8 bytes of the kind, kind, then as signal
+ *     remove           u8 bytes of the kind (0 = any), kind, id
+ *     turn             id, f64 epoch, then see turn-operation.ts
+ *     create kind      u8 1 to alter, one kind: see kind-rows.ts
  *     take             owner, u16 count, u16 kinds, for each u8 bytes, name
  *     revive           id
  *     name kinds       f64 node, kinds: see kind-rows.ts
@@ -31,9 +35,11 @@ import { checkedCount, checkedMilliseconds, tooLarge } from "../checked-count.ts
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
 import { encodeKinds } from "./kind-rows.ts";
-import { type KindSettings, checkKinds, isKindName } from "./kinds.ts";
+import { type KindSettings, checkKinds, isKindName, kindOfClient } from "./kinds.ts";
 import { asKindSays, notHandled } from "./repeat-time.ts";
 import { type SessionId, checkedTag, parseSessionId } from "./session-id.ts";
+import type { Turn } from "./session-life.ts";
+import { checkedTurn, writeTurn } from "./turn-operation.ts";
 
 export type SessionVerb = Extract<Verb, `session.${string}`>;
 
@@ -67,6 +73,12 @@ export function sessionOperation<V extends SessionVerb>(
       return new HeldOperation(operationCodes.sessionDelete, asked.request);
     case "session.store":
       return storeOperation(asked.request);
+    case "session.turn":
+      return new TurnOperation(asked.request);
+    case "session.remove":
+      return removeOperation(asked.request);
+    case "session.createkind":
+      return createKindOperation(asked.request);
     case "session.signal":
       return signalOperation(asked.request);
     case "session.take":
@@ -104,12 +116,40 @@ function storeOperation(request: RequestOf<"session.store">): Operation {
 function signalOperation(request: RequestOf<"session.signal">): Operation {
   const id = parseSessionId(request.session);
   const data = request.data === undefined ? undefined : checkedData(request.data);
+  const kind = request.kind === undefined ? undefined : checkedKind("kind", request.kind);
   const encode = (writer: OperationWriter): void => {
+    if (kind !== undefined) writer.short(kind);
     encodeId(writer, id);
     writer.u8(data === undefined ? 0 : flagData);
     if (data !== undefined) writer.bytesOf(data, 0, data.length);
   };
-  return { code: operationCodes.sessionSignal, slot: slotOf(id.tag), encode };
+  const { sessionSignal, sessionSignalOfKind } = operationCodes;
+  const code = kind === undefined ? sessionSignal : sessionSignalOfKind;
+  return { code, slot: slotOf(id.tag), encode };
+}
+
+function removeOperation(request: RequestOf<"session.remove">): Operation {
+  const id = parseSessionId(request.session);
+  const kind = request.kind === undefined ? Buffer.alloc(0) : checkedKind("kind", request.kind);
+  const encode = (writer: OperationWriter): void => {
+    writer.short(kind);
+    encodeId(writer, id);
+  };
+  return { code: operationCodes.sessionRemove, slot: slotOf(id.tag), encode };
+}
+
+/** Every partition has the kinds, so each must have the operation. */
+function createKindOperation(request: RequestOf<"session.createkind">): Operation {
+  const { kind: name, alter, ...settings } = request;
+  checkedKind("kind", name);
+  const kind = kindOfClient(name, settings);
+  const [problem] = checkKinds([kind]);
+  if (problem !== undefined) throw new TrubaError("BADVALUE", problem.text);
+  const encode = (writer: OperationWriter): void => {
+    writer.u8(alter === true ? 1 : 0);
+    encodeKinds(writer, [kind]);
+  };
+  return { code: operationCodes.sessionCreateKind, slot: 0, encode };
 }
 
 /** A node names its kinds (see `kind-rows.ts`). They must have passed {@link checkKinds}. */
@@ -122,7 +162,7 @@ export function kindsOperation(kinds: readonly KindSettings[], node: number): Op
   return { code: operationCodes.sessionNameKinds, slot: 0, encode };
 }
 
-/** Every partition has the kinds, so each must have the operation. */
+/** For every partition, too. */
 function closeKindOperation({ kind }: RequestOf<"session.closekind">): Operation {
   const name = checkedKind("kind", kind);
   const encode = (writer: OperationWriter): void => writer.short(name);
@@ -221,6 +261,22 @@ class StoreOperation extends HeldOperation {
     super.encode(writer);
     writer.f64(this.#afterMs);
     writer.bytesOf(this.#reason, 0, this.#reason.length);
+  }
+}
+
+class TurnOperation extends HeldOperation {
+  readonly growth: 0 | undefined;
+  readonly #turn: Turn;
+
+  constructor(request: RequestOf<"session.turn">) {
+    super(operationCodes.sessionTurn, request);
+    this.#turn = checkedTurn(request);
+    this.growth = this.#turn.records.length === 0 ? 0 : undefined;
+  }
+
+  override encode(writer: OperationWriter): void {
+    super.encode(writer);
+    writeTurn(writer, this.#turn);
   }
 }
 

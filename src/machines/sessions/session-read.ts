@@ -4,6 +4,7 @@ import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { KindInfo, RequestOf, ResponseOf, SessionInfo } from "../../protocol/requests.ts";
 import { checkedCount } from "../checked-count.ts";
+import type { MachineContext } from "../notices.ts";
 import { errorOf } from "../outcome.ts";
 import type { KindRows } from "./kind-rows.ts";
 import { isKindName } from "./kinds.ts";
@@ -23,6 +24,7 @@ export interface SessionTables {
   readonly records: SessionRecords;
   readonly notes: SessionNotes;
   readonly index: SessionIndex;
+  readonly context: MachineContext;
 }
 
 const listDefaultCount = 100;
@@ -38,7 +40,12 @@ export function getSession(
   if (address === 0 || !rows.hasTag(address, tag))
     throw errorOf(noSession(number, tag.toString("utf8")));
   const found = rows.read(address);
-  return { ...infoOf(found, kinds, notes), records: records.read(number, found.recordsCount) };
+  const signals = notes.signals(number, found.openedAtMs);
+  return {
+    ...infoOf(found, kinds, notes),
+    records: records.read(number, found.recordsCount),
+    ...(signals.length === 0 ? {} : { signals }),
+  };
 }
 
 /** By number, behind that of `after`. Throws TrubaError BADVALUE, BADSESSION, NOKIND. */
@@ -68,9 +75,10 @@ export function listSessions(
 
 export function listKinds({ kinds }: SessionTables): ResponseOf<"session.kinds"> {
   return {
-    kinds: kinds
-      .all()
-      .map(({ name, node: _node, ...settings }): KindInfo => ({ kind: name, ...settings })),
+    kinds: kinds.all().map((row): KindInfo => {
+      const { name, node: _node, isCreated: _isCreated, ...settings } = row;
+      return { kind: name, ...settings };
+    }),
   };
 }
 

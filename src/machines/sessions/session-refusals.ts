@@ -1,12 +1,32 @@
 /** Errors of session operations. `once` stores the texts, so they depend on the state alone. */
 import { limits } from "../../base/limits.ts";
 import { type ErrorOutcome, errorOutcome } from "../outcome.ts";
-import type { Kind } from "./kind-rows.ts";
+import type { KindSettings } from "./kinds.ts";
 import { sessionIdText } from "./session-id.ts";
 import type { SessionRow } from "./session-row.ts";
 
 export function noSession(number: number, tag: string): ErrorOutcome {
   return errorOutcome("NOSESSION", `there is no session ${sessionIdText(number, tag)}`);
+}
+
+export function otherKind(session: SessionRow, kind: KindSettings, wanted: string): ErrorOutcome {
+  const id = sessionIdText(session.number, session.tag);
+  return errorOutcome("NOSESSION", `session ${id} has kind ${kind.name}, not ${wanted}`);
+}
+
+export function signalled(session: SessionRow, waiting: number, seen: number): ErrorOutcome {
+  const id = sessionIdText(session.number, session.tag);
+  return errorOutcome("SIGNALLED", `session ${id} has ${waiting} signals; ${seen} were seen`);
+}
+
+export function numberTaken(name: string, other: KindSettings): ErrorOutcome {
+  const text = `kind ${name} cannot have number ${other.number}, which kind ${other.name} has`;
+  return errorOutcome("EXISTS", text);
+}
+
+export function tooManyKinds(name: string): ErrorOutcome {
+  const text = `kind ${name} is not created: there are ${limits.kindsMaxCount} kinds, the limit`;
+  return errorOutcome("TOOMANY", text);
 }
 
 export function noKind(name: string): ErrorOutcome {
@@ -36,7 +56,7 @@ export function notDead(session: SessionRow): ErrorOutcome {
   return errorOutcome("NOTDEAD", `session ${id} is ${session.state}, not dead`);
 }
 
-export function tooLong(id: string, bytes: number, kind: Kind): ErrorOutcome {
+export function tooLong(id: string, bytes: number, kind: KindSettings): ErrorOutcome {
   return errorOutcome(
     "SESSIONTOOLONG",
     `${id} would be ${bytes} bytes; kind ${kind.name} allows ${kind.maxBytes}`,

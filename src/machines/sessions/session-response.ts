@@ -1,6 +1,7 @@
 /** Outcomes of operations on sessions as the responses of their verbs. */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
+import { present } from "../../base/present.ts";
 import type { ResponseOf } from "../../protocol/requests.ts";
 import type { Outcome, SessionOutcome } from "../outcome.ts";
 import type { SessionVerb } from "./session-operation.ts";
@@ -15,12 +16,22 @@ export function sessionResponse(verb: SessionVerb, outcome: Outcome): object {
     }
     case "session.append":
     case "session.replace": {
-      const { recordsCount, bytes } = sessionOutcome(outcome);
-      return { recordsCount, bytes } satisfies ResponseOf<"session.append">;
+      const { recordsCount, bytes, signals } = sessionOutcome(outcome);
+      return {
+        recordsCount,
+        bytes,
+        ...present({ signals }),
+      } satisfies ResponseOf<"session.append">;
     }
     case "session.touch": {
-      const { dueAtMs } = sessionOutcome(outcome);
-      return { dueAtMs } satisfies ResponseOf<"session.touch">;
+      const { dueAtMs, signals } = sessionOutcome(outcome);
+      return { dueAtMs, ...present({ signals }) } satisfies ResponseOf<"session.touch">;
+    }
+    case "session.turn": {
+      const { status, dueAtMs, recordsCount, bytes, signals } = sessionOutcome(outcome);
+      const hasLeft = status === "stored" || status === "dead" || status === "deleted";
+      const state = { status: hasLeft ? status : "active", dueAtMs, recordsCount, bytes } as const;
+      return { ...state, ...present({ signals }) } satisfies ResponseOf<"session.turn">;
     }
     case "session.delete":
       return { deleted: true } satisfies ResponseOf<"session.delete">;
@@ -35,7 +46,11 @@ export function sessionResponse(verb: SessionVerb, outcome: Outcome): object {
     case "session.signal":
       return { woken: sessionOutcome(outcome).status === "stored" };
     case "session.closekind":
-      return { closed: outcome.kind === "count" && outcome.count > 0 };
+      return { closed: hasChanged(outcome) };
+    case "session.createkind":
+      return { created: hasChanged(outcome) };
+    case "session.remove":
+      return { removed: hasChanged(outcome) };
     case "session.take": {
       const { sessions } = must(outcome.kind === "sessions" ? outcome : undefined);
       return { sessions } satisfies ResponseOf<"session.take">;
@@ -47,6 +62,10 @@ export function sessionResponse(verb: SessionVerb, outcome: Outcome): object {
     default:
       return verb satisfies never;
   }
+}
+
+function hasChanged(outcome: Outcome): boolean {
+  return outcome.kind === "count" && outcome.count > 0;
 }
 
 function sessionOutcome(outcome: Outcome): SessionOutcome {

@@ -10,16 +10,19 @@
  * See `session-row.ts`, `session-records.ts` and `kind-rows.ts` for the tables, and
  * `session-operation.ts` for the operations.
  */
+import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { DeliveredSession, RequestOf, ResponseOf } from "../../protocol/requests.ts";
 import type { State } from "../../state/state.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
+import type { MachineContext } from "../notices.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";
-import { type Outcome, done } from "../outcome.ts";
-import { type Holder, type Owner, detached, readOwner } from "../owner.ts";
+import { type Outcome, type SessionOutcome, done } from "../outcome.ts";
+import { type Holder, type Owner, type Release, detached, readOwner } from "../owner.ts";
 import type { SortedRows } from "../sorted-rows.ts";
 import { KindRows, decodeKinds } from "./kind-rows.ts";
 import type { KindSettings } from "./kinds.ts";
+import { parseSessionId } from "./session-id.ts";
 import { SessionIndex, type SessionTotals, firstOf } from "./session-index.ts";
 import { type Opening, SessionLife } from "./session-life.ts";
 import { SessionNotes } from "./session-notes.ts";
@@ -33,8 +36,9 @@ import {
   listSessions,
 } from "./session-read.ts";
 import { SessionRecords } from "./session-records.ts";
-import { fenced, noKind, noSession, repeatLimit } from "./session-refusals.ts";
-import { SessionRows } from "./session-row.ts";
+import { fenced, noKind, noSession, otherKind, repeatLimit } from "./session-refusals.ts";
+import { type SessionRow, SessionRows } from "./session-row.ts";
+import { readTurn } from "./turn-operation.ts";
 import { asKindSays } from "./repeat-time.ts";
 
 export class SessionMachine implements TimedMachine, Holder {
@@ -52,6 +56,10 @@ export class SessionMachine implements TimedMachine, Holder {
     operationCodes.sessionKinds,
     operationCodes.sessionNameKinds,
     operationCodes.sessionCloseKind,
+    operationCodes.sessionTurn,
+    operationCodes.sessionRemove,
+    operationCodes.sessionSignalOfKind,
+    operationCodes.sessionCreateKind,
   ];
   /** A session was stored, revived or rescheduled. Runs during apply: only take a note. */
   onReady: (() => void) | undefined;
@@ -61,7 +69,7 @@ export class SessionMachine implements TimedMachine, Holder {
   readonly #tables: SessionTables;
   readonly #life: SessionLife;
 
-  constructor(state: State) {
+  constructor(state: State, context: MachineContext) {
     this.#kinds = new KindRows(state);
     this.#rows = new SessionRows(state);
     this.#index = new SessionIndex(this.#rows);
@@ -72,6 +80,7 @@ export class SessionMachine implements TimedMachine, Holder {
       records: new SessionRecords(state),
       notes: new SessionNotes(state),
       index: this.#index,
+      context,
     };
     this.#life = new SessionLife(this.#tables);
   }
@@ -117,6 +126,13 @@ export class SessionMachine implements TimedMachine, Holder {
     return this.#life.open({ ...opening, afterMs: 0 }, moment);
   }
 
+  /** The outcome of a write by a session's owner, with the signals that wait for that owner. */
+  withSignals(outcome: SessionOutcome): SessionOutcome {
+    const address = this.#rows.find(parseSessionId(outcome.session).number);
+    if (address === 0 || this.#rows.epoch(address) !== outcome.epoch) return outcome;
+    return this.#withSignals(outcome, this.#rows.read(address));
+  }
+
   /** Whether the kinds change when this node names these. */
   kindsDiffer(kinds: readonly KindSettings[], node: number): boolean {
     return this.#kinds.differ(node, kinds);
@@ -158,7 +174,7 @@ export class SessionMachine implements TimedMachine, Holder {
     let rows = 0;
     for (; rows < maxRows && silences.first() <= moment.timestamp; rows++) {
       const session = this.#rows.read(this.#rows.find(silences.first(1)));
-      this.#life.putOff(session, asKindSays, moment);
+      this.#life.putOff(session, asKindSays, moment, "its owner was silent for too long");
     }
     return rows;
   }
@@ -167,21 +183,23 @@ export class SessionMachine implements TimedMachine, Holder {
     return this.#index.holdings.countOf(owner);
   }
 
-  release(owner: Owner, moment: Moment, maxRows: number): number {
-    return this.#releaseAll(this.#index.holdings.of(owner, maxRows), moment);
+  heldOn(node: number): number {
+    return this.#index.holdings.countOn(node);
   }
 
-  releaseEarlier(node: number, run: number, moment: Moment, maxRows: number): number {
-    return this.#releaseAll(this.#index.holdings.ofEarlier(node, run, maxRows), moment);
+  release(owner: Owner, release: Release): number {
+    return this.#releaseAll(this.#index.holdings.of(owner, release.maxRows), release);
+  }
+
+  releaseEarlier(node: number, run: number, release: Release): number {
+    return this.#releaseAll(this.#index.holdings.ofEarlier(node, run, release.maxRows), release);
   }
 
   /** Stores every active session, detached ones too, without counting its repeat. */
   releaseAll(moment: Moment): void {
     const { silences } = this.#index;
-    while (silences.size > 0) {
-      const session = this.#rows.read(this.#rows.find(silences.first(1)));
-      this.#life.putOff({ ...session, repeats: Math.max(0, session.repeats - 1) }, 0, moment);
-    }
+    while (silences.size > 0)
+      this.#life.release(this.#rows.read(this.#rows.find(silences.first(1))), moment);
   }
 
   /** The first node that names its kinds takes the existing ones over. */
@@ -209,6 +227,11 @@ export class SessionMachine implements TimedMachine, Holder {
         if (this.#kinds.numbersOf(name).length === 0) return noKind(name);
         return { kind: "count", count: this.#kinds.close(name) ? 1 : 0 };
       }
+      case operationCodes.sessionCreateKind: {
+        const alters = operation.u8() === 1;
+        const kind = must(decodeKinds(operation)[0]);
+        return this.#kinds.create(kind, alters, (number) => this.#index.isUsed(number));
+      }
       default:
         return this.#applyToOne(operation, moment);
     }
@@ -228,25 +251,47 @@ export class SessionMachine implements TimedMachine, Holder {
     return this.#life.open({ kind, tag, data, owner, afterMs, traceparent }, moment);
   }
 
-  /** Operations that name a session. All but a revival and a signal name an epoch too. */
+  /** Operations that name a session. Only those of its owner name an epoch too. */
   #applyToOne(operation: OperationReader, moment: Moment): Outcome {
+    const { code } = operation;
+    const removes = code === operationCodes.sessionRemove;
+    const namesKind = removes || code === operationCodes.sessionSignalOfKind;
+    const kindName = namesKind ? text(operation, "latin1") : "";
     const tagBytes = operation.u8();
     const tagStart = operation.skip(tagBytes);
     const tag = operation.buffer.subarray(tagStart, tagStart + tagBytes);
     const number = operation.f64();
     const address = this.#rows.find(number);
     if (address === 0 || !this.#rows.hasTag(address, tag))
-      return noSession(number, tag.toString("utf8"));
+      return removes ? { kind: "count", count: 0 } : noSession(number, tag.toString("utf8"));
     const session = this.#rows.read(address);
-    if (operation.code === operationCodes.sessionRevive) return this.#life.revive(session, moment);
+    const kind = this.#kinds.of(session.kind);
+    if (kindName !== "" && kindName !== kind.name) return otherKind(session, kind, kindName);
+    if (removes) {
+      this.#life.remove(session);
+      return { kind: "count", count: 1 };
+    }
+    if (code === operationCodes.sessionRevive) return this.#life.revive(session, moment);
     if (session.state === "dead") return repeatLimit(session);
-    if (operation.code === operationCodes.sessionSignal) {
+    if (code === operationCodes.sessionSignal || code === operationCodes.sessionSignalOfKind) {
       const record = operation.u8() === flagData ? rest(operation) : undefined;
       return this.#life.signal(session, record, moment);
     }
     const epoch = operation.f64();
     if (session.state !== "active" || session.epoch !== epoch) return fenced(session, epoch);
+    const outcome = this.#applyAsOwner(operation, session, moment);
+    return outcome.kind === "session" ? this.#withSignals(outcome, session) : outcome;
+  }
+
+  #withSignals(outcome: SessionOutcome, { number, openedAtMs }: SessionRow): SessionOutcome {
+    const signals = this.#tables.notes.signals(number, openedAtMs);
+    return signals.length === 0 ? outcome : { ...outcome, signals };
+  }
+
+  #applyAsOwner(operation: OperationReader, session: SessionRow, moment: Moment): Outcome {
     switch (operation.code) {
+      case operationCodes.sessionTurn:
+        return this.#life.turn(session, readTurn(operation), moment);
       case operationCodes.sessionAppend:
         return this.#life.append(session, rest(operation), moment);
       case operationCodes.sessionReplace:
@@ -286,9 +331,12 @@ export class SessionMachine implements TimedMachine, Holder {
     return { kind: "sessions", sessions };
   }
 
-  #releaseAll(numbers: readonly number[], moment: Moment): number {
-    for (const number of numbers)
-      this.#life.putOff(this.#rows.read(this.#rows.find(number)), 0, moment);
+  #releaseAll(numbers: readonly number[], { moment, isOrderly }: Release): number {
+    for (const number of numbers) {
+      const session = this.#rows.read(this.#rows.find(number));
+      if (isOrderly) this.#life.release(session, moment);
+      else this.#life.putOff(session, 0, moment, "its owner's connection ended");
+    }
     return numbers.length;
   }
 }

@@ -10,7 +10,7 @@ import type { StoreLog } from "../../log/store-log.ts";
 import { StoreLogs } from "../../log/store-logs.ts";
 import { stampBatch } from "../../partition/batch.ts";
 import type { LogClock } from "../../partition/log-clock.ts";
-import { ended, restarted } from "../../partition/own-operations.ts";
+import { ended } from "../../partition/own-operations.ts";
 import type { Replicas } from "../replicas.ts";
 import type { DiskReplicas } from "../disk-replicas.ts";
 import { LostWrites } from "./lost-writes.ts";
@@ -127,17 +127,6 @@ export class StoreEngine {
   advertise(addresses: Addresses): Promise<void> {
     this.#addresses = addresses;
     return this.nodes.beat();
-  }
-
-  /** Releases the holdings of this node's clients, so that others need not await its silence. */
-  giveBack(): void {
-    for (const partition of this.#host.replicas().partitions) {
-      const { queues, sessions } = partition.stack;
-      if (partition.idle && queues.totals.leased + sessions.totals.active === 0) continue;
-      // No run has the number 0, so every run counts as an earlier one.
-      partition.open().write(restarted(this.#opened.identity.nodeId, 0), undefined);
-      partition.enqueue(undefined, 0);
-    }
   }
 
   /** Gives a checkpoint under way a few seconds, leaves the list of nodes, and disconnects. */

@@ -156,11 +156,8 @@ export const connectionCommands: readonly Command[] = [
     role: "none",
     name: "QUIT",
     arity: -1,
-    help: "Answers the earlier requests, then OK, then closes the connection.",
-    control(_call, client) {
-      client.answer((reply) => reply.ok());
-      client.closeAfterAnswers();
-    },
+    help: "Answers the earlier requests, then OK, then closes the connection. Work that it holds goes back uncounted.",
+    control: (_call, client) => client.quit(),
   },
   {
     ...facts,

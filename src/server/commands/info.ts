@@ -5,6 +5,8 @@ import { type Call, textOf } from "../call.ts";
 import { type PlainCommand, redisVersion } from "../command.ts";
 import { databaseInfo } from "../database-state.ts";
 import { kindStatuses } from "../kind-status.ts";
+import { escaped } from "../../base/shown-value.ts";
+import type { HandlerStatus } from "../../delivery/remote-handler.ts";
 import type { RespClient } from "../resp/resp-client.ts";
 import { failingSchedulesCount, firstFailingSchedules } from "../schedule-status.ts";
 import type { ServerContext } from "../server-context.ts";
@@ -193,11 +195,15 @@ function delivery({ node, deliveries }: ServerContext): readonly InfoLine[] {
       `truba_failing_schedule${i}`,
       `error=${error},schedule=${schedule} of ${queue === null ? `kind ${kind}` : `queue ${queue}`}`,
     ]),
-    ...(deliveries?.status() ?? []).map(({ source, name, up, requests, failures }, i): InfoLine => [
-      `truba_handler${i}`,
-      `state=${up ? "up" : "down"},requests=${requests},failures=${failures},${source}=${name}`,
-    ]),
+    ...(deliveries?.status() ?? []).flatMap(handlerLines),
   ];
+}
+
+function handlerLines(status: HandlerStatus, index: number): InfoLine[] {
+  const { source, name, up, requests, failures, reason } = status;
+  const counts = `state=${up ? "up" : "down"},requests=${requests},failures=${failures}`;
+  const line: InfoLine = [`truba_handler${index}`, `${counts},${source}=${name}`];
+  return reason === undefined ? [line] : [line, [`truba_down_reason${index}`, escaped(reason)]];
 }
 
 const sections: ReadonlyMap<string, (context: ServerContext) => readonly InfoLine[]> = new Map([

@@ -57,7 +57,8 @@ export const nodeCommands: readonly Command[] = [
     name: "HEARTBEAT",
     since: "0.1.0",
     help: "The nodes that are up with their roles, the replication factor, log time, a warning if there is one, and whether this node is ready.",
-    run: (_call, client, reply) => writeResponse(heartbeatOf(client.context, client.local), reply),
+    run: (_call, { context, local }, reply) =>
+      writeResponse({ ...heartbeatOf(context, local), level: context.node.requests.level }, reply),
   },
   {
     ...facts,

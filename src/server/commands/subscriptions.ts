@@ -26,6 +26,13 @@ const creditField: VerbField = {
   help: `how many may come before more credit is given, at most ${limits.creditMaxCount}`,
 };
 
+const aheadField: VerbField = {
+  name: "ahead",
+  type: "count",
+  word: "AHEAD",
+  help: "so much of the credit is for tasks that cannot start at once; only first deliveries use it",
+};
+
 const idField: VerbField = {
   name: "id",
   type: "count",
@@ -79,6 +86,7 @@ function subscribe(parts: SubscribeParts): Command {
 const creditFields: readonly VerbField[] = [
   idField,
   { name: "count", type: "count", help: "how many more may come" },
+  aheadField,
 ];
 const creditParser = new VerbParser("SUBSCRIPTION.CREDIT", creditFields);
 
@@ -87,7 +95,7 @@ const credit: ControlCommand = {
   ...facts,
   kind: "control",
   name: "SUBSCRIPTION.CREDIT",
-  arity: 3,
+  arity: -3,
   usage: usageLine(creditFields),
   arguments: argumentFacts(creditFields),
   help: "A subscription may bring so many more, as soon as this has arrived.",
@@ -95,7 +103,8 @@ const credit: ControlCommand = {
   control(call, client) {
     const parsed = creditParser.parse(call);
     const id = numberIn(parsed, "id") ?? 0;
-    if (client.subscriptions.maybeCredit(id, numberIn(parsed, "count") ?? 0))
+    const count = numberIn(parsed, "count") ?? 0;
+    if (client.subscriptions.maybeCredit(id, count, numberIn(parsed, "ahead")))
       client.answer((reply) => reply.ok());
     else client.refuse(errorOutcome("NOSUBSCRIPTION", `this connection has no subscription ${id}`));
   },
@@ -119,6 +128,23 @@ const close: ControlCommand = {
   },
 };
 
+const notices: ControlCommand = {
+  ...facts,
+  kind: "control",
+  name: "SUBSCRIPTION.NOTICES",
+  role: "read",
+  since: "0.5.0",
+  arity: 1,
+  usage: "",
+  arguments: [],
+  help: "Pushes news of the tasks and sessions that this connection holds: `>2 truba.notice notice`, of type cancelled, removed or signalled. RESP3 only.",
+  keys: [0, 0, 0],
+  control(_call, client) {
+    client.getsNotices = true;
+    client.answer((reply) => reply.ok());
+  },
+};
+
 export const subscriptionCommands: readonly Command[] = [
   subscribe({
     name: "QUEUE.SUBSCRIBE",
@@ -126,6 +152,7 @@ export const subscriptionCommands: readonly Command[] = [
       { name: "queue", type: "queue", help: "name of the queue" },
       creditField,
       { name: "leaseMs", type: "duration", word: "LEASE", help: "instead of the queue's lease" },
+      aheadField,
     ],
     help: "Pushes tasks as they come, each leased: `>3 truba.tasks id tasks`, at the end `>4 truba.ended id code text`. RESP3 only.",
     keys: [1, 1, 1],
@@ -133,7 +160,8 @@ export const subscriptionCommands: readonly Command[] = [
     begin(parsed, count, { context, owner }, sink) {
       const queue = textIn(parsed, "queue");
       const request = { queue, credit: count, leaseMs: numberIn(parsed, "leaseMs") };
-      return context.node.requests.takes.tasks(request, owner, sink);
+      const ahead = numberIn(parsed, "ahead");
+      return context.node.requests.takes.tasks({ ...request, ahead }, owner, sink);
     },
   }),
   subscribe({
@@ -168,4 +196,5 @@ export const subscriptionCommands: readonly Command[] = [
   },
   credit,
   close,
+  notices,
 ];

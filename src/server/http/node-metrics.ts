@@ -288,7 +288,7 @@ function handlerMetrics({ deliveries }: ServerContext): readonly Metric[] {
     ({ source, name }) => ({ source, name }),
   );
   return [
-    each("up", "0 while the breaker of a handler is open.", ({ up }) => Number(up)),
+    each("up", "0 while a handler is paused, or its queue is missing.", ({ up }) => Number(up)),
     each("requests_total", "Requests to a handler.", ({ requests }) => requests),
     each(
       "request_seconds_total",

@@ -113,7 +113,8 @@ export const statusSchema = object({
     object({
       source: z.enum(["kind", "queue"]).meta({ description: "whose handler it is" }),
       name: text({ description: "of the kind or queue", example: "checkout" }),
-      up: flag("false while its breaker is open"),
+      up: flag("false while its breaker is open, or its queue is missing"),
+      reason: text({ description: "why it is not up" }).optional(),
       requests: numberOf("requests of this node since its start"),
       requestsMs: z.number().meta({ description: "time of those requests" }),
       failures: numberOf("deliveries that failed"),

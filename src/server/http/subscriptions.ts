@@ -15,12 +15,20 @@ import type { EventOutput } from "./event-output.ts";
 import { problemOf } from "./problem.ts";
 import { toWire } from "./wire.ts";
 
+const cutOff = "the node is cut off from its cluster; all that the subscription brought goes back";
+
 /** The source of a stream's items. */
 export interface Subscribed {
   readonly event: "tasks" | "sessions";
   readonly credit: number;
+  /** The part of the credit that is for prefetching. */
+  readonly ahead?: number | undefined;
   /** Throws TrubaError. */
-  begin(owner: Owner, credit: number, sink: ItemsSink<object>): TakeSubscription;
+  begin(
+    owner: Owner,
+    lent: { readonly credit: number; readonly ahead: number },
+    sink: ItemsSink<object>,
+  ): TakeSubscription;
 }
 
 export class EventSubscriptions {
@@ -48,11 +56,11 @@ export class EventSubscriptions {
   }
 
   /** Adds credit and returns the total. Throws TrubaError NOSUBSCRIPTION or BADVALUE. */
-  credit(id: string, count: number): number {
-    return this.#must(id).credit(count);
+  credit(id: string, count: number, ahead?: number): number {
+    return this.#must(id).credit(count, ahead);
   }
 
-  /** Stops deliveries. Items stay held until the client goes. Throws TrubaError NOSUBSCRIPTION. */
+  /** Stops deliveries. Held items go back uncounted when the client goes. Throws NOSUBSCRIPTION. */
   stop(id: string): void {
     this.#must(id).stop();
   }
@@ -82,24 +90,23 @@ class EventSubscription {
   #balance: number;
   /** The credit that the node holds. */
   #lent = 0;
+  #ahead: number;
   #stopped = false;
 
   constructor(subscribed: Subscribed, requests: Requests, output: EventOutput) {
     this.#requests = requests;
     this.#output = output;
     this.#event = subscribed.event;
-    this.#owner = requests.openOwner(() =>
-      this.end(
-        new TrubaError(
-          "NOCONNECTION",
-          "the node is cut off from its cluster; all that the subscription brought goes back",
-        ),
-      ),
-    );
+    this.#owner = requests.openOwner({
+      cutOff: () => this.end(new TrubaError("NOCONNECTION", cutOff)),
+      notice: (notice) => output.send("notice", toWire(notice)),
+    });
+    this.#ahead = subscribed.ahead ?? 0;
     this.#lent = Math.min(subscribed.credit, limits.eventWindowCount);
     this.#balance = subscribed.credit - this.#lent;
     try {
-      this.#subscription = subscribed.begin(this.#owner, this.#lent, {
+      const lent = { credit: this.#lent, ahead: this.#lentAhead };
+      this.#subscription = subscribed.begin(this.#owner, lent, {
         items: (items) => this.#items(items),
         ended: (error) => this.end(error),
       });
@@ -110,7 +117,12 @@ class EventSubscription {
     output.onDrained(() => this.#lend());
   }
 
-  credit(count: number): number {
+  /** The client's free handlers are the first to get credit at the node. */
+  get #lentAhead(): number {
+    return Math.max(0, this.#ahead - this.#balance);
+  }
+
+  credit(count: number, ahead = this.#ahead): number {
     const credit = this.#balance + this.#lent + count;
     if (credit > limits.creditMaxCount)
       throw new TrubaError(
@@ -118,6 +130,7 @@ class EventSubscription {
         `the credit would be ${credit}; the limit is ${limits.creditMaxCount}`,
       );
     this.#balance += count;
+    this.#ahead = ahead;
     this.#lend();
     return credit;
   }
@@ -135,8 +148,9 @@ class EventSubscription {
 
   /** The client is gone. */
   closed(): void {
+    const isOrderly = this.#stopped;
     this.stop();
-    this.#requests.closeOwner(this.#owner);
+    this.#requests.closeOwner(this.#owner, isOrderly);
   }
 
   #items(items: readonly object[]): void {
@@ -146,11 +160,11 @@ class EventSubscription {
   }
 
   #lend(): void {
-    if (this.#stopped || this.#output.full) return;
-    const more = Math.min(this.#balance, limits.eventWindowCount - this.#lent);
-    if (more <= 0) return;
+    if (this.#stopped) return;
+    const room = this.#output.full ? 0 : limits.eventWindowCount - this.#lent;
+    const more = Math.min(this.#balance, room);
     this.#balance -= more;
     this.#lent += more;
-    this.#subscription.credit(more);
+    this.#subscription.credit(more, this.#lentAhead);
   }
 }

@@ -179,8 +179,7 @@ function giveBack(requests: Requests, asked: AnyRequest, response: object): void
   }
   if (asked.verb === "session.take") {
     const { sessions } = response as ResponseOf<"session.take">;
-    for (const { session, epoch } of sessions)
-      requests.call("session.store", { session, epoch, afterMs: 0 }, context).catch(forget);
+    requests.takes.giveBack({ kind: "sessions", sessions });
   }
 }
 

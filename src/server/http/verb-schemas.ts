@@ -42,7 +42,7 @@ export function jsonRequestOf(verb: Verb): z.ZodObject {
   });
   if (field.type === "payloads")
     return request.extend({
-      payloads: inBase64.optional(),
+      [field.name]: inBase64.optional(),
       texts: z
         .array(asText)
         .meta({ examples: [["hello", "world"]] })

@@ -28,6 +28,8 @@ export interface RespClient extends ClientConnection {
   readonly subscriptions: Subscriptions;
   /** READONLY: reads take no barrier unless they find nothing. */
   readsLocally: boolean;
+  /** SUBSCRIPTION.NOTICES: news of the work that it holds is pushed. */
+  getsNotices: boolean;
   readonly transactions: TransactionControl;
   /** Runs a call as if the client had sent it; used by FCALL. */
   dispatch(call: Call): void;
@@ -43,6 +45,8 @@ export interface RespClient extends ClientConnection {
   answerAlone(work: () => Promise<WriteReply>): void;
   /** Aborted when the connection is over. */
   readonly gone: AbortSignal;
+  /** Answers OK and closes. The work that it holds goes back uncounted. */
+  quit(): void;
   /** As a new connection, but for its id. */
   reset(): void;
 }

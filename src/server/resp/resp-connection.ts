@@ -18,10 +18,12 @@ export class RespConnection extends ClientConnection implements RespClient {
   readonly subscriptions: Subscriptions = new Subscriptions(this.reply, this);
   readonly transactions: Transactions = new Transactions(this);
   readsLocally = false;
+  getsNotices = false;
   protected readonly decoder = new RespDecoder();
   readonly #runner: RequestRunner;
   #owner: Owner | undefined;
   #gone: AbortController | undefined;
+  #hasQuit = false;
   /** Requests that have their turn, or wait for it. */
   #turns = 0;
 
@@ -31,7 +33,12 @@ export class RespConnection extends ClientConnection implements RespClient {
   }
 
   get owner(): Owner {
-    this.#owner ??= this.context.node.requests.openOwner(() => this.destroy());
+    this.#owner ??= this.context.node.requests.openOwner({
+      cutOff: () => this.destroy(),
+      notice: (notice) => {
+        if (this.getsNotices && this.reply.resp3) this.subscriptions.notify(notice);
+      },
+    });
     return this.#owner;
   }
 
@@ -65,7 +72,8 @@ export class RespConnection extends ClientConnection implements RespClient {
     this.#runner.log.giveUp();
     this.subscriptions.closeAll();
     this.#gone?.abort();
-    if (this.#owner !== undefined) this.context.node.requests.closeOwner(this.#owner);
+    if (this.#owner === undefined) return;
+    this.context.node.requests.closeOwner(this.#owner, this.#hasQuit || this.context.isStopping);
   }
 
   protected override flushed(): void {
@@ -130,12 +138,19 @@ export class RespConnection extends ClientConnection implements RespClient {
     super.closeAfterAnswers();
   }
 
+  quit(): void {
+    this.#hasQuit = true;
+    this.answer((reply) => reply.ok());
+    this.closeAfterAnswers();
+  }
+
   reset(): void {
     this.subscriptions.closeAll();
     this.transactions.forget();
     this.admission.reset();
     this.name = "";
     this.readsLocally = false;
+    this.getsNotices = false;
     this.answer((reply) => {
       reply.resp3 = false;
       reply.simple("RESET");

@@ -5,6 +5,7 @@
  *     >3 truba.sessions <id> <array of sessions>
  *     >3 truba.events   <id> <array of answers of QUEUE.EVENTS>
  *     >3 truba.document <id> <event>            a map: see protocol/document-fields.ts
+ *     >2 truba.notice   <notice>                after SUBSCRIPTION.NOTICES: see protocol/notice.ts
  *     >4 truba.ended    <id> <code> <text>      it brings nothing more
  *
  * Documents need no credit: a slow client gets one snapshot when there is room again (P8).
@@ -15,6 +16,7 @@ import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { DocumentListener, DocumentWatch } from "../../documents/vocabulary.ts";
 import type { ItemsSink, TakeSubscription } from "../../node/takes.ts";
+import type { Notice } from "../../protocol/notice.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import type { ClientConnection } from "../client-connection.ts";
 import { writeDocumentAnswer, writeResponse } from "./response-writer.ts";
@@ -93,6 +95,13 @@ export class Subscriptions {
     return id;
   }
 
+  notify(notice: Notice): void {
+    this.#reply.push(2);
+    this.#reply.bulkText("truba.notice");
+    writeResponse(notice, this.#reply);
+    this.#client.mark();
+  }
+
   /** There is room again, perhaps. */
   resume(): void {
     if (!this.#held || this.#client.full) return;
@@ -101,9 +110,9 @@ export class Subscriptions {
   }
 
   /** Whether there is one of this id to give credit to. Throws TrubaError. */
-  maybeCredit(id: number, count: number): boolean {
+  maybeCredit(id: number, count: number, ahead?: number): boolean {
     const subscription = this.#open.get(id);
-    subscription?.credit(count);
+    subscription?.credit(count, ahead);
     return subscription !== undefined;
   }
 

@@ -12,7 +12,7 @@ import { kindDelayMs } from "../../../src/machines/sessions/repeat-time.ts";
 import type { SessionVerb } from "../../../src/machines/sessions/session-operation.ts";
 import type { RequestOf, SessionState } from "../../../src/protocol/requests.ts";
 
-type WriteVerb = Exclude<SessionVerb, "session.get" | "session.list" | "session.kinds">;
+type WriteVerb = Exclude<SessionVerb, `session.${"get" | "list" | "kinds" | "createkind"}`>;
 
 /** A verb as somebody asks for it. */
 export type Asked = {
@@ -26,7 +26,8 @@ export type Asked = {
 export type Action =
   | { readonly does: "verb"; readonly asked: Asked }
   | { readonly does: "due" }
-  | { readonly does: "disconnected"; readonly owner: Owner }
+  | { readonly does: "level" }
+  | { readonly does: "disconnected" | "closed"; readonly owner: Owner }
   | { readonly does: "restarted"; readonly node: number; readonly run: number }
   | { readonly does: "kinds"; readonly node: number; readonly kinds: readonly KindSettings[] }
   | { readonly does: "group"; readonly asked: readonly Asked[] };
@@ -44,34 +45,44 @@ export interface ModelSession {
   records: string[];
   /** Records of the signals that came while it was active; `undefined`: none came. */
   signals?: string[] | undefined;
+  /** Times of the last of those, as far as they came at feature level 2. */
+  signalTimes?: number[] | undefined;
   lastError?: string | undefined;
+  failures?: number | undefined;
 }
 
 /** A kind, with the nodes that have named it since it was opened. */
 export type ModelKind = KindSettings & { closed: boolean; nodes: readonly number[] };
 
 const second = 1_000;
+const noSignals = { signals: undefined, signalTimes: undefined };
 
 export class SessionModel {
   sessions = new Map<number, ModelSession>();
   kinds: ModelKind[] = [];
+  level = 1;
   readonly moment: Moment = { timestamp: 0, position: 0, number: 0, seed: 0 };
 
   /** The outcome, without the texts of errors. */
   apply(timestamp: number, seed: number, action: Action): Outcome {
     Object.assign(this.moment, { timestamp, seed });
-    this.moment.number++;
+    if (action.does !== "level") this.moment.number++;
     switch (action.does) {
+      case "level":
+        this.level = 2;
+        return { kind: "done" };
       case "due": {
         const silent = this.#sorted((one) => one.state === "active" && one.due <= timestamp);
-        for (const one of silent) this.#putOff(one, this.#kindDue(one));
+        for (const one of silent)
+          this.#putOff(one, this.#kindDue(one), "its owner was silent for too long");
         return { kind: "done" };
       }
+      case "closed":
       case "disconnected":
         return this.#release(({ node, run, connection }) => {
           const { owner } = action;
           return node === owner.node && run === owner.run && connection === owner.connection;
-        });
+        }, action.does === "closed");
       case "restarted":
         return this.#release(({ node, run }) => node === action.node && run !== action.run);
       case "kinds":
@@ -135,6 +146,7 @@ export class SessionModel {
         if (one === undefined) return error("NOSESSION");
         if (one.state !== "dead") return error("NOTDEAD");
         Object.assign(one, { state: "stored", due: this.moment.timestamp, repeats: 0 });
+        one.failures = undefined;
         one.epoch = this.moment.number;
         return outcomeOf("stored", one);
       }
@@ -145,6 +157,13 @@ export class SessionModel {
         for (const kind of open) kind.closed = true;
         return { kind: "count", count: Math.min(1, open.length) };
       }
+      case "session.remove": {
+        const one = this.#find(asked.request.session);
+        if (one === undefined) return { kind: "count", count: 0 };
+        if (!this.#hasKind(one, asked.request.kind)) return error("NOSESSION");
+        return { kind: "count", count: Number(this.sessions.delete(one.number)) };
+      }
+      case "session.turn":
       case "session.append":
       case "session.replace":
       case "session.touch":
@@ -183,15 +202,16 @@ export class SessionModel {
     return outcomeOf("created", one);
   }
 
-  #signal({ session, data }: RequestOf<"session.signal">): Outcome {
+  #signal({ session, data, kind }: RequestOf<"session.signal">): Outcome {
     const one = this.#find(session);
-    if (one === undefined) return error("NOSESSION");
+    if (one === undefined || !this.#hasKind(one, kind)) return error("NOSESSION");
     if (one.state === "dead") return error("REPEATLIMIT");
     const signals = [...(one.signals ?? [])];
     if (data !== undefined) {
       signals.push(Buffer.from(data).toString("latin1"));
       const { length } = [...one.records, ...signals].join("");
       if (length > this.#kindOf(one).maxBytes) return error("SESSIONTOOLONG");
+      if (this.level > 1) one.signalTimes = [...(one.signalTimes ?? []), this.moment.timestamp];
     }
     one.signals = signals;
     if (one.state === "active") return outcomeOf("touched", one);
@@ -200,7 +220,8 @@ export class SessionModel {
 
   #wake(one: ModelSession, due: number): Outcome {
     one.records.push(...must(one.signals));
-    Object.assign(one, { state: "stored", due, repeats: 0, signals: undefined });
+    Object.assign(one, { state: "stored", due, repeats: 0, failures: undefined });
+    Object.assign(one, noSignals);
     return outcomeOf("stored", one);
   }
 
@@ -228,6 +249,7 @@ export class SessionModel {
         repeats: one.repeats,
         createdAtMs: one.opened,
         records: one.records.map((record) => Buffer.from(record, "latin1")),
+        ...(one.failures === undefined ? {} : { failures: one.failures }),
       };
     });
     return { kind: "sessions", sessions };
@@ -236,7 +258,7 @@ export class SessionModel {
   #held(
     asked: Extract<
       Asked,
-      { verb: `session.${"append" | "replace" | "touch" | "delete" | "store"}` }
+      { verb: `session.${"append" | "replace" | "touch" | "delete" | "store" | "turn"}` }
     >,
   ): Outcome {
     const { session, epoch } = asked.request;
@@ -245,13 +267,12 @@ export class SessionModel {
     if (one.state === "dead") return error("REPEATLIMIT");
     if (one.state === "stored" || one.epoch !== epoch) return error("FENCED");
     const { maxBytes, silenceMs } = this.#kindOf(one);
-    if (asked.verb === "session.delete") {
-      this.sessions.delete(one.number);
-      return outcomeOf("deleted", { ...one, records: [], due: 0 });
-    }
+    if (asked.verb === "session.delete") return this.#delete(one);
+    if (asked.verb === "session.turn") return this.#turn(one, asked.request);
     if (asked.verb === "session.store") {
       const { afterMs, reason } = asked.request;
       one.lastError = reason;
+      if (reason === undefined) one.failures = undefined;
       return this.#putOff(one, afterMs === undefined ? this.#kindDue(one) : this.#after(afterMs));
     }
     if (asked.verb !== "session.touch") {
@@ -270,7 +291,44 @@ export class SessionModel {
     return outcomeOf(status[asked.verb], one);
   }
 
-  #putOff(one: ModelSession, due: number): Outcome {
+  #delete(one: ModelSession): Outcome {
+    this.sessions.delete(one.number);
+    return outcomeOf("deleted", { ...one, records: [], due: 0 });
+  }
+
+  #turn(one: ModelSession, turn: RequestOf<"session.turn">): Outcome {
+    const { next = "hold", afterMs = 0, seen = Infinity, reason } = turn;
+    const { maxBytes, silenceMs } = this.#kindOf(one);
+    const { timestamp, number } = this.moment;
+    const signals = one.signals ?? [];
+    if (signals.length > seen) return error("SIGNALLED");
+    if (next === "delete") return this.#delete(one);
+    if (turn.records !== undefined) {
+      const added = turn.records.map((record) => Buffer.from(record).toString("latin1"));
+      const records = turn.replace === true ? added : [...one.records, ...added];
+      if ([...records, ...signals].join("").length > maxBytes) return error("SESSIONTOOLONG");
+      Object.assign(one, { records, repeats: Math.min(one.repeats, 1), failures: undefined });
+    }
+    if (next === "hold")
+      return outcomeOf("appended", Object.assign(one, { due: timestamp + silenceMs }));
+    if (next === "release") one.repeats = Math.max(0, one.repeats - 1);
+    else {
+      one.lastError = reason;
+      one.failures = next === "retry" ? (one.failures ?? 0) + 1 : undefined;
+    }
+    if (next === "sleep") one.repeats = 0;
+    if (next !== "dead") return this.#putOff(one, timestamp + afterMs);
+    one.records.push(...signals);
+    Object.assign(one, { state: "dead", due: 0, epoch: number, ...noSignals });
+    one.lastError ??= `it was given up after ${one.repeats} deliveries`;
+    return outcomeOf("dead", one);
+  }
+
+  #hasKind(one: ModelSession, name: string | undefined): boolean {
+    return name === undefined || name === this.#kindOf(one).name;
+  }
+
+  #putOff(one: ModelSession, due: number, cause?: string): Outcome {
     const { maxRepeats } = this.#kindOf(one);
     one.epoch = this.moment.number;
     one.owner = { node: 0, run: 0, connection: 0 };
@@ -278,14 +336,23 @@ export class SessionModel {
     const dead = maxRepeats > 0 && one.repeats >= maxRepeats;
     one.state = dead ? "dead" : "stored";
     one.due = dead ? 0 : due;
+    if (dead && this.level > 1)
+      one.lastError = cause ?? one.lastError ?? `it was given up after ${one.repeats} deliveries`;
     return outcomeOf(one.state, one);
   }
 
-  #release(isGone: (owner: Owner) => boolean): Outcome {
+  #release(isGone: (owner: Owner) => boolean, isOrderly = false): Outcome {
     const gone = this.ofState("active").filter(
       ({ owner }) => owner.connection !== 0 && isGone(owner),
     );
-    for (const one of gone) this.#putOff(one, this.moment.timestamp);
+    for (const one of gone) {
+      if (isOrderly) one.repeats = Math.max(0, one.repeats - 1);
+      this.#putOff(
+        one,
+        this.moment.timestamp,
+        isOrderly ? undefined : "its owner's connection ended",
+      );
+    }
     return { kind: "count", count: gone.length };
   }
 

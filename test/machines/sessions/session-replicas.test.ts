@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { levelOperation } from "../../../src/machines/members/level.ts";
 import type { Operation } from "../../../src/machines/operation.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import type { Owner } from "../../../src/machines/owner.ts";
@@ -11,6 +12,7 @@ import {
   kindsOperation,
   sessionOperation,
 } from "../../../src/machines/sessions/session-operation.ts";
+import { closed } from "../../../src/partition/own-operations.ts";
 import { pluck } from "../../checks.ts";
 import { type Draws, forSeedsAsync } from "../../state/draws.ts";
 import { outcomesText } from "../replica.ts";
@@ -50,6 +52,8 @@ class Clients {
   next(timestamp: number): Action {
     const draws = this.#draws;
     if (this.#model.nextDue() <= timestamp && draws.oneIn(2)) return { does: "due" };
+    if (this.#model.level === 1 && draws.oneIn(60)) return { does: "level" };
+    if (this.#model.level > 1 && draws.oneIn(25)) return { does: "closed", owner: this.#owner() };
     if (draws.oneIn(25)) return { does: "disconnected", owner: this.#owner() };
     if (draws.oneIn(60)) return { does: "restarted", node: 1 + draws.below(2), run: ++this.#run };
     if (draws.oneIn(40) || this.#model.kinds.length === 0) return this.#kinds();
@@ -111,6 +115,7 @@ class Clients {
       return { verb: "session.closekind", request: { kind: draws.pick(names) }, owner };
     if (draws.oneIn(8)) return { verb: "session.revive", request: { session: this.#id() }, owner };
     const held = this.#held();
+    if (this.#model.level > 1 && draws.oneIn(2)) return this.#newVerb(held, owner);
     if (draws.oneIn(8)) {
       const data = draws.oneIn(3) ? {} : { data: this.#data() };
       return { verb: "session.signal", request: { session: held.session, ...data }, owner };
@@ -126,6 +131,28 @@ class Clients {
       { verb: "session.store", request: store, owner },
       { verb: "session.store", request: { ...store, reason: `причина ${afterMs}` }, owner },
     ]);
+  }
+
+  /** The verbs and fields of feature level 2. */
+  #newVerb(held: { session: string; epoch: number }, owner: Owner): Asked {
+    const draws = this.#draws;
+    const named = { session: held.session, kind: draws.pick(names) };
+    if (draws.oneIn(10)) return { verb: "session.remove", request: named, owner };
+    if (draws.oneIn(4))
+      return { verb: "session.signal", request: { ...named, data: this.#data() }, owner };
+    const records = Array.from({ length: draws.below(3) }, () => this.#data());
+    const end = draws.pick([
+      {},
+      { seen: 0 },
+      { next: "sleep", afterMs: 7 },
+      { next: "retry", afterMs: 1_500, reason: "no stock" },
+      { next: "retry" },
+      { next: "release", afterMs: 30 },
+      { next: "dead" },
+      { next: "delete", seen: 0 },
+    ] as const);
+    const added = records.length === 0 ? {} : { records, replace: draws.oneIn(4) };
+    return { verb: "session.turn", request: { ...held, ...added, ...end }, owner };
   }
 
   #held(): { session: string; epoch: number } {
@@ -156,6 +183,10 @@ function written(action: Action): Operation | Group {
   switch (action.does) {
     case "due":
       return due;
+    case "level":
+      return levelOperation(2);
+    case "closed":
+      return { ...closed(action.owner), slot: 0 };
     case "disconnected":
       return disconnected(action.owner);
     case "restarted":
@@ -176,11 +207,13 @@ function applyStep(replica: SessionReplica, { timestamp, seed, action }: Step): 
   return replica.apply(written(action));
 }
 
-/** Texts of errors are not the model's business. */
-function withoutText(outcome: Outcome): string {
-  const plain =
-    outcome.kind === "error" || outcome.kind === "aborted" ? { ...outcome, text: "" } : outcome;
-  return outcomesText([plain]);
+/** The model has no texts of errors, and its signals are compared with the state. */
+function plain(outcome: Outcome): Outcome {
+  if (outcome.kind === "error" || outcome.kind === "aborted") return { ...outcome, text: "" };
+  if (outcome.kind === "group") return { ...outcome, outcomes: outcome.outcomes.map(plain) };
+  if (outcome.kind !== "session") return outcome;
+  const { signals: _, ...rest } = outcome;
+  return rest;
 }
 
 function compareStates(replica: SessionReplica, model: SessionModel): void {
@@ -199,6 +232,11 @@ function compareStates(replica: SessionReplica, model: SessionModel): void {
       [one.state, one.epoch, one.due, one.repeats, one.opened, one.records.length, one.records],
     );
     assert.equal(info.lastError, one.lastError);
+    const { signals = [] } = replica.stack.sessions.read("session.get", { session: one.id });
+    const records = signals.map(({ record }) => Buffer.from(record).toString("latin1"));
+    const times = one.signalTimes ?? [];
+    assert.deepEqual(records, one.signals ?? []);
+    assert.deepEqual(pluck(signals.slice(signals.length - times.length), "atMs"), times);
   }
   for (const state of ["active", "stored", "dead"] as const)
     assert.deepEqual(
@@ -207,9 +245,11 @@ function compareStates(replica: SessionReplica, model: SessionModel): void {
       state,
     );
   const records = [...model.sessions.values()].reduce((sum, one) => sum + one.records.length, 0);
-  let notes = 0;
-  for (const { signals, lastError } of model.sessions.values())
-    notes += (signals === undefined ? 0 : 1 + signals.length) + (lastError === undefined ? 0 : 1);
+  let notes = model.level - 1;
+  for (const { signals, signalTimes = [], lastError, failures } of model.sessions.values()) {
+    notes += [signals, lastError, failures].filter((each) => each !== undefined).length;
+    notes += (signals?.length ?? 0) + signalTimes.length;
+  }
   const rows = model.sessions.size + records + notes + model.kinds.length;
   assert.equal(replica.state.rows, rows, "no row is left over");
 }
@@ -264,7 +304,11 @@ async function life(draws: Draws): Promise<void> {
     const text = outcomesText([outcome]);
     log.push({ step: next, text });
     const expected = model.apply(timestamp, next.seed, next.action);
-    assert.equal(withoutText(outcome), outcomesText([expected]), JSON.stringify(next.action));
+    assert.equal(
+      outcomesText([plain(outcome)]),
+      outcomesText([expected]),
+      JSON.stringify(next.action),
+    );
     assert.equal(
       outcomesText([applyStep(disk.replica, next)]),
       text,
@@ -304,7 +348,7 @@ async function life(draws: Draws): Promise<void> {
 
 suite("replicas of one log of sessions (P4, P5)", () => {
   test("one that restarts at any point agrees for ever with one that does not, and both with the model", async () => {
-    await forSeedsAsync(1, 25, life);
+    await forSeedsAsync(1, 40, life);
   });
 
   test("and these runs met every status and every error", () => {
@@ -312,6 +356,7 @@ suite("replicas of one log of sessions (P4, P5)", () => {
     const errors = "NOSESSION FENCED REPEATLIMIT NOTDEAD NOKIND KINDCLOSED SESSIONTOOLONG";
     const others = ["sessions", "nothing due", "group", "count", "done"];
     const all = [...statuses.split(" "), ...errors.split(" "), ...others];
+    assert.ok(met.has("SIGNALLED"));
     for (const each of all) assert.ok((met.get(each) ?? 0) >= 10, `${each}: ${met.get(each)}`);
   });
 });

@@ -13,6 +13,9 @@ export function sessionRoutes(requests: Requests): readonly Route[] {
     }),
     route("session.list", "GET /v1/sessions", "Sessions, in the order of their partitions and ids"),
     route("session.kinds", "GET /v1/sessions/kinds", "The kinds of sessions"),
+    route("session.createkind", "PUT /v1/sessions/kinds/{kind}", "Creates a kind", {
+      statuses: [201, 200],
+    }),
     route("session.take", "POST /v1/sessions/take", "Takes due sessions, as their handler", {
       description:
         "With waitMs it waits for the first, without polling. What a client that went away did not get goes back at once.",
@@ -26,8 +29,10 @@ export function sessionRoutes(requests: Requests): readonly Route[] {
       `POST ${path}/store`,
       "Puts the session off; its handler gets it when it is due",
     ),
+    route("session.turn", `POST ${path}/turn`, "Adds records and says what comes next"),
     route("session.signal", `POST ${path}/signal`, "Wakes a stored session"),
     route("session.delete", `POST ${path}/delete`, "The session is done; it goes"),
     route("session.revive", `POST ${path}/revive`, "A dead session is due again"),
+    route("session.remove", `DELETE ${path}`, "Removes a session in any state"),
   ];
 }

@@ -25,14 +25,22 @@ const credit = count({
   example: 64,
 });
 
+const ahead = count({
+  description:
+    "so much of the credit is for tasks that cannot start at once; only first deliveries use it",
+  max: limits.creditMaxCount,
+}).optional();
+
 const stream = (what: string): string =>
   [
     `First the event \`subscription\` {id}; then \`${what}\`, each an array; at the end \`ended\`, a problem.`,
+    "The event `notice` says that a held task was cancelled, or a held session removed or signalled.",
     "More credit is given by POST /v1/subscriptions/{id}/credit.",
-    "What it brought and is not settled goes back when the connection ends.",
+    "What it brought and is not settled goes back when the connection ends; uncounted after DELETE /v1/subscriptions/{id}.",
   ].join(" ");
 
-const taskQuery = object({ credit, leaseMs: verbSchemas["queue.pop"].request.shape.leaseMs });
+const { leaseMs } = verbSchemas["queue.pop"].request.shape;
+const taskQuery = object({ credit, leaseMs, ahead });
 const sessionQuery = object({
   kinds: z
     .array(kindName)
@@ -77,8 +85,9 @@ export function subscriptionRoutes(
         return open(call, {
           event: "tasks",
           credit: query.credit,
+          ahead: query.ahead,
           begin: (owner, lent, sink) =>
-            takes.tasks({ queue, leaseMs: query.leaseMs, credit: lent }, owner, sink),
+            takes.tasks({ queue, leaseMs: query.leaseMs, ...lent }, owner, sink),
         });
       },
     },
@@ -97,7 +106,7 @@ export function subscriptionRoutes(
         return open(call, {
           event: "sessions",
           credit: wanted,
-          begin: (owner, lent, sink) => takes.sessions({ kinds, credit: lent }, owner, sink),
+          begin: (owner, lent, sink) => takes.sessions({ kinds, credit: lent.credit }, owner, sink),
         });
       },
     },
@@ -116,11 +125,11 @@ function controlRoutes(subscriptions: EventSubscriptions): readonly Route[] {
       body: {
         json: object({
           count: count({
-            description: "so many more",
-            min: 1,
+            description: "so many more; 0 only with ahead",
             max: limits.creditMaxCount,
             example: 10,
           }),
+          ahead,
         }),
         maxBytes: limits.httpBodyMaxBytes,
       },
@@ -129,8 +138,11 @@ function controlRoutes(subscriptions: EventSubscriptions): readonly Route[] {
       },
       errors: ["NOSUBSCRIPTION"],
       handle: (call) => {
-        const { count: more } = call.json as { count: number };
-        return jsonAnswer({ credit: subscriptions.credit(must(call.parameters["id"]), more) });
+        const more = call.json as { count: number; ahead?: number };
+        if (more.count === 0 && more.ahead === undefined)
+          throw new Refusal("BADVALUE", "count is 0; without ahead it must be at least 1");
+        const id = must(call.parameters["id"]);
+        return jsonAnswer({ credit: subscriptions.credit(id, more.count, more.ahead) });
       },
     },
     {

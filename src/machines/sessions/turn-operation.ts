@@ -1,0 +1,71 @@
+/**
+ * The part of the operation `turn` that follows the session's id and epoch.
+ *
+ *     u8 what comes next (see `turnEnds`), u8 1 to replace the records, f64 after ms,
+ *     f64 signals seen (Infinity = not said), u16 bytes, reason, u16 records, each u32 bytes, record
+ */
+import { must } from "../../base/assert.ts";
+import { asBuffer } from "../../base/bytes.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import { cutReason } from "../../protocol/reason.ts";
+import type { RequestOf } from "../../protocol/requests.ts";
+import { turnEnds } from "../../protocol/session-verbs.ts";
+import { checkedCount, tooLarge } from "../checked-count.ts";
+import type { OperationReader, OperationWriter } from "../operation.ts";
+import { checkRequest } from "../request-check.ts";
+import type { Turn } from "./session-life.ts";
+
+/** The ends that each option goes with. */
+const optionEnds: Readonly<Record<"afterMs" | "reason", readonly Turn["next"][]>> = {
+  afterMs: ["sleep", "retry", "release"],
+  reason: ["retry", "dead"],
+};
+
+/** Throws TrubaError BADVALUE or TOOLARGE. */
+export function checkedTurn(request: RequestOf<"session.turn">): Turn {
+  checkRequest({ verb: "session.turn", request });
+  const { records = [], next = "hold", afterMs = 0, reason = "", seen = Infinity } = request;
+  for (const name of ["afterMs", "reason"] as const) {
+    if (request[name] === undefined || optionEnds[name].includes(next)) continue;
+    const text = `${name} goes with ${optionEnds[name].join(", ")}; next is ${next}`;
+    throw new TrubaError("BADVALUE", text);
+  }
+  const replaces = request.replace === true;
+  checkedCount("the number of records", records.length, +replaces, limits.sessionRecordsMaxCount);
+  for (const { length } of records)
+    if (length > limits.valueMaxBytes) throw tooLarge("a record", length);
+  const bytes = records.reduce((sum, { length }) => sum + length, 0);
+  if (bytes > limits.pushMaxBytes) throw tooLarge("records", bytes, limits.pushMaxBytes);
+  const checked = { records: records.map(asBuffer), reason: cutReason(reason) };
+  return { ...checked, replaces, next, afterMs, seen };
+}
+
+export function writeTurn(writer: OperationWriter, turn: Turn): void {
+  const reason = Buffer.from(turn.reason);
+  writer.u8(turnEnds.indexOf(turn.next));
+  writer.u8(turn.replaces ? 1 : 0);
+  writer.f64(turn.afterMs);
+  writer.f64(turn.seen);
+  writer.u16(reason.length);
+  writer.bytesOf(reason);
+  writer.u16(turn.records.length);
+  for (const record of turn.records) {
+    writer.u32(record.length);
+    writer.bytesOf(record);
+  }
+}
+
+/** The records share the operation's buffer. */
+export function readTurn(operation: OperationReader): Turn {
+  const bytes = (count: number): Buffer =>
+    operation.buffer.subarray(operation.skip(count), operation.at);
+  return {
+    next: must(turnEnds[operation.u8()]),
+    replaces: operation.u8() === 1,
+    afterMs: operation.f64(),
+    seen: operation.f64(),
+    reason: bytes(operation.u16()).toString(),
+    records: Array.from({ length: operation.u16() }, () => bytes(operation.u32())),
+  };
+}

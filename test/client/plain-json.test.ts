@@ -1,0 +1,70 @@
+/** Values without a schema library, and calls on queues that must leave other things alone. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { silentLogger } from "../../src/base/logger.ts";
+import { VirtualClock } from "../../src/base/virtual-clock.ts";
+import { json, queue } from "../../src/client/definitions.ts";
+import { Gate, refusal } from "../checks.ts";
+import { open } from "../engine.ts";
+import { suiteWorld, ways } from "./ways.ts";
+
+for (const way of ways) {
+  suite(`plain JSON and partial changes, ${way}`, () => {
+    const here = suiteWorld(way);
+
+    test("tasks and records have text() and json(), and value is the bytes", async () => {
+      const mails = await here.queue(queue("mails"));
+      const { task } = await mails.push({ to: "ann" });
+      await here.db.records().set("mail", { to: "ann" });
+      const seen = [(await mails.peek())[0], await mails.task(task), await mails.pop()];
+      for (const one of [...seen, await here.db.records().get("mail")]) {
+        assert.deepEqual([one?.json?.(), one?.text?.()], [{ to: "ann" }, '{"to":"ann"}']);
+        assert.ok(one?.value instanceof Uint8Array);
+      }
+      await mails.push(Uint8Array.of(255));
+      const bytes = must(await mails.pop());
+      assert.match((await refusal(() => bytes.text())).message, /1 bytes that are not UTF-8/);
+      assert.match((await refusal(() => bytes.json())).message, /1 bytes that are not JSON/);
+    });
+
+    test("json() is a schema that gives values their type", async () => {
+      const mails = await here.queue(queue("typed", { schema: json<{ to: string }>() }));
+      await mails.push({ to: "ann" });
+      assert.equal((await mails.pop())?.value.to, "ann");
+    });
+
+    test("a new rate keeps the queue's period", async () => {
+      const calls = await here.queue(queue("calls", { rate: { max: 100, per: "1h" } }));
+      await calls.alter({ rate: { max: 50 } });
+      const { rate, ratePeriodMs } = await calls.stats();
+      assert.deepEqual([rate, ratePeriodMs], [50, 3_600_000]);
+    });
+
+    test("result rejects when its queue is deleted and created again", async () => {
+      const jobs = await here.queue(queue("reset", { keep: "1h" }));
+      const { task } = await jobs.push("a");
+      const held = must(await jobs.pop());
+      const told = new Gate();
+      const ended = refusal(jobs.result(task, { onProgress: told.open }));
+      await held.progress(1);
+      await told.opened;
+      await Promise.all([jobs.delete(), jobs.create()]);
+      assert.match((await ended).code, /^(NOQUEUE|NOTASK|BADVALUE)$/);
+    });
+  });
+}
+
+suite("a handler that ignores its timeout", () => {
+  test("is logged once, since it exceeds the concurrency", async () => {
+    const clock = new VirtualClock();
+    const lines: string[] = [];
+    const logger = { ...silentLogger, warn: (_: object, line: string) => void lines.push(line) };
+    await using db = await open({ memory: true, clock, logger });
+    await db.queue("default").pushMany(["a", "b"]);
+    db.queue("default").work({ timeout: 100, onError() {} }, () => new Promise(() => {}));
+    await clock.advance(3_000);
+    assert.equal(lines.length, 1);
+    assert.match(must(lines[0]), /still runs after its timeout, so more than its concurrency/);
+  });
+});

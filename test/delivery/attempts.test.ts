@@ -1,0 +1,182 @@
+/** docs/attempts.md for handlers over HTTP, with tasks and with sessions. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { queue } from "../../src/client/definitions.ts";
+import { until } from "../checks.ts";
+import { deliveryWorld, type Received } from "./delivery-world.ts";
+
+type Settings = Readonly<Record<string, string | number>>;
+
+/** Tasks or sessions of one text each, behind the same methods. */
+async function workWorld(source: "tasks" | "sessions", attempts: number, settings: Settings = {}) {
+  const here = await deliveryWorld({ kind: { repeats: attempts, ...settings }, queue: settings });
+  const mails = here.db.queue(queue("mails", { maxDeliveries: attempts }));
+  const isTasks = source === "tasks";
+  const status = () => must(here.deliveries.status()[isTasks ? 1 : 0]);
+  if (isTasks) await mails.create();
+  await until(() => status().up);
+  const all = async (state: "dead" | "waiting") =>
+    isTasks
+      ? (await mails.peek({ state, count: 99 })).map((task) => ({
+          text: task.text(),
+          attempts: task.deliveries,
+          reason: task.failures?.at(-1)?.reason,
+        }))
+      : (await here.jobs.list({ state: state === "dead" ? state : "stored", steps: true })).map(
+          (one) => ({ text: one.records.join(), attempts: one.repeats, reason: one.lastError }),
+        );
+  const done: string[] = [];
+  let timer: NodeJS.Timeout | undefined;
+  return {
+    here,
+    status,
+    all,
+    done,
+    add: (...texts: string[]) =>
+      isTasks ? mails.pushMany(texts) : Promise.all(texts.map((text) => here.jobs.start(text))),
+    cancel: ({ data }: Received) =>
+      isTasks ? mails.cancel(data["task"] as number) : here.jobs.remove(data.session),
+    /** From now on every request gets the status that `answer` gives; none: it hangs. */
+    serve(answer: (text: string) => number | [number, object] | undefined): void {
+      clearInterval(timer);
+      timer = setInterval(() => {
+        for (const { body, response } of here.inbox.splice(0)) {
+          const text = must(/"text":"(.*?)"/.exec(body)?.[1]);
+          const [code, headers] = [answer(text)].flat() as [number?, Record<string, string>?];
+          if (code === 200) done.push(text);
+          if (code !== undefined) response.writeHead(code, headers).end('{"delete":true}');
+        }
+      }, 1);
+    },
+    async [Symbol.asyncDispose]() {
+      clearInterval(timer);
+      await here[Symbol.asyncDispose]();
+    },
+  };
+}
+
+const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => String(i));
+
+for (const source of ["tasks", "sessions"] as const) {
+  suite(`what counts as an attempt, for ${source} over HTTP`, { concurrency: 4 }, () => {
+    test("an error and a crash count, and the reason has the message of the page", async () => {
+      await using work = await workWorld(source, 2);
+      await work.add("a");
+      for (let tries = 0; tries < 2; tries++) (await work.here.next()).response.destroy();
+      const page = "<html><head><style>p{}</style></head><pre>card &quot;7&quot; declined</pre>";
+      (await work.here.next()).response.writeHead(500).end(page);
+      await until(async () => (await work.all("dead")).length === 1);
+      const reason = 'the handler answered 500: card "7" declined';
+      assert.deepEqual(await work.all("dead"), [{ text: "a", attempts: 2, reason }]);
+    });
+
+    test("nothing is taken ahead of a free slot, and a stop returns work uncounted", async () => {
+      await using work = await workWorld(source, 1, { concurrency: 1 });
+      await work.add("a", "b");
+      await work.here.next();
+      assert.equal((await work.all("waiting")).length, 1);
+      await work.here.deliveries.stop(1);
+      await until(async () => (await work.all("waiting")).length === 2);
+      for (const { attempts } of await work.all("waiting")) assert.equal(attempts, 0);
+    });
+
+    test("a closed port costs nothing, and status says why", async () => {
+      await using work = await workWorld(source, 1);
+      await new Promise((closed) => work.here.server.close(closed));
+      await work.add("a", "b");
+      await until(() => work.status().requests > 2, "it is probed");
+      assert.match(must(work.status().reason), /ECONNREFUSED/);
+      work.serve(() => 200);
+      work.here.server.listen(work.here.port, "127.0.0.1");
+      await until(() => work.done.length === 2 && work.status().up);
+    });
+
+    for (const answer of [429, [503, { "retry-after": "0" }], 410, 502, 503, 504] as const) {
+      test(`${JSON.stringify(answer)} for all work costs nothing`, async () => {
+        await using work = await workWorld(source, 1);
+        work.serve(() => answer as never);
+        await work.add(...numbers(8));
+        await until(() => !work.status().up, "it is paused");
+        assert.match(must(work.status().reason), /^the handler answered [45]/);
+        const { requests } = work.status();
+        await until(() => work.status().requests > requests, "it is probed");
+        work.serve(() => 200);
+        await until(() => work.done.length === 8, "all is done", 10_000);
+      });
+    }
+
+    test("Retry-After pauses all work, also after an earlier request succeeds", async () => {
+      await using work = await workWorld(source, 1);
+      await work.add("a", "b");
+      const [first, second] = [await work.here.next(), await work.here.next()];
+      first.response.writeHead(429, { "retry-after": "900" }).end();
+      await until(() => !work.status().up);
+      second.answer({ delete: true });
+      await until(() => work.status().requests === 2);
+      await work.add("c");
+      assert.deepEqual([work.status().up, work.here.inbox], [false, []]);
+    });
+
+    for (const [what, answer, reason] of [
+      ["503", 503, /answered 503/],
+      ["timeouts", undefined, /took longer/],
+    ] as const) {
+      test(`${what} for six jobs count, and do not stall the good ones`, async () => {
+        await using work = await workWorld(source, 3, { timeout: "300ms" });
+        work.serve((text) => (text === "bad" ? answer : 200));
+        await work.add(...Array<string>(6).fill("bad"));
+        await until(() => !work.status().up, "they have opened the breaker");
+        await work.add(...numbers(3));
+        await until(() => work.done.length === 3, "the good jobs are done", 15_000);
+        await until(async () => (await work.all("dead")).length === 6, "all are dead", 15_000);
+        for (const dead of await work.all("dead")) assert.match(must(dead.reason), reason);
+      });
+    }
+
+    test("a cancellation drops the request", async () => {
+      await using work = await workWorld(source, 1);
+      await work.add("a");
+      const request = await work.here.next();
+      await work.cancel(request);
+      await until(() => request.response.closed, "the connection is closed");
+      assert.deepEqual([work.status().up, work.status().failures], [true, 0]);
+    });
+
+    test("the second try after a reset has a new connection", async () => {
+      await using work = await workWorld(source, 1);
+      await work.add(...numbers(3));
+      await until(() => work.here.inbox.length === 3);
+      const stale = new Set(work.here.inbox.map(({ response }) => response.socket));
+      for (const request of work.here.inbox.splice(0)) request.answer({ delete: true });
+      await until(() => work.status().requests === 3);
+      await work.add("a");
+      (await work.here.next()).response.socket?.resetAndDestroy();
+      assert.equal(stale.has((await work.here.next()).response.socket), false);
+    });
+  });
+}
+
+suite("what counts as an attempt, for the answers of sessions over HTTP", () => {
+  test("a record that cannot be stored is not asked for again", async () => {
+    await using here = await deliveryWorld({ kind: { length: 4 } });
+    const id = await here.jobs.start();
+    (await here.next()).answer({ append: "too long" });
+    const { repeats, lastError } = await here.seen(id, "dead");
+    assert.equal(repeats, 1);
+    assert.match(must(lastError), /^its result cannot be stored: /);
+  });
+
+  test("a sleep does not count, and a signal reaches the next step", async () => {
+    await using here = await deliveryWorld({ kind: { repeats: 1 } });
+    const id = await here.jobs.start();
+    for (let i = 0; i < 3; i++)
+      (await here.next()).answer({ append: "a", sleep: 1, delete: false });
+    const request = await here.next();
+    await here.jobs.signal(id, "cancel");
+    request.answer({ append: "b" });
+    const { data } = await here.next();
+    const at = (await here.jobs.get(id)).signals?.[0]?.at.toISOString();
+    assert.deepEqual([data.attempt, data["signals"]], [1, [{ record: { text: "cancel" }, at }]]);
+  });
+});

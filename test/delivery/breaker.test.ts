@@ -1,0 +1,72 @@
+/** Whom the breaker blames, and when it lets probes through. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { VirtualClock } from "../../src/base/virtual-clock.ts";
+import { Breaker, type Trouble } from "../../src/delivery/breaker.ts";
+import { FailedReply } from "../../src/delivery/failed-reply.ts";
+
+function breakerOf() {
+  const clock = new VirtualClock();
+  const breaker = new Breaker(clock, () => {});
+  const begin = async (key: string) => (await clock.advance(1), breaker.sent(key));
+  const fail = async (key: string, trouble: Trouble = "unavailable", retryAfterMs = 0) =>
+    breaker.failed(await begin(key), { trouble, retryAfterMs, reason: trouble });
+  const succeed = async (key: string) => breaker.answered(await begin(key), true);
+  return { clock, breaker, begin, fail, succeed };
+}
+
+suite("the breaker", () => {
+  test("a 503 counts when it comes again after later work has succeeded", async () => {
+    const { breaker, fail, succeed } = breakerOf();
+    assert.deepEqual([await fail("a"), await fail("a")], [false, false]);
+    await succeed("b");
+    for (let i = 0; i < 9; i++) assert.equal(await fail("a"), true);
+    assert.equal(breaker.isOpen, false, "suspect work does not open it");
+  });
+
+  test("the success of an earlier request, or an earlier 429, makes no work suspect", async () => {
+    const { breaker, begin, fail, succeed } = breakerOf();
+    const draining = await begin("b");
+    await fail("a");
+    breaker.answered(draining, true);
+    assert.equal(await fail("a"), false);
+    await fail("c", "throttled");
+    await succeed("d");
+    assert.equal(await fail("c"), false);
+  });
+
+  test("while it is open only timeouts count, even for suspect work", async () => {
+    const { breaker, fail, succeed } = breakerOf();
+    await fail("a");
+    await succeed("b");
+    for (const key of "cdefg") await fail(key);
+    assert.deepEqual([breaker.reason, await fail("a")], ["unavailable", false]);
+    assert.equal(await fail("h", "unanswered"), true);
+  });
+
+  test("pauses double from 250 ms to 5 s, and Retry-After lengthens one", async () => {
+    const { clock, breaker, fail } = breakerOf();
+    await fail("a", "unreachable");
+    for (const ms of [250, 500, 1_000, 2_000, 4_000, 5_000, 60_000]) {
+      if (ms === 60_000) await fail("a", "throttled", ms);
+      await clock.advance(ms - 1);
+      assert.equal(breaker.mayProbe, false);
+      await clock.advance(1);
+      assert.equal(breaker.mayProbe, true);
+      breaker.probed();
+    }
+  });
+});
+
+const reasonOf = (body: string) =>
+  new FailedReply({ status: 500, body: Buffer.from(body) }, 0).message;
+
+suite("the reason of a failed reply", () => {
+  test("has the message of a long JSON body or page, and no control characters", () => {
+    const filler = "x".repeat(5_000);
+    assert.match(reasonOf(JSON.stringify({ stack: filler, message: "no stock" })), /no stock/);
+    assert.match(reasonOf(`<script>${filler}</script><h1>no stock</h1>`), /500: no stock$/);
+    assert.match(reasonOf("no\n\u001b[2Jstock"), /500: no \\u001b\[2Jstock$/);
+    assert.equal(Buffer.byteLength(reasonOf(filler)), 1_024);
+  });
+});
