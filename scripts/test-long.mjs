@@ -70,6 +70,12 @@ const steps = {
     limitMinutes: 60,
     summary: /^All held/,
   }),
+  attempts: () => ({
+    title: `Poison, throttling and two rolling restarts, ${rounds(100)}00 tasks`,
+    args: [...source, "scripts/attempt-rounds.ts", "--tasks", `${rounds(100)}00`],
+    limitMinutes: 15,
+    summary: /^All held/,
+  }),
   "cluster-kills": () => clusterRounds("kill"),
   "cluster-stalls": () => clusterRounds("pause,full"),
   "cluster-cuts": () => clusterRounds("cut-from,cut-to"),
@@ -83,6 +89,20 @@ const steps = {
     title: `Cluster simulation, ${rounds(1_000)} seeds from ${seed}`,
     args: [...source, "simulator/main.ts", "--seed", String(seed), "--seeds", rounds(1_000)],
     limitMinutes: 240,
+    summary: /^(violation|again): |^\d+ seeds in /,
+  }),
+  "simulate-attempts": () => ({
+    title: `Simulation of attempts, ${rounds(300)} seeds from ${seed}`,
+    args: [
+      ...source,
+      "simulator/main.ts",
+      "--attempts",
+      "--seed",
+      String(seed),
+      "--seeds",
+      rounds(300),
+    ],
+    limitMinutes: 60,
     summary: /^(violation|again): |^\d+ seeds in /,
   }),
   "simulate-handlers": () => ({

@@ -1,0 +1,46 @@
+/** docs/attempts.md with real processes. `npm run test:long` plays 10,000 tasks. */
+import assert from "node:assert/strict";
+import { dirname, join } from "node:path";
+import { suite, test } from "node:test";
+import { pathToFileURL } from "node:url";
+import { attemptRounds } from "./fixtures/attempt-rounds.ts";
+import { TemporaryDirectory, main, notBuilt, runTool } from "./fixtures/program.ts";
+
+/** Works until nothing is left. The text "poison" kills its process. */
+const program = `
+  const { open, queue, session } = await import(process.argv[1]);
+  const db = await open(process.argv[2]);
+  const mails = db.queue(queue("mails", { maxDeliveries: 2 }));
+  const orders = db.sessions(session("order", { repeats: 1 }));
+  if (await mails.create()) await mails.pushMany(["poison", "ann", "bob"]);
+  const handle = (text) => text === "poison" && process.kill(process.pid, "SIGKILL");
+  const pause = () => new Promise((resolve) => setTimeout(resolve, 20));
+  if (process.argv[3] === "worker") mails.work((task) => handle(task.text()));
+  else (async () => { for await (const task of mails.consume()) await task.ack(handle(task.text()) || {}); })();
+  for (let left; (left = await mails.count()).waiting + left.leased > 0; ) await pause();
+  if (await orders.create()) await orders.start("poison");
+  orders.handle(({ records }) => handle(String(Buffer.from(records[0]))));
+  while ((await orders.list())[0].state !== "dead") await pause();
+  for (const task of await mails.peek({ state: "dead" })) console.log(task.text(), task.failures[0].reason);
+  console.log((await orders.list())[0].lastError);
+  await db.close();`;
+
+suite("what counts as an attempt, with real processes", { skip: notBuilt }, () => {
+  for (const taker of ["worker", "consumer"]) {
+    test(`a crash of a ${taker} kills the task that ran, and none that was prefetched`, async () => {
+      using folder = new TemporaryDirectory();
+      const library = pathToFileURL(join(dirname(main), "..", "index.js")).href;
+      const args = ["--input-type=module", "-e", program, library, folder.path, taker];
+      for (let crashes = 0; crashes < 3; crashes++)
+        assert.equal((await runTool(process.execPath, args)).stdout, "");
+      const { stdout, stderr } = await runTool(process.execPath, args);
+      const reasons = "poison the holder's connection ended\nits owner's connection ended\n";
+      assert.equal(stdout, reasons, stderr);
+    });
+  }
+
+  test("under throttling and a rolling restart, exactly the poison tasks die", async () => {
+    const summary = await attemptRounds({ tasks: 400, perSecond: 60, rollingRestarts: 1 });
+    assert.match(summary, /396 tasks done/);
+  });
+});
