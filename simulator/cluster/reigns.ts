@@ -1,7 +1,7 @@
 /**
- * How fast log time goes on a host that leads: it jumps to a wall clock that is ahead, and else
- * never goes faster than real time (src/partition/log-clock.ts). That it does not stand still is
- * looked at when all is healed (liveness.ts).
+ * How fast log time goes on a host that leads: it jumps to a wall clock or another leader that is
+ * ahead, and else never goes faster than real time (src/partition/log-clock.ts). That it does not
+ * stand still is looked at when all is healed (liveness.ts).
  */
 import type { Node } from "../../src/node/node.ts";
 import type { Partition } from "../../src/partition/partition.ts";
@@ -27,9 +27,9 @@ class Line {
     this.#seenMs = clock.monotonicMs();
   }
 
-  pass(): void {
+  pass(toldMs: number): void {
     const nowMs = this.clock.monotonicMs();
-    this.mostMs = Math.max(this.clock.latestMs, this.mostMs + nowMs - this.#seenMs);
+    this.mostMs = Math.max(this.clock.latestMs, this.mostMs + nowMs - this.#seenMs, toldMs);
     this.#seenMs = nowMs;
   }
 
@@ -55,10 +55,12 @@ function termOf({ log, ledTerm }: Partition): number {
 
 export class Reigns {
   readonly #lines = new Map<number, Line>();
+  /** The upper bound of what leaders have told the others. */
+  #toldMs = 0;
 
   /** A process was seen, whether it has a replica or not: its log time goes on. */
   pass(host: Host): void {
-    if (host.clock !== undefined) this.#lineOf(host, host.clock).pass();
+    if (host.clock !== undefined) this.#lineOf(host, host.clock).pass(this.#toldMs);
   }
 
   /** A replica was seen. Throws Violation. */
@@ -69,6 +71,7 @@ export class Reigns {
     const line = this.#lineOf(host, clock);
     // Of all partitions, for they share it.
     const began = node.partitions.filter((each, number) => line.begins(number, each));
+    if (replica.ledTerm > 0) this.#toldMs = Math.max(this.#toldMs, line.mostMs);
     if (termOf(replica) === 0 || began.includes(replica)) return;
     if (replica.timestamp <= line.mostMs + slackMs) return;
     throw new Violation(

@@ -66,4 +66,6 @@ export interface ClusterParts {
   addReplica(partition: number, seat: { replica: ReplicaId; order: number }): Promise<void>;
   /** See `LogClock.bound`. */
   boundClock(wallMs: number): void;
+  /** A leader has told its log time. */
+  heardTime(logMs: number): void;
 }

@@ -272,6 +272,7 @@ export class Cluster implements PeerSender, NodeWatch {
       facts,
       lost,
       wallMs: this.#environment.clock.wallMs(),
+      logMs: this.#node.partitions.find(({ ledTerm }) => ledTerm > 0)?.time.now(),
       roster: roster.version,
       term,
       applied,
@@ -337,6 +338,7 @@ export class Cluster implements PeerSender, NodeWatch {
     const { roster } = this.#seats;
     this.#statuses.note(from, status, this.view.applied);
     this.#boundClock();
+    if (typeof status.logMs === "number") this.#parts.heardTime(status.logMs);
     if (status.roster < roster.version)
       this.#peers.linkTo(from)?.send(sectionKinds.roster, JSON.stringify(roster));
   }

@@ -51,6 +51,8 @@ export interface Welcome {
 /** Sent on every link twice a second. */
 export interface Status extends Claim {
   readonly wallMs: number;
+  /** Its log time, if it leads a partition. */
+  readonly logMs?: number | undefined;
   /** Version of the sender's roster. */
   readonly roster: number;
   readonly term: number;

@@ -430,6 +430,10 @@ export class Node {
       },
       addReplica: (partition, seat) => this.addReplica(partition, memberReplica(seat)),
       boundClock: (wallMs) => logClock.bound(wallMs),
+      heardTime: (logMs) => {
+        logClock.reach(logMs);
+        for (const partition of this.partitions) partition.heardTime(logMs);
+      },
     });
   }
 

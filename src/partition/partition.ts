@@ -284,6 +284,11 @@ export class Partition implements Proposing {
     return this.#leadership === undefined ? this.#followedLine : this.#parts.logClock;
   }
 
+  /** Corrects a follower's estimate, which in an idle partition follows its own clocks. */
+  heardTime(logMs: number): void {
+    this.#followed.stamped(logMs, this.#followed.moment(), true);
+  }
+
   get #stamps(): Stamps {
     return this.#leadership === undefined ? unstamped : this.#parts.logClock;
   }
@@ -544,7 +549,7 @@ export class Partition implements Proposing {
     idRoom.note(this.id, this.stack.once.bytes);
     this.#barriers.applied(this.#moment.position);
     if (this.#leadership === undefined && this.#apply.stampMs > 0)
-      this.#followed.stamped(this.#apply.stampMs, this.#followed.moment(), true);
+      this.heardTime(this.#apply.stampMs);
     if (this.#writersSeen === this.#writers.changes) return;
     this.#writersSeen = this.#writers.changes;
     const before = this.#outbox.writer;

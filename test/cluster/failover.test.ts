@@ -1,6 +1,7 @@
 /** The table "Failover" of docs/cluster.md, by a virtual clock. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { type Machine, type Machines, threeNodes } from "./machines.ts";
 
@@ -182,6 +183,24 @@ suite("cluster: failover", () => {
     assert.equal(leased(a), 1);
     b.clock.jumpWall(86_400_000);
     await world.within(3_000, () => leased(a) === 0);
+  });
+
+  // Else a lease seems over when it arrives, and its task is returned without end.
+  test("all nodes tell one log time, whatever the clocks of leaders and followers show", async () => {
+    const { world, a, b, c } = await threeNodes();
+    const spreadMs = (): number => {
+      const times = [a, b, c].flatMap(({ node }) => node.partitions.map(({ time }) => time.now()));
+      return Math.max(...times) - Math.min(...times);
+    };
+    c.clock.jumpWall(3_600_000);
+    await world.within(1_000, () => spreadMs() < 100);
+    b.clock.jumpWall(-3_600_000);
+    must(a.node.groups[1]).transferLeadership(must(b.node.groups[1]).raft.id);
+    await world.within(1_000, () => must(b.node.partitions[1]).ledTerm > 0);
+    a.clock.jumpWall(60_000);
+    await world.pass(1_500);
+    assert.ok(a.node.requests.logTimeMs >= a.clock.wallMs() - 100);
+    assert.ok(spreadMs() < 100, `${spreadMs()} ms apart`);
   });
 
   test("P8: the log is kept for a dead node up to a bound; then that node gets a checkpoint", async () => {
