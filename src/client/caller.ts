@@ -331,7 +331,12 @@ export function isTriedAgain(error: unknown): error is TrubaError {
 /** Whether a write failed because its value is invalid, or because there is no room for it. */
 export function isUnstorable(error: unknown): boolean {
   if (!(error instanceof TrubaError)) return true;
-  return unstorable.has(refusedCode(error));
+  return isNodeFull(error) || invalid.has(refusedCode(error));
+}
+
+export function isNodeFull(error: unknown): boolean {
+  const code = error instanceof TrubaError ? refusedCode(error) : undefined;
+  return code === "DISKFULL" || code === "MEMORYFULL";
 }
 
 /** The error's code; of a group, that of the operation that was refused. */
@@ -339,13 +344,7 @@ export function refusedCode(error: TrubaError): string | undefined {
   return error.code === "EXECABORT" ? (error.cause as GroupRefusal | undefined)?.code : error.code;
 }
 
-const unstorable: ReadonlySet<string | undefined> = new Set([
-  "BADVALUE",
-  "TOOLARGE",
-  "SESSIONTOOLONG",
-  "DISKFULL",
-  "MEMORYFULL",
-]);
+const invalid: ReadonlySet<unknown> = new Set(["BADVALUE", "TOOLARGE", "SESSIONTOOLONG"]);
 
 /** The change may have happened: version 0.3.0 says STOPPED if it is written but not final. */
 const openOutcomes: ReadonlySet<ErrorCode> = new Set(["UNKNOWNOUTCOME", "STOPPED"]);

@@ -3,7 +3,7 @@ import { TrubaError } from "../base/errors.ts";
 import type { DeliveredSession } from "../protocol/requests.ts";
 import type { HandlerContext } from "./attempt.ts";
 import type { BackoffOptions } from "./backoff.ts";
-import { isUnstorable } from "./caller.ts";
+import { isNodeFull } from "./caller.ts";
 import type { Duration } from "./duration.ts";
 import type { Running } from "./feed-reader.ts";
 import { HandlerPool } from "./handler-pool.ts";
@@ -197,15 +197,17 @@ export class Handling<In, Out> extends HandlerPool<Session<never, unknown>> {
   async #apply(session: Session<In, Out>, held: HeldSession, answer: Answer<In>): Promise<void> {
     const { keeper, values } = this.#parts;
     const { write, end } = answer;
-    try {
-      if (end !== undefined) {
-        const last = write && { how: write.how, data: await values.encode(write.record) };
-        held.mustBeHeld();
-        await keeper.finish(held, end, last);
-      } else if (write !== undefined) await session[write.how](write.record);
-    } catch (cause) {
-      throw write !== undefined && isUnstorable(cause) ? new Unstored(cause) : cause;
-    }
+    const send = async (): Promise<unknown> => {
+      if (end === undefined) return write && session[write.how](write.record);
+      const last = write && { how: write.how, data: await values.encode(write.record) };
+      held.mustBeHeld();
+      return keeper.finish(held, end, last);
+    };
+    const onFull = (error: unknown, tries: number): void => {
+      if (!this.isTaking) throw error;
+      if (tries === 1) this.report(error, session, { session: session.id });
+    };
+    await (write === undefined ? send() : keeper.recordStep(held, send, onFull));
   }
 
   async #putOff(held: HeldSession, delivered: DeliveredSession, failure: unknown): Promise<void> {
@@ -213,8 +215,8 @@ export class Handling<In, Out> extends HandlerPool<Session<never, unknown>> {
     const { keeper } = this.#parts;
     const afterMs = this.backoff.delayMs(keeper.failureNumber(delivered));
     if (failure instanceof Unstored) await keeper.failToStore(held, afterMs, failure.cause);
-    // A handler that the end of the database interrupted has not failed.
-    else if (this.isClosed) await keeper.release(held);
+    // A step that a stop has interrupted has not failed.
+    else if (this.isClosed || (!this.isTaking && isNodeFull(failure))) await keeper.release(held);
     else await keeper.fail(held, afterMs, failure);
   }
 }

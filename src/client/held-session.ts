@@ -14,8 +14,9 @@ import type {
   VerbOf,
   WaitingSignal,
 } from "../protocol/requests.ts";
-import { type Caller, refusedCode, type WriteOptions } from "./caller.ts";
-import type { Answer } from "./next-operation.ts";
+import { pause } from "./backoff.ts";
+import { type Caller, isNodeFull, isUnstorable, refusedCode, type WriteOptions } from "./caller.ts";
+import { type Answer, Unstored } from "./next-operation.ts";
 import type { Traced } from "./traced-caller.ts";
 
 /** `held` alone can be written to. `grouped`: an atomic group is about to end it. */
@@ -23,6 +24,7 @@ export type SessionFate = "held" | "grouped" | "deleted" | "stored" | "lost";
 
 /** Signs of life per silence period of a kind. */
 export const signsInSilence = 3;
+const fullNodeRetryMs = 500;
 
 /** A record that is written together with the end of a delivery. */
 export interface LastRecord {
@@ -176,6 +178,26 @@ export class SessionKeeper {
   ): Promise<unknown> {
     const written = last && { records: [last.data], replace: last.how === "replace" };
     return this.#leave(held, { ...written, next: "sleep", afterMs }, inTraceOf(held, options));
+  }
+
+  /**
+   * Writes the record of a step that is done. While the node is full the session is kept and the
+   * write is retried, unless `onFull` throws. Rejects with {@link Unstored} if the record is invalid.
+   */
+  async recordStep(
+    held: HeldSession,
+    write: () => Promise<unknown>,
+    onFull?: (error: unknown, tries: number) => void,
+  ): Promise<void> {
+    for (let tries = 1; ; tries++) {
+      try {
+        return void (await write());
+      } catch (error) {
+        if (!isNodeFull(error)) throw isUnstorable(error) ? new Unstored(error) : error;
+        onFull?.(error, tries);
+      }
+      await pause(this.caller.clock, fullNodeRetryMs, held.signal);
+    }
   }
 
   /** Which failure in a row the end of this delivery would be, for the back-off. */

@@ -3,7 +3,7 @@
  * delivery, so a node that has lost the session changes nothing.
  */
 import { TrubaError } from "../base/errors.ts";
-import { type Caller, isUnstorable } from "../client/caller.ts";
+import type { Caller } from "../client/caller.ts";
 import type { Subscription, SubscriptionSink } from "../client/channel.ts";
 import {
   type HeldSession,
@@ -88,13 +88,12 @@ export class SessionCourier implements Courier<DeliveredSession> {
           new TrubaError("FENCED", "the handler has taken the session over"),
         );
       const { write, end } = readNextStep(reply);
-      try {
-        if (end !== undefined)
-          await keeper.finish(held, end, write && { how: write.how, data: write.record });
-        else if (write !== undefined) await keeper[write.how](held, write.record);
-      } catch (cause) {
-        throw write !== undefined && isUnstorable(cause) ? new Unstored(cause) : cause;
-      }
+      const last = write && { how: write.how, data: write.record };
+      const send = async (): Promise<unknown> =>
+        end === undefined
+          ? last && keeper[last.how](held, last.data)
+          : keeper.finish(held, end, last);
+      await (last === undefined ? send() : keeper.recordStep(held, send));
       if (write?.how === "replace") records.length = 0;
       if (write !== undefined) records.push(jsonBytes(write.record));
     }

@@ -129,7 +129,10 @@ for (const source of ["tasks", "sessions"] as const) {
         await until(() => !work.status().up, "they have opened the breaker");
         await work.add(...numbers(3));
         await until(() => work.done.length === 3, "the good jobs are done", 15_000);
-        await until(async () => (await work.all("dead")).length === 6, "all are dead", 15_000);
+        // The breaker may have opened before the last bad job was sent.
+        const areDead = () =>
+          work.add("good").then(async () => (await work.all("dead")).length === 6);
+        await until(areDead, "all are dead", 15_000);
         for (const dead of await work.all("dead")) assert.match(must(dead.reason), reason);
       });
     }
