@@ -182,7 +182,7 @@ export class SessionKeeper {
 
   /**
    * Writes the record of a step that is done. While the node is full the session is kept and the
-   * write is retried, unless `onFull` throws. Rejects with {@link Unstored} if the record is invalid.
+   * write is retried, unless `onFull` throws. An invalid record rejects with {@link Unstored}.
    */
   async recordStep(
     held: HeldSession,
