@@ -11,6 +11,7 @@ suite("kill -9 under mixed load", { skip: notBuilt }, () => {
     using directory = new TemporaryDirectory();
     const summary = await runCrashRounds({
       rounds: 20,
+      runsAtLeast: 2,
       seed,
       directory: directory.path,
       loadMaxMs: 1_200,
