@@ -37,7 +37,7 @@ export interface Heartbeat {
   readonly clusterId?: string;
   /** Whether this node takes writes now. */
   readonly ready?: boolean;
-  /** Over RESP: the feature level that this node has applied. Version 0.4.0 does not send it. */
+  /** The feature level that this node has applied. Version 0.4.0 does not send it. */
   readonly level?: number;
   readonly warning?: string;
 }

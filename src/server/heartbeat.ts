@@ -26,6 +26,7 @@ export function heartbeatOf({ node, advertised }: ServerContext, own = advertise
     ...(warning === undefined ? {} : { warning }),
     clusterId: node.identity.clusterId,
     ready: unready(node) === undefined,
+    level: node.requests.level,
   };
 }
 

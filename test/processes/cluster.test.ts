@@ -46,7 +46,8 @@ suite("three nodes, asked at a follower", { skip: notBuilt }, () => {
       (JSON.parse(status.stdout) as { heartbeat: unknown }).heartbeat,
     ] as Heartbeat[]) {
       const { timeMs: _, clusterId: __, ...rest } = heartbeat;
-      assert.deepEqual(rest, { cluster: "Truba", nodes, replicationFactor: 3, ready: true });
+      const expected = { cluster: "Truba", nodes, replicationFactor: 3, ready: true, level: 2 };
+      assert.deepEqual(rest, expected);
     }
     const place = { slot: 12_182, partition: 2, nodes };
     await using db = await connect(`${follower.address}, ${cluster.node(1).address}`);

@@ -56,9 +56,8 @@ export const nodeCommands: readonly Command[] = [
     ...facts,
     name: "HEARTBEAT",
     since: "0.1.0",
-    help: "The nodes that are up with their roles, the replication factor, log time, a warning if there is one, and whether this node is ready.",
-    run: (_call, { context, local }, reply) =>
-      writeResponse({ ...heartbeatOf(context, local), level: context.node.requests.level }, reply),
+    help: "The nodes that are up with their roles, the replication factor, log time, a warning if there is one, whether this node is ready, and its feature level.",
+    run: (_call, { context, local }, reply) => writeResponse(heartbeatOf(context, local), reply),
   },
   {
     ...facts,

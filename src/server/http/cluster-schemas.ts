@@ -22,6 +22,7 @@ export const heartbeatSchema = object({
   warning: text({ description: "set while nodes are missing" }).optional(),
   clusterId: clusterIdSchema,
   ready: flag("whether this node takes writes"),
+  level: count({ description: "the feature level that this node has applied", example: 2 }),
 });
 
 export const placeSchema = object({
