@@ -132,7 +132,7 @@ suite("tools", { skip: notBuilt }, () => {
     );
     assert.match(
       (await nc("HEARTBEAT\n")).stdout,
-      /^\{"cluster":"Truba".*"replicationFactor":1,"timeMs":\d+,"clusterId":"\w{32}","ready":true\}$/m,
+      /^\{"cluster":"Truba".*"replicationFactor":1,"timeMs":\d+,"clusterId":"\w{32}","ready":true,"level":2\}$/m,
     );
     assert.equal((await nc("POST / HTTP/1.1\r\nHost: x\r\n\r\n")).stdout, "");
   });
