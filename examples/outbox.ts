@@ -37,7 +37,7 @@ for (let i = 0; i < Number(count); i++) {
 console.log(`queued ${count} orders`);
 
 await using _worker = db.queue(orders).work({ concurrency: 8 }, async (task) => {
-  const order = task.json<Order>();
+  const order = task.json() as Order;
   const shipment = await db.sessions(shipments).new(`order ${order.key}`, { tag: "shop" });
   await db.atomic((group) => {
     group.ack(task);

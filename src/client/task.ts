@@ -105,11 +105,11 @@ export class Task<Out> implements AsyncDisposable {
    *
    * ```ts
    * await mails.push({ to: "ann" });
-   * mails.work((task) => send(task.json<{ to: string }>().to));
+   * mails.work((task) => send((task.json() as { to: string }).to));
    * ```
    */
-  json<T = unknown>(): T {
-    return jsonOf(this.#held.payload) as T;
+  json(): unknown {
+    return jsonOf(this.#held.payload);
   }
 
   /** Its number, the same in every delivery. */

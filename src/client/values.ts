@@ -20,7 +20,7 @@ export interface ReadableValue {
   /** The value as UTF-8 text. */
   text(): string;
   /** The value parsed as JSON, without a check of its type. */
-  json<T = unknown>(): T;
+  json(): unknown;
 }
 
 const encoder = new TextEncoder();
