@@ -123,16 +123,16 @@ for (const source of ["tasks", "sessions"] as const) {
       ["timeouts", undefined, /took longer/],
     ] as const) {
       test(`${what} for six jobs count, and do not stall the good ones`, async () => {
-        await using work = await workWorld(source, 3, { timeout: "300ms" });
-        work.serve((text) => (text === "bad" ? answer : 200));
+        // A timeout among the 503s would be another trouble, which needs a later success.
+        const settings: Settings = answer === undefined ? { timeout: "300ms" } : {};
+        await using work = await workWorld(source, 3, settings);
         await work.add(...Array<string>(6).fill("bad"));
+        await until(() => work.here.inbox.length >= 6, "all six are sent");
+        work.serve((text) => (text === "bad" ? answer : 200));
         await until(() => !work.status().up, "they have opened the breaker");
         await work.add(...numbers(3));
         await until(() => work.done.length === 3, "the good jobs are done", 15_000);
-        // The breaker may have opened before the last bad job was sent.
-        const areDead = () =>
-          work.add("good").then(async () => (await work.all("dead")).length === 6);
-        await until(areDead, "all are dead", 15_000);
+        await until(async () => (await work.all("dead")).length === 6, "all are dead", 15_000);
         for (const dead of await work.all("dead")) assert.match(must(dead.reason), reason);
       });
     }
