@@ -1,5 +1,4 @@
 /** The configuration's part for other nodes: how they are reached, and how they are recognised. */
-import type { Environment } from "../base/environment.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Address } from "../base/network.ts";
 import { NodeNetwork } from "../base/node-network.ts";
@@ -8,14 +7,10 @@ import type { TlsFiles } from "../base/node-tls.ts";
 import { addressText } from "../client/addresses.ts";
 import type { ClusterOptions } from "../cluster/cluster-parts.ts";
 import { isWildcard } from "../cluster/join.ts";
-import { defaultDocument } from "../documents/document-name.ts";
-import { type ClusterPeers, Links } from "../documents/links/links.ts";
-import type { Node } from "../node/node.ts";
 import { Access, type TokenSettings, hashOf, isLoopback } from "../server/access.ts";
-import { documentUpgrades } from "../server/websocket/document-upgrades.ts";
-import { Upgrades } from "../server/websocket/upgrades.ts";
 import { WebSocketDialer } from "../server/websocket/web-socket-dialer.ts";
 import type { LoadedConfiguration } from "./configuration.ts";
+import type { DocumentDialers } from "./document-links.ts";
 import { knownAuthorities } from "./known-authorities.ts";
 import type { OptionValues } from "./options.ts";
 
@@ -67,44 +62,21 @@ function allTokens({ sections, clusterSecret }: LoadedConfiguration): readonly T
   return [{ name: "cluster", role: "peer", sha256 }, ...sections.tokens];
 }
 
-/** Links to configured peers and to members. Nothing is dialed before `Links.start`. */
-export function documentLinks(
-  node: Node,
-  { clock, random, logger }: Environment,
+/** The dialers of document links. The cluster's secret is shown to members only. */
+export function documentDialers(
   { documentPeers: peers = [] }: OptionValues,
   { peerToken: token, clusterSecret, tls }: LoadedConfiguration,
-): { readonly links: Links; readonly upgrades: Upgrades } {
+  logger: Logger,
+): DocumentDialers {
   const exposed = peers.filter((peer) => !peer.tls && !isLoopback(peer.host));
   if (token !== undefined && exposed.length > 0) {
     const names = exposed.map(({ text }) => text);
     logger.warn({ peers: names }, "the token for peers crosses the network in the clear");
   }
   const trust = tls && peerTrust(tls);
-  const dialer = new WebSocketDialer({ token, trust });
-  const cluster = {
-    // The cluster's secret is shown to no other peer.
-    dialer: new WebSocketDialer({ token: clusterSecret ?? token, trust }),
-    members: () =>
-      node.store?.documentRefusal === undefined ? otherMembers(node, tls !== undefined) : [],
+  return {
+    peers: new WebSocketDialer({ token, trust }),
+    members: new WebSocketDialer({ token: clusterSecret ?? token, trust }),
+    usesTls: tls !== undefined,
   };
-  const links = new Links({
-    exchange: node.documents,
-    dialer,
-    clock,
-    random,
-    logger,
-    peers,
-    cluster,
-  });
-  const upgrades = new Upgrades({ routes: documentUpgrades(links), clock, logger });
-  return { links, upgrades };
-}
-
-/** Those that have an HTTP port. All nodes of a cluster speak TLS, or none. */
-function otherMembers({ cluster }: Node, tls: boolean): ReturnType<ClusterPeers["members"]> {
-  return cluster.nodes().flatMap(({ isSelf, name, http }) => {
-    if (isSelf || http === undefined) return [];
-    const peer = { ...http, tls, document: defaultDocument, text: addressText(http) };
-    return [{ source: name, peer }];
-  });
 }

@@ -29,12 +29,18 @@ import { HttpPort } from "../server/http/http-port.ts";
 import { connectionBounds, openFilesMax } from "../server/open-files.ts";
 import { processFacts } from "../server/process-facts.ts";
 import { ServerContext } from "../server/server-context.ts";
-import { advertisedHttp, clientAccess, clusterOptions, documentLinks } from "./cluster-options.ts";
+import {
+  advertisedHttp,
+  clientAccess,
+  clusterOptions,
+  documentDialers,
+} from "./cluster-options.ts";
 import {
   type LoadedConfiguration,
   badConfigurationExitCode,
   processConfiguration,
 } from "./configuration.ts";
+import { documentLinks } from "./document-links.ts";
 import { createLogger } from "./log.ts";
 import { endOfCertificate } from "./named-files.ts";
 import { nodeDeliveries } from "./node-deliveries.ts";
@@ -140,7 +146,8 @@ async function serve(parts: {
   const port = new ClientPort(context, new CommandIndex(commandTable()), encryption);
   const origins = values.httpOrigins ?? [];
   const freeBytes = (): number => environment.files.freeBytesSync(values.data);
-  const { links, upgrades } = documentLinks(node, environment, values, loaded);
+  const dialers = documentDialers(values, loaded, logger);
+  const { links, upgrades } = documentLinks(node, environment, values, dialers);
   const http =
     values.http === "off"
       ? undefined

@@ -33,6 +33,10 @@ export interface KnownNode extends Build {
   readonly term: number;
   /** Committed entries, of all partitions, that it had not applied when it last said so. */
   readonly lag: number;
+  /** Its name as an author of documents. It differs from `name` if an earlier member had that. */
+  readonly source: string;
+  /** Set while the member is being removed: the step that its removal waits for, as a phrase. */
+  readonly removal?: string | undefined;
 }
 
 /** A node's connection to the database that holds its log. */
@@ -52,6 +56,12 @@ export interface Upgrade {
   readonly level: number;
   /** Names of dead members whose version does not matter. */
   readonly without: readonly string[];
+}
+
+export interface Removal {
+  readonly name: string;
+  /** Allows a removal that leaves fewer voters. */
+  readonly force: boolean;
 }
 
 export interface ClusterView {
@@ -78,4 +88,10 @@ export interface ClusterView {
    * the TrubaError of a write.
    */
   agreeOnLevel(upgrade: Upgrade): Promise<void>;
+  /**
+   * Begins a removal, which cannot be cancelled, and resolves with the member's node id once that
+   * is durable. The removal is complete when {@link nodes} no longer lists the id. May be repeated
+   * meanwhile. Rejects as `checkRemoval` throws, or with the TrubaError of a write.
+   */
+  removeMember(removal: Removal): Promise<number>;
 }

@@ -3,10 +3,11 @@ import { must } from "../base/assert.ts";
 import { buildOf } from "../base/feature-level.ts";
 import type { Address } from "../base/network.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
-import type { ClusterView, KnownNode, Upgrade } from "./cluster-view.ts";
+import type { ClusterView, KnownNode, Removal, Upgrade } from "./cluster-view.ts";
 import { sectionKinds } from "./frames.ts";
 import { readRoster } from "./messages.ts";
 import type { Peers } from "./peers.ts";
+import { checkRemoval } from "./removal-check.ts";
 import { type NodeFacts, type Roster, factorOf, levelOf, memberOf } from "./roster.ts";
 import type { Seats } from "./seats.ts";
 import { type Statuses, lagOf } from "./statuses.ts";
@@ -66,11 +67,13 @@ export class RosterView implements ClusterView {
       const isSelf = node === facts.node;
       const isUp = isSelf || statuses.isUp(node);
       const reported = isSelf ? facts : this.factsOf(member);
-      const { name, address, http } = reported;
+      const { name, source = name, address, http } = reported;
       const { version, maxLevel } = buildOf(reported);
       return {
         node,
         name,
+        source,
+        removal: roster.leaving?.includes(node) ? "waiting for its votes to move" : undefined,
         address: given(address),
         http: given(http),
         version,
@@ -123,6 +126,17 @@ export class RosterView implements ClusterView {
       const leaving = new Set([...(roster.leaving ?? []), ...checkUpgrade(this.nodes(), upgrade)]);
       return { level: upgrade.level, leaving: [...leaving] };
     });
+  }
+
+  async removeMember(removal: Removal): Promise<number> {
+    const check = (): number => checkRemoval(this.#parts.seats.roster, this.nodes(), removal);
+    let node = 0;
+    if (this.#parts.seats.isAlone) check();
+    await this.#change(({ leaving = [] }) => {
+      node = check();
+      return leaving.includes(node) ? undefined : { leaving: [...leaving, node] };
+    });
+    return node;
   }
 
   /** Commits a change to the newest roster; retries if another change comes first. */

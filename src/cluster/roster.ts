@@ -17,6 +17,8 @@ export interface NodeFacts extends Partial<Build> {
   readonly address: Address;
   /** {@link noAddress} where it serves no HTTP. */
   readonly http: Address;
+  /** Its name as an author of documents; absent: its name. */
+  readonly source?: string | undefined;
 }
 
 export interface Member extends NodeFacts {
@@ -35,7 +37,7 @@ export interface Roster {
   readonly members: readonly Member[];
   /** The cluster's feature level; absent: 1. It is raised here first, then in each partition. */
   readonly level?: number;
-  /** Node ids of dead members that an upgrade was finished without. */
+  /** Node ids of members that are being removed. */
   readonly leaving?: readonly number[];
 }
 

@@ -99,8 +99,8 @@ export class StoreNodes implements ClusterView, NodeWatch {
     const { ageMs, startedMs: _, ...facts } = member;
     const isSelf = facts.node === this.#parts.node;
     const isUp = isSelf || ageMs + this.#sinceReadMs <= limits.peerSilenceMaxMs;
-    const { address, http } = facts;
-    return { ...facts, ...buildOf(facts), address, http, isSelf, isUp, votes: false };
+    const { name: source, address, http } = facts;
+    return { ...facts, ...buildOf(facts), source, address, http, isSelf, isUp, votes: false };
   }
 
   holders(): readonly KnownNode[] {
@@ -113,6 +113,11 @@ export class StoreNodes implements ClusterView, NodeWatch {
 
   setReplicationFactor(): Promise<void> {
     const text = `the log is in ${this.#parts.store.name}: replication is set up there`;
+    return Promise.reject(new TrubaError("BADVALUE", text));
+  }
+
+  removeMember(): Promise<number> {
+    const text = `the log is in ${this.#parts.store.name}: an instance leaves when it is stopped`;
     return Promise.reject(new TrubaError("BADVALUE", text));
   }
 

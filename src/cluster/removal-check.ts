@@ -1,0 +1,49 @@
+/** Decides whether a member may be removed. Pure. */
+import { TrubaError } from "../base/errors.ts";
+import { firstLevel } from "../base/feature-level.ts";
+import { shown } from "../base/shown-value.ts";
+import type { KnownNode, Removal } from "./cluster-view.ts";
+import { type Roster, levelOf, votersWanted } from "./roster.ts";
+
+type Candidate = Pick<KnownNode, "node" | "name" | "isUp">;
+
+/**
+ * Returns the member's node id. Throws TrubaError BADVALUE for an unknown name, NOTSUPPORTED before
+ * feature level 2, and BADCHANGE for a removal that would lose data, the majority or voters.
+ */
+export function checkRemoval(
+  roster: Roster,
+  members: readonly Candidate[],
+  { name, force }: Removal,
+): number {
+  const isLeaving = ({ node }: Candidate): boolean => roster.leaving?.includes(node) === true;
+  const named = members.filter((member) => member.name === name);
+  // A member that is being replaced shares its name with its successor, which is not meant.
+  const member = named.find(isLeaving) ?? named[0];
+  if (member === undefined) {
+    const names = members.map((each) => each.name).join(", ");
+    throw new TrubaError("BADVALUE", `name is ${shown(name)}; the members are ${names}`);
+  }
+  if (isLeaving(member)) return member.node;
+  if (levelOf(roster) === firstLevel) {
+    const text = `removing a member needs feature level 2; upgrade all nodes, then run "truba upgrade finish"`;
+    throw new TrubaError("NOTSUPPORTED", text);
+  }
+  const before = members.filter((each) => !isLeaving(each));
+  const after = before.filter((each) => each !== member);
+  if (after.length === 0)
+    throw new TrubaError("BADCHANGE", `${name} is the last member, and holds the only data`);
+  const votersOf = ({ length }: readonly Candidate[]): number =>
+    Math.min(votersWanted(roster), (length - 1) | 1);
+  const voters = votersOf(after);
+  const down = after.filter(({ isUp }) => !isUp).map((each) => each.name);
+  if (2 * (after.length - down.length) <= voters) {
+    const text = `without ${name} no majority would be running; first start or remove ${down.join(", ")}`;
+    throw new TrubaError("BADCHANGE", text);
+  }
+  if (voters < votersOf(before) && !force) {
+    const text = `without ${name} the number of voters falls from ${votersOf(before)} to ${voters}, so fewer failures are tolerated; add a node first, or use --force`;
+    throw new TrubaError("BADCHANGE", text);
+  }
+  return member.node;
+}
