@@ -13,7 +13,7 @@ import { bytesText } from "./documents/words.js";
  *   nextPushedAtMs: number }} Queue
  * @typedef {{ kind: string, closed: boolean, active: number, stored: number, dead: number }} Kind
  * @typedef {{ name: string, address: string, http?: string, role: string, self: boolean,
- *   up: boolean, votes: boolean, term: number, lag: number }} Member
+ *   up: boolean, votes: boolean, term: number, lag: number, removal?: string }} Member
  * @typedef {object} Status
  * @property {string} cluster
  * @property {string} node
@@ -270,7 +270,7 @@ function showNodes({ nodes }) {
     "nodes",
     nodes.map((node) => [
       { text: node.self ? `${node.name} (this one)` : node.name, heading: true },
-      { text: node.up ? node.role : "down", bad: !node.up },
+      { text: roleText(node), bad: !node.up },
       { text: node.votes ? "yes" : "no" },
       { text: node.address || "–" },
       { text: node.http ?? "–" },
@@ -278,6 +278,11 @@ function showNodes({ nodes }) {
       number(node.lag),
     ]),
   );
+}
+
+/** @param {Member} member */
+function roleText({ up, role, removal }) {
+  return `${up ? role : "down"}${removal === undefined ? "" : `, leaving: ${removal}`}`;
 }
 
 /** @param {Status} status */

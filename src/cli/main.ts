@@ -4,6 +4,7 @@ import { Command, CommanderError } from "@commander-js/extra-typings";
 import { systemErrorCode } from "../base/errors.ts";
 import { packageVersion } from "../server/package-root.ts";
 import { addBackupCommands } from "./backup-commands.ts";
+import { addClusterCommands } from "./cluster-commands.ts";
 import { badUsageExitCode, CommandFailure } from "./command-failure.ts";
 import { configurationFlags } from "./configuration-flags.ts";
 import { addDocCommands } from "./doc.ts";
@@ -80,6 +81,7 @@ withReachFlags(set).action(async (setting, value, options) => {
   await runSet(setting, value, options);
 });
 
+addClusterCommands(program);
 addBackupCommands(program);
 
 const finish = program

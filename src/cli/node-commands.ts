@@ -3,6 +3,7 @@ import { shown } from "../base/shown-value.ts";
 import { responseIn } from "../client/resp-responses.ts";
 import type { KeyPlace } from "../protocol/heartbeat.ts";
 import { RespError, type RespReply } from "../protocol/resp-reply.ts";
+import { factorWarning } from "../server/voter-warnings.ts";
 import { badUsage, CommandFailure } from "./command-failure.ts";
 import { cellText, jsonLine } from "./output.ts";
 import { refusalHint } from "./reach.ts";
@@ -18,7 +19,10 @@ export async function replyTo(command: readonly string[], flags: NodeFlags): Pro
 }
 
 /** A node's refusal, with the remedy. */
-export function failureOf({ code, text }: RespError, { address }: NodeFlags): CommandFailure {
+export function failureOf(
+  { code, text }: RespError,
+  { address }: Pick<NodeFlags, "address">,
+): CommandFailure {
   if (!text.startsWith("unknown command")) return new CommandFailure(text + refusalHint(code));
   return new CommandFailure(
     `the node at ${address} runs a version without this command; upgrade it first`,
@@ -48,6 +52,13 @@ export async function runSet(setting: string, value: string, options: NodeFlags)
     const text = `${shown(setting)} cannot be changed while a node runs; only ${changeable.join(", ")} can`;
     throw badUsage(text);
   }
-  await replyTo(["CONFIG", "SET", setting, value], options);
+  const commands = [["PING"], ["CONFIG", "SET", setting, value], ["TRUBA.NODES"]];
+  const replies = await askNode(options, commands);
+  // Version 0.3.0 does not know the last one.
+  const refusal = replies.slice(0, -1).find((reply) => reply instanceof RespError);
+  if (refusal !== undefined) throw failureOf(refusal, options);
   process.stdout.write(`${setting} is ${value} now\n`);
+  const members = replies.at(-1);
+  const warning = factorWarning(Number(value), Array.isArray(members) ? members.length : 1);
+  if (warning !== undefined) process.stderr.write(`truba: warning: ${warning}\n`);
 }

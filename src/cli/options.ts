@@ -141,7 +141,7 @@ const table = {
   replicationFactor: {
     ...whole({ min: 1, max: limits.replicationFactorMax }),
     argument: "N",
-    help: "copies of each partition that the cluster is to keep; without it as many as nodes have joined, at most 3",
+    help: "members that vote; with 1, no failure of that member is tolerated; without it as many as nodes have joined, at most 3",
   },
   partitions: {
     ...whole({ min: 1, max: limits.partitionsMaxCount }),

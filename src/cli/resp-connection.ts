@@ -94,8 +94,8 @@ export function reachOf(flags: NodeFlags): {
   };
 }
 
-/** A node answers the commands of {@link askNode} at once, whatever else it does. */
-const answerMaxMs = 5_000;
+/** A node answers most commands of {@link askNode} at once, whatever else it does. */
+const usualAnswerMaxMs = 5_000;
 
 /**
  * Sends AUTH, if there is a token, and the commands over a new connection. Resolves with a reply
@@ -104,6 +104,7 @@ const answerMaxMs = 5_000;
 export async function askNode(
   flags: NodeFlags,
   asked: readonly (readonly string[])[],
+  answerMaxMs = usualAnswerMaxMs,
 ): Promise<readonly RespReply[]> {
   const { network, address, login } = reachOf(flags);
   const commands = [...login, ...asked];

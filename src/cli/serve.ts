@@ -26,6 +26,7 @@ import { ClientPort } from "../server/client-port.ts";
 import { CommandIndex } from "../server/command-index.ts";
 import { commandTable } from "../server/command-table.ts";
 import { HttpPort } from "../server/http/http-port.ts";
+import { warnOfFactor } from "../server/members.ts";
 import { connectionBounds, openFilesMax } from "../server/open-files.ts";
 import { processFacts } from "../server/process-facts.ts";
 import { ServerContext } from "../server/server-context.ts";
@@ -186,6 +187,7 @@ async function serve(parts: {
     throw error;
   }
   warnOfUpgrade(node, logger);
+  warnOfFactor(context);
   deliveries.run();
   node.onFatal((error) => {
     running.failed = true;

@@ -36,10 +36,10 @@ export async function runStatus(options: NodeFlags): Promise<void> {
 
 async function readStatus(options: NodeFlags): Promise<NodeReport> {
   const given = options.address;
-  const commands = [["INFO"], ["HEARTBEAT"], ["TRUBA.DIGEST"], ["TRUBA.NODES"]];
+  const commands = [["INFO"], ["HEARTBEAT"], ["TRUBA.DIGEST"], ["TRUBA.NODES"], ["TRUBA.MEMBERS"]];
   const replies = await askNode(options, commands);
-  // Version 0.3.0 does not know the last one.
-  for (const [at, reply] of replies.slice(0, -1).entries()) {
+  // Version 0.3.0 does not know the last two, and 0.4.0 the last one.
+  for (const [at, reply] of replies.slice(0, -2).entries()) {
     if (!(reply instanceof RespError)) continue;
     const answer = shown(`${reply.code} ${reply.text}`);
     const hint = refusalHint(reply.code);
@@ -47,7 +47,8 @@ async function readStatus(options: NodeFlags): Promise<NodeReport> {
     const [command] = commands.at(at - replies.length) ?? ["AUTH"];
     throw new CommandFailure(`${given} answers ${command} with ${answer}: it is no node`);
   }
-  const [info = null, heartbeat = null, digests = null, nodes] = replies.slice(-commands.length);
+  const [info = null, heartbeat = null, digests = null, ...lists] = replies.slice(-commands.length);
+  const nodes = lists.findLast(Array.isArray);
   const status = {
     address: given,
     info: infoOf(info),
@@ -147,6 +148,8 @@ function statusText({ address, info, heartbeat, nodes, partitions }: NodeReport)
   const { warning } = heartbeat;
   if (typeof warning === "string") pairs.push(["Warning", warning]);
   if (info["truba_upgrade"] !== undefined) pairs.push(["Upgrade", info["truba_upgrade"]]);
+  for (const { name, removal } of nodes)
+    if (removal !== undefined) pairs.push(["Leaving", `${name}: ${removal}`]);
   return pairsText(pairs) + (nodes.length > 1 ? `\n${nodesText(nodes)}` : "");
 }
 
@@ -185,10 +188,10 @@ function roleText(led: number, all: number): string {
 function nodesText(nodes: readonly ClusterMemberStatus[]): string {
   return tableText(
     ["node", "address", "role", "votes", ...numberColumns("term", "lag"), "version"],
-    nodes.map(({ name, address, up, role, votes, term, lag, version = "" }) => [
+    nodes.map(({ name, address, up, role, votes, term, lag, version = "", removal }) => [
       name,
       address || "-",
-      up ? role : "down",
+      `${up ? role : "down"}${removal === undefined ? "" : ", leaving"}`,
       votes ? "yes" : "no",
       String(term),
       String(lag),

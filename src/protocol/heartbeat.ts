@@ -23,12 +23,16 @@ export interface ClusterMemberStatus extends ListedNode {
   readonly version?: string;
   /** The highest feature level that it supports. */
   readonly maxLevel?: number;
+  /** Since 0.5.0. Unique, unlike the name, which a wiped node shares with its predecessor. */
+  readonly id?: number;
+  /** Set while the member is being removed: the step that its removal waits for. */
+  readonly removal?: string;
 }
 
 /** The answer to HEARTBEAT. */
 export interface Heartbeat {
   readonly cluster: string;
-  /** The nodes that are up, in the order of joining, this one included. */
+  /** The nodes that are up and not leaving, in the order of joining, this one included. */
   readonly nodes: readonly ListedNode[];
   readonly replicationFactor: number;
   /** Log time, ms since 1970: leases end by it. */

@@ -11,6 +11,7 @@ import { documentCommands } from "./commands/documents.ts";
 import { functionCommands } from "./commands/functions.ts";
 import { infoCommand } from "./commands/info.ts";
 import { keyspaceCommands } from "./commands/keyspace.ts";
+import { memberCommands } from "./commands/members.ts";
 import { nodeCommands } from "./commands/nodes.ts";
 import { recordReads } from "./commands/record-reads.ts";
 import { manyKeyWrites, recordWrites, setCommand } from "./commands/record-writes.ts";
@@ -46,6 +47,7 @@ export function commandTable(): readonly Command[] {
     configCommand,
     ...serverCommands,
     ...nodeCommands,
+    ...memberCommands,
     backupCommand,
     finishUpgradeCommand,
     clusterCommand,

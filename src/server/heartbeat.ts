@@ -1,13 +1,14 @@
 /** A node's answers about its cluster and its own readiness: from memory, without a majority. */
 import { TrubaError } from "../base/errors.ts";
-import type { KnownNode } from "../cluster/cluster-view.ts";
 import { growths } from "../machines/growth.ts";
 import { errorOf } from "../machines/outcome.ts";
 import { listedNode } from "../node/key-place.ts";
 import type { Node } from "../node/node.ts";
-import { type Heartbeat, type ClusterMemberStatus, sizeWarning } from "../protocol/heartbeat.ts";
+import { type Heartbeat, sizeWarning } from "../protocol/heartbeat.ts";
 import { databaseWarning } from "./database-state.ts";
+import { isStaying } from "./members.ts";
 import type { ServerContext } from "./server-context.ts";
+import { votersWarning } from "./voter-warnings.ts";
 
 export function heartbeatOf({ node, advertised }: ServerContext, own = advertised): Heartbeat {
   const { replicationFactor } = node.cluster;
@@ -20,7 +21,7 @@ export function heartbeatOf({ node, advertised }: ServerContext, own = advertise
     votersWarning(members, replicationFactor);
   return {
     cluster: node.identity.clusterName,
-    nodes: up.map((known) => listedNode(known, own)),
+    nodes: up.filter(isStaying).map((known) => listedNode(known, own)),
     replicationFactor,
     timeMs: node.requests.logTimeMs,
     ...(warning === undefined ? {} : { warning }),
@@ -28,17 +29,6 @@ export function heartbeatOf({ node, advertised }: ServerContext, own = advertise
     ready: unready(node) === undefined,
     level: node.requests.level,
   };
-}
-
-/** All members in the order of joining, dead ones included. */
-export function membersOf(
-  { node, advertised }: ServerContext,
-  own = advertised,
-): readonly ClusterMemberStatus[] {
-  return node.cluster.nodes().map((known) => {
-    const { isSelf: self, isUp: up, votes, term, lag, version, maxLevel } = known;
-    return Object.assign(listedNode(known, own), { self, up, votes, term, lag, version, maxLevel });
-  });
 }
 
 /** Why the node is not ready, if so: it, or one of its partitions, takes no requests. */
@@ -67,14 +57,4 @@ export function unready(node: Node): TrubaError | undefined {
 
 export function stopping(): TrubaError {
   return new TrubaError("SHUTTINGDOWN", "the node is stopping", { retryAfterMs: 1_000 });
-}
-
-function votersWarning(members: readonly KnownNode[], factor: number): string | undefined {
-  const voters = members.filter(({ votes }) => votes);
-  const up = voters.filter(({ isUp }) => isUp).length;
-  if (voters.length > 0 && up * 2 <= voters.length)
-    return `a majority is missing: ${up} of ${voters.length} voting nodes can be reached`;
-  if (voters.length === 1 && members.length === 2 && factor > 1)
-    return `of two nodes only ${voters[0]?.name} votes, and writes stop if it dies; add a third`;
-  return undefined;
 }

@@ -12,6 +12,7 @@ import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { type Call, integerOf, quoted } from "../call.ts";
 import type { PlainCommand } from "../command.ts";
 import { unready } from "../heartbeat.ts";
+import { isStaying } from "../members.ts";
 import { writeResponse } from "../resp/response-writer.ts";
 import type { RespClient } from "../resp/resp-client.ts";
 import type { ServerContext } from "../server-context.ts";
@@ -24,12 +25,12 @@ interface ShardNode extends Address {
   readonly known: KnownNode;
 }
 
-/** The members that have a client port, the master first. */
+/** This node, and the members that have a client port and are not leaving; the master first. */
 function shardOf({ node }: ServerContext, local: Address): readonly ShardNode[] {
   const leader = node.cluster.holders(0)[0]?.node;
   const rank = ({ known }: ShardNode): number => (known.node === leader ? 0 : known.isUp ? 1 : 2);
   const shard = node.cluster.nodes().flatMap((known) => {
-    const address = known.isSelf ? local : known.address;
+    const address = known.isSelf ? local : isStaying(known) ? known.address : undefined;
     const id = clusterIdText(node.identity, known.node);
     return address === undefined ? [] : [{ host: address.host, port: address.port, id, known }];
   });
@@ -37,7 +38,7 @@ function shardOf({ node }: ServerContext, local: Address): readonly ShardNode[] 
 }
 
 function slots(_call: Call, { context, local }: RespClient, reply: RespWriter): void {
-  const up = shardOf(context, local).filter(({ known }) => known.isUp);
+  const up = shardOf(context, local).filter(({ known }) => known.isUp && isStaying(known));
   writeResponse([[0, lastSlot, ...up.map(({ host, port, id }) => [host, port, id, {}])]], reply);
 }
 

@@ -8,6 +8,7 @@ import { readReplicationFactor } from "../../node/replication-factor.ts";
 import { CopiedCall, isWord, textOf } from "../call.ts";
 import { type ControlCommand, runCommand } from "../command.ts";
 import { globMatches } from "../glob.ts";
+import { warnOfFactor } from "../members.ts";
 import { writeResponse } from "../resp/response-writer.ts";
 import type { WriteReply } from "../resp/resp-client.ts";
 import { type ServerContext, zeroCounters } from "../server-context.ts";
@@ -39,13 +40,12 @@ const refused = errorOutcome(
   "the configuration is read when the node starts, from its file, its environment and its flags; it cannot be changed here",
 );
 
-async function setReplicationFactor(
-  text: string,
-  { node, logger }: ServerContext,
-): Promise<WriteReply> {
+async function setReplicationFactor(text: string, context: ServerContext): Promise<WriteReply> {
+  const { node, logger } = context;
   const replicationFactor = readReplicationFactor(text);
   await node.cluster.setReplicationFactor(replicationFactor);
   logger.info({ replicationFactor }, "changed");
+  warnOfFactor(context);
   return (reply) => reply.ok();
 }
 
@@ -77,7 +77,7 @@ const immediate = container(
       role: "admin",
       arity: -4,
       usage: "parameter value [parameter value ...]",
-      help: "Changes replication-factor, from now on and for later starts. All other settings are read when the node starts.",
+      help: "Changes replication-factor, from now on and for later starts. With 1 a single member votes, and HEARTBEAT warns of that. All other settings are read when the node starts.",
       run: (_call, client) => client.writeError(refused),
     },
     {

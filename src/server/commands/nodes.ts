@@ -5,7 +5,8 @@ import { notInteger } from "../../machines/records/counter.ts";
 import { placeOfSlot } from "../../node/key-place.ts";
 import { type Call, integerOf } from "../call.ts";
 import type { Command } from "../command.ts";
-import { heartbeatOf, membersOf } from "../heartbeat.ts";
+import { heartbeatOf } from "../heartbeat.ts";
+import { isStaying, membersOf } from "../members.ts";
 import { keyAt } from "../record-read.ts";
 import { writeResponse } from "../resp/response-writer.ts";
 import type { RespClient } from "../resp/resp-client.ts";
@@ -56,14 +57,15 @@ export const nodeCommands: readonly Command[] = [
     ...facts,
     name: "HEARTBEAT",
     since: "0.1.0",
-    help: "The nodes that are up with their roles, the replication factor, log time, a warning if there is one, whether this node is ready, and its feature level.",
+    help: "The nodes that are up and not leaving, with their roles, the replication factor, log time, a warning if there is one, whether this node is ready, and its feature level.",
     run: (_call, { context, local }, reply) => writeResponse(heartbeatOf(context, local), reply),
   },
   {
     ...facts,
     name: "TRUBA.NODES",
-    help: "All members in the order of joining, dead ones included: addresses, role, vote, term and lag.",
-    run: (_call, client, reply) => writeResponse(membersOf(client.context, client.local), reply),
+    help: "The members in the order of joining, with dead ones and without leaving ones: addresses, role, vote, term, lag and id.",
+    run: (_call, { context, local }, reply) =>
+      writeResponse(membersOf(context, local).filter(isStaying), reply),
   },
   {
     ...facts,
@@ -83,6 +85,7 @@ export const nodeCommands: readonly Command[] = [
       const applied = partitions.reduce((sum, { position }) => sum + position, 0);
       const others = cluster
         .nodes()
+        .filter(isStaying)
         .flatMap(({ isUp, isSelf, address, lag }) =>
           isUp && !isSelf && address ? [[address.host, `${address.port}`, `${applied - lag}`]] : [],
         );

@@ -16,10 +16,12 @@ export const clusterIdSchema = text({
 
 export const heartbeatSchema = object({
   cluster: text({ description: "name of the cluster", example: "Truba" }),
-  nodes: z.array(object(listedNode)).meta({ description: "those that are up, in join order" }),
+  nodes: z
+    .array(object(listedNode))
+    .meta({ description: "those that are up and not leaving, in join order" }),
   replicationFactor: count({ description: "copies that the cluster is to keep", example: 3 }),
   timeMs: moment("log time, by which leases end"),
-  warning: text({ description: "set while nodes are missing" }).optional(),
+  warning: text({ description: "set while nodes or voters are missing" }).optional(),
   clusterId: clusterIdSchema,
   ready: flag("whether this node takes writes"),
   level: count({ description: "the feature level that this node has applied", example: 2 }),
@@ -30,6 +32,16 @@ export const placeSchema = object({
   partition: count({ description: "the partition of the slot" }),
   nodes: z.array(object(listedNode)).meta({ description: "the leader first" }),
 });
+
+export const memberId = count({
+  description: "the member's id; unlike its name, no other member ever has it",
+  example: 4_811_096_377_210_734,
+});
+
+export const removalStep = text({
+  description: "set while the member is being removed: the step that its removal waits for",
+  example: "waiting for its votes to move",
+}).optional();
 
 export const membersSchema = z
   .array(
@@ -42,6 +54,8 @@ export const membersSchema = z
       lag: count({ description: "committed entries that it has not applied" }),
       version: text({ description: "of Truba; empty: an embedded database", example: "0.5.0" }),
       maxLevel: count({ description: "the highest feature level that it supports", example: 2 }),
+      id: memberId,
+      removal: removalStep,
     }),
   )
-  .meta({ description: "all members in join order, dead ones included" });
+  .meta({ description: "all members in join order, dead and leaving ones included" });

@@ -32,6 +32,7 @@ import { documentEventRoute } from "./routes/document-event-routes.ts";
 import { documentHistoryRoutes } from "./routes/document-history-routes.ts";
 import { documentRoutes } from "./routes/document-routes.ts";
 import { exerciseRoutes } from "./routes/exercise-routes.ts";
+import { memberRoutes } from "./routes/member-routes.ts";
 import { nodeRoutes } from "./routes/node-routes.ts";
 import { queueRoutes } from "./routes/queue-routes.ts";
 import { recordRoutes } from "./routes/record-routes.ts";
@@ -174,6 +175,7 @@ export class HttpPort {
         metrics,
         http: () => ({ address: this.#address, connections: this.counters.connections }),
       }),
+      ...memberRoutes(context),
       ...staticRoutes(),
     ];
     const all = [...routes, ...sharedStreamRoutes(this.#sharedStreams, routes)];

@@ -2,12 +2,14 @@
 import { must } from "../../base/assert.ts";
 import { Histogram } from "../../base/histogram.ts";
 import { limits } from "../../base/limits.ts";
+import type { KnownNode } from "../../cluster/cluster-view.ts";
 import { taskStates } from "../../machines/queues/delivery-row.ts";
 import type { Node } from "../../node/node.ts";
 import type { Partition } from "../../partition/partition.ts";
 import { connectionMetrics } from "../database-state.ts";
 import { unready } from "../heartbeat.ts";
 import { kindStatuses } from "../kind-status.ts";
+import { isStaying } from "../members.ts";
 import { failingSchedulesCount } from "../schedule-status.ts";
 import type { ServerContext } from "../server-context.ts";
 import { documentMetrics } from "./document-metrics.ts";
@@ -242,7 +244,7 @@ function merged(histograms: readonly Histogram[]): Histogram {
 function clusterMetrics(node: Node): readonly Metric[] {
   const each = metricsOfEach(
     "truba_member",
-    () => node.cluster.nodes(),
+    () => membersByName(node),
     ({ name }) => ({ member: name }),
   );
   return [
@@ -259,10 +261,21 @@ function clusterMetrics(node: Node): readonly Metric[] {
     each("up", "1 if this node hears the member.", ({ isUp }) => isUp),
     each("leads", "1 if the member leads a partition.", ({ role }) => role === "leader"),
     each("votes", "1 if the member counts towards a majority.", ({ votes }) => votes),
+    each("leaving", "1 while a member of this name is being removed.", (it) => it.isLeaving),
     each("term", "The highest term of the member's partitions.", ({ term }) => term),
     each("lag_entries", "Committed entries that the member has not applied.", ({ lag }) => lag),
     ...connectionMetrics(node.cluster),
   ];
+}
+
+/** A wiped node shares its name with the member that it replaces. The series follow the newer. */
+function membersByName({ cluster }: Node): readonly (KnownNode & { isLeaving: boolean })[] {
+  const byName = new Map<string, KnownNode & { isLeaving: boolean }>();
+  for (const member of cluster.nodes()) {
+    const isLeaving = !isStaying(member) || byName.get(member.name)?.isLeaving === true;
+    byName.set(member.name, { ...member, isLeaving });
+  }
+  return [...byName.values()];
 }
 
 function dueMetrics(node: Node): readonly Metric[] {

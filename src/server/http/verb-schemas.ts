@@ -1,12 +1,11 @@
 /** The JSON schemas of requests and responses, made from the table of verbs. */
 import * as z from "zod";
 import { must } from "../../base/assert.ts";
-import { durationPattern } from "../../base/duration.ts";
 import type { Field, FieldFacts, Fields } from "../../protocol/field.ts";
 import type { Verb } from "../../protocol/requests.ts";
 import { namedFields } from "../../protocol/verb-facts.ts";
 import { verbNames, verbs } from "../../protocol/verbs.ts";
-import { count, moment, notes, object, text } from "./wire-fields.ts";
+import { count, duration, moment, notes, object, text } from "./wire-fields.ts";
 import { textFieldOf } from "./wire.ts";
 
 /** Durations and moments may be text in a request; in a response they are numbers. */
@@ -81,12 +80,7 @@ function valueSchema(field: FieldFacts, side: Side): z.ZodType {
     case "count":
       return count(described());
     case "duration":
-      if (side === "response") return count(described(", in ms"));
-      // field-check.ts makes a number of the text.
-      return count(described(", in ms, or text with units, as 1m30s")).meta({
-        type: ["integer", "string"],
-        pattern: durationPattern,
-      });
+      return side === "response" ? count(described(", in ms")) : duration(described(""));
     case "moment":
       if (side === "response") return moment(field.help);
       return z

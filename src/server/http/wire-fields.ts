@@ -4,6 +4,7 @@
  * or coercions: JSON Schema would lose them.
  */
 import * as z from "zod";
+import { durationPattern } from "../../base/duration.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 
 export interface FieldNotes {
@@ -31,6 +32,15 @@ export function count(field: FieldNotes & { readonly min?: number; readonly max?
     .min(field.min ?? 0)
     .max(field.max ?? Number.MAX_SAFE_INTEGER)
     .meta(notes(field));
+}
+
+/** Milliseconds, or text with units, of which field-check.ts makes a number. */
+export function duration(field: Parameters<typeof count>[0]) {
+  const description = `${field.description}, in ms, or text with units, as 1m30s`;
+  return count({ ...field, description }).meta({
+    type: ["integer", "string"],
+    pattern: durationPattern,
+  });
 }
 
 export function flag(description: string) {

@@ -1,0 +1,106 @@
+/** `/v1/members` and `/v1/removals`: list the members, remove one, and wait for its removal. */
+import { must } from "../../../base/assert.ts";
+import { delay } from "../../../base/clock.ts";
+import { TrubaError } from "../../../base/errors.ts";
+import { limits } from "../../../base/limits.ts";
+import { shown } from "../../../base/shown-value.ts";
+import { beginRemoval, membersOf } from "../../members.ts";
+import type { ServerContext } from "../../server-context.ts";
+import { memberId, membersSchema, removalStep } from "../cluster-schemas.ts";
+import { type HttpCall, type Route, jsonAnswer } from "../route.ts";
+import { duration, flag, object, text } from "../wire-fields.ts";
+
+const checkEveryMs = 100;
+
+const progressSchema = object({
+  id: memberId,
+  complete: flag("true once the cluster has no member with this id"),
+  removal: removalStep,
+});
+
+export function memberRoutes(context: ServerContext): readonly Route[] {
+  return [
+    {
+      method: "GET",
+      path: "/v1/members",
+      group: "node",
+      role: "read",
+      summary: "All members of the cluster",
+      description: "Needs no majority.",
+      answers: {
+        200: { description: "as this node knows them", json: object({ members: membersSchema }) },
+      },
+      handle: ({ localHost }) =>
+        jsonAnswer({ members: membersOf(context, context.addressAt(localHost)) }),
+    },
+    {
+      method: "DELETE",
+      path: "/v1/members/{name}",
+      group: "node",
+      role: "admin",
+      summary: "Begins to remove a member",
+      description:
+        "The removal cannot be cancelled. Follow it at /v1/removals/{id}. Send both requests to a member that stays, because the removed member closes its connections.",
+      parameters: { name: text({ description: "name of the member", example: "node-3" }) },
+      query: object({ force: flag("allows a removal that leaves fewer voters").optional() }),
+      answers: {
+        202: {
+          description: "the removal has begun",
+          json: progressSchema,
+          headers: { Location: "the address of its progress" },
+        },
+      },
+      errors: ["BADCHANGE", "NOTSUPPORTED"],
+      handle: async ({ parameters, query }) => {
+        const removal = { name: must(parameters["name"]), force: query["force"] === true };
+        const id = await beginRemoval(context, removal);
+        const headers = { location: `/v1/removals/${id}` };
+        return { ...jsonAnswer(progressOf(context, id), 202), headers };
+      },
+    },
+    {
+      method: "GET",
+      path: "/v1/removals/{id}",
+      group: "node",
+      role: "read",
+      summary: "The progress of a member's removal",
+      parameters: { id: text({ description: "the member's id", example: "4811096377210734" }) },
+      query: object({
+        waitMs: duration({
+          description: "how long to wait for the removal to complete",
+          max: limits.waitMaxMs,
+          example: 0,
+        }).optional(),
+      }),
+      answers: {
+        200: { description: "when it is complete, or after waitMs", json: progressSchema },
+      },
+      handle: async (call) => jsonAnswer(await awaitedProgress(context, call)),
+    },
+  ];
+}
+
+async function awaitedProgress(context: ServerContext, { parameters, query, signal }: HttpCall) {
+  const given = must(parameters["id"]);
+  const id = /^\d+$/.test(given) ? Number(given) : NaN;
+  if (!Number.isSafeInteger(id))
+    throw new TrubaError(
+      "BADVALUE",
+      `id is ${shown(given)}; it must be the id of a member, a whole number`,
+    );
+  const { clock } = context;
+  const untilMs = clock.monotonicMs() + Number(query["waitMs"] ?? 0);
+  for (;;) {
+    const progress = progressOf(context, id);
+    const leftMs = untilMs - clock.monotonicMs();
+    if (progress.complete || leftMs <= 0) return progress;
+    await delay(clock, Math.min(leftMs, checkEveryMs));
+    signal.throwIfAborted();
+  }
+}
+
+/** `removal` is absent too while this node has not yet learned that the member is leaving. */
+function progressOf({ node }: ServerContext, id: number) {
+  const member = node.cluster.nodes().find((known) => known.node === id);
+  return { id, complete: member === undefined, removal: member?.removal };
+}

@@ -1,0 +1,41 @@
+/** The members of the cluster as RESP and HTTP list and remove them. */
+import type { KnownNode, Removal } from "../cluster/cluster-view.ts";
+import { listedNode } from "../node/key-place.ts";
+import type { ClusterMemberStatus } from "../protocol/heartbeat.ts";
+import type { ServerContext } from "./server-context.ts";
+import { factorWarning } from "./voter-warnings.ts";
+
+/** Whether clients may be sent to the member. A leaving member closes their connections. */
+export function isStaying({ removal }: Pick<KnownNode, "removal">): boolean {
+  return removal === undefined;
+}
+
+/** All members in the order of joining, dead and leaving ones included. */
+export function membersOf(
+  { node, advertised }: ServerContext,
+  own = advertised,
+): readonly ClusterMemberStatus[] {
+  return node.cluster.nodes().map((known) => {
+    const { isSelf: self, isUp: up, votes, term, lag, version, maxLevel, removal } = known;
+    const status = { self, up, votes, term, lag, version, maxLevel, id: known.node };
+    return Object.assign(listedNode(known, own), status, removal === undefined ? {} : { removal });
+  });
+}
+
+/** Resolves and rejects as `ClusterView.removeMember` does. */
+export async function beginRemoval(
+  { node, logger }: ServerContext,
+  removal: Removal,
+): Promise<number> {
+  const id = await node.cluster.removeMember(removal);
+  logger.info({ member: removal.name, id }, "the removal of a member has begun");
+  return id;
+}
+
+/** Logs a warning if the replication factor leaves one voter among several members. */
+export function warnOfFactor({ node: { cluster }, logger }: ServerContext): void {
+  const membersCount =
+    cluster.database === undefined ? cluster.nodes().filter(isStaying).length : 0;
+  const warning = factorWarning(cluster.replicationFactor, membersCount);
+  if (warning !== undefined) logger.warn({}, warning);
+}

@@ -1,0 +1,29 @@
+/** Warnings about a cluster that tolerates fewer failures than its size suggests. Pure. */
+import type { KnownNode } from "../cluster/cluster-view.ts";
+
+type Member = Pick<KnownNode, "name" | "isUp" | "votes" | "removal">;
+
+/** The most urgent warning, if there is one. */
+export function votersWarning(members: readonly Member[], factor: number): string | undefined {
+  const voters = members.filter(({ votes }) => votes);
+  const down = voters.filter(({ isUp }) => !isUp).map(({ name }) => name);
+  const upCount = voters.length - down.length;
+  if (voters.length > 0 && upCount * 2 <= voters.length)
+    return `a majority is missing: ${upCount} of ${voters.length} voting nodes can be reached`;
+  if (down.length > 0)
+    return `${down.length === 1 ? "a voter is" : `${down.length} voters are`} down (${down.join(", ")}); stop no other node until all voters are up`;
+  const [sole, second] = voters;
+  const stayingCount = members.filter(({ removal }) => removal === undefined).length;
+  if (sole === undefined || second !== undefined || stayingCount < 2) return undefined;
+  if (factor === 1) return factorWarning(factor, stayingCount);
+  if (stayingCount === 2)
+    return `of two nodes only ${sole.name} votes, and writes stop if it dies; add a third`;
+  return `only ${sole.name} votes until the other members have caught up; do not stop it meanwhile`;
+}
+
+/** For a replication factor that leaves one voter among several members. */
+export function factorWarning(factor: number, membersCount: number): string | undefined {
+  if (factor > 1 || membersCount < 2) return undefined;
+  const remedy = `${membersCount === 2 ? "add a third node, and " : ""}run "truba set replication-factor 3"`;
+  return `with replication factor 1 only one of ${membersCount} members votes: writes stop if it dies, and acknowledged writes can be lost with its disk; ${remedy}`;
+}
