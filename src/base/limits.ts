@@ -453,6 +453,8 @@ export const limits = {
   peerSilenceMaxMs: 3_000,
   /** Longest wait of a stopping node for the transfer of its leadership. */
   leadershipTransferMaxMs: 1_000,
+  /** A stopping node waits this long for another member to receive its document changes. */
+  documentHandOverMaxMs: 2_000,
   /** Longest pause between two attempts to reach a node. */
   peerRedialMaxMs: 5_000,
   /** Default `--dead-after`: silence after which a node's leases and sessions return. */

@@ -13,6 +13,7 @@ import type { LoadedConfiguration } from "./configuration.ts";
 import type { DocumentDialers } from "./document-links.ts";
 import { knownAuthorities } from "./known-authorities.ts";
 import type { OptionValues } from "./options.ts";
+import { ownPort } from "./own-port.ts";
 
 export function clusterOptions(
   values: OptionValues,
@@ -26,6 +27,7 @@ export function clusterOptions(
     join: values.join ?? [],
     deadAfterMs: values.deadAfter,
     network: tls === undefined ? new NodeNetwork() : new NodeTlsNetwork(peerTrust(tls)),
+    port: ownPort(values, tls),
     secret: clusterSecret,
     admits: (secret) =>
       !access.required || access.authenticate(Buffer.from(secret))?.role === "peer",

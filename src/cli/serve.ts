@@ -1,13 +1,13 @@
 /**
  * `truba serve`: a node with its two ports, from configuration to exit code.
  *
- *     0   stopped by SIGTERM, SIGINT or SIGHUP, everything durable
+ *     0   stopped by SIGTERM, SIGINT, SIGHUP or its removal, everything durable
  *     1   could not start, or a stop took longer than it may
- *     2   configuration refused
+ *     2   configuration refused, by this node or by its cluster
  *     70  emergency stop: writes can no longer be made durable, or a bug was found
  */
 import type { Environment } from "../base/environment.ts";
-import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
+import { TrubaError, errorText } from "../base/errors.ts";
 import { meantPath } from "../base/given-path.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
@@ -46,6 +46,7 @@ import { createLogger } from "./log.ts";
 import { endOfCertificate } from "./named-files.ts";
 import { nodeDeliveries } from "./node-deliveries.ts";
 import { type OptionValues, environmentNameOf, keyOf, optionNames } from "./options.ts";
+import { withAddressHint } from "./own-port.ts";
 import { ProcessMemory } from "./process-memory.ts";
 import { StopSignals } from "./stop-signals.ts";
 import { systemEnvironment } from "./system-environment.ts";
@@ -168,6 +169,10 @@ async function serve(parts: {
   const graceMs = (values.shutdownSeconds * 1_000) / 2;
   const running: ServingNode = { node, port, http, links, deliveries, graceMs, failed: false };
   signals.stopBy((waitFor) => stopInOrder(running, logger, waitFor));
+  node.peers.own.departure = {
+    finishWork: () => finishWork(running),
+    removed: () => signals.stop(),
+  };
   links.start();
   try {
     address = await port
@@ -191,9 +196,13 @@ async function serve(parts: {
   deliveries.run();
   node.onFatal((error) => {
     running.failed = true;
-    process.stderr.write(`truba: emergency stop: ${errorText(error)}\n`);
+    const isRefused = error instanceof TrubaError && error.code === "BADCONFIG";
+    process.stderr.write(
+      `truba: ${isRefused ? error.code : "emergency stop"}: ${errorText(error)}\n`,
+    );
+    const exitCode = isRefused ? badConfigurationExitCode : emergencyExitCode;
     // Pending HTTP answers are only refusals, so they are not awaited.
-    void port.stop().finally(() => process.exit(emergencyExitCode));
+    void port.stop().finally(() => process.exit(exitCode));
   });
   const url =
     httpAddress === undefined
@@ -215,16 +224,6 @@ async function meetOthers(
     node.peers.start(own);
     await node.peers.settled(limits.peerSilenceMaxMs);
   } else if (!isWildcard(own.address)) await node.store.advertise(own);
-}
-
-/** The port is taken, the address is none of this machine, or it may not be used. */
-function withAddressHint(option: string): (error: unknown) => never {
-  return (error) => {
-    const code = systemErrorCode(error) ?? "";
-    if (!/^(EADDR\w+|EACCES|ENOTFOUND|EAI_AGAIN)$/.test(code)) throw error;
-    const text = `${errorText(error)}\nAnother address is named by ${option}`;
-    throw new Error(text, { cause: error });
-  };
 }
 
 /** Names the option behind an error about the folder's stored identity. */
@@ -293,13 +292,15 @@ async function stopInOrder(
   logger: Logger,
   waitFor: (text: string) => void,
 ): Promise<number> {
-  const { node, port, http, links, deliveries, graceMs } = running;
+  const { node, port, http, links } = running;
   try {
     waitFor("the transfer of leadership");
     await node.peers.transferLeadership();
     // The ports stay open meanwhile, because a handler may be a client too.
     waitFor("handlers and workers");
-    await Promise.all([deliveries.stop(graceMs), node.finishWork(graceMs)]);
+    await finishWork(running);
+    waitFor("another member to receive the documents");
+    await node.peers.own.handOverDocuments();
     links.stop();
     await port.close();
     // HTTP stops accepting too; its last answers finish while the node drains.
@@ -315,6 +316,10 @@ async function stopInOrder(
     logger.error({ error: errorText(error) }, "the stop failed");
     return emergencyExitCode;
   }
+}
+
+async function finishWork({ node, deliveries, graceMs }: ServingNode): Promise<void> {
+  await Promise.all([deliveries.stop(graceMs), node.finishWork(graceMs)]);
 }
 
 /** A process that has met a bug of its own must not acknowledge anything more. */

@@ -34,7 +34,12 @@ export class StopSignals {
     this.#stop = stop;
   }
 
-  async #signalled(signal: NodeJS.Signals): Promise<void> {
+  /** Stops as a signal would, unless a stop is under way. */
+  stop(): void {
+    if (this.#firstMs === undefined) void this.#signalled(undefined);
+  }
+
+  async #signalled(signal: NodeJS.Signals | undefined): Promise<void> {
     const nowMs = performance.now();
     if (this.#firstMs !== undefined) {
       if (nowMs - this.#firstMs < sameSignalMs) return;

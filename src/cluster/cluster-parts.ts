@@ -1,6 +1,6 @@
 /** The options of a node among others, and the node as its cluster sees it. */
 import type { Build } from "../base/feature-level.ts";
-import type { Address, Network } from "../base/network.ts";
+import type { Address, Connection, Listener, Network } from "../base/network.ts";
 import type { RaftGroup } from "../log/raft-group.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Message, ReplicaId } from "../raft/vocabulary.ts";
@@ -10,7 +10,7 @@ import type {
   ReceivedCheckpoint,
 } from "../state/checkpoint-transfer.ts";
 import type { MemoryReport } from "./cluster-view.ts";
-import type { Credentials } from "./peers.ts";
+import type { Credentials } from "./hello-check.ts";
 import type { LostReplica, Roster } from "./roster.ts";
 
 export interface ClusterOptions extends Credentials {
@@ -22,6 +22,30 @@ export interface ClusterOptions extends Credentials {
   readonly deadAfterMs: number;
   /** Dials other nodes: plain, or by TLS. */
   readonly network: Network;
+  /** Absent while the address is unknown: the node then replaces no member and founds nothing. */
+  readonly port?: OwnPort | undefined;
+}
+
+/** The node's client port, before the node is open. */
+export interface OwnPort {
+  readonly advertised: Address;
+  /** `accept` gets each connection with its TLS removed. Throws the system's error. */
+  listen(accept: (connection: Connection) => void): Promise<Listener>;
+}
+
+/** The state of a node's document links. Polled with each tick. */
+export interface DocumentProgress {
+  /** Another member that stays has every document transaction of this node. */
+  isDrained(): boolean;
+  /** This node has the documents of the members that are up. */
+  isCaughtUp(): boolean;
+}
+
+/** A cluster that had this node's name and address before its disk was wiped. */
+export interface FormerCluster {
+  readonly clusterId: string;
+  /** Of the member that called. */
+  readonly address: string;
 }
 
 /** The part of `node.json` that a node has from its first contact with another one. */
@@ -38,10 +62,14 @@ export interface ClusterNode {
     readonly clusterName: string;
     readonly nodeId: number;
     readonly name: string;
+    readonly source?: string | undefined;
     readonly partitions: number;
+    readonly expected?: number | undefined;
+    readonly wasRestored?: true | undefined;
     readonly replicationFactor: { readonly named: number | undefined; set(count: number): void };
     readonly membership: ClusterMembership | undefined;
     storeMembership(membership: ClusterMembership): void;
+    storeFormerCluster(former: FormerCluster): void;
   };
   readonly run: number;
   readonly build: Build;
@@ -55,6 +83,7 @@ export interface ClusterNode {
   receiveCheckpoint(partition: number): CheckpointReceiver;
   installCheckpoint(partition: number, it: ReceivedCheckpoint, message: Message): Promise<boolean>;
   removeReplica(partition: number): Promise<void>;
+  drain(): Promise<void>;
   fail(error: Error): void;
 }
 
@@ -62,6 +91,8 @@ export interface ClusterParts {
   readonly node: ClusterNode;
   /** The node has others from now on: its replicas need ticks, its reads barriers. */
   joined(): void;
+  /** See `Roster.expected`; told whenever it may have changed. */
+  expects(nodes: number | undefined): void;
   /** A new replica begins here, empty. `order`: the node's place in the order of joining. */
   addReplica(partition: number, seat: { replica: ReplicaId; order: number }): Promise<void>;
   /** See `LogClock.bound`. */

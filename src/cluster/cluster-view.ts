@@ -72,6 +72,8 @@ export interface ClusterView {
   readonly replicationFactor: number;
   /** Nodes that surely hold a write when it is acknowledged; at most the replication factor. */
   readonly replicas: number;
+  /** The document sources of removed members, in the order of their removal. */
+  readonly removedSources: readonly string[];
   /** All members in the order of joining, this node and dead ones included. */
   nodes(): readonly KnownNode[];
   /** Nodes that are up and hold a partition, its leader first; at most the replication factor. */

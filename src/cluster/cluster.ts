@@ -20,10 +20,12 @@ import type { PeerSender } from "../raft/peer-sender.ts";
 import { type Message, messageTypes } from "../raft/vocabulary.ts";
 import { Checkpoints } from "./checkpoints.ts";
 import type { ClusterNode, ClusterOptions, ClusterParts } from "./cluster-parts.ts";
+import { dialTargets } from "./dial-targets.ts";
 import { sectionKinds } from "./frames.ts";
-import { isWildcard, refusedAt } from "./join.ts";
+import { isFatal, isWildcard, refusedAt } from "./join.ts";
 import { LeaderDuties } from "./leader-duties.ts";
 import type { Link } from "./link.ts";
+import { MemberChanges } from "./member-changes.ts";
 import {
   type PeerRefusal,
   type Status,
@@ -31,17 +33,21 @@ import {
   readRoster,
   readStatus,
 } from "./messages.ts";
-import { Peers, type Target } from "./peers.ts";
+import { OwnMembership } from "./own-membership.ts";
+import { Peers } from "./peers.ts";
 import { RosterView } from "./roster-view.ts";
-import { type Member, memberOf, nextRoster, noAddress, votersWanted } from "./roster.ts";
+import { type Member, isRemoved, memberOf, nextRoster, noAddress, votersDue } from "./roster.ts";
 import { Seats } from "./seats.ts";
-import { Statuses, lagOf } from "./statuses.ts";
+import { StatusReporter } from "./status-reporter.ts";
+import { Statuses } from "./statuses.ts";
 
 const lookEveryMs = 100;
-const looksPerStatus = 5;
+/** Below the silence that ends the link of the node that asks. */
+const confirmMaxMs = 2_000;
 
 export class Cluster implements PeerSender, NodeWatch {
   readonly view: RosterView;
+  readonly own: OwnMembership;
   readonly checkpoints: Checkpoints;
   readonly deadAfterLooks: number;
   /** Not a database in a program. */
@@ -54,11 +60,10 @@ export class Cluster implements PeerSender, NodeWatch {
   readonly #peers: Peers;
   readonly #statuses: Statuses;
   readonly #duties: LeaderDuties;
-  /** By node: it waits for a status that has reached the first positions, then the second. */
-  readonly #awaited = new Map<number, (readonly number[])[]>();
+  readonly #changes: MemberChanges;
+  readonly #reporter: StatusReporter;
   #state: "new" | "started" | "stopped" = "new";
   #timer: Timer | undefined;
-  #looks = 0;
   #isProposing = false;
   /** The last refusal that only another configuration can end. */
   #refusal: TrubaError | undefined;
@@ -80,16 +85,28 @@ export class Cluster implements PeerSender, NodeWatch {
     this.deadAfterLooks = Math.ceil(deadAfterMs / 1_000);
     this.checkpoints = new Checkpoints(environment, node);
     this.#duties = new LeaderDuties(environment, { node, seats, statuses, deadAfterMs });
+    const changes = new MemberChanges({ seats, statuses, duties: this.#duties });
+    this.#changes = changes;
+    this.own = new OwnMembership({ ...environment, node, seats, statuses, changes });
     this.#peers = new Peers({ ...environment, network }, options, {
       build: node.build,
       welcome: () => ({ ...self, roster: seats.roster }),
-      up: (_node, link) => this.#up(link),
+      address: () => seats.facts.address,
+      called: (hello) => this.own.called(hello),
+      confirmRoster: () => this.#confirmRoster(),
+      up: (other) => this.#up(other),
       down: (other, byPeer) => this.#down(other, byPeer),
       section: (from, kind, partition, body) => this.#section(from, kind, partition, body),
       checkpoint: (link) => void this.checkpoints.receive(link),
       refused: (refusal, address) => this.#refused(refusal, address),
     });
-    this.view = new RosterView({ node, seats, statuses, peers: this.#peers });
+    this.view = new RosterView({ node, seats, statuses, changes, peers: this.#peers });
+    const reported = { node, seats, statuses, view: this.view, own: this.own };
+    this.#reporter = new StatusReporter(environment.clock, {
+      ...reported,
+      duties: this.#duties,
+      peers: this.#peers,
+    });
   }
 
   get #isStarted(): boolean {
@@ -141,7 +158,7 @@ export class Cluster implements PeerSender, NodeWatch {
     const endMs = clock.monotonicMs() + limits.leadershipTransferMaxMs;
     this.#duties.resign();
     // Otherwise a new leader would hand its partition back to the leader of the first.
-    this.#peers.broadcast(sectionKinds.status, this.#status());
+    this.#reporter.broadcast();
     while (this.#isStarted && this.#duties.awaitsSuccessor && clock.monotonicMs() < endMs) {
       this.#duties.perform();
       await delay(clock, 5);
@@ -152,22 +169,14 @@ export class Cluster implements PeerSender, NodeWatch {
     if (this.#state === "stopped") return;
     this.#state = "stopped";
     this.#timer?.cancel();
-    this.#peers.broadcast(sectionKinds.status, this.#status());
+    this.#reporter.stop();
     this.#peers.stop();
     this.checkpoints.stop();
   }
 
   /** Entries may have been applied. */
   turnEnded(): void {
-    if (this.#awaited.size === 0) return;
-    const { applied } = this.view;
-    for (const [node, awaited] of this.#awaited) {
-      const left = awaited.filter((positions) => lagOf(applied, positions) > 0);
-      if (left.length < awaited.length)
-        this.#peers.linkTo(node)?.send(sectionKinds.status, this.#status());
-      if (left.length === 0) this.#awaited.delete(node);
-      else this.#awaited.set(node, left);
-    }
+    this.#reporter.turnEnded();
   }
 
   /** Whether the log has room to keep entries for members that lag, behind its checkpoints. */
@@ -205,49 +214,64 @@ export class Cluster implements PeerSender, NodeWatch {
 
   get #isSettled(): boolean {
     const { roster, isAlone } = this.#seats;
+    if (roster.expected !== undefined) return false;
     if (isAlone) return true;
-    const voters = Math.min(votersWanted(roster), (roster.members.length - 1) | 1);
     const isComplete = (partition: number): boolean =>
-      2 * (this.#seats.group(partition)?.raft.majority ?? 0) > voters;
+      2 * (this.#seats.group(partition)?.raft.majority ?? 0) > votersDue(roster);
     const { partitions } = this.#node;
-    return this.#peers.count > 0 && partitions.every(({ id, serves }) => serves && isComplete(id));
+    const isLinked = this.#peers.count > 0 || roster.members.length === 1;
+    return isLinked && partitions.every(({ id, serves }) => serves && isComplete(id));
   }
 
   #look(): void {
     this.#timer = this.#environment.clock.after(lookEveryMs, () => this.#look());
     this.#duties.pass(lookEveryMs);
     this.#seats.follow();
+    this.own.advance();
+    if (this.own.isRemoved) return;
     this.#disconnectOutdated();
-    this.#peers.reach(this.#targets());
+    this.#peers.reach(dialTargets(this.#seats, this.#statuses.current, this.#join));
     this.#proposeRoster();
     this.#duties.perform();
     this.#boundClock();
-    if (++this.#looks % looksPerStatus === 0)
-      this.#peers.broadcast(sectionKinds.status, this.#status());
+    this.#reporter.tick();
   }
 
-  /** A link may be older than the feature level. The node learns the reason when it dials again. */
+  /** A link may be older than the level or a removal. The node learns why when it dials again. */
   #disconnectOutdated(): void {
-    for (const { facts } of this.#statuses.current)
+    const { roster } = this.#seats;
+    for (const { facts, roster: known } of this.#statuses.current) {
+      const link = this.#peers.linkTo(facts.node);
       if (buildOf(facts).maxLevel < this.view.level)
-        this.#peers.linkTo(facts.node)?.close("its version does not support the feature level");
+        link?.close("its version does not support the feature level");
+      // It is sent the roster first, so that it stops in order.
+      else if (isRemoved(roster, facts.node) && known >= roster.version) link?.close("removed");
+    }
   }
 
-  /** The addresses of `--join` matter when those of the roster are out of date. */
-  #targets(): Target[] {
-    const { roster, facts } = this.#seats;
-    const others = roster.members.filter(({ node }) => node !== facts.node);
-    if (this.#peers.count > 0) return others;
-    const known = new Set([facts, ...others].map(({ address }) => addressText(address)));
-    const further = this.#join.filter((address) => !known.has(addressText(address)));
-    return [...others, ...further.map((address) => ({ node: 0, address }))];
+  async #confirmRoster(): Promise<boolean> {
+    if (this.#seats.isAlone) return true;
+    const confirmed = must(this.#node.partitions[0])
+      .barrier()
+      .then(
+        () => true,
+        () => false,
+      );
+    const late = delay(this.#environment.clock, confirmMaxMs).then(() => false);
+    const isConfirmed = await Promise.race([confirmed, late]);
+    if (this.#isStarted) this.#seats.follow();
+    return isConfirmed;
   }
 
   /** The leader of the first partition brings the roster to the statuses of the nodes. */
   #proposeRoster(): void {
     const seats = this.#seats;
     if (this.#isProposing || must(this.#node.partitions[0]).ledTerm === 0) return;
-    const next = nextRoster(seats.roster, [seats, ...this.#statuses.current]);
+    const next = nextRoster(
+      seats.roster,
+      [seats, ...this.#statuses.current],
+      this.#changes.progress,
+    );
     if (next === undefined) return;
     this.#isProposing = true;
     const ended = (): void => {
@@ -265,30 +289,13 @@ export class Cluster implements PeerSender, NodeWatch {
     this.#parts.boundClock((this.#statuses.medianWallMs ?? unheard) + limits.logTimeJumpMs);
   }
 
-  #status(): string {
-    const { facts, lost, roster } = this.#seats;
-    const { term, applied } = this.view;
-    return JSON.stringify({
-      facts,
-      lost,
-      wallMs: this.#environment.clock.wallMs(),
-      logMs: this.#node.partitions.find(({ ledTerm }) => ledTerm > 0)?.time.now(),
-      roster: roster.version,
-      term,
-      applied,
-      mayLead: this.#duties.mayLead,
-      stops: this.#state === "stopped",
-      memory: this.#node.memory.report,
-    } satisfies Status);
-  }
-
   async #dialApart(member: Member | undefined): Promise<Link> {
     if (member === undefined) throw new Error("the roster does not name the copy");
     return (await this.#peers.dial(this.view.factsOf(member), "checkpoint")).link;
   }
 
-  #up(link: Link): void {
-    link.send(sectionKinds.status, this.#status());
+  #up(node: number): void {
+    this.#reporter.sendTo(node);
     if (this.#timer === undefined) this.#look();
   }
 
@@ -299,7 +306,7 @@ export class Cluster implements PeerSender, NodeWatch {
   #down(node: number, byPeer: boolean): void {
     const { roster, facts } = this.#seats;
     this.#statuses.down(node);
-    this.#awaited.delete(node);
+    this.#reporter.down(node);
     for (const [partition, replica] of memberOf(roster, node)?.replicas.entries() ?? []) {
       const group = this.#seats.group(partition);
       if (group === undefined) continue;
@@ -315,23 +322,22 @@ export class Cluster implements PeerSender, NodeWatch {
   }
 
   #refused(refusal: PeerRefusal, address: Address): void {
-    if (!["COPIED", "VERSION", "SECRET"].includes(refusal.code)) return;
+    if (this.own.isRemoved) return;
+    const mustStop = isFatal(refusal, this.#node.identity.clusterId);
+    if (!mustStop && !["VERSION", "SECRET"].includes(refusal.code)) return;
     this.#refusal = refusedAt(address, refusal);
-    // Two processes would vote as one.
-    if (refusal.code === "COPIED") this.#node.fail(this.#refusal);
+    if (mustStop) this.#node.fail(this.#refusal);
   }
 
   #section(from: number, kind: number, partition: number, body: Buffer): void {
     if (kind === sectionKinds.raft) this.#step(from, partition, decodeMessage(body));
     else if (kind === sectionKinds.status) this.#noteStatus(from, readStatus(body));
-    else if (kind === sectionKinds.roster) this.#seats.follow(readRoster(body));
-    else if (kind === sectionKinds.awaited) {
-      // The oldest and the newest stay, so that a stream of questions neither starves nor piles up.
-      const oldest = this.#awaited.get(from)?.slice(0, 1) ?? [];
-      this.#awaited.set(from, [...oldest, readPositions(body)]);
-      this.turnEnded();
-    } else
-      throw new TrubaError("DATADAMAGED", `a frame between nodes has a section of kind ${kind}`);
+    else if (kind === sectionKinds.roster) {
+      this.#seats.follow(readRoster(body));
+      this.#reporter.reportChanges();
+    } else if (kind === sectionKinds.awaited)
+      this.#reporter.sendWhenApplied(from, readPositions(body));
+    else throw new TrubaError("DATADAMAGED", `a frame between nodes has a section of kind ${kind}`);
   }
 
   #noteStatus(from: number, status: Status): void {

@@ -6,6 +6,9 @@
  *     2. Voters are odd in number: from one to three in one joint change, never two. They grow
  *        only when all of the new number are sound.
  *     3. A dead or lost voter is replaced, never merely removed.
+ *     4. A leaving member keeps its vote until another can take it, or fewer voters are due. A
+ *        sole voter that leaves promotes its successor first: the one exception to rule 2.
+ *     5. No change is proposed whose voters have no running majority.
  */
 import {
   type ConfigurationChange,
@@ -20,6 +23,7 @@ export interface Seat {
   readonly replica: ReplicaId;
   /** `silent`: its node is not heard, and `dead-after` is not over yet. */
   readonly state: "up" | "silent" | "dead";
+  readonly isLeaving: boolean;
 }
 
 export interface Seating {
@@ -61,8 +65,10 @@ export function isLevel({ progress, hard }: RaftStatus, replica: ReplicaId): boo
 
 function chooseVoters(status: RaftStatus, seating: Seating): ReplicaId[] {
   const { voters } = status.configuration;
-  const replicas = (state: Seat["state"]): ReplicaId[] =>
-    seating.seats.filter((seat) => seat.state === state).map(({ replica }) => replica);
+  const staying = seating.seats.filter(({ isLeaving }) => !isLeaving);
+  const replicas = (state: Seat["state"], seats: readonly Seat[] = staying): ReplicaId[] =>
+    seats.filter((seat) => seat.state === state).map(({ replica }) => replica);
+  const running = replicas("up", seating.seats);
   const votes = (id: ReplicaId): boolean => voters.includes(id);
   const isSound = (id: ReplicaId): boolean =>
     replicas("up").includes(id) && (votes(id) || isLevel(status, id));
@@ -73,11 +79,16 @@ function chooseVoters(status: RaftStatus, seating: Seating): ReplicaId[] {
     ...replicas("silent").filter(votes),
     ...replicas("up").filter(isSound),
     ...replicas("dead").filter(votes),
+    ...running.filter(votes),
     ...voters,
   ]);
+  const leaves = seating.seats.some((seat) => seat.replica === status.id && seat.isLeaving);
   // An only voter cannot hand over, so only the leader of all partitions makes the voters fewer.
-  const least = seating.preferred[0] === status.id ? 1 : voters.length;
+  const least = seating.preferred[0] === status.id && !leaves ? 1 : voters.length;
   const most = Math.max(voters.length, replicas("up").filter(isSound).length);
   const count = Math.min(most, Math.max(least, seating.voters));
-  return [...ranked].slice(0, count % 2 === 1 ? count : count - 1);
+  const odd = count % 2 === 1 ? count : count - 1;
+  const chosen = [...ranked].slice(0, leaves ? Math.max(2, odd) : odd);
+  const runningCount = chosen.filter((id) => running.includes(id)).length;
+  return 2 * runningCount > chosen.length ? chosen : [...voters];
 }

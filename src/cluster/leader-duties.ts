@@ -7,10 +7,11 @@ import { must } from "../base/assert.ts";
 import type { Environment } from "../base/environment.ts";
 import { limits } from "../base/limits.ts";
 import type { RaftGroup } from "../log/raft-group.ts";
-import { roles } from "../raft/vocabulary.ts";
+import { changeKinds } from "../raft/membership-change.ts";
+import { type ReplicaId, roles } from "../raft/vocabulary.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
 import { type Seat, isLevel, nextChange } from "./keeper.ts";
-import { type Member, votersWanted } from "./roster.ts";
+import { type Member, isLeaving, votersDue } from "./roster.ts";
 import type { Seats } from "./seats.ts";
 import type { Statuses } from "./statuses.ts";
 
@@ -33,6 +34,8 @@ export class LeaderDuties {
   readonly #upAtMs = new Map<number, number>();
   /** By partition. */
   readonly #transferAtMs = new Map<number, number>();
+  /** By partition: the term in which a `touch` has followed the last change. */
+  readonly #touchedInTerm = new Map<number, number>();
   #diskMovedAtMs = 0;
   #stalledAtMs = -Infinity;
   #flushes = 0;
@@ -43,10 +46,27 @@ export class LeaderDuties {
     this.#parts = parts;
   }
 
-  /** The node is not stopping, and its disk has space and has not stalled lately. */
+  /** The node is not stopping or leaving, and its disk has space and has not stalled lately. */
   get mayLead(): boolean {
     const isCalm = this.#awakeMs - this.#stalledAtMs > limits.walSyncWaryMs;
-    return isCalm && !this.#hasResigned && this.#parts.node.condition === "serving";
+    const { node, seats } = this.#parts;
+    const stays = !this.#hasResigned && !isLeaving(seats.roster, seats.facts.node);
+    return isCalm && stays && node.condition === "serving";
+  }
+
+  /** See `Status.voters`. */
+  settledVoters(partition: number): readonly ReplicaId[] | undefined {
+    const { seats, statuses } = this.#parts;
+    const raft = seats.group(partition)?.raft;
+    if (raft?.role !== roles.leader || this.#touchedInTerm.get(partition) !== raft.term)
+      return undefined;
+    // A later leader needs the vote of one of these, and so hears of the roster before it acts.
+    const { voters } = raft.configuration;
+    const informed = voters.filter((replica) => {
+      const node = seats.holderOf(partition, replica)?.node ?? 0;
+      return replica === raft.id || (statuses.last(node)?.roster ?? 0) >= seats.roster.version;
+    });
+    return informed.length >= raft.majority ? voters : undefined;
   }
 
   /** Whether a partition that another voter could lead is led by this node, or by none. */
@@ -80,6 +100,12 @@ export class LeaderDuties {
       if (statuses.isUp(other)) this.#upAtMs.set(other, this.#awakeMs);
   }
 
+  stateOf(node: number): Seat["state"] {
+    const { seats, statuses, deadAfterMs } = this.#parts;
+    if (node === seats.facts.node || statuses.isUp(node)) return "up";
+    return this.#awakeMs - (this.#upAtMs.get(node) ?? 0) < deadAfterMs ? "silent" : "dead";
+  }
+
   perform(): void {
     const { node, seats } = this.#parts;
     for (const partition of node.groups.keys()) {
@@ -91,9 +117,12 @@ export class LeaderDuties {
 
   #keep(partition: number, group: RaftGroup): void {
     const { roster } = this.#parts.seats;
+    // By an outdated roster it could promote a member that is leaving.
+    if (this.#parts.statuses.current.some((status) => status.roster > roster.version)) return;
     const seats = roster.members.map(({ node, replicas }) => ({
       replica: must(replicas[partition]),
-      state: this.#stateOf(node),
+      state: this.stateOf(node),
+      isLeaving: isLeaving(roster, node),
     }));
     const first = this.#parts.seats.group(0)?.raft;
     const preferred = [first?.leader ?? 0, ...(first?.configuration.voters ?? [])].map(
@@ -102,18 +131,31 @@ export class LeaderDuties {
     const seating = {
       seats,
       preferred,
-      voters: votersWanted(roster),
+      voters: votersDue(roster),
       nextReplica: roster.nextReplica,
     };
     const change = nextChange(group.status(), seating);
+    if (change === undefined) {
+      this.#maybeTouch(partition, group);
+      return;
+    }
+    this.#touchedInTerm.delete(partition);
     // While one change is under way, Raft refuses the next.
-    if (change !== undefined) group.propose(change).catch(() => {});
+    group.propose(change).catch(() => {});
   }
 
-  #stateOf(node: number): Seat["state"] {
-    const { seats, statuses, deadAfterMs } = this.#parts;
-    if (node === seats.facts.node || statuses.isUp(node)) return "up";
-    return this.#awakeMs - (this.#upAtMs.get(node) ?? 0) < deadAfterMs ? "silent" : "dead";
+  /**
+   * A replica syncs its commit index only with a configuration entry (log/staging.ts). Without a
+   * further one, voters that restart could fall back to a configuration that needs a lost disk.
+   */
+  #maybeTouch(partition: number, group: RaftGroup): void {
+    const { term, id: replica, isChanging, configuration } = group.raft;
+    if (this.#touchedInTerm.get(partition) === term) return;
+    if (isChanging || configuration.outgoing.length > 0) return;
+    group.propose({ transition: "auto", changes: [{ kind: changeKinds.touch, replica }] }).then(
+      () => this.#touchedInTerm.set(partition, term),
+      () => {},
+    );
   }
 
   #maySucceed({ node, replicas }: Member, partition: number): boolean {

@@ -4,12 +4,19 @@
  */
 import { asBuffer } from "../base/bytes.ts";
 import type { Clock, Timer } from "../base/clock.ts";
-import { TrubaError } from "../base/errors.ts";
+import { TrubaError, errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Address, Connection, ConnectionEvents, Network } from "../base/network.ts";
 import { type Message, messageTypes } from "../raft/vocabulary.ts";
 import { FrameReader, FrameWriter, type SectionListener, sectionKinds } from "./frames.ts";
-import { type PeerHello, PeerRefusal, type Welcome, helloStart, readWelcome } from "./messages.ts";
+import {
+  type PeerHello,
+  PeerRefusal,
+  type Welcome,
+  helloStart,
+  readHello,
+  readWelcome,
+} from "./messages.ts";
 
 export interface LinkEvents {
   /** A TrubaError that it throws ends the link. */
@@ -196,6 +203,16 @@ export class Link implements ConnectionEvents {
     // A pong that nobody has asked for is the sign of life.
     else if (this.#events !== undefined) this.send(sectionKinds.pong);
   }
+}
+
+/** Reads the hello of an accepted link. If `admit` rejects, the dialer is told why. */
+export function answerHello(link: Link, admit: (hello: PeerHello) => Promise<void>): void {
+  link.line
+    .then((line) => admit(readHello(line.slice(helloStart.length))))
+    .catch((error: unknown) => {
+      const code = error instanceof PeerRefusal ? error.code : "HELLO";
+      link.say(`NO ${code} ${errorText(error)}`, true);
+    });
 }
 
 /** Connects and greets. Rejects with {@link PeerRefusal}, or the reason why nobody answered. */

@@ -8,6 +8,7 @@
  */
 import { TrubaError } from "../base/errors.ts";
 import { type Build, firstLevel, firstLevelVersion } from "../base/feature-level.ts";
+import { addressText } from "../client/addresses.ts";
 import type { MemoryReport } from "./cluster-view.ts";
 import { type Claim, type NodeFacts, type Roster, noAddress } from "./roster.ts";
 
@@ -29,6 +30,15 @@ export interface PeerHello {
   /** Version of the dialer's roster. */
   readonly roster: number;
   readonly secret: string;
+  /** The member that the dialer's roster has at the dialed address: see {@link calleeText}. */
+  readonly callee?: string | undefined;
+  /** The dialer's own address, as text. */
+  readonly address?: string | undefined;
+}
+
+/** All that a machine keeps when its disk is wiped and it is started by its usual command. */
+export function calleeText(clusterName: string, { name, address }: NodeFacts): string {
+  return JSON.stringify([clusterName, name, addressText(address)]);
 }
 
 /** Nodes of 0.4.0 accept only their own version string, so at level 1 every node sends that. */
@@ -63,10 +73,28 @@ export interface Status extends Claim {
   /** The process ends in order: its clients hold nothing any more. */
   readonly stops: boolean;
   readonly memory?: MemoryReport | undefined;
+  /**
+   * By partition: the voters, if the sender leads it and they are settled; otherwise `null`.
+   * Settled: a majority of them has this configuration on disk as committed, and knows the
+   * sender's roster. Version 0.4.0 sends none of the last three fields.
+   */
+  readonly voters?: readonly (readonly number[] | null)[];
+  /** The nodes that the sender has a link to, at the addresses that they advertise. */
+  readonly linked?: readonly Pick<NodeFacts, "node" | "address">[];
+  /** It is leaving, has ended its clients' work, and another member has its documents. */
+  readonly drained?: boolean;
 }
 
 /** The codes of `NO`. */
-export type RefusalCode = "HELLO" | "SECRET" | "VERSION" | "CLUSTER" | "NODE" | "BUSY" | "COPIED";
+export type RefusalCode =
+  | "HELLO"
+  | "SECRET"
+  | "VERSION"
+  | "CLUSTER"
+  | "NODE"
+  | "BUSY"
+  | "COPIED"
+  | "REMOVED";
 
 /** A node has refused a connection. */
 export class PeerRefusal extends Error {
@@ -107,7 +135,7 @@ export const readWelcome = readerOf<Welcome>({
   partitions: 0,
   roster,
 });
-export const readStatus = readerOf<Status>({
+const readFirstStatus = readerOf<Status>({
   facts,
   lost: [{ partition: 0, replica: 0 }],
   wallMs: 0,
@@ -117,6 +145,15 @@ export const readStatus = readerOf<Status>({
   mayLead: false,
   stops: false,
 });
+
+/** Throws TrubaError DATADAMAGED. */
+export function readStatus(text: string | Buffer): Status {
+  const status = readFirstStatus(text);
+  const { voters = [], linked = [] } = status;
+  const hasVoters = Array.isArray(voters) && voters.every((ids) => isLike(ids ?? [], [0]));
+  if (hasVoters && isLike(linked, [{ node: 0, address: noAddress }])) return status;
+  throw new TrubaError("DATADAMAGED", "a status between nodes has a malformed field");
+}
 
 /** Reads JSON that has the shape of `sample`. The reader throws TrubaError DATADAMAGED. */
 function readerOf<T>(sample: T): (text: string | Buffer) => T {

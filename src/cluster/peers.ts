@@ -5,35 +5,27 @@
  */
 import type { Environment } from "../base/environment.ts";
 import { errorText } from "../base/errors.ts";
-import { type Build, buildOf, firstLevel, firstLevelVersion } from "../base/feature-level.ts";
+import type { Build } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import type { Address, Connection, ConnectionEvents } from "../base/network.ts";
 import { randomBelow } from "../base/random.ts";
 import { addressText } from "../client/addresses.ts";
-import { Link, dial } from "./link.ts";
-import {
-  type PeerHello,
-  PeerRefusal,
-  type Welcome,
-  helloStart,
-  helloVersion,
-  readHello,
-} from "./messages.ts";
-import { levelOf } from "./roster.ts";
-
-/** The means by which nodes authenticate each other. */
-export interface Credentials {
-  /** Shown to the others. */
-  readonly secret: string | undefined;
-  /** Whether a node that shows this secret may connect; empty = it has shown none. */
-  admits(secret: string): boolean;
-}
+import { type Credentials, checkHello, checkSecret, copied } from "./hello-check.ts";
+import { Link, answerHello, dial } from "./link.ts";
+import { type PeerHello, PeerRefusal, type Welcome, calleeText, helloVersion } from "./messages.ts";
+import { isRemoved, levelOf, memberOf } from "./roster.ts";
 
 export interface PeerEvents {
   readonly build: Build;
   /** This node's answer to a hello. */
   welcome(): Welcome;
-  up(node: number, link: Link): void;
+  /** The address that this node advertises. */
+  address(): Address;
+  /** A caller has passed the secret check. */
+  called(hello: PeerHello): void;
+  /** Resolves with whether this node's roster has been confirmed to be the newest. */
+  confirmRoster(): Promise<boolean>;
+  up(node: number): void;
   down(node: number, byPeer: boolean): void;
   section(node: number, kind: number, partition: number, body: Buffer): void;
   /** A connection for a checkpoint has come. */
@@ -109,22 +101,20 @@ export class Peers {
 
   /** A connection of its own. Rejects as {@link dial} does. */
   dial({ node: to, address }: Target, purpose: "link" | "checkpoint"): ReturnType<typeof dial> {
-    const { node: from, run, clusterId: cluster, roster } = this.#events.welcome();
+    const { node: from, run, clusterId: cluster, clusterName, roster } = this.#events.welcome();
     const { secret = "" } = this.#credentials;
     const version = helloVersion(this.#events.build, levelOf(roster));
     const hello = { purpose, ...version, cluster, from, run, to, roster: roster.version, secret };
-    return dial(this.#environment, address, hello);
+    const member = memberOf(roster, to);
+    const callee = member && calleeText(clusterName, member);
+    const own = addressText(this.#events.address());
+    return dial(this.#environment, address, { ...hello, callee, address: own });
   }
 
   /** The caller hands all events of the connection on, from its first byte. */
   accept(connection: Connection): ConnectionEvents {
     const link = new Link(connection, this.#environment.clock, "hello");
-    link.line
-      .then((line) => this.#admit(link, readHello(line.slice(helloStart.length))))
-      .catch((error: unknown) => {
-        const code = error instanceof PeerRefusal ? error.code : "HELLO";
-        link.say(`NO ${code} ${errorText(error)}`, true);
-      });
+    answerHello(link, (hello) => this.#admit(link, hello));
     return link;
   }
 
@@ -158,8 +148,14 @@ export class Peers {
   /** Rejects with {@link PeerRefusal}. */
   async #admit(link: Link, hello: PeerHello): Promise<void> {
     const { from, run, purpose } = hello;
-    checkHello(hello, this.#events.welcome(), this.#credentials);
-    checkLevel(hello, this.#events.build, levelOf(this.#events.welcome().roster));
+    checkSecret(hello, this.#credentials);
+    this.#events.called(hello);
+    checkHello(hello, this.#events.welcome(), this.#events.build);
+    // A new node chooses its source by the roster, and could not be added without a majority.
+    if (hello.cluster === "" && this.#isOpen && !(await this.#events.confirmRoster())) {
+      const text = `it cannot reach a majority of its cluster; if most voters are lost for good, run "truba recover" on a surviving node`;
+      throw new PeerRefusal("BUSY", text);
+    }
     const known = this.#peers.get(from);
     // After a power loss the link of the last run is still there, and answers no more.
     if (known !== undefined && known.run !== run && (await known.link.probe())) throw copied();
@@ -173,13 +169,18 @@ export class Peers {
     const { link } = peer;
     const known = this.#peers.get(node);
     const yields = known !== undefined && (known.run !== peer.run || known.dialer > peer.dialer);
-    if (yields || !this.#isOpen || link.isClosed) {
+    if (
+      yields ||
+      !this.#isOpen ||
+      link.isClosed ||
+      isRemoved(this.#events.welcome().roster, node)
+    ) {
       link.close("another link stands");
       return;
     }
     this.#peers.set(node, peer);
     known?.link.close("another link stands");
-    this.#events.up(node, link);
+    this.#events.up(node);
     link.open({
       section: (kind, partition, body) => this.#events.section(node, kind, partition, body),
       closed: (why, byPeer) => {
@@ -191,45 +192,4 @@ export class Peers {
       },
     });
   }
-}
-
-/** Throws {@link PeerRefusal}. The texts are read at the dialing node. */
-function checkHello(hello: PeerHello, self: Welcome, credentials: Credentials): void {
-  if (!credentials.admits(hello.secret)) {
-    const fault = hello.secret === "" ? "none was shown" : "another one was shown";
-    throw new PeerRefusal(
-      "SECRET",
-      `it wants the secret of its peers, and ${fault}: --peer-token-file`,
-    );
-  }
-  if (hello.cluster !== "" ? hello.cluster !== self.clusterId : hello.purpose !== "ask") {
-    const text = `it belongs to the cluster "${self.clusterName}" (${self.clusterId}), and this data directory to another cluster; a node joins with an empty one`;
-    throw new PeerRefusal("CLUSTER", text);
-  }
-  if (hello.to !== 0 && hello.to !== self.node)
-    throw new PeerRefusal("NODE", "the address belongs to another node now");
-  if (hello.from === self.node)
-    throw hello.purpose === "ask" ? copied() : new PeerRefusal("NODE", "it is this node");
-  if (hello.roster > 0 && self.roster.version === 0 && self.roster.members[0]?.node === self.node)
-    throw new PeerRefusal("NODE", "its data directory is a copy from before the cluster began");
-}
-
-/** Each side must support the other's level: it could not apply the log otherwise. */
-function checkLevel(hello: PeerHello, own: Build, level: number): void {
-  const { maxLevel } = buildOf(hello);
-  const isUnknown = hello.maxLevel === undefined && hello.version !== firstLevelVersion;
-  if (isUnknown || maxLevel < level) {
-    const text = `the cluster is at feature level ${level}, which this node's version does not support; install version ${own.version}`;
-    throw new PeerRefusal("VERSION", text);
-  }
-  // Not VERSION, which would end the start of the dialer: the outdated node is this one.
-  if ((hello.level ?? firstLevel) > own.maxLevel) {
-    const text = `its version ${own.version} does not support feature level ${hello.level}; upgrade it`;
-    throw new PeerRefusal("NODE", text);
-  }
-}
-
-function copied(): PeerRefusal {
-  const text = "a running node has the id of this one: the data directory was copied";
-  return new PeerRefusal("COPIED", `${text}; a node joins with an empty one`);
 }

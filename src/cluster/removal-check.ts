@@ -3,7 +3,7 @@ import { TrubaError } from "../base/errors.ts";
 import { firstLevel } from "../base/feature-level.ts";
 import { shown } from "../base/shown-value.ts";
 import type { KnownNode, Removal } from "./cluster-view.ts";
-import { type Roster, levelOf, votersWanted } from "./roster.ts";
+import { type Roster, isLeaving, levelOf, memberOf, votersDue } from "./roster.ts";
 
 type Candidate = Pick<KnownNode, "node" | "name" | "isUp">;
 
@@ -16,33 +16,32 @@ export function checkRemoval(
   members: readonly Candidate[],
   { name, force }: Removal,
 ): number {
-  const isLeaving = ({ node }: Candidate): boolean => roster.leaving?.includes(node) === true;
   const named = members.filter((member) => member.name === name);
   // A member that is being replaced shares its name with its successor, which is not meant.
-  const member = named.find(isLeaving) ?? named[0];
+  const member = named.find(({ node }) => isLeaving(roster, node)) ?? named[0];
   if (member === undefined) {
     const names = members.map((each) => each.name).join(", ");
     throw new TrubaError("BADVALUE", `name is ${shown(name)}; the members are ${names}`);
   }
-  if (isLeaving(member)) return member.node;
+  if (isLeaving(roster, member.node)) return member.node;
   if (levelOf(roster) === firstLevel) {
     const text = `removing a member needs feature level 2; upgrade all nodes, then run "truba upgrade finish"`;
     throw new TrubaError("NOTSUPPORTED", text);
   }
-  const before = members.filter((each) => !isLeaving(each));
-  const after = before.filter((each) => each !== member);
+  if (memberOf(roster, member.node) === undefined)
+    throw new TrubaError("BADCHANGE", `${name} has not joined the cluster yet`);
+  const next = { ...roster, leaving: [...(roster.leaving ?? []), member.node] };
+  const after = members.filter(({ node }) => memberOf(next, node) && !isLeaving(next, node));
   if (after.length === 0)
     throw new TrubaError("BADCHANGE", `${name} is the last member, and holds the only data`);
-  const votersOf = ({ length }: readonly Candidate[]): number =>
-    Math.min(votersWanted(roster), (length - 1) | 1);
-  const voters = votersOf(after);
+  const voters = votersDue(next);
   const down = after.filter(({ isUp }) => !isUp).map((each) => each.name);
   if (2 * (after.length - down.length) <= voters) {
     const text = `without ${name} no majority would be running; first start or remove ${down.join(", ")}`;
     throw new TrubaError("BADCHANGE", text);
   }
-  if (voters < votersOf(before) && !force) {
-    const text = `without ${name} the number of voters falls from ${votersOf(before)} to ${voters}, so fewer failures are tolerated; add a node first, or use --force`;
+  if (voters < votersDue(roster) && !force) {
+    const text = `without ${name} the number of voters falls from ${votersDue(roster)} to ${voters}, so fewer failures are tolerated; add a node first, or use --force`;
     throw new TrubaError("BADCHANGE", text);
   }
   return member.node;

@@ -5,10 +5,11 @@ import type { Address } from "../base/network.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
 import type { ClusterView, KnownNode, Removal, Upgrade } from "./cluster-view.ts";
 import { sectionKinds } from "./frames.ts";
+import type { MemberChanges } from "./member-changes.ts";
 import { readRoster } from "./messages.ts";
 import type { Peers } from "./peers.ts";
 import { checkRemoval } from "./removal-check.ts";
-import { type NodeFacts, type Roster, factorOf, levelOf, memberOf } from "./roster.ts";
+import { type NodeFacts, type Roster, factorOf, isRemoved, levelOf, memberOf } from "./roster.ts";
 import type { Seats } from "./seats.ts";
 import { type Statuses, lagOf } from "./statuses.ts";
 import { checkUpgrade } from "./upgrade-check.ts";
@@ -18,6 +19,7 @@ interface ViewParts {
   readonly seats: Seats;
   readonly statuses: Statuses;
   readonly peers: Peers;
+  readonly changes: MemberChanges;
 }
 
 export class RosterView implements ClusterView {
@@ -33,6 +35,10 @@ export class RosterView implements ClusterView {
 
   get replicationFactor(): number {
     return factorOf(this.#parts.seats.roster);
+  }
+
+  get removedSources(): readonly string[] {
+    return this.#parts.seats.roster.removed?.map(({ source }) => source) ?? [];
   }
 
   get replicas(): number {
@@ -55,12 +61,13 @@ export class RosterView implements ClusterView {
   }
 
   nodes(): KnownNode[] {
-    const { node: own, seats, statuses } = this.#parts;
+    const { node: own, seats, statuses, changes } = this.#parts;
     const { roster, facts } = seats;
     const { applied } = this;
     const leaders = own.groups.map((_, partition) => seats.leaderOf(partition)?.node);
     const voters = own.groups.map((_, at) => seats.group(at)?.raft.configuration.voters ?? []);
-    const joining = memberOf(roster, facts.node) === undefined ? [{ ...facts, replicas: [0] }] : [];
+    const isListed = memberOf(roster, facts.node) !== undefined || isRemoved(roster, facts.node);
+    const joining = isListed ? [] : [{ ...facts, replicas: [0] }];
     const ownLag = Math.max(0, ...statuses.current.map((other) => lagOf(applied, other.applied)));
     return [...roster.members, ...joining].map((member) => {
       const { node, replicas } = member;
@@ -73,7 +80,7 @@ export class RosterView implements ClusterView {
         node,
         name,
         source,
-        removal: roster.leaving?.includes(node) ? "waiting for its votes to move" : undefined,
+        removal: changes.removalStep(member),
         address: given(address),
         http: given(http),
         version,

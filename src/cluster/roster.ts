@@ -5,9 +5,11 @@
  * A roster is committed in the first partition before any node acts on it. So of two rosters the
  * one with the higher version holds, whether it came by the log, from a peer or from `node.json`.
  */
+import { must } from "../base/assert.ts";
 import { type Build, buildOf, firstLevel } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import type { Address } from "../base/network.ts";
+import { addressText } from "../client/addresses.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
 
 /** A node's description of itself. */
@@ -39,6 +41,16 @@ export interface Roster {
   readonly level?: number;
   /** Node ids of members that are being removed. */
   readonly leaving?: readonly number[];
+  /** Former members. Their node ids and sources are never used again. */
+  readonly removed?: readonly RemovedMember[];
+  /** Set while a new cluster refuses writes: it waits for this many nodes, and for its voters. */
+  readonly expected?: number | undefined;
+}
+
+export interface RemovedMember {
+  readonly node: number;
+  readonly name: string;
+  readonly source: string;
 }
 
 export interface LostReplica {
@@ -70,8 +82,21 @@ export function memberOf(roster: Roster, node: number): Member | undefined {
   return roster.members.find((member) => member.node === node);
 }
 
-export function factorOf({ factor, members }: Roster): number {
-  return factor > 0 ? factor : Math.min(members.length, limits.replicationFactorUnnamedMax);
+export function isLeaving(roster: Roster, node: number): boolean {
+  return roster.leaving?.includes(node) === true;
+}
+
+export function isRemoved(roster: Roster, node: number): boolean {
+  return roster.removed?.some((gone) => gone.node === node) === true;
+}
+
+export function stayingMembers(roster: Roster): Member[] {
+  return roster.members.filter(({ node }) => !isLeaving(roster, node));
+}
+
+export function factorOf(roster: Roster): number {
+  if (roster.factor > 0) return roster.factor;
+  return Math.min(stayingMembers(roster).length, limits.replicationFactorUnnamedMax);
 }
 
 /** The factor made odd: two voters stop when either dies, so a factor of 2 takes three. */
@@ -79,24 +104,110 @@ export function votersWanted(roster: Roster): number {
   return factorOf(roster) | 1;
 }
 
-/** The next roster: with new nodes, new addresses and new ids for lost replicas, if any. */
-export function nextRoster(roster: Roster, claims: readonly Claim[]): Roster | undefined {
-  const members = [...roster.members];
-  let { nextReplica } = roster;
-  for (const { facts, lost } of claims) {
-    // Its link is older than the level.
-    if (buildOf(facts).maxLevel < levelOf(roster)) continue;
-    const known = members.find(({ node }) => node === facts.node);
-    if (known !== undefined) {
-      const replicas = [...known.replicas];
-      for (const { partition, replica } of lost)
-        if (replicas[partition] === replica) replicas[partition] = nextReplica++;
-      members[members.indexOf(known)] = { ...facts, replicas };
-    } else if (members.length < limits.membersMaxCount) {
-      const replica = nextReplica++;
-      members.push({ ...facts, replicas: members[0]?.replicas.map(() => replica) ?? [] });
-    }
+/** The voters of each partition once all changes are done: the members may be too few. */
+export function votersDue(roster: Roster): number {
+  return Math.min(votersWanted(roster), (stayingMembers(roster).length - 1) | 1);
+}
+
+export function sourceOf({ source, name }: Pick<NodeFacts, "source" | "name">): string {
+  return source ?? name;
+}
+
+/** Documents identify their authors by source, so no source may serve two nodes. */
+export function isSourceTaken({ members, removed = [] }: Roster, source: string): boolean {
+  return [...members.map(sourceOf), ...removed.map((gone) => gone.source)].includes(source);
+}
+
+/** The member that has this name and is not leaving. */
+export function namesakeOf(roster: Roster, name: string): Member | undefined {
+  return stayingMembers(roster).find((member) => member.name === name);
+}
+
+/**
+ * Why a new node cannot have its name, if so. A node at its namesake's address is that member's
+ * machine with a wiped disk, and replaces it.
+ */
+export function nameConflict(
+  roster: Roster,
+  { name, address }: { readonly name: string; readonly address: Address | undefined },
+): string | undefined {
+  const namesake = namesakeOf(roster, name);
+  if (namesake === undefined) return undefined;
+  const known = addressText(namesake.address);
+  const text = `the cluster has a member named ${name} at ${known}`;
+  if (address === undefined || addressText(address) !== known)
+    return `${text}; to replace it, advertise that address; otherwise choose another --name`;
+  if (levelOf(roster) > firstLevel) return undefined;
+  return `${text}, and replacing it needs feature level 2; run "truba upgrade finish", or choose another --name`;
+}
+
+/** The conditions of a roster change that the statuses of several nodes decide together. */
+export interface RosterProgress {
+  /** Node ids of leaving members that the cluster no longer needs. */
+  readonly released: readonly number[];
+  /** Every partition has the voters that are due. */
+  readonly hasVoters: boolean;
+}
+
+/**
+ * The next roster, if anything changes: new nodes and addresses, new ids for lost replicas, and
+ * completed removals. `claims` come from the nodes that have a link.
+ */
+export function nextRoster(
+  roster: Roster,
+  claims: readonly Claim[],
+  { released, hasVoters }: RosterProgress,
+): Roster | undefined {
+  let next = released.reduce(withoutMember, roster);
+  for (const claim of claims) {
+    const { facts } = claim;
+    // Its link may be older than the level, or than its removal.
+    if (buildOf(facts).maxLevel < levelOf(roster) || isRemoved(next, facts.node)) continue;
+    next = memberOf(next, facts.node) ? withClaim(next, claim) : withNewcomer(next, facts, claims);
   }
-  if (JSON.stringify(members) === JSON.stringify(roster.members)) return undefined;
-  return { ...roster, version: roster.version + 1, nextReplica, members };
+  const names = new Set([...roster.members, ...(roster.removed ?? [])].map(({ name }) => name));
+  if (hasVoters && names.size >= (roster.expected ?? 0)) next = { ...next, expected: undefined };
+  if (JSON.stringify(next) === JSON.stringify(roster)) return undefined;
+  return { ...next, version: roster.version + 1 };
+}
+
+function withoutMember(roster: Roster, node: number): Roster {
+  const member = memberOf(roster, node);
+  if (member === undefined || !isLeaving(roster, node)) return roster;
+  return {
+    ...roster,
+    members: roster.members.filter((each) => each !== member),
+    leaving: (roster.leaving ?? []).filter((each) => each !== node),
+    removed: [...(roster.removed ?? []), { node, name: member.name, source: sourceOf(member) }],
+  };
+}
+
+function withClaim(roster: Roster, { facts, lost }: Claim): Roster {
+  let { nextReplica } = roster;
+  const members = roster.members.map((member) => {
+    if (member.node !== facts.node) return member;
+    const replicas = [...member.replicas];
+    for (const { partition, replica } of lost)
+      if (replicas[partition] === replica) replicas[partition] = nextReplica++;
+    return { ...facts, replicas };
+  });
+  return { ...roster, nextReplica, members };
+}
+
+function withNewcomer(roster: Roster, facts: NodeFacts, claims: readonly Claim[]): Roster {
+  if (nameConflict(roster, facts) !== undefined || isSourceTaken(roster, sourceOf(facts)))
+    return roster;
+  const replaced = namesakeOf(roster, facts.name)?.node;
+  const isRefused =
+    replaced === undefined
+      ? stayingMembers(roster).length >= limits.membersMaxCount
+      : claims.some((claim) => claim.facts.node === replaced);
+  if (isRefused) return roster;
+  const { members, nextReplica, leaving = [] } = roster;
+  return {
+    ...roster,
+    nextReplica: nextReplica + 1,
+    members: [...members, { ...facts, replicas: must(members[0]).replicas.map(() => nextReplica) }],
+    ...(replaced === undefined ? {} : { leaving: [...leaving, replaced] }),
+  };
 }

@@ -6,6 +6,7 @@ import { must } from "../base/assert.ts";
 import { type TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { RaftGroup } from "../log/raft-group.ts";
+import { growths } from "../machines/growth.ts";
 import { rosterOperation } from "../machines/members/members.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
 import type { ClusterNode, ClusterParts } from "./cluster-parts.ts";
@@ -19,7 +20,7 @@ import {
   loneRoster,
   memberOf,
   noAddress,
-  votersWanted,
+  votersDue,
 } from "./roster.ts";
 
 export class Seats {
@@ -39,8 +40,8 @@ export class Seats {
     this.#parts = parts;
     this.#node = parts.node;
     this.#logger = logger;
-    const { nodeId: node, name } = identity;
-    this.facts = { node, name, address: noAddress, http: noAddress, ...build };
+    const { nodeId: node, name, source } = identity;
+    this.facts = { node, name, source, address: noAddress, http: noAddress, ...build };
     this.lost = retired.map(({ partition, replica }) => ({ partition, replica }));
   }
 
@@ -48,15 +49,19 @@ export class Seats {
     return this.#node.identity.membership === undefined;
   }
 
+  get hasAlwaysBeenAlone(): boolean {
+    return this.isAlone && must(this.#node.partitions[0]).stack.members.version === 0;
+  }
+
   get roster(): Roster {
-    const { membership, partitions, replicationFactor } = this.#node.identity;
+    const { membership, partitions, replicationFactor, expected } = this.#node.identity;
     if (membership !== undefined) return membership.roster;
     const factor = replicationFactor.named ?? 0;
     // A node without other members upgrades by itself. But a crash may have come between the commit
     // of its first roster and the write of `node.json`.
     const logged = must(this.#node.partitions[0]).stack.members;
     const level = logged.version > 0 ? levelOf(readRoster(logged.text)) : this.#node.build.maxLevel;
-    return loneRoster(this.facts, { partitions, factor, level });
+    return { ...loneRoster(this.facts, { partitions, factor, level }), expected };
   }
 
   /** The replica that is here, unless it is coming or going. */
@@ -96,7 +101,9 @@ export class Seats {
 
   /** Resolves with whether it is the roster now; another one may have come first. */
   async propose(roster: Roster): Promise<boolean> {
-    const outcome = await must(this.#node.partitions[0]).execute(rosterOperation(roster));
+    // A cluster that refuses writes may need this change to end that.
+    const operation = { ...rosterOperation(roster), growth: growths.none };
+    const outcome = await must(this.#node.partitions[0]).execute(operation);
     return outcome.kind === "count" && outcome.count === 1;
   }
 
@@ -117,7 +124,7 @@ export class Seats {
       // The change may make it the only voter, although the factor has been raised again since.
       if (raft.isChanging && before?.isReplaceable !== true) return false;
       const { voters, outgoing } = raft.configuration;
-      return votersWanted(roster) > 1 && voters.length > 1 && outgoing.length !== 1;
+      return votersDue(roster) > 1 && voters.length > 2 && ![1, 2].includes(outgoing.length);
     });
     if (before?.roster === roster && before.isReplaceable === isReplaceable) return true;
     try {
@@ -131,8 +138,12 @@ export class Seats {
     }
     this.#hasWarned = false;
     if (before === undefined) this.#parts.joined();
-    if (before?.roster.members.length !== roster.members.length)
-      this.#logger.info({ members: roster.members.map(({ name }) => name) }, "a node has joined");
+    this.#parts.expects(roster.expected);
+    const members = roster.members.map(({ name }) => name);
+    if (!roster.members.every(({ node }) => before && memberOf(before.roster, node)))
+      this.#logger.info({ members }, "a node has joined");
+    if (before?.roster.removed?.length !== roster.removed?.length)
+      this.#logger.info({ members }, "a member has been removed");
     return true;
   }
 

@@ -15,6 +15,7 @@ export class NodeCondition {
   #life: "serving" | "draining" | "stopped" = "serving";
   #space: DiskSpace | undefined;
   #memoryFull: WriteRefusal | undefined;
+  #forming: WriteRefusal | undefined;
 
   /** `refuse` is told why operations are to be refused from now on; `undefined` = they are not. */
   constructor(refuse: (refusal: WriteRefusal | undefined) => void) {
@@ -30,7 +31,7 @@ export class NodeCondition {
     if (this.#life === "draining") return { outcome: draining, admits: undefined };
     if (this.#life === "stopped") return { outcome: stopped, admits: undefined };
     const space = this.#space;
-    if (space === undefined) return this.#memoryFull;
+    if (space === undefined) return this.#forming ?? this.#memoryFull;
     return { outcome: diskFull(space), admits: space.level === "short" ? growths.none : undefined };
   }
 
@@ -50,6 +51,15 @@ export class NodeCondition {
   /** Changes neither {@link current} nor readiness nor leadership. */
   setMemoryFull(refusal: WriteRefusal | undefined): void {
     this.#memoryFull = refusal;
+    this.#settle();
+  }
+
+  /** See `Roster.expected`. A write to the founder alone would be lost with its disk. */
+  setExpectedNodes(count: number | undefined): void {
+    if ((count === undefined) === (this.#forming === undefined)) return;
+    const text = `the cluster is being created, and accepts writes once all ${count} nodes of --join have joined`;
+    const outcome = errorOutcome("NOQUORUM", text, 250);
+    this.#forming = count === undefined ? undefined : { outcome, admits: growths.none };
     this.#settle();
   }
 

@@ -17,9 +17,7 @@ import type { FileSystem } from "../base/file-system.ts";
 import { bareText } from "../base/given-text.ts";
 import { limits } from "../base/limits.ts";
 import { type Random, randomHex, randomSafeInteger } from "../base/random.ts";
-import type { ClusterMembership } from "../cluster/cluster-parts.ts";
-import type { Welcome } from "../cluster/messages.ts";
-import type { StoreCluster } from "../log/log-store.ts";
+import type { ClusterMembership, FormerCluster } from "../cluster/cluster-parts.ts";
 import {
   firstReplicationFactor,
   laterReplicationFactor,
@@ -35,11 +33,14 @@ interface IdentityFacts {
   /** Never used by any other node, and not again if the disk is wiped. */
   readonly nodeId: number;
   readonly name: string;
+  /** Its name as an author of documents; absent: its name. */
+  readonly source?: string | undefined;
   readonly partitions: number;
+  /** It has founded its cluster for this many nodes: see `Roster.expected`. */
+  readonly expected?: number | undefined;
+  /** Its cluster was made from a backup, and succeeds the cluster of that backup. */
+  readonly wasRestored?: true | undefined;
 }
-
-/** The part of a new identity that a store gives. */
-type StoreIdentity = StoreCluster & { readonly log: "store" };
 
 /** The whole line of `node.json`. */
 export type StoredIdentity = IdentityFacts &
@@ -49,6 +50,8 @@ export type StoredIdentity = IdentityFacts &
     readonly log?: "store";
     /** Restored, and not started since: the first start may choose the name. */
     readonly isRestored?: true;
+    /** Set when that cluster has called. The node does not serve again. */
+    readonly formerCluster?: FormerCluster;
   };
 
 export interface Identity extends IdentityFacts {
@@ -57,6 +60,8 @@ export interface Identity extends IdentityFacts {
   readonly membership: ClusterMembership | undefined;
   /** Durable on return; throws the system's error. */
   storeMembership(membership: ClusterMembership): void;
+  /** Durable on return; throws the system's error. */
+  storeFormerCluster(formerCluster: FormerCluster): void;
 }
 
 /** Choices for a new directory; later they must agree or be left out. */
@@ -71,14 +76,14 @@ export const identityDefaults = { clusterName: "Truba", partitions: 4 } as const
 
 /**
  * Reads or makes the directory's identity; {@link confirmIdentity} must follow. `joined`: the
- * cluster for a new directory. Throws TrubaError DATADAMAGED, DATAVERSION, or BADCONFIG when an
- * option differs from the stored choice.
+ * part of a new identity that its cluster or store decides. Throws TrubaError DATADAMAGED,
+ * DATAVERSION, or BADCONFIG when an option differs from the stored choice.
  */
 export function readOrMakeIdentity(
   environment: Environment,
   directory: string,
   options: BootstrapOptions,
-  joined?: Welcome | StoreIdentity,
+  joined?: Partial<StoredIdentity>,
 ): StoredIdentity {
   const { files, random } = environment;
   const path = `${directory}/node.json`;
@@ -101,7 +106,7 @@ export function readOrMakeIdentity(
     name: options.name ?? begun?.name ?? randomName(random),
     partitions: options.partitions ?? identityDefaults.partitions,
     ...firstReplicationFactor(options.replicationFactor),
-    ...(joined && ("log" in joined ? joined : joining(joined, options))),
+    ...joined,
   };
   // In one step, because a log may already be there that only this file explains.
   writeIdentity(files, `${directory}/node.json.new`, identity);
@@ -110,33 +115,6 @@ export function readOrMakeIdentity(
 
 export function randomName(random: Random): string {
   return `node-${randomHex(random, 4)}`;
-}
-
-/** The cluster's part of a new identity. Throws TrubaError BADCONFIG on a conflicting option. */
-function joining(cluster: Welcome, options: BootstrapOptions): Partial<StoredIdentity> {
-  const { clusterId, clusterName, partitions, roster } = cluster;
-  for (const name of ["clusterName", "partitions"] as const) {
-    const wanted = options[name];
-    if (wanted === undefined || isSame(wanted, cluster[name])) continue;
-    const text = `${name} is ${cluster[name]} in the cluster to join, and this node names ${wanted}`;
-    throw new TrubaError("BADCONFIG", text);
-  }
-  // Documents know their writers by name.
-  if (roster.members.some(({ name }) => name === options.name)) {
-    const text = `the cluster has a member named ${options.name}; a new data directory needs another --name`;
-    throw new TrubaError("BADCONFIG", text);
-  }
-  const factor = memberReplicationFactor(firstReplicationFactor(undefined), {
-    named: roster.factor,
-    option: options.replicationFactor,
-  });
-  return {
-    clusterId,
-    clusterName,
-    partitions,
-    ...factor,
-    membership: { roster, isReplaceable: true },
-  };
 }
 
 /** A folder that was named by mistake is used all the same, but not without a word. */
@@ -158,7 +136,11 @@ export const restoringName = "node.json.restoring";
 
 /** Marks the directory as incomplete, until {@link finishRestore}. */
 export function beginRestore(files: FileSystem, directory: string, identity: StoredIdentity): void {
-  writeIdentity(files, `${directory}/${restoringName}`, { ...identity, isRestored: true });
+  writeIdentity(files, `${directory}/${restoringName}`, {
+    ...identity,
+    isRestored: true,
+    wasRestored: true,
+  });
 }
 
 /** Everything else in the directory must be durable. */
@@ -198,11 +180,12 @@ export function confirmIdentity(
   if (!isConfirmed(files, directory)) {
     syncParent(files, directory);
     files.renameSync(`${directory}/node.json.new`, `${directory}/node.json`);
-  } else if (lineOf(readIdentity(files, `${directory}/node.json`)) !== lineOf(stored))
-    write(stored);
+  }
+  if (lineOf(readIdentity(files, `${directory}/node.json`)) !== lineOf(stored)) write(stored);
   // Also when it was there: an earlier start may have been killed before it synced the names.
   files.syncDirectorySync(directory);
   const { format, clusterId, clusterName, nodeId, name, partitions } = stored;
+  const { source, expected, wasRestored } = stored;
   const replicationFactor = new ReplicationFactor(stored, write);
   return {
     format,
@@ -210,12 +193,16 @@ export function confirmIdentity(
     clusterName,
     nodeId,
     name,
+    source,
     partitions,
+    expected,
+    wasRestored,
     replicationFactor,
     get membership() {
       return current.membership;
     },
     storeMembership: (membership) => write({ membership }),
+    storeFormerCluster: (formerCluster) => write({ formerCluster }),
   };
 }
 
@@ -328,7 +315,7 @@ function isIdentity(value: unknown): value is StoredIdentity {
 }
 
 /** Ignores Unicode forms that look alike, and quotes that earlier versions kept in a name. */
-function isSame(wanted: string | number, stored: string | number): boolean {
+export function isSame(wanted: string | number, stored: string | number): boolean {
   return plain(wanted) === plain(stored);
 }
 

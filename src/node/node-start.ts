@@ -6,7 +6,6 @@ import { type Build, maxLevel } from "../base/feature-level.ts";
 import type { FileSystem, LockListener } from "../base/file-system.ts";
 import { limits } from "../base/limits.ts";
 import type { ClusterOptions } from "../cluster/cluster-parts.ts";
-import { askCluster } from "../cluster/join.ts";
 import { type KindSettings, checkKinds } from "../machines/sessions/kinds.ts";
 import { listLog } from "../wal/segment.ts";
 import type { DiskSpace } from "../wal/wal-options.ts";
@@ -20,8 +19,8 @@ import {
   isConfirmed,
   makeDataDirectory,
   mustNotBeRestoring,
-  readOrMakeIdentity,
 } from "./identity.ts";
+import { identify } from "./joining.ts";
 import type { MemoryOptions } from "./memory-budget.ts";
 import { type ReplicaPlan, type Replication, memberReplica, soleReplica } from "./replication.ts";
 import { type OpenedStore, type StoreOptions, openStore } from "./store/store-start.ts";
@@ -179,7 +178,8 @@ async function openWritable(
     const store =
       options.log &&
       (await openStore(environment, { ...options, ...ownBuild(options) }, options.log));
-    const stored = store?.identity ?? (await identify(environment, options));
+    const cluster = options.cluster && { ...options.cluster, ...ownBuild(options) };
+    const stored = store?.identity ?? (await identify(environment, { ...options, cluster }));
     const mayRetire =
       options.replication !== undefined || stored.membership?.isReplaceable === true;
     if (isConfirmed(files, path)) mustHoldLog(files, path);
@@ -222,28 +222,6 @@ async function openWritable(
     await abandon();
     throw error;
   }
-}
-
-/** Reads or makes the identity, with the word of the cluster that the node is to join. */
-async function identify(environment: Environment, options: NodeOptions): Promise<StoredIdentity> {
-  const path = options.dataDirectory;
-  const cluster = options.cluster && { ...options.cluster, ...ownBuild(options) };
-  if (!isConfirmed(environment.files, path)) {
-    const joins = cluster !== undefined && cluster.join.length > 0;
-    const joined = joins ? await askCluster(environment, cluster, undefined) : undefined;
-    return readOrMakeIdentity(environment, path, options, joined);
-  }
-  const stored = readOrMakeIdentity(environment, path, options);
-  if (stored.log !== undefined) {
-    const text = `the data directory ${path} is the cache of a log in PostgreSQL; name that by --log, or by the option log of open`;
-    throw new TrubaError("BADCONFIG", text);
-  }
-  if (cluster !== undefined) await askCluster(environment, cluster, stored);
-  else if (stored.membership !== undefined) {
-    const text = `the data directory ${path} belongs to a node of a cluster: run it by "truba serve", and connect to that`;
-    throw new TrubaError("BADCONFIG", text);
-  }
-  return stored;
 }
 
 function planOf(

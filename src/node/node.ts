@@ -428,6 +428,7 @@ export class Node {
         this.#replicated = true;
         this.#turns.beginTicks();
       },
+      expects: (nodes) => this.#condition.setExpectedNodes(nodes),
       addReplica: (partition, seat) => this.addReplica(partition, memberReplica(seat)),
       boundClock: (wallMs) => logClock.bound(wallMs),
       heardTime: (logMs) => {
@@ -481,6 +482,8 @@ export class Node {
     if (!this.#replicated) await this.#lead();
     const wake = (): void => this.#turns.wake();
     this.#documents = await openDocuments(this.#environment, this.#directory, wake);
+    const { membership, expected } = this.identity;
+    this.#condition.setExpectedNodes(membership ? membership.roster.expected : expected);
     this.#refuseDocuments();
     // Before the first turn, and so before the first checkpoint.
     await this.#directory.disk.removeLeftovers();

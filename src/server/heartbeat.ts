@@ -52,7 +52,7 @@ export function unready(node: Node): TrubaError | undefined {
     const refusal = partition.admit(growths.none);
     if (refusal !== undefined) return errorOf(refusal);
   }
-  return undefined;
+  return node.peers.own.unreadiness;
 }
 
 export function stopping(): TrubaError {

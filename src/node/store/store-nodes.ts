@@ -40,6 +40,7 @@ export class StoreNodes implements ClusterView, NodeWatch {
   /** The replicas that count are the database's. */
   readonly replicationFactor = 1;
   readonly replicas = 1;
+  readonly removedSources = [];
   readonly deadAfterLooks: number;
   readonly #parts: StoreNodesParts;
   #others: readonly Member[] = [];

@@ -1,0 +1,116 @@
+/** Sends this node's status: twice a second, and at once when another node waits for it. */
+import type { Clock } from "../base/clock.ts";
+import type { ClusterNode } from "./cluster-parts.ts";
+import { sectionKinds } from "./frames.ts";
+import type { LeaderDuties } from "./leader-duties.ts";
+import type { Status } from "./messages.ts";
+import type { OwnMembership } from "./own-membership.ts";
+import type { Peers } from "./peers.ts";
+import type { RosterView } from "./roster-view.ts";
+import type { Seats } from "./seats.ts";
+import { type Statuses, lagOf } from "./statuses.ts";
+
+const ticksPerStatus = 5;
+
+interface ReporterParts {
+  readonly node: ClusterNode;
+  readonly seats: Seats;
+  readonly statuses: Statuses;
+  readonly view: RosterView;
+  readonly own: OwnMembership;
+  readonly duties: LeaderDuties;
+  readonly peers: Peers;
+}
+
+export class StatusReporter {
+  readonly #clock: Clock;
+  readonly #parts: ReporterParts;
+  /** By node: it waits for a status that has reached the first positions, then the second. */
+  readonly #awaited = new Map<number, (readonly number[])[]>();
+  /** {@link #progress} as of the last broadcast. */
+  #reported = "";
+  #ticks = 0;
+  #stops = false;
+
+  constructor(clock: Clock, parts: ReporterParts) {
+    this.#clock = clock;
+    this.#parts = parts;
+  }
+
+  tick(): void {
+    if (++this.#ticks % ticksPerStatus === 0) this.broadcast();
+    else this.reportChanges();
+  }
+
+  reportChanges(): void {
+    if (this.#progress !== this.#reported) this.broadcast();
+  }
+
+  broadcast(): void {
+    this.#reported = this.#progress;
+    this.#parts.peers.broadcast(sectionKinds.status, this.#status());
+  }
+
+  sendTo(node: number): void {
+    this.#parts.peers.linkTo(node)?.send(sectionKinds.status, this.#status());
+  }
+
+  sendWhenApplied(node: number, positions: readonly number[]): void {
+    // The oldest and the newest stay, so that a stream of questions neither starves nor piles up.
+    const oldest = this.#awaited.get(node)?.slice(0, 1) ?? [];
+    this.#awaited.set(node, [...oldest, positions]);
+    this.turnEnded();
+  }
+
+  /** Entries may have been applied. */
+  turnEnded(): void {
+    if (this.#awaited.size === 0) return;
+    const { applied } = this.#parts.view;
+    for (const [node, awaited] of this.#awaited) {
+      const left = awaited.filter((positions) => lagOf(applied, positions) > 0);
+      if (left.length < awaited.length) this.sendTo(node);
+      if (left.length === 0) this.#awaited.delete(node);
+      else this.#awaited.set(node, left);
+    }
+  }
+
+  down(node: number): void {
+    this.#awaited.delete(node);
+  }
+
+  /** Sends the last status. */
+  stop(): void {
+    this.#stops = true;
+    this.broadcast();
+  }
+
+  /** The part of the status that changes of members wait for. */
+  get #progress(): string {
+    const { seats, own } = this.#parts;
+    return JSON.stringify([seats.roster.version, this.#voters, own.isDrained]);
+  }
+
+  get #voters(): NonNullable<Status["voters"]> {
+    const { node, duties } = this.#parts;
+    return node.groups.map((_, partition) => duties.settledVoters(partition) ?? null);
+  }
+
+  #status(): string {
+    const { node, seats, statuses, view, own, duties } = this.#parts;
+    return JSON.stringify({
+      facts: seats.facts,
+      lost: seats.lost,
+      wallMs: this.#clock.wallMs(),
+      logMs: node.partitions.find(({ ledTerm }) => ledTerm > 0)?.time.now(),
+      roster: seats.roster.version,
+      term: view.term,
+      applied: view.applied,
+      mayLead: duties.mayLead,
+      stops: this.#stops,
+      memory: node.memory.report,
+      voters: this.#voters,
+      linked: statuses.current.map(({ facts }) => ({ node: facts.node, address: facts.address })),
+      drained: own.isDrained,
+    } satisfies Status);
+  }
+}

@@ -1,0 +1,84 @@
+/** Decides which cluster a data directory belongs to, before its log is opened. */
+import type { Environment } from "../base/environment.ts";
+import { TrubaError } from "../base/errors.ts";
+import type { Build } from "../base/feature-level.ts";
+import type { Random } from "../base/random.ts";
+import type { ClusterOptions } from "../cluster/cluster-parts.ts";
+import { removalText } from "../cluster/hello-check.ts";
+import { checkCluster, findCluster } from "../cluster/join.ts";
+import type { Welcome } from "../cluster/messages.ts";
+import { formerClusterError } from "../cluster/own-membership.ts";
+import { isRemoved, isSourceTaken, memberOf, nameConflict, sourceOf } from "../cluster/roster.ts";
+import { freshSource } from "../documents/source-name.ts";
+import {
+  type BootstrapOptions,
+  type StoredIdentity,
+  isConfirmed,
+  isSame,
+  readOrMakeIdentity,
+} from "./identity.ts";
+import { firstReplicationFactor, memberReplicationFactor } from "./replication-factor.ts";
+
+interface JoinOptions extends BootstrapOptions {
+  readonly dataDirectory: string;
+  readonly cluster: (ClusterOptions & Build) | undefined;
+}
+
+/** Reads or makes the identity. Throws TrubaError BADCONFIG when the node must not start. */
+export async function identify(
+  environment: Environment,
+  options: JoinOptions,
+): Promise<StoredIdentity> {
+  const { dataDirectory: path, cluster } = options;
+  const { files, random } = environment;
+  if (!isConfirmed(files, path)) {
+    if (cluster === undefined || cluster.join.length === 0)
+      return readOrMakeIdentity(environment, path, options);
+    const found = await findCluster(environment, cluster, options.name);
+    const joined = "expected" in found ? found : joining(found, options);
+    return withOwnSource(random, readOrMakeIdentity(environment, path, options, joined));
+  }
+  const stored = readOrMakeIdentity(environment, path, options);
+  if (stored.log !== undefined) {
+    const text = `the data directory ${path} is the cache of a log in PostgreSQL; name that by --log, or by the option log of open`;
+    throw new TrubaError("BADCONFIG", text);
+  }
+  if (stored.formerCluster !== undefined) throw formerClusterError(stored.formerCluster);
+  // Going on would delete the replicas, which the roster no longer names.
+  if (stored.membership !== undefined && isRemoved(stored.membership.roster, stored.nodeId))
+    throw new TrubaError("BADCONFIG", removalText(stored.clusterId));
+  if (cluster !== undefined) await checkCluster(environment, cluster, stored);
+  else if (stored.membership !== undefined || stored.expected !== undefined) {
+    const text = `the data directory ${path} belongs to a node of a cluster: run it by "truba serve", and connect to that`;
+    throw new TrubaError("BADCONFIG", text);
+  }
+  return withOwnSource(random, stored);
+}
+
+/** The cluster's part of a new identity. Throws TrubaError BADCONFIG on a conflicting option. */
+function joining(welcome: Welcome, options: JoinOptions): Partial<StoredIdentity> {
+  const { clusterId, clusterName, partitions, roster } = welcome;
+  for (const name of ["clusterName", "partitions"] as const) {
+    const wanted = options[name];
+    if (wanted === undefined || isSame(wanted, welcome[name])) continue;
+    const text = `${name} is ${welcome[name]} in the cluster to join, and this node names ${wanted}`;
+    throw new TrubaError("BADCONFIG", text);
+  }
+  const address = options.cluster?.port?.advertised;
+  const conflict = nameConflict(roster, { name: options.name ?? "", address });
+  if (conflict !== undefined) throw new TrubaError("BADCONFIG", conflict);
+  const factor = memberReplicationFactor(firstReplicationFactor(undefined), {
+    named: roster.factor,
+    option: options.replicationFactor,
+  });
+  const membership = { roster, isReplaceable: true };
+  return { clusterId, clusterName, partitions, ...factor, membership };
+}
+
+/** Until the cluster has added it, a node gives up a source that another member has used. */
+function withOwnSource(random: Random, identity: StoredIdentity): StoredIdentity {
+  const roster = identity.membership?.roster;
+  if (roster === undefined || memberOf(roster, identity.nodeId) !== undefined) return identity;
+  if (!isSourceTaken(roster, sourceOf(identity))) return identity;
+  return { ...identity, source: freshSource(random, identity.name) };
+}
