@@ -1,4 +1,4 @@
-/** The definitions of `truba backup` and `truba restore`. Their code loads on demand. */
+/** The definitions of `truba backup`, `restore` and `recover`. Their code loads on demand. */
 import type { Command } from "@commander-js/extra-typings";
 import { withReachFlags } from "./reach-flags.ts";
 
@@ -42,4 +42,18 @@ export function addBackupCommands(program: Command): void {
       const { runRestore } = await import("./restore.ts");
       await runRestore(file, options);
     });
+
+  const recover = program
+    .command("recover")
+    .description("make a new cluster from a surviving folder, after the majority is lost for good")
+    .requiredOption("-d, --data <DIR>", "the data directory of a stopped survivor; it is only read")
+    .requiredOption("--to <DIR>", "an empty data directory for the new cluster's first node")
+    .option("--with <FILE...>", "backups of other survivors, from truba backup --data")
+    .option("--accept-data-loss", "write the new directory; without it, only show the plan", false)
+    .option("--bump <N>", "operation numbers to skip, so that no id is reused (default: 2^36)")
+    .addHelpText("after", "\nThe token and the TLS options are for asking the old members.");
+  withReachFlags(recover).action(async (options) => {
+    const { runRecover } = await import("./recover.ts");
+    await runRecover(options);
+  });
 }

@@ -43,6 +43,6 @@ export function summaryText(summary: BackupSummary): string {
   return `cluster ${cellText(clusterName)} as of ${time}: ${contents.join(", ")}, ${sizeText(bytes)}`;
 }
 
-function counted(count: number, noun: string): string {
+export function counted(count: number, noun: string): string {
   return `${cellText(count)} ${noun}${count === 1 ? "" : "s"}`;
 }

@@ -88,7 +88,7 @@ function inputOf(file: string): AsyncIterable<Buffer> {
   return createReadStream(path, { fd: openSync(path, "r"), highWaterMark: 1_048_576 });
 }
 
-function bumpOf(given: string | undefined): number | undefined {
+export function bumpOf(given: string | undefined): number | undefined {
   if (given === undefined) return undefined;
   const bump = readWhole(given);
   if (bump !== undefined && bump > 0) return bump;
@@ -108,7 +108,7 @@ async function isCommitted(
 }
 
 /** The locked data directory. Unless the restore finishes, the exit leaves it as it was. */
-class Target {
+export class Target {
   readonly #path: string;
   #isWritten = false;
 
@@ -119,7 +119,7 @@ class Target {
   /** Throws CommandFailure if it is not empty, or TrubaError DATALOCKED. */
   static async take({ files }: Environment, path: string): Promise<Target> {
     const target = new Target(path);
-    target.#mustBeEmpty();
+    mustBeEmpty(path);
     const made: string[] = [];
     for (let each = resolve(path); !existsSync(each); each = dirname(each)) made.push(each);
     makeDataDirectory(files, path);
@@ -130,7 +130,7 @@ class Target {
       for (const each of made.filter((one) => existsSync(one)))
         if (readdirSync(each).length === 0) rmdirSync(each);
     });
-    target.#mustBeEmpty();
+    mustBeEmpty(path);
     return target;
   }
 
@@ -148,13 +148,14 @@ class Target {
     for (const name of restoredNames)
       rmSync(join(this.#path, name), { recursive: true, force: true, maxRetries: 3 });
   }
+}
 
-  #mustBeEmpty(): void {
-    const names = existsSync(this.#path) ? readdirSync(this.#path) : [];
-    const allowed = [...ignoredNames, ...(names.includes(restoringName) ? restoredNames : [])];
-    const other = names.find((name) => !allowed.includes(name));
-    if (other === undefined) return;
-    const text = `${this.#path} is not empty: it holds ${shown(other)}`;
-    throw new CommandFailure(`${text}; restore into an empty or new directory`);
-  }
+/** What an interrupted restore has left counts as empty. Throws CommandFailure. */
+export function mustBeEmpty(path: string): void {
+  const names = existsSync(path) ? readdirSync(path) : [];
+  const allowed = [...ignoredNames, ...(names.includes(restoringName) ? restoredNames : [])];
+  const other = names.find((name) => !allowed.includes(name));
+  if (other === undefined) return;
+  const text = `${path} is not empty: it holds ${shown(other)}`;
+  throw new CommandFailure(`${text}; restore into an empty or new directory`);
 }

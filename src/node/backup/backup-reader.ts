@@ -25,7 +25,8 @@ export type BackupItem =
   | { readonly kind: "header"; readonly header: BackupHeader }
   | { readonly kind: "partition"; readonly partition: number; readonly manifest: Buffer }
   | { readonly kind: "document"; readonly name: string }
-  | { readonly kind: "piece"; readonly file: string; readonly bytes: Buffer };
+  /** `at`: where its bytes begin in the backup. */
+  | { readonly kind: "piece"; readonly file: string; readonly bytes: Buffer; readonly at: number };
 
 export interface BackupSummary extends BackupHeader {
   readonly documents: number;
@@ -116,7 +117,7 @@ export class BackupReader {
       return { kind: "header", header: this.#header };
     }
     if (kind === recordKinds.piece && this.#file !== undefined)
-      return { kind: "piece", file: this.#file, bytes: body };
+      return { kind: "piece", file: this.#file, bytes: body, at: this.#offset + recordHeaderBytes };
     if (kind === recordKinds.file && this.#partitions > 0) return this.#beginFile(body.toString());
     this.#files.clear();
     this.#file = undefined;

@@ -7,75 +7,140 @@ import { nextTurn } from "../../base/clock.ts";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { firstLevel } from "../../base/feature-level.ts";
+import type { FileSystem } from "../../base/file-system.ts";
 import { limits } from "../../base/limits.ts";
 import { OverlayFileSystem } from "../../base/overlay-file-system.ts";
+import { sourceOf } from "../../cluster/roster.ts";
 import { exportDocuments } from "../../documents/document-export.ts";
 import { Documents } from "../../documents/documents.ts";
+import { Journal } from "../../documents/storage/journal.ts";
 import { RecoveredReplica } from "../../log/recovered-replica.ts";
 import { fromStoredBody } from "../../log/stored-entry.ts";
 import { OfflinePartition } from "../../partition/offline-partition.ts";
 import { entryKinds } from "../../raft/vocabulary.ts";
+import { CheckpointStore } from "../../state/checkpoint-store.ts";
 import type { ExportedCheckpoint } from "../../state/checkpoint-transfer.ts";
 import type { Wal } from "../../wal/wal.ts";
-import { DiskReplicas } from "../disk-replicas.ts";
+import { partitionDirectory } from "../disk-replicas.ts";
 import type { StoredIdentity } from "../identity.ts";
 import { mustHoldLog } from "../node-start.ts";
 import { ReplicationFactor } from "../replication-factor.ts";
-import { type BackupPart, encodeBackup } from "./backup-format.ts";
+import { type BackupHeader, type BackupPart, encodeBackup } from "./backup-format.ts";
 import { openOfflineWal } from "./offline-wal.ts";
 import type { BackupStream } from "./online-backup.ts";
 
-/**
- * The caller keeps nodes away from the folder, which must have its own log. Throws TrubaError
- * DATADAMAGED, DOCUMENTDAMAGED or DATAVERSION.
- */
-export async function* backUpFolder(
-  given: Environment,
-  { path, identity }: { readonly path: string; readonly identity: StoredIdentity },
-): BackupStream {
-  const environment = { ...given, files: new OverlayFileSystem(given.files) };
-  const { clusterId, clusterName, partitions, membership } = identity;
+export interface StoppedFolder {
+  /** The caller keeps nodes away from the folder, which must have its own log. */
+  readonly path: string;
+  readonly identity: StoredIdentity;
+}
+
+/** Throws TrubaError DATADAMAGED, DOCUMENTDAMAGED or DATAVERSION. */
+export async function* backUpFolder(environment: Environment, given: StoppedFolder): BackupStream {
   const createdAtMs = environment.clock.wallMs();
-  mustHoldLog(environment.files, path);
-  const wal = await openOfflineWal(environment, { path, nodeId: identity.nodeId });
-  const disk = new DiskReplicas(environment, path);
-  let documents: Documents | undefined;
+  const folder = await FolderReplay.open(environment, given, "refuse");
   try {
-    await disk.openStores(partitions, false);
     const checkpoints: ExportedCheckpoint[] = [];
-    let level = firstLevel;
-    for (let id = 0; id < partitions; id++) {
-      const store = disk.store(id);
-      const partition = new OfflinePartition(environment, { id, partitions, store });
-      await replay(partition, wal, environment);
-      level = Math.max(level, partition.stack.level.current);
-      checkpoints.push(await store.exportFiles());
-    }
-    const opened = await openDocuments(environment, { path, identity, wal });
-    documents = opened;
+    for (let id = 0; id < given.identity.partitions; id++)
+      checkpoints.push(await folder.partition(id));
+    const documents = await folder.documents();
     const runs = checkpoints.flatMap(({ files }) => files);
-    const factor = membership?.roster.factor ?? new ReplicationFactor(identity, () => {}).named;
     const header = {
-      level,
-      clusterId,
-      clusterName,
-      partitions,
-      replicationFactor: factor ?? 0,
+      ...clusterOf(given.identity),
+      level: folder.level,
       createdAtMs,
-      estimatedBytes: runs.reduce((sum, { bytes }) => sum + bytes, opened.fileBytes),
+      estimatedBytes: runs.reduce((sum, { bytes }) => sum + bytes, documents.fileBytes),
     };
     const parts = async function* (): AsyncGenerator<BackupPart> {
       yield* checkpoints;
-      yield* exportDocuments(opened, environment.files);
+      yield* exportDocuments(documents, folder.files);
     };
     yield* encodeBackup(header, parts());
   } finally {
+    await folder.close();
+  }
+}
+
+/** The settings of a folder's cluster, as the header of a backup has them. */
+export function clusterOf(
+  identity: StoredIdentity,
+): Pick<BackupHeader, "clusterId" | "clusterName" | "partitions" | "replicationFactor"> {
+  const { clusterId, clusterName, partitions, membership } = identity;
+  const factor = membership?.roster.factor ?? new ReplicationFactor(identity, () => {}).named;
+  return { clusterId, clusterName, partitions, replicationFactor: factor ?? 0 };
+}
+
+/** A folder's contents, each part on its own: damage to one part leaves the others readable. */
+export class FolderReplay {
+  /** The highest feature level of the partitions that were replayed. */
+  level = firstLevel;
+  readonly #environment: Environment;
+  readonly #folder: StoppedFolder;
+  readonly #wal: Wal;
+  readonly #stores: CheckpointStore[] = [];
+  #documents: Documents | undefined;
+
+  private constructor(environment: Environment, folder: StoppedFolder, wal: Wal) {
+    this.#environment = environment;
+    this.#folder = folder;
+    this.#wal = wal;
+  }
+
+  /** `onDamage`: as for `Wal.open`. Throws TrubaError DATADAMAGED or DATAVERSION. */
+  static async open(
+    given: Environment,
+    folder: StoppedFolder,
+    onDamage: "refuse" | "retire",
+  ): Promise<FolderReplay> {
+    const environment = { ...given, files: new OverlayFileSystem(given.files) };
+    const { path, identity } = folder;
+    mustHoldLog(environment.files, path);
+    const wal = await openOfflineWal(environment, { path, nodeId: identity.nodeId, onDamage });
+    return new FolderReplay(environment, folder, wal);
+  }
+
+  /** The overlay. */
+  get files(): FileSystem {
+    return this.#environment.files;
+  }
+
+  /** Why the documents lack what was only in their journal, if they do. */
+  get journalDamage(): string | undefined {
+    return Journal.damageOf(this.#wal);
+  }
+
+  /** A checkpoint at the end of its log. Throws TrubaError DATADAMAGED or DATAVERSION. */
+  async partition(id: number): Promise<ExportedCheckpoint> {
+    const environment = this.#environment;
+    const { path, identity } = this.#folder;
+    // The log reports a forgotten group's damage only once asked for the group.
+    this.#wal.group(id);
+    const damage = this.#wal.damaged.get(id);
+    if (damage !== undefined) throw new TrubaError("DATADAMAGED", damage);
+    const directory = partitionDirectory(path, id);
+    const { store } = await CheckpointStore.open({ ...environment, directory, partition: id });
+    this.#stores.push(store);
+    const { partitions } = identity;
+    const partition = new OfflinePartition(environment, { id, partitions, store });
+    await replay(partition, this.#wal, environment);
+    this.level = Math.max(this.level, partition.stack.level.current);
+    return store.exportFiles();
+  }
+
+  /** Throws TrubaError DATADAMAGED or DATAVERSION. */
+  async documents(): Promise<Documents> {
+    this.#documents ??= await openDocuments(this.#environment, { ...this.#folder, wal: this.#wal });
+    return this.#documents;
+  }
+
+  async close(): Promise<void> {
+    const documents = this.#documents;
     if (documents !== undefined) {
       documents.refusal = new TrubaError("STOPPED", "the backup has ended");
       documents.fail(documents.refusal);
     }
-    await disk.close();
-    await wal.abandon();
+    for (const store of this.#stores) await store.close();
+    await this.#wal.abandon();
   }
 }
 
@@ -115,7 +180,7 @@ async function replay(
 /** Recovers the documents, and gives them the turns that checkpoints need, until they refuse. */
 async function openDocuments(
   environment: Environment,
-  { path, identity, wal }: { path: string; identity: StoredIdentity; wal: Wal },
+  { path, identity, wal }: StoppedFolder & { readonly wal: Wal },
 ): Promise<Documents> {
   let documents: Documents | undefined;
   const wake = (): void => environment.clock.soon(turn);
@@ -131,7 +196,7 @@ async function openDocuments(
     ...environment,
     wal,
     directory: `${path}/documents`,
-    source: identity.name,
+    source: sourceOf(identity),
     nodeId: identity.nodeId,
     entryMaxBytes: limits.raftEntryMaxBytes,
     wake,

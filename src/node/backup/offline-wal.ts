@@ -1,18 +1,19 @@
 /** The write-ahead log of a folder on which no node runs. */
 import type { Environment } from "../../base/environment.ts";
 import { limits } from "../../base/limits.ts";
+import type { WalOptions } from "../../wal/wal-options.ts";
 import { Wal } from "../../wal/wal.ts";
 
 /** Opens or begins it. Rejects as `Wal.open` does. */
 export function openOfflineWal(
   environment: Environment,
-  { path, nodeId }: { readonly path: string; readonly nodeId: number },
+  { path, ...options }: { readonly path: string } & Pick<WalOptions, "nodeId" | "onDamage">,
 ): Promise<Wal> {
   return Wal.open({
     ...environment,
     directory: `${path}/wal`,
     segmentBytes: limits.walSegmentMinBytes,
-    nodeId,
+    ...options,
     // A backup writes to memory only, and a restore writes no record.
     onFailure() {},
     onSpace() {},
