@@ -1,9 +1,6 @@
-/** A node's answers about its cluster and its own readiness: from memory, without a majority. */
-import { TrubaError } from "../base/errors.ts";
-import { growths } from "../machines/growth.ts";
-import { errorOf } from "../machines/outcome.ts";
+/** A node's answers about its cluster: from memory, without a majority. */
 import { listedNode } from "../node/key-place.ts";
-import type { Node } from "../node/node.ts";
+import { unready } from "../node/readiness.ts";
 import { type Heartbeat, sizeWarning } from "../protocol/heartbeat.ts";
 import { databaseWarning } from "./database-state.ts";
 import { isStaying } from "./members.ts";
@@ -29,32 +26,4 @@ export function heartbeatOf({ node, advertised }: ServerContext, own = advertise
     ready: unready(node) === undefined,
     level: node.requests.level,
   };
-}
-
-/** Why the node is not ready, if so: it, or one of its partitions, takes no requests. */
-export function unready(node: Node): TrubaError | undefined {
-  switch (node.condition) {
-    case "diskfull": {
-      const refusal = node.partitions[0]?.refusal;
-      return refusal && errorOf(refusal.outcome);
-    }
-    case "draining":
-      return stopping();
-    case "stopped":
-      return new TrubaError("STOPPED", "the node has stopped");
-    case "serving":
-      break;
-    default:
-      node.condition satisfies never;
-  }
-  for (const partition of node.partitions) {
-    // Full memory is no reason: another node would refuse the same writes.
-    const refusal = partition.admit(growths.none);
-    if (refusal !== undefined) return errorOf(refusal);
-  }
-  return node.peers.own.unreadiness;
-}
-
-export function stopping(): TrubaError {
-  return new TrubaError("SHUTTINGDOWN", "the node is stopping", { retryAfterMs: 1_000 });
 }

@@ -6,7 +6,7 @@ import { limits } from "../../src/base/limits.ts";
 import { detached } from "../../src/machines/owner.ts";
 import { budgetOf, fillRatio, withResident } from "../../src/node/memory-budget.ts";
 import type { AnyRequest } from "../../src/protocol/requests.ts";
-import { unready } from "../../src/server/heartbeat.ts";
+import { unready } from "../../src/node/readiness.ts";
 import { Machines } from "../cluster/machines.ts";
 import { RequestsWorld, codeOf, kinds } from "./requests-world.ts";
 

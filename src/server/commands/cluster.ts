@@ -11,7 +11,7 @@ import { slotOf, slotsCount } from "../../placement/slots.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { type Call, integerOf, quoted } from "../call.ts";
 import type { PlainCommand } from "../command.ts";
-import { unready } from "../heartbeat.ts";
+import { unready } from "../../node/readiness.ts";
 import { isStaying } from "../members.ts";
 import { writeResponse } from "../resp/response-writer.ts";
 import type { RespClient } from "../resp/resp-client.ts";

@@ -12,7 +12,7 @@ import type { Address } from "../../base/network.ts";
 import type { TlsFiles } from "../../base/node-tls.ts";
 import { addressText } from "../../client/addresses.ts";
 import type { Access } from "../access.ts";
-import { stopping } from "../heartbeat.ts";
+import { stopping } from "../../node/readiness.ts";
 import type { ServerContext } from "../server-context.ts";
 import { Upgrades } from "../websocket/upgrades.ts";
 import { Admittance, isLocalHost } from "./admittance.ts";

@@ -7,7 +7,7 @@ import { taskStates } from "../../machines/queues/delivery-row.ts";
 import type { Node } from "../../node/node.ts";
 import type { Partition } from "../../partition/partition.ts";
 import { connectionMetrics } from "../database-state.ts";
-import { unready } from "../heartbeat.ts";
+import { unready } from "../../node/readiness.ts";
 import { kindStatuses } from "../kind-status.ts";
 import { isStaying } from "../members.ts";
 import { failingSchedulesCount } from "../schedule-status.ts";

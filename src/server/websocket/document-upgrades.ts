@@ -12,7 +12,7 @@ import { defaultDocument, isDocumentName } from "../../documents/document-name.t
 import type { Links } from "../../documents/links/links.ts";
 import { protocolVersion, vclockOf } from "../../documents/links/wire.ts";
 import type { VectorClock } from "../../documents/vocabulary.ts";
-import { stopping } from "../heartbeat.ts";
+import { stopping } from "../../node/readiness.ts";
 import type { UpgradeCall, UpgradeRoute } from "./upgrades.ts";
 import { versionHeader } from "./web-socket-dialer.ts";
 

@@ -16,7 +16,7 @@ import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { MessageLink } from "../../documents/links/message-link.ts";
 import type { Grant } from "../access.ts";
-import { stopping } from "../heartbeat.ts";
+import { stopping } from "../../node/readiness.ts";
 import type { Admittance } from "../http/admittance.ts";
 import {
   Refusal,
