@@ -197,6 +197,10 @@ export const limits = {
   documentNodesMaxCount: 1_024,
   /** How far the logged ceiling is ahead of the clock; after a restart, stamps begin there. */
   documentClockReserveMs: 5_000,
+  /** After a start, how long changes of documents wait for the reports of all members. */
+  documentFirstReportsMs: 2_000,
+  /** How long readiness waits for a member's documents without a link, or without progress. */
+  documentCatchUpStallMs: 10_000,
   /** Shortest pause before a node redials a peer. */
   documentRedialMinMs: 250,
   /** Longest pause before a node redials a peer. */

@@ -29,7 +29,7 @@ interface Answered {
 }
 
 /** The transactions of consecutive arrivals of one kind: one merge. */
-interface ArrivalRun {
+export interface ArrivalRun {
   readonly kind: Sender["kind"];
   readonly arrivals: number;
   readonly transactions: readonly WireTransaction[];

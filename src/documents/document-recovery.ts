@@ -16,7 +16,7 @@ import type { Wal } from "../wal/wal.ts";
 import type { Document } from "./document.ts";
 import { nameOfDirectory } from "./document-name.ts";
 import { firstStamp, laterStamp } from "./order/stamp.ts";
-import { freshSource } from "./source-name.ts";
+import { childSource } from "./source-name.ts";
 import type { DocumentStore, StoreParts } from "./storage/document-store.ts";
 import { Journal, documentsGroup } from "./storage/journal.ts";
 import type { JournalRecord } from "./storage/journal-batch.ts";
@@ -124,7 +124,7 @@ async function readHeads(parts: RecoveryParts): Promise<TrubaError | undefined> 
 /** Begins the document anew under a fresh source name: peers may know Ids of the old name. */
 function giveUp(parts: RecoveryParts, name: string, old: Source): void {
   const { journal, logger, random } = parts;
-  const source = freshSource(random, old);
+  const source = childSource(random, parts.source);
   const document = parts.register(name);
   journal.append({ kind: "files", document: name, checkpoint: 0 });
   document.writeAs(source);
@@ -149,7 +149,7 @@ function recovered(
 
 function beginAnew(parts: RecoveryParts, damage: string): Recovered {
   const { wal, logger, journal, registry } = parts;
-  const source = freshSource(parts.random, parts.source);
+  const source = childSource(parts.random, parts.source);
   let last = wal.group(documentsGroup).lastIndex;
   for (const document of registry.values()) last = Math.max(last, document.index);
   Journal.beginAnew(wal, last);

@@ -9,14 +9,15 @@
  * A document with damaged files answers DOCUMENTDAMAGED until a restart, and leaves them unchanged.
  */
 import { must } from "../base/assert.ts";
-import { type Clock, nextTurn } from "../base/clock.ts";
+import type { Clock } from "../base/clock.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 import type { Json } from "../base/json.ts";
-import { ArrivalQueue } from "./arrivals.ts";
+import { ArrivalQueue, type ArrivalRun } from "./arrivals.ts";
 import type { DocumentCounters } from "./document-counters.ts";
+import { feedHistory, successorOf } from "./document-loading.ts";
 import { defaultDocument } from "./document-name.ts";
 import {
   DocumentProgress,
@@ -27,15 +28,16 @@ import {
   versionOf,
   viewOf,
 } from "./document-progress.ts";
+import { comeBack, stepAside, wouldIssue } from "./document-renaming.ts";
 import { DocumentWatchers } from "./document-watchers.ts";
 import type { ReceivedSummary, Sender, WireTransaction } from "./exchange.ts";
 import type { FoldChange } from "./order/change-recorder.ts";
 import { Replica } from "./order/replica.ts";
-import type { IssueOptions } from "./order/replica-answers.ts";
+import type { IssueOptions, Received } from "./order/replica-answers.ts";
 import type { ReplicaBase } from "./order/replica-base.ts";
 import { compareStamps, earlierStamp, firstStamp, laterStamp } from "./order/stamp.ts";
 import type { OwnClock } from "./own-clock.ts";
-import { freshSource } from "./source-name.ts";
+import { childSource } from "./source-name.ts";
 import { makeCheckpoint } from "./storage/checkpoint-maker.ts";
 import type { DocumentStore } from "./storage/document-store.ts";
 import type { Journal } from "./storage/journal.ts";
@@ -47,6 +49,8 @@ import { WaitQueue } from "./wait-queue.ts";
 
 /** The services of `Documents` that a document uses. */
 export interface DocumentHost {
+  /** The node's own source, from which all its other names derive. */
+  readonly source: Source;
   readonly journal: Journal;
   readonly ownClock: OwnClock;
   readonly random: Random;
@@ -62,6 +66,8 @@ export interface DocumentHost {
   /** New durable transactions are there to be sent. */
   durable(name: string): void;
   watcherClosed(): void;
+  /** See `MemberView.mayLack`. */
+  mayLack(name: string, source: Source): boolean;
 }
 
 export class Document {
@@ -72,6 +78,8 @@ export class Document {
   readonly watchers: DocumentWatchers;
   /** This node's name as an author of the document. */
   source: Source;
+  /** How often it has taken a new name since the start. */
+  renames = 0;
   /** The last journal entry with a record of the document. */
   index: number;
   damage: TrubaError | undefined;
@@ -158,6 +166,16 @@ export class Document {
     return this.#rebuilding !== undefined;
   }
 
+  /** The replica of a loaded document may be changed now. */
+  get isUsable(): boolean {
+    return this.#failed === undefined && !this.isRebuilding && !this.replica.isEvicted;
+  }
+
+  /** The folder may be an old copy, so peers may know the next Id of this node's source. */
+  get mayReuseIds(): boolean {
+    return this.renames === 0 && this.#host.mayLack(this.name, this.source);
+  }
+
   get promised(): Stamp | undefined {
     return this.#promised;
   }
@@ -200,6 +218,8 @@ export class Document {
   /** Takes a new name as an author, and journals it. */
   writeAs(source: Source): void {
     this.source = source;
+    this.renames++;
+    this.#promised = undefined;
     this.index = this.#host.journal.append({ kind: "author", document: this.name, source });
   }
 
@@ -385,10 +405,12 @@ export class Document {
     const options = { name, source, lenient, clock, frontier: this.#frontier };
     let replica = new Replica(base === undefined ? options : { ...options, base });
     this.unplaced.clear();
-    await this.#guard(this.#restore(replica, restoreFrom, base));
+    await this.#guard(
+      feedHistory(this, replica, { from: restoreFrom, base, clock: this.#host.clock }),
+    );
     replica.restore(this.tail.transactions);
     const belowBase = replica.restored().belowBase;
-    if (belowBase) replica = await this.#guard(this.#successorOf(replica));
+    if (belowBase) replica = await this.#guard(successorOf(this, replica, this.#host));
     this.#host.loaded(replica);
     this.#replica = replica;
     this.#usedMs = this.#host.clock.monotonicMs();
@@ -400,38 +422,6 @@ export class Document {
     return this;
   }
 
-  async #successorOf(previous: Replica): Promise<Replica> {
-    if (this.store.history.first > 1) throw this.store.trimmed();
-    this.#host.logger.warn(
-      { document: this.name, transactions: previous.transactions },
-      "a document is folded anew from history",
-    );
-    let replica = Replica.successor(previous);
-    for (;;) {
-      await this.#restore(replica, 1, undefined);
-      replica.restore(this.tail.transactions);
-      if (!replica.restored().belowBase) return replica;
-      replica = Replica.successor(replica);
-    }
-  }
-
-  /** Feeds history to a replica from record `from` on, and notes the records beyond the base. */
-  async #restore(replica: Replica, from: number, base: ReplicaBase | undefined): Promise<void> {
-    const covered = new Map(base?.sources.map((each) => [each.source, each]));
-    let number = from - 1;
-    for await (const piece of this.store.scan(from)) {
-      replica.restore(piece);
-      for (const { source, id } of piece) {
-        number++;
-        const settled = covered.get(source);
-        if (settled !== undefined && (id <= settled.count || settled.ahead?.includes(id) === true))
-          continue;
-        this.unplaced.add(source, id, number);
-      }
-      await nextTurn(this.#host.clock);
-    }
-  }
-
   // Requests and turns of a loaded document
 
   /** Applies and journals a local patch. Refuses and throws as `Replica.issue` does. */
@@ -440,6 +430,7 @@ export class Document {
     options: IssueOptions,
   ): StoredTransaction | Rejection | undefined {
     this.#mustRun();
+    if (this.mayReuseIds && wouldIssue(this.replica, operations, options)) this.secureSource();
     const issued = this.replica.issue(operations, options);
     if (issued.kind === "rejected") return issued;
     this.#write(issued.transactions);
@@ -465,10 +456,22 @@ export class Document {
   /** Starts the eviction of a member. Resolves with its cut. */
   evict(source: Source, signal?: AbortSignal): Promise<number> {
     this.#mustRun();
+    this.secureSource();
+    this.requestEviction(source);
+    return this.#cutWaiters.wait(() => this.replica.cutOf(source), signal);
+  }
+
+  requestEviction(source: Source): void {
     const issued = this.replica.evict(source);
     this.#write(issued.transactions);
     this.#noted(issued.change);
-    return this.#cutWaiters.wait(() => this.replica.cutOf(source), signal);
+  }
+
+  /** Precedes each transaction of this node: takes a new name if an Id might be used twice. */
+  secureSource(): void {
+    if (!this.mayReuseIds || this.replica.isEvicted) return;
+    this.writeAs(childSource(this.#host.random, this.#host.source));
+    stepAside(this.replica, this.source, this.#host.logger);
   }
 
   /** Adds a member. During a rebuild, the new replica gets all known nodes from the host. */
@@ -509,21 +512,30 @@ export class Document {
   merge(): void {
     if (this.#rebuilding !== undefined || this.#failed !== undefined) return;
     for (let run = this.#arrivals.peek(); run !== undefined; run = this.#arrivals.peek()) {
-      const received = this.replica.receive(run.transactions, run.kind, this.#host.clock.wallMs());
-      if (received.belowBase) {
-        this.#rebuild();
-        return;
-      }
-      this.#write(received.accepted);
-      this.#write(received.issued);
-      this.#noted(received.change);
-      this.#host.counters.received(received);
+      // This node may have to adopt them.
+      if (run.kind === "plain") this.secureSource();
+      const received = this.mergeRun(run);
+      if (received === undefined) return;
       this.#arrivals.merged(run, received);
     }
     if (this.replica.isEvicted) this.#comeBack();
     if (!this.#unsettled) return;
     this.#unsettled = false;
     this.#noted(this.replica.settle());
+  }
+
+  /** Merges transactions, and journals them with this node's answers. `undefined`: it rebuilds. */
+  mergeRun({ transactions, kind }: Omit<ArrivalRun, "arrivals">): Received | undefined {
+    const received = this.replica.receive(transactions, kind, this.#host.clock.wallMs());
+    if (received.belowBase) {
+      this.#rebuild();
+      return undefined;
+    }
+    this.#write(received.accepted);
+    this.#write(received.issued);
+    this.#noted(received.change);
+    this.#host.counters.received(received);
+    return received;
   }
 
   /** Assigns the gathered changes and waiters to this turn's batch. */
@@ -653,25 +665,14 @@ export class Document {
 
   /** After its own eviction, this node takes a new name and reissues its patches above the cut. */
   #comeBack(): void {
-    const { logger, random } = this.#host;
-    const old = this.replica.source;
-    const source = freshSource(random, old);
-    this.writeAs(source);
-    this.replica.rename(source);
-    const { transactions, change, lost } = this.replica.reissue();
+    this.writeAs(childSource(this.#host.random, this.#host.source));
+    const { transactions, change } = comeBack(this.replica, this.source, this.#host.logger);
     this.#write(transactions);
     this.#noted(change);
-    this.#promised = undefined;
-    const facts = { document: this.name, old, source, again: transactions.length };
-    logger.warn(facts, "this node was evicted from the document; it goes on under a new name");
-    for (const { operations, rejection } of lost) {
-      const patch = { document: this.name, operations, why: rejection.text };
-      logger.error(patch, "a patch is lost by the eviction");
-    }
   }
 
   #rebuild(): void {
-    this.#rebuilding = this.#guard(this.#successorOf(this.replica))
+    this.#rebuilding = this.#guard(successorOf(this, this.replica, this.#host))
       .then((replica) => {
         this.#replica = replica;
         this.#host.loaded(replica);

@@ -14,6 +14,7 @@ import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 import { canonicalText } from "../patch/canonical.ts";
 import type { Wal } from "../wal/wal.ts";
+import { Departures } from "./departures.ts";
 import { Document, type DocumentHost } from "./document.ts";
 import { changeDocument, checkedJson, checkedPatch } from "./document-change.ts";
 import { DocumentCounters } from "./document-counters.ts";
@@ -25,13 +26,14 @@ import type {
   ClockOf,
   DocumentExchange,
   Head,
+  MemberView,
   PeerClocks,
   ReceivedSummary,
   SaidOf,
   Sender,
   WireTransaction,
 } from "./exchange.ts";
-import { HistoryReader } from "./history-reader.ts";
+import { HistoryReader, mustReach } from "./history-reader.ts";
 import { KnownAuthors } from "./known-nodes.ts";
 import { MemberReports } from "./member-reports.ts";
 import type { Replica } from "./order/replica.ts";
@@ -101,6 +103,9 @@ export class Documents implements DocumentService, DocumentExchange {
   /** The last journal entry written by `#restate`; 0: none yet. */
   #restated = 0;
   #links: () => readonly LinkStatus[] = () => [];
+  #members: MemberView | undefined;
+  #departures: Departures | undefined;
+  readonly #isRemoved = (source: Source): boolean => this.#members?.isRemoved(source) === true;
   readonly #isLinked = (source: Source): boolean =>
     this.#links().some((link) => link.source === source && link.state === "up");
 
@@ -114,7 +119,8 @@ export class Documents implements DocumentService, DocumentExchange {
     this.#committed = this.#journal.durable;
     this.#own = new OwnClock(clock, this.#journal, wake);
     this.#known = new KnownAuthors(this.#journal);
-    this.#reports = new MemberReports({ clock, logger, counters, isLinked: this.#isLinked });
+    const sources = { isLinked: this.#isLinked, isRemoved: this.#isRemoved };
+    this.#reports = new MemberReports({ clock, logger, counters, ...sources });
     this.#host = {
       ...parts,
       counters,
@@ -124,6 +130,7 @@ export class Documents implements DocumentService, DocumentExchange {
       changed: (document) => this.#markChanged(document),
       durable: (name) => this.#announce(name),
       watcherClosed: () => this.#watchers--,
+      mayLack: (name, source) => this.#members?.mayLack(name, source) === true,
     };
   }
 
@@ -189,7 +196,11 @@ export class Documents implements DocumentService, DocumentExchange {
   seal(): void {
     const documents = this.#changed;
     this.#changed = new Set();
-    for (const document of documents) document.merge();
+    for (const document of documents) {
+      this.#departures?.beforeMerge(document);
+      document.merge();
+      if (this.refusal === undefined) this.#departures?.afterMerge(document);
+    }
     // New transactions become final only if the ceiling lets this node promise past them.
     if (documents.size > 0) this.#own.requestCeiling();
     this.#own.beforeSeal();
@@ -262,11 +273,13 @@ export class Documents implements DocumentService, DocumentExchange {
   }
 
   async patch(name: string, patch: string, options: ChangeOptions = {}): Promise<Accepted> {
+    if (this.#members?.firstReports !== undefined) await this.#members.firstReports;
     const document = await this.#writable(name);
     return document.pin(changeDocument(document, checkedPatch(patch), options));
   }
 
   async put(name: string, text: string, options: ChangeOptions = {}): Promise<Accepted> {
+    if (this.#members?.firstReports !== undefined) await this.#members.firstReports;
     const document = await this.#writable(name);
     const value = checkedJson(text, "the document");
     const same =
@@ -331,6 +344,7 @@ export class Documents implements DocumentService, DocumentExchange {
   }
 
   async evict(name: string, source: Source, signal?: AbortSignal): Promise<number> {
+    if (this.#members?.firstReports !== undefined) await this.#members.firstReports;
     const document = await this.#writable(name);
     if (source === document.replica.source)
       throw new TrubaError("BADVALUE", `${source} is this node, which cannot evict itself`);
@@ -407,10 +421,13 @@ export class Documents implements DocumentService, DocumentExchange {
   }
 
   knows(sources: readonly Source[]): boolean {
-    const added = this.#known.add(sources.filter((source) => source !== this.#source));
+    const own = [this.#source, this.#parts.source];
+    const others = sources.filter((source) => !own.includes(source) && !this.#isRemoved(source));
+    const added = this.#known.add(others);
+    if (added.length === 0) return false;
     for (const document of this.#loadedDocuments())
       for (const source of added) document.join(source);
-    return added.length > 0;
+    return true;
   }
 
   expect(peers: number): void {
@@ -446,6 +463,17 @@ export class Documents implements DocumentService, DocumentExchange {
 
   setLinks(links: () => readonly LinkStatus[]): void {
     this.#links = links;
+  }
+
+  setMembers(view: MemberView): void {
+    this.#members = view;
+    this.#departures = new Departures(view, [this.#parts.source, this.#source]);
+  }
+
+  reviewMembers(): void {
+    if (this.refusal !== undefined || this.#failed !== undefined) return;
+    this.#known.forget(this.#isRemoved);
+    this.#departures?.review(this.#loadedDocuments());
   }
 
   base(name: string): Promise<string | undefined> {
@@ -656,12 +684,4 @@ export class Documents implements DocumentService, DocumentExchange {
 
 function stopped(): TrubaError {
   return new TrubaError("STOPPED", "the node has stopped");
-}
-
-function mustReach({ name, transactions }: DocumentView, moment: HistoryPoint): void {
-  if (!("position" in moment) || moment.position <= transactions) return;
-  throw new TrubaError(
-    "BADVALUE",
-    `at is ${moment.position}; document ${name} has ${transactions} transactions (a time in milliseconds has 12 digits or more)`,
-  );
 }

@@ -66,6 +66,22 @@ export interface Head {
 /** How a member says that it holds a document. */
 export type SaidOf = Pick<Head, "vclock" | "alike"> & { readonly hash: string | null };
 
+/** What the links know of the cluster's members. */
+export interface MemberView {
+  /** Whether this node knows of any other Truba node. */
+  readonly hasPeers: boolean;
+  /** Set for a short time after the start. Resolves when all members have reported, or it is up. */
+  readonly firstReports: Promise<void> | undefined;
+  /** The source is that of a removed member, or a name that such a member took. */
+  isRemoved(source: Source): boolean;
+  /** The source is this node's, or a name that it has taken at some time. */
+  isOwn(source: Source): boolean;
+  /** Transactions that a peer had when its link came up are still arriving. */
+  isBehind(document: string): boolean;
+  /** Another node may hold more transactions of this node's own source than this node does. */
+  mayLack(document: string, source: Source): boolean;
+}
+
 /** Methods throw or reject with TrubaError as `DocumentService` says. */
 export interface DocumentExchange {
   readonly nodeId: number;
@@ -122,6 +138,10 @@ export interface DocumentExchange {
   onDurable(listener: (name: string) => void): () => void;
   /** Where `links()` of the service comes from. */
   setLinks(links: () => readonly LinkStatus[]): void;
+  /** Without this call nobody is removed, and the node's folder is trusted to be its newest. */
+  setMembers(view: MemberView): void;
+  /** Forgets the nodes that this view calls removed, and evicts them. Called each heartbeat. */
+  reviewMembers(): void;
   /** The base that replaces trimmed history for a new peer; `undefined`: history is complete. */
   base(name: string): Promise<string | undefined>;
   /** Installs a peer's base in place of trimmed history. Only an empty document takes it. */

@@ -189,3 +189,12 @@ function placedFrom(
 function isAfter({ stamp }: PlacedTransaction, timeMs: number): boolean {
   return stamp === null || stamp.ms > timeMs;
 }
+
+/** Throws TrubaError BADVALUE if the view ends before the position that was asked for. */
+export function mustReach({ name, transactions }: DocumentView, moment: HistoryPoint): void {
+  if (!("position" in moment) || moment.position <= transactions) return;
+  throw new TrubaError(
+    "BADVALUE",
+    `at is ${moment.position}; document ${name} has ${transactions} transactions (a time in milliseconds has 12 digits or more)`,
+  );
+}

@@ -62,6 +62,12 @@ export class KnownAuthors {
     if (any) this.restate();
   }
 
+  forget(isRemoved: (source: Source) => boolean): void {
+    const removed = [...this.#sources].filter(isRemoved);
+    for (const source of removed) this.#sources.delete(source);
+    if (removed.length > 0) this.restate();
+  }
+
   /** Says all of them in the next batch. */
   restate(): void {
     this.#journal.append({ kind: "known", sources: [...this.#sources] });

@@ -40,6 +40,7 @@ export class MemberReports {
   /** Nodes that were linked with a peer of ours since the start. */
   readonly reached = new Set<Source>();
   readonly #isLinked: (source: Source) => boolean;
+  readonly #isRemoved: (source: Source) => boolean;
   #startedMs = 0;
 
   constructor(parts: {
@@ -47,11 +48,13 @@ export class MemberReports {
     logger: Logger;
     counters: DocumentCounters;
     isLinked: (source: Source) => boolean;
+    isRemoved: (source: Source) => boolean;
   }) {
     this.#clock = parts.clock;
     this.#logger = parts.logger;
     this.#counters = parts.counters;
     this.#isLinked = parts.isLinked;
+    this.#isRemoved = parts.isRemoved;
   }
 
   /** Recovery is over: only later clocks show that a member is up. */
@@ -103,6 +106,7 @@ export class MemberReports {
 
   head(document: Document): Head {
     const reports = this.#of(document.name);
+    this.#dropRemoved(reports);
     const compared = (): string | undefined => {
       this.#compare(document, reports);
       return this.#hashOf(document, reports);
@@ -134,6 +138,7 @@ export class MemberReports {
   async status(document: Document): Promise<DocumentStatus> {
     const version = await document.version("hash");
     const reports = this.#of(document.name);
+    this.#dropRemoved(reports);
     const { replica } = document;
     const { vclock, transactions, final, rejected } = version;
     const hash = version.hash ?? "";
@@ -180,6 +185,12 @@ export class MemberReports {
       this.#documents.set(name, reports);
     }
     return reports;
+  }
+
+  /** Nodes would relay the last reports of a removed member to each other for ever. */
+  #dropRemoved({ clocks, said, passedOn, heardMs, diverged }: Reports): void {
+    for (const bySource of [clocks, said, passedOn, heardMs, diverged])
+      for (const source of bySource.keys()) if (this.#isRemoved(source)) bySource.delete(source);
   }
 
   #agreement(document: Document, reports: Reports, replica: Replica): Agreement {

@@ -23,8 +23,19 @@ function isUnusual(value: string): boolean {
   );
 }
 
+const suffix = /~[0-9a-f]{8}$/;
+
 /** An unused name to replace `old`, such as `a~5f3c9e01` for `a`. */
 export function freshSource(random: Random, old: Source): Source {
-  const stem = old.replace(/~[0-9a-f]{8}$/, "");
-  return `${stem}~${randomHex(random, 4)}`;
+  return childSource(random, parentSource(old));
+}
+
+/** Another name for the node whose own source is `parent`. {@link parentSource} leads back. */
+export function childSource(random: Random, parent: Source): Source {
+  return `${parent}~${randomHex(random, 4)}`;
+}
+
+/** The name without its last random part; a name without one is returned as it is. */
+export function parentSource(source: Source): Source {
+  return source.replace(suffix, "");
 }

@@ -1,5 +1,6 @@
 /** A node's documents: they open, take turns, refuse writes and stop with the node. */
 import type { Environment } from "../base/environment.ts";
+import { sourceOf } from "../cluster/roster.ts";
 import { Documents } from "../documents/documents.ts";
 import type { OpenedDirectory } from "./node-start.ts";
 
@@ -16,7 +17,7 @@ export function openDocuments(
     logger,
     wal,
     directory: `${path}/documents`,
-    source: identity.name,
+    source: sourceOf(identity),
     nodeId: identity.nodeId,
     entryMaxBytes,
     wake,

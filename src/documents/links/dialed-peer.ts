@@ -20,7 +20,9 @@ export interface DialedPeerParts {
   readonly dialer: LinkDialer;
   readonly random: Random;
   /** The peer is identified: an acceptable Truba node, a plain peer, or this node itself. */
-  resolved(): void;
+  resolved?(): void;
+  /** The address is a member's: only a node of this cluster may answer there. */
+  readonly expectsMember?: boolean;
 }
 
 type DialState =
@@ -60,6 +62,14 @@ export class DialedPeer {
     else if (state.kind === "truba")
       state.link.end(goingAway, "the node is stopping", { trouble: "", again: "soon" });
     else if (state.kind === "plain") state.link.end(goingAway, "the node is stopping");
+  }
+
+  /** The peer is known to be back: ends the pause before the next attempt. */
+  hurry(): void {
+    this.#redial.reset();
+    if (this.#state.kind !== "waiting") return;
+    this.#state.timer.cancel();
+    void this.#dial();
   }
 
   /** A heartbeat has passed. Links that are up are told by the registry. */
@@ -105,8 +115,8 @@ export class DialedPeer {
       kind: this.#kind,
       source: truba?.source ?? this.#source,
       sinceMs: this.#sinceMs,
-      roundTripMs: truba?.roundTripMs ?? null,
-      skewMs: truba?.skewMs ?? null,
+      roundTripMs: truba?.timing.roundTripMs ?? null,
+      skewMs: truba?.timing.skewMs ?? null,
       ...this.#totals(link),
       backlog: truba?.backlog ?? 0,
       trouble: up ? (link?.trouble ?? "") : this.#trouble,
@@ -140,8 +150,14 @@ export class DialedPeer {
   }
 
   #linked({ link, version }: Dialed): void {
-    const { peer, host } = this.#parts;
+    const { peer, host, expectsMember = false } = this.#parts;
     const { exchange, clock, logger } = host;
+    if (version === null && expectsMember) {
+      link.close(closeCodes.refused, "not a member");
+      const trouble = "the server at the address of a member is not a Truba node";
+      this.#wait({ trouble, again: "late" });
+      return;
+    }
     if (version === null) {
       const { document } = peer;
       const ended = (trouble: string): void => this.#plainEnded(trouble);
@@ -152,7 +168,7 @@ export class DialedPeer {
       this.#resolve("plain");
       return;
     }
-    const truba = new TrubaLink({ host, link, via: peer.text });
+    const truba = new TrubaLink({ host, link, via: peer.text, expectsMember });
     this.#enter({ kind: "truba", link: truba });
     if (version === protocolVersion) truba.begin();
     else
@@ -187,7 +203,7 @@ export class DialedPeer {
   #resolve(kind: "truba" | "plain"): void {
     this.#kind = kind;
     this.#source = this.#state.kind === "truba" ? this.#state.link.source : null;
-    this.#parts.resolved();
+    this.#parts.resolved?.();
   }
 
   /** The counts of closed links plus those of `current`. */

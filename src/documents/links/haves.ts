@@ -92,7 +92,7 @@ export class Haves {
       told(document, one !== undefined && (one.open > 0 || this.#asked.has(document)));
       if (one === undefined) continue;
       held.push(one);
-      const more = 200 + 80 * one.clocks.size;
+      const more = 200 + 80 * one.clocks.size + 20 * Object.keys(one.vclock).length;
       bytes += more;
       allBytes += more;
       if (bytes > messageBytes) flush();

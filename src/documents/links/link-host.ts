@@ -2,7 +2,8 @@
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { DocumentExchange } from "../exchange.ts";
-import type { Source } from "../vocabulary.ts";
+import type { Source, VectorClock } from "../vocabulary.ts";
+import type { ClusterPeers } from "./cluster-peers.ts";
 import type { Again } from "./redial.ts";
 import type { Hello } from "./wire.ts";
 
@@ -27,6 +28,7 @@ export interface LinkHost<Link> {
   readonly logger: Logger;
   /** This run of the node. */
   readonly run: string;
+  readonly cluster: ClusterPeers | undefined;
   /** Sources of the Truba nodes that this one has links to. */
   directSources(): readonly Source[];
   /** Checks a peer's hello. `undefined`: the link is accepted, and up. */
@@ -35,6 +37,10 @@ export interface LinkHost<Link> {
   carries(link: Link): boolean;
   /** A peer knows these Truba nodes. */
   heardOf(sources: readonly Source[]): void;
+  /** A peer's cluster has removed these. */
+  heardOfRemoved(hello: Hello, sources: readonly Source[]): void;
+  /** A peer has reported all the documents that it had when its link came up. */
+  reported(hello: Hello, vclocks: ReadonlyMap<string, VectorClock>): void;
   /** Hops left for other links' questions about the document; 0: there are none. */
   askedElsewhere(document: string, except: Link): number;
   /** The peer's question for the document goes to the other links. */

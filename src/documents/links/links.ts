@@ -11,8 +11,10 @@ import type { Logger } from "../../base/logger.ts";
 import { type Random, randomHex } from "../../base/random.ts";
 import type { DocumentExchange } from "../exchange.ts";
 import type { LinkStatus, Source, VectorClock } from "../vocabulary.ts";
+import type { ClusterPeers } from "./cluster-peers.ts";
 import { DialedPeer } from "./dialed-peer.ts";
 import type { Ending, LinkHost, LinkRefusal } from "./link-host.ts";
+import { MemberLinks } from "./member-links.ts";
 import { closeCodes, type LinkDialer, type MessageLink, type PeerAddress } from "./message-link.ts";
 import { PlainPublisher } from "./plain-publisher.ts";
 import { TrubaLink } from "./truba-link.ts";
@@ -27,12 +29,6 @@ export interface LinksParts {
   /** To be dialed. */
   readonly peers: readonly PeerAddress[];
   readonly cluster?: ClusterPeers;
-}
-
-/** The other members of this node's cluster. They are asked for at each heartbeat. */
-export interface ClusterPeers {
-  readonly dialer: LinkDialer;
-  members(): readonly { readonly source: Source; readonly peer: PeerAddress }[];
 }
 
 /** A connection that was accepted. */
@@ -57,11 +53,9 @@ export class Links implements LinkHost<TrubaLink> {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly run: string;
-  readonly #cluster: ClusterPeers | undefined;
-  readonly #random: Random;
-  #peers: readonly DialedPeer[];
-  /** The peers that the cluster names, by address. */
-  readonly #members = new Map<string, DialedPeer>();
+  readonly cluster: ClusterPeers | undefined;
+  readonly #peers: readonly DialedPeer[];
+  readonly #members: MemberLinks | undefined;
   readonly #unresolved = new Set<DialedPeer>();
   readonly #accepted = new Map<TrubaLink | PlainPublisher, AcceptedLink>();
   /** Links to Truba nodes that are up, the oldest first. */
@@ -75,8 +69,7 @@ export class Links implements LinkHost<TrubaLink> {
   #stopped = false;
 
   constructor({ exchange, dialer, clock, random, logger, peers, cluster }: LinksParts) {
-    this.#cluster = cluster;
-    this.#random = random;
+    this.cluster = cluster;
     this.exchange = exchange;
     this.clock = clock;
     this.logger = logger;
@@ -87,6 +80,8 @@ export class Links implements LinkHost<TrubaLink> {
       return dialed;
     });
     this.#unresolved = new Set(this.#peers);
+    const links = (): readonly TrubaLink[] => this.#up;
+    this.#members = cluster && new MemberLinks({ cluster, host: this, random, links });
   }
 
   /** Dials the peers. Connections may be accepted before. */
@@ -96,7 +91,7 @@ export class Links implements LinkHost<TrubaLink> {
     this.#stopListening = this.exchange.onDurable((document) => this.#documentChanged(document));
     this.#beatTimer = this.clock.after(limits.documentHeartbeatMs, () => this.#beat());
     for (const peer of this.#peers) peer.start();
-    this.#followCluster();
+    this.#members?.start();
   }
 
   /** Closes all links; nothing is dialed or accepted any more. */
@@ -108,8 +103,25 @@ export class Links implements LinkHost<TrubaLink> {
     this.#beatTimer = undefined;
     this.#announceTimer = undefined;
     for (const peer of this.#peers) peer.stop();
+    this.#members?.stop();
     for (const link of this.#accepted.keys())
       link.end(closeCodes.goingAway, "the node is stopping", { trouble: "", again: "soon" });
+  }
+
+  /**
+   * Whether this node has everything that the members that are up had when their links came up.
+   * A member without an HTTP port is not awaited. Nor is one after `documentCatchUpStallMs` without
+   * a link or without progress, which is logged. A member that comes up makes it false again.
+   */
+  isCaughtUp(): boolean {
+    this.#follow();
+    return this.#members?.progress.isCaughtUp ?? true;
+  }
+
+  /** Whether each durable transaction here is also on the disk of a member that is not leaving. */
+  isDrained(): boolean {
+    this.#follow();
+    return this.#members?.progress.isDrained ?? true;
   }
 
   /** Links that were accepted and are open. */
@@ -144,7 +156,7 @@ export class Links implements LinkHost<TrubaLink> {
     const nowMs = this.clock.monotonicMs();
     this.#refused = this.#refused.filter(({ untilMs }) => untilMs > nowMs);
     return [
-      ...this.#peers.map((peer) => peer.status()),
+      ...this.#dialed.map((peer) => peer.status()),
       ...[...this.#accepted.values()].map(acceptedStatus),
       ...this.#refused.map(({ status }) => status),
     ];
@@ -159,11 +171,17 @@ export class Links implements LinkHost<TrubaLink> {
   }
 
   greeted(link: TrubaLink, hello: Hello): LinkRefusal | undefined {
-    const peer = this.#peers.find((each) => each.owns(link));
+    const peer = this.#dialed.find((each) => each.owns(link));
     if (hello.run === this.run) {
       peer?.isOurselves();
       const trouble = "this address is the node itself";
       return { code: closeCodes.done, reason: trouble, trouble, again: "rarely" };
+    }
+    const objection = this.#members?.objection(link, hello);
+    if (objection !== undefined) {
+      this.logger.warn({ peer: link.link.remote, source: hello.source }, `no link: ${objection}`);
+      this.#showRefused(link, objection);
+      return { code: closeCodes.refused, reason: objection, trouble: objection, again: "late" };
     }
     const conflict = this.#conflictWith(hello);
     if (conflict !== undefined) {
@@ -188,6 +206,14 @@ export class Links implements LinkHost<TrubaLink> {
   heardOf(sources: readonly Source[]): void {
     if (!this.exchange.knows(sources)) return;
     for (const link of this.#up) link.knownChanged();
+  }
+
+  heardOfRemoved(hello: Hello, sources: readonly Source[]): void {
+    this.#members?.heardOfRemoved(hello, sources);
+  }
+
+  reported(hello: Hello, vclocks: ReadonlyMap<string, VectorClock>): void {
+    this.#members?.reported(hello, vclocks);
   }
 
   askedElsewhere(document: string, except: TrubaLink): number {
@@ -217,7 +243,7 @@ export class Links implements LinkHost<TrubaLink> {
       next?.carry();
     }
     this.#accepted.delete(link);
-    for (const peer of this.#peers) peer.ended(link, ending);
+    for (const peer of this.#dialed) peer.ended(link, ending);
   }
 
   #conflictWith({ source, node }: Hello): string | undefined {
@@ -250,6 +276,7 @@ export class Links implements LinkHost<TrubaLink> {
   }
 
   #documentChanged(document: string): void {
+    this.#members?.changed(document);
     for (const link of this.#up) link.changed(document);
     for (const link of this.#accepted.keys())
       if (link instanceof PlainPublisher && link.document === document) link.wake();
@@ -273,35 +300,19 @@ export class Links implements LinkHost<TrubaLink> {
     // Links that still await a hello.
     for (const link of this.#accepted.keys())
       if (link instanceof TrubaLink && !link.isUp) link.beat();
-    for (const peer of this.#peers) peer.beat();
-    this.#followCluster();
+    for (const peer of this.#dialed) peer.beat();
+    this.#follow();
+    this.exchange.reviewMembers();
   }
 
-  #followCluster(): void {
-    if (this.#cluster === undefined) return;
-    const { dialer } = this.#cluster;
-    const members = this.#cluster.members();
-    for (const [text, dialed] of this.#members) {
-      if (members.some(({ peer }) => peer.text === text)) continue;
-      dialed.stop();
-      this.#members.delete(text);
-      this.#peers = this.#peers.filter((each) => each !== dialed);
-    }
-    for (const { source, peer } of members) {
-      if (this.#members.has(peer.text)) continue;
-      // Finality waits for it by name, so that it can be evicted if it never answers.
-      this.heardOf([source]);
-      const dialed = new DialedPeer({
-        peer,
-        host: this,
-        dialer,
-        random: this.#random,
-        resolved() {},
-      });
-      this.#members.set(peer.text, dialed);
-      this.#peers = [...this.#peers, dialed];
-      dialed.start();
-    }
+  /** Only between `start` and `stop`, because it dials. */
+  #follow(): void {
+    if (this.#beatTimer !== undefined) this.#members?.follow();
+  }
+
+  /** The configured peers, then the members. */
+  get #dialed(): readonly DialedPeer[] {
+    return [...this.#peers, ...(this.#members?.dialed ?? [])];
   }
 
   #showRefused(link: TrubaLink, trouble: string): void {
@@ -324,8 +335,8 @@ function acceptedStatus({ link, sinceMs }: AcceptedLink): LinkStatus {
     kind: truba === undefined ? "plain" : "truba",
     source: truba?.source ?? null,
     sinceMs,
-    roundTripMs: truba?.roundTripMs ?? null,
-    skewMs: truba?.skewMs ?? null,
+    roundTripMs: truba?.timing.roundTripMs ?? null,
+    skewMs: truba?.timing.skewMs ?? null,
     transactionsSent: link instanceof TrubaLink ? link.transactionsSent : link.sent,
     transactionsReceived: truba?.transactionsReceived ?? 0,
     bytesSent,

@@ -152,6 +152,11 @@ export class PeerCursors {
     return false;
   }
 
+  /** How many transactions of the source the peer has on its disk, by its own word. */
+  reported(document: string, source: Source): number {
+    return this.#documents.get(document)?.get(source)?.said ?? 0;
+  }
+
   /** Whether the peer has said that it holds anything of the document. */
   holdsAny(document: string): boolean {
     for (const cursor of this.#of(document).values()) if (cursor.said > 0) return true;

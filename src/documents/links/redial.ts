@@ -22,6 +22,10 @@ export class Redial {
     this.#random = random;
   }
 
+  reset(): void {
+    this.#attempts = 0;
+  }
+
   /** Milliseconds until the next attempt, after a link that was up for `upMs` (0: it never was). */
   delayMs(again: Again, upMs: number): number {
     const { documentRedialMinMs: firstMs, documentRedialMaxMs: lastMs } = limits;

@@ -8,17 +8,19 @@
  * Each side reports its vector clocks and sends the transactions that the other lacks. The link
  * closes on a protocol error, or after ten heartbeats of silence.
  */
-import { assert } from "../../base/assert.ts";
+import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { ReceivedSummary } from "../exchange.ts";
 import { countIn } from "../vector-clock.ts";
-import type { Source } from "../vocabulary.ts";
+import type { Source, VectorClock } from "../vocabulary.ts";
 import { BaseTransfer } from "./base-transfer.ts";
+import { helloOf, knownOf, versionRefusal } from "./greeting.ts";
 import { Haves } from "./haves.ts";
 import type { Ending, LinkHost } from "./link-host.ts";
 import { byDocument, LinkInbox, offence, refusalText, retryMsOf } from "./link-inbox.ts";
 import { LinkPump } from "./link-pump.ts";
+import { LinkTiming } from "./link-timing.ts";
 import { closeCodes, type MessageLink, type MessageLinkEvents } from "./message-link.ts";
 import { PeerCursors } from "./peer-cursors.ts";
 import {
@@ -28,7 +30,6 @@ import {
   type DocumentHeld,
   type Hello,
   type PlacedOnWire,
-  protocolVersion,
 } from "./wire.ts";
 
 export interface TrubaLinkParts {
@@ -36,6 +37,8 @@ export interface TrubaLinkParts {
   readonly link: MessageLink;
   /** The address that was dialed; empty of a link that was accepted. */
   readonly via: string;
+  /** A member's address was dialed. A stranger there must not even learn this node's name. */
+  readonly expectsMember?: boolean;
 }
 
 const silentBeatsMaxCount = limits.documentLinkSilenceMs / limits.documentHeartbeatMs;
@@ -43,12 +46,11 @@ const silentBeatsMaxCount = limits.documentLinkSilenceMs / limits.documentHeartb
 export class TrubaLink implements MessageLinkEvents {
   readonly link: MessageLink;
   readonly via: string;
+  readonly expectsMember: boolean;
   readonly openedMs: number;
   /** The last fault seen on this link. */
   trouble = "";
-  roundTripMs: number | null = null;
-  /** Their wall clock minus ours. */
-  skewMs: number | null = null;
+  readonly timing = new LinkTiming();
   readonly #host: LinkHost<TrubaLink>;
   readonly #cursors = new PeerCursors();
   readonly #inbox: LinkInbox;
@@ -59,15 +61,16 @@ export class TrubaLink implements MessageLinkEvents {
   readonly #early = new Map<string, DocumentHeld>();
   #state: "greeting" | "up" | "over" = "greeting";
   #hello: Hello | undefined;
-  /** The peer has told of all its documents. */
-  #peerReady = false;
+  /** The peer's first report of each document; `undefined` once it has reported all. */
+  #first: Map<string, VectorClock> | undefined = new Map();
   #silentBeats = 0;
 
-  constructor({ host, link, via }: TrubaLinkParts) {
+  constructor({ host, link, via, expectsMember = false }: TrubaLinkParts) {
     const { exchange, clock } = host;
     this.#host = host;
     this.link = link;
     this.via = via;
+    this.expectsMember = expectsMember;
     this.openedMs = clock.monotonicMs();
     const send = (control: Control): void => this.#send(control);
     this.#inbox = new LinkInbox({
@@ -82,7 +85,7 @@ export class TrubaLink implements MessageLinkEvents {
       clock,
       link,
       cursors: this.#cursors,
-      open: () => this.isUp && this.#peerReady && host.carries(this),
+      open: () => this.isUp && this.hasReported && host.carries(this),
       failed: (document, error) => this.#unreadable(document, error),
     });
     const askedByOthers = (document: string): number => host.askedElsewhere(document, this);
@@ -91,21 +94,23 @@ export class TrubaLink implements MessageLinkEvents {
 
   /** Sends the hello before it binds the connection, which delivers buffered messages at once. */
   begin(): void {
-    const { exchange, run } = this.#host;
-    this.#send({
-      type: "hello",
-      version: protocolVersion,
-      source: exchange.source,
-      node: exchange.nodeId,
-      run,
-      via: this.via,
-    });
+    if (!this.expectsMember) this.#send(helloOf(this.#host, this.via));
     this.link.bind(this);
   }
 
   /** The peer's hello was accepted. */
   get isUp(): boolean {
     return this.#state === "up";
+  }
+
+  /** The peer has reported all its documents. */
+  get hasReported(): boolean {
+    return this.#first === undefined;
+  }
+
+  /** How many transactions of the source the peer has on its disk, by its own word. */
+  reported(document: string, source: Source): number {
+    return this.#cursors.reported(document, source);
   }
 
   get hello(): Hello | undefined {
@@ -125,7 +130,7 @@ export class TrubaLink implements MessageLinkEvents {
   }
 
   get backlog(): number {
-    return this.#peerReady ? this.#pump.backlog : 0;
+    return this.hasReported ? this.#pump.backlog : 0;
   }
 
   /** There is something new of the document. */
@@ -149,8 +154,7 @@ export class TrubaLink implements MessageLinkEvents {
 
   /** We know other nodes than before. */
   knownChanged(): void {
-    const { knownNodes } = this.#host.exchange;
-    if (this.isUp) this.#send({ type: "known", sources: [...knownNodes] });
+    if (this.isUp) this.#send(knownOf(this.#host));
   }
 
   /** How far the peer wants its question for the document to go; 0: it asks nothing. */
@@ -253,14 +257,13 @@ export class TrubaLink implements MessageLinkEvents {
         this.#host.exchange.reached(control.sources);
         return this.#setDirect(control.sources);
       case "known":
+        this.#host.heardOfRemoved(must(this.#hello), control.removed ?? []);
         return this.#host.heardOf(control.sources);
       case "have":
         for (const held of control.documents) this.#guarded(held.document, () => this.#held(held));
         return undefined;
       case "ready":
-        this.#peerReady = true;
-        for (const document of this.#host.exchange.names()) this.#pump.changed(document);
-        return undefined;
+        return this.#ready();
       case "want":
         this.#cursors.wanted(control.document, control.from);
         return this.#pump.changed(control.document);
@@ -271,13 +274,8 @@ export class TrubaLink implements MessageLinkEvents {
         return void this.#installBase(control);
       case "ping":
         return this.#send({ type: "pong", at: control.at, wallMs: clock.wallMs() });
-      case "pong": {
-        const roundTripMs = clock.monotonicMs() - control.at;
-        if (roundTripMs < 0) return undefined;
-        this.roundTripMs = roundTripMs;
-        this.skewMs = Math.round(control.wallMs + roundTripMs / 2 - clock.wallMs());
-        return undefined;
-      }
+      case "pong":
+        return this.timing.answered(control, clock);
       default:
         return control satisfies never;
     }
@@ -286,21 +284,22 @@ export class TrubaLink implements MessageLinkEvents {
   #greeted(hello: Hello): void {
     if (this.#hello !== undefined) return this.#break("a second hello came");
     this.#hello = hello;
-    if (hello.version !== protocolVersion) {
-      const versions = `version ${hello.version} of the links' protocol, and this node version ${protocolVersion}`;
-      return this.end(closeCodes.refused, `it speaks ${versions}`, {
-        trouble: `speaks ${versions}`,
-        again: "late",
-      });
-    }
-    const refusal = this.#host.greeted(this, hello);
+    const refusal = versionRefusal(hello) ?? this.#host.greeted(this, hello);
     if (refusal !== undefined) return this.end(refusal.code, refusal.reason, refusal);
+    if (this.expectsMember) this.#send(helloOf(this.#host, this.via));
     this.#state = "up";
     this.#setDirect([]);
     this.directChanged();
     this.knownChanged();
     this.#haves.tellAll([...this.#host.exchange.names()]);
     return this.#send({ type: "ready" });
+  }
+
+  #ready(): void {
+    const first = this.#first;
+    this.#first = undefined;
+    if (first !== undefined) this.#host.reported(must(this.#hello), first);
+    this.carry();
   }
 
   #transactions(transactions: readonly PlacedOnWire[], weight: number): void {
@@ -355,7 +354,8 @@ export class TrubaLink implements MessageLinkEvents {
   #held(held: DocumentHeld): void {
     const { exchange, clock } = this.#host;
     const { document, vclock, clocks, open } = held;
-    assert(this.#hello !== undefined, "a link that is up was greeted");
+    if (this.#first !== undefined && this.#first.size < limits.documentsMaxCount)
+      this.#first.set(document, vclock);
     this.#haves.asked(document, open);
     if (open > 1) this.#host.passOn(document, this);
     const heldNothing = !this.#cursors.holdsAny(document);
@@ -369,7 +369,7 @@ export class TrubaLink implements MessageLinkEvents {
       return;
     }
     this.#early.delete(document);
-    const source = held.source ?? this.#hello.source;
+    const source = held.source ?? must(this.#hello).source;
     if (held.source !== undefined) exchange.met(document, source);
     // At rest everywhere clocks are of no use, and hearing them would wake the document.
     if (open > 0 || head.tentative || this.#host.askedElsewhere(document, this) > 0) {

@@ -6,9 +6,10 @@
  *
  *     between Truba nodes, an array is transactions, an object is about them:
  *       [{"Source":"a","Id":1,"Payload":"…"},{"Document":"notes","Source":"b","Id":7,"Payload":"…"}]
- *       {"type":"hello","version":1,"source":"a","node":81,"run":"5f…","via":"10.0.0.2:8080"}
+ *       {"type":"hello","version":1,"source":"a","node":81,"run":"5f…","via":"10.0.0.2:8080",
+ *         "cluster":"c4…","member":"a"}
  *       {"type":"direct","sources":["b","c"]}
- *       {"type":"known","sources":["b","c","d"]}
+ *       {"type":"known","sources":["b","c","d"],"removed":["e"]}
  *       {"type":"have","documents":[{"document":"notes","vclock":{"a":3},
  *         "clocks":{"a":[1767225600000,0,3]},"hash":"9c…","alike":["c"],"open":8}]}
  *       {"type":"ready"}
@@ -45,6 +46,10 @@ export interface Hello {
   readonly run: string;
   /** The dialed address as configured; empty from the accepting side. */
   readonly via: string;
+  /** The id of its cluster. Version 0.4.0 sends neither this nor `member`. */
+  readonly cluster?: string;
+  /** Its source in that cluster's list of members. */
+  readonly member?: Source;
 }
 
 /** How one document stands at the speaker. */
@@ -88,7 +93,12 @@ export type Control =
   /** The sources to which the speaker has links itself. */
   | { readonly type: "direct"; readonly sources: readonly Source[] }
   /** The Truba nodes that the speaker knows: said before clocks that count without them. */
-  | { readonly type: "known"; readonly sources: readonly Source[] }
+  | {
+      readonly type: "known";
+      readonly sources: readonly Source[];
+      /** The sources that its cluster has removed. */
+      readonly removed?: readonly Source[];
+    }
   | { readonly type: "have"; readonly documents: readonly DocumentHeld[] }
   /** The speaker has told of all documents that it has. */
   | { readonly type: "ready" }
@@ -191,13 +201,18 @@ type Members = Readonly<Record<string, unknown>>;
 
 /** One for each type; `undefined`: it has not the form. */
 const readers: { readonly [Type in Control["type"]]: (value: Members) => Control | undefined } = {
-  hello({ version, source, node, run, via }) {
+  hello({ version, source, node, run, via, cluster, member }) {
     if (!isCount(version) || !isSource(source) || !isCount(node)) return undefined;
     if (typeof run !== "string" || typeof via !== "string") return undefined;
-    return { type: "hello", version, source, node, run, via };
+    if (cluster !== undefined && typeof cluster !== "string") return undefined;
+    if (member !== undefined && !isSource(member)) return undefined;
+    return { type: "hello", version, source, node, run, via, ...present({ cluster, member }) };
   },
   direct: ({ sources }) => (isSources(sources) ? { type: "direct", sources } : undefined),
-  known: ({ sources }) => (isSources(sources) ? { type: "known", sources } : undefined),
+  known({ sources, removed }) {
+    if (!isSources(sources) || (removed !== undefined && !isSources(removed))) return undefined;
+    return { type: "known", sources, ...present({ removed }) };
+  },
   have({ documents: all }) {
     if (!Array.isArray(all)) return undefined;
     const documents = all.map(membersOf).map(readHeld);

@@ -18,6 +18,8 @@ import type { IssueOptions } from "./replica-answers.ts";
 const surelyReadable = 400;
 
 export class Author {
+  /** While set, only transactions of plain peers call for records. */
+  defersAnswers = false;
   readonly #clock: HybridClock;
   readonly #ledger: Ledger;
   readonly #fold: Fold;
@@ -84,6 +86,7 @@ export class Author {
   answer(batch: Batch, arrivedMs: number): void {
     const { evictions, self } = this.#ledger;
     if (evictions.cutOf(self.source) !== undefined || self.held.size > 0) return;
+    if (this.defersAnswers && batch.plain.size === 0) return;
     if (evictions.size > 0) {
       for (const source of evictions.unanswered(self.source)) {
         const frozen = { source, count: this.#ledger.countOf(source) };

@@ -60,6 +60,37 @@ export function memberStates(ledger: Ledger): MemberState[] {
   return states;
 }
 
+/** The members that must answer a request to evict `source`. */
+export function answeringMembers({ members, evictions }: Ledger, source: Source): Source[] {
+  return [...members.sources()].filter((member) => member !== source && !evictions.isAsked(member));
+}
+
+/**
+ * The members without a cut for which this node has to make a request: those that have departed,
+ * and those whose eviction lacks this node's count. A request is made again when its members have
+ * changed, because two members that depart together would wait for each other's answers.
+ */
+export function dueEvictions(ledger: Ledger, hasDeparted: (source: Source) => boolean): Source[] {
+  const { members, evictions, self } = ledger;
+  return [...members.sources()].filter((source) => {
+    if (source === self.source || evictions.cutOf(source) !== undefined) return false;
+    const lacksCount = evictions.isAsked(source) && !evictions.hasAnswered(self.source, source);
+    if (!lacksCount && !hasDeparted(source)) return false;
+    return !evictions.isAskedOf(source, answeringMembers(ledger, source));
+  });
+}
+
+/** Sources that members report, and of which nothing is here. */
+export function reportedStrangers(ledger: Ledger): Source[] {
+  const { members } = ledger;
+  const strangers: Source[] = [];
+  for (const member of members.sources()) {
+    for (const source of Object.keys(members.vclockOf(member) ?? {}))
+      if (ledger.countOf(source) === 0 && !members.has(source)) strangers.push(source);
+  }
+  return strangers;
+}
+
 /** The document after `place` transactions; `undefined`: that is inside the settled part. */
 export function lookBack(fold: Fold, ledger: Ledger, place: number): PastView | undefined {
   if (place < fold.settled) return undefined;

@@ -43,6 +43,8 @@ import {
 } from "./replica-answers.ts";
 import type { ReplicaBase } from "./replica-base.ts";
 import {
+  answeringMembers,
+  dueEvictions,
   isAnyBetween,
   isFinalNow,
   lookBack,
@@ -50,6 +52,7 @@ import {
   memberStates,
   type PastView,
   placedTransactions,
+  reportedStrangers,
   vclockOf,
 } from "./replica-view.ts";
 
@@ -191,6 +194,28 @@ export class Replica {
 
   members(): readonly MemberState[] {
     return memberStates(this.#ledger);
+  }
+
+  /** The members for which {@link evict} should be called now. */
+  dueEvictions(hasDeparted: (source: Source) => boolean): readonly Source[] {
+    return dueEvictions(this.#ledger, hasDeparted);
+  }
+
+  /** Sources that members report, and of which nothing is here. */
+  reportedStrangers(): readonly Source[] {
+    return reportedStrangers(this.#ledger);
+  }
+
+  /** An eviction names this node, which has not answered. The next `receive` does. */
+  get owesAnswer(): boolean {
+    const { evictions, self } = this.#ledger;
+    if (evictions.size === 0 || self.held.size > 0) return false;
+    return evictions.unanswered(self.source).length > 0;
+  }
+
+  /** While set, `receive` does not answer evictions. */
+  deferAnswers(defers: boolean): void {
+    this.#author.defersAnswers = defers;
   }
 
   /** The least of all members' reported vector clocks. */
@@ -385,11 +410,9 @@ export class Replica {
   /** Asks that a member be evicted. No transactions: that was asked already. */
   evict(source: Source): Issued {
     this.#assertInUse();
-    const { members, evictions } = this.#ledger;
+    const { evictions } = this.#ledger;
     assert(source !== this.source, "a node does not evict itself");
-    const answering = [...members.sources()].filter(
-      (member) => member !== source && !evictions.isAsked(member),
-    );
+    const answering = answeringMembers(this.#ledger, source);
     if (this.isEvicted || evictions.isAskedOf(source, answering)) return issuedNothing;
     const frozen = { source, count: this.#ledger.countOf(source) };
     const eviction = { source, members: answering };

@@ -171,6 +171,10 @@ export class MemoryExchange implements DocumentExchange {
 
   reached(): void {}
 
+  setMembers(): void {}
+
+  reviewMembers(): void {}
+
   met(name: string, source: Source): void {
     this.#of(name).members.add(source);
   }

@@ -1,0 +1,57 @@
+/** Fills a replica from a document's history files. */
+import { type Clock, nextTurn } from "../base/clock.ts";
+import type { Logger } from "../base/logger.ts";
+import { Replica } from "./order/replica.ts";
+import type { ReplicaBase } from "./order/replica-base.ts";
+import type { DocumentStore } from "./storage/document-store.ts";
+import type { JournalTail } from "./storage/journal-tail.ts";
+import type { Unplaced } from "./storage/unplaced.ts";
+
+/** The parts of `Document` that loading uses. */
+interface LoadingSubject {
+  readonly store: DocumentStore;
+  readonly tail: JournalTail;
+  readonly unplaced: Unplaced;
+}
+
+/** Feeds history to a replica from record `from` on, and notes the records beyond the base. */
+export async function feedHistory(
+  { store, unplaced }: LoadingSubject,
+  replica: Replica,
+  { from, base, clock }: { from: number; base?: ReplicaBase | undefined; clock: Clock },
+): Promise<void> {
+  const covered = new Map(base?.sources.map((each) => [each.source, each]));
+  let number = from - 1;
+  for await (const piece of store.scan(from)) {
+    replica.restore(piece);
+    for (const { source, id } of piece) {
+      number++;
+      const settled = covered.get(source);
+      if (settled !== undefined && (id <= settled.count || settled.ahead?.includes(id) === true))
+        continue;
+      unplaced.add(source, id, number);
+    }
+    await nextTurn(clock);
+  }
+}
+
+/** Folds all of history and the tail anew. Rejects if history was trimmed or is damaged. */
+export async function successorOf(
+  document: LoadingSubject,
+  previous: Replica,
+  { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
+): Promise<Replica> {
+  const { store, tail } = document;
+  if (store.history.first > 1) throw store.trimmed();
+  logger.warn(
+    { document: previous.name, transactions: previous.transactions },
+    "a document is folded anew from history",
+  );
+  let replica = Replica.successor(previous);
+  for (;;) {
+    await feedHistory(document, replica, { from: 1, clock });
+    replica.restore(tail.transactions);
+    if (!replica.restored().belowBase) return replica;
+    replica = Replica.successor(replica);
+  }
+}

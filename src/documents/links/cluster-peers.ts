@@ -1,0 +1,27 @@
+/** The cluster as document links see it. */
+import type { Source } from "../vocabulary.ts";
+import type { LinkDialer, PeerAddress } from "./message-link.ts";
+
+/** Another member. A wiped node and its successor have the same address for a while. */
+export interface ClusterPeer {
+  readonly node: number;
+  readonly source: Source;
+  /** `undefined`: it has no HTTP port that this node can reach. It may dial this node. */
+  readonly peer: PeerAddress | undefined;
+  /** By the links of the log. */
+  readonly isUp: boolean;
+  readonly isLeaving: boolean;
+}
+
+export interface ClusterPeers {
+  readonly id: string;
+  /** This node's source in the list of members. */
+  readonly source: Source;
+  /** Whether this node has an HTTP port. */
+  readonly listens: boolean;
+  readonly dialer: LinkDialer;
+  /** The other members. Called often, so it must be cheap. */
+  members(): readonly ClusterPeer[];
+  /** The sources of all members that were ever removed. */
+  removed(): readonly Source[];
+}

@@ -1,0 +1,16 @@
+/** A link's round trip and the peer's clock, as measured by the last ping. */
+import type { Clock } from "../../base/clock.ts";
+
+export class LinkTiming {
+  roundTripMs: number | null = null;
+  /** Their wall clock minus ours. */
+  skewMs: number | null = null;
+
+  /** Takes a pong: `at` is when the ping left, and `wallMs` is the peer's time. */
+  answered({ at, wallMs }: { readonly at: number; readonly wallMs: number }, clock: Clock): void {
+    const roundTripMs = clock.monotonicMs() - at;
+    if (roundTripMs < 0) return;
+    this.roundTripMs = roundTripMs;
+    this.skewMs = Math.round(wallMs + roundTripMs / 2 - clock.wallMs());
+  }
+}

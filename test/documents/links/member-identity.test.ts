@@ -1,0 +1,60 @@
+/** A member's address gets documents only if a node of this cluster answers there. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { MemberWorld, Roster } from "./member-world.ts";
+
+suite("the address of a member (D17)", () => {
+  for (const isOld of [false, true]) {
+    const version = isOld ? "version 0.4.0" : "this version";
+    test(`exchanges nothing with a stranger of ${version}, even one with the member's name`, async () => {
+      await using world = new MemberWorld();
+      const [a, , c] = await world.three();
+      await a.writeFinal("customers", "count");
+      await c.stop();
+      const stranger = await world.join("c", { roster: new Roster("staging"), isOld });
+      await stranger.write("settings", "ofStaging");
+      await world.pass(60_000);
+      assert.equal(a.documents.head("settings"), undefined);
+      assert.equal(stranger.documents.head("customers"), undefined);
+      assert.deepEqual([...stranger.documents.knownNodes], [], "its finality waits for nobody");
+      const link = a.links.status().find(({ address }) => address === "c");
+      assert.match(link?.trouble ?? "", /a node of another cluster answers/);
+      assert.match(a.warnings.join(), /a node of another cluster answers/);
+      await stranger.stop();
+      await c.start();
+      await a.writeFinal("customers", "more", 3_000);
+    });
+  }
+
+  test("accepts nothing from a server that is not a Truba node", async () => {
+    await using world = new MemberWorld();
+    const [a, , c] = await world.three();
+    await c.stop();
+    const payload = JSON.stringify([{ op: "add", path: "/foreign", value: 1 }]);
+    world.network.listen("c", {
+      version: null,
+      accept: (link) => link.send(JSON.stringify({ Source: "x", Id: 1, Payload: payload })),
+    });
+    await world.pass(5_000);
+    assert.deepEqual(await a.keys("default"), []);
+    const link = a.links.status().find(({ address }) => address === "c");
+    assert.match(link?.trouble ?? "", /not a Truba node/);
+  });
+
+  test("links with a member of version 0.4.0, which is known by its node id", async () => {
+    await using world = new MemberWorld();
+    const old = await world.join("old", { isOld: true });
+    const fresh = await world.join("new");
+    await fresh.writeFinal("notes", "ofNew");
+    await old.writeFinal("notes", "ofOld");
+    assert.deepEqual(await fresh.keys("notes"), ["ofNew", "ofOld"]);
+  });
+
+  test("does not restrict configured peers, which may belong to another cluster", async () => {
+    await using world = new MemberWorld();
+    const [, b] = await world.three();
+    const edge = await world.join("edge", { roster: new Roster("edge"), peers: ["a"] });
+    await edge.writeFinal("notes", "ofEdge");
+    assert.deepEqual(await b.keys("notes"), ["ofEdge"]);
+  });
+});

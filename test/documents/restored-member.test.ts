@@ -1,0 +1,147 @@
+/** A member whose folder is put back from an old copy uses no Id twice. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { assertSettled, MemberWorld } from "./links/member-world.ts";
+
+/** Member `a` is stopped, and its folder lacks its changes `lost1`, `lost2` and `lost`. */
+async function restored(world: MemberWorld) {
+  const [a, b, c] = await world.three();
+  await a.writeFinal("notes", "copied");
+  await a.stop();
+  const copy = a.copyOfFolder();
+  await a.start();
+  await a.write("notes", "lost1");
+  await a.write("later", "lost");
+  await a.writeFinal("notes", "lost2");
+  await a.stop();
+  a.files = copy;
+  return [a, b, c] as const;
+}
+
+const all = ["copied", "lost1", "lost2", "again"];
+
+suite("a member restored from an old copy (D18)", () => {
+  test("keeps the changes that it makes before any link is up, beside those that it forgot", async () => {
+    await using world = new MemberWorld();
+    const [a, b, c] = await restored(world);
+    for (const other of ["b", "c"]) world.network.cut("a", other);
+    await a.start();
+    assert.match(must((await a.write("notes", "again")).source), /^a~[0-9a-f]{8}$/);
+    await a.write("later", "again");
+    for (const other of ["b", "c"]) world.network.heal("a", other);
+    await world.pass(20_000);
+    await assertSettled([a, b, c], "notes", all);
+    await assertSettled([a, b, c], "later", ["lost", "again"]);
+  });
+
+  test("does so too when its links are up, and its past is still on the way", async () => {
+    await using world = new MemberWorld();
+    const [a, b, c] = await restored(world);
+    await a.start();
+    await a.write("notes", "again");
+    await a.write("later", "again");
+    await world.pass(10_000);
+    await assertSettled([a, b, c], "notes", all);
+    await assertSettled([a, b, c], "later", ["lost", "again"]);
+  });
+
+  test("does so too when only a member that is down has its past", async () => {
+    await using world = new MemberWorld();
+    const [a, b, c] = await world.three();
+    await a.writeFinal("notes", "copied");
+    await b.stop();
+    const copy = a.copyOfFolder();
+    await a.write("notes", "lost1");
+    await a.write("notes", "lost2");
+    await world.until(() => a.links.isDrained(), 1_000);
+    await a.stop();
+    await c.stop();
+    a.files = copy;
+    await b.start();
+    await a.start();
+    await world.pass(5_000);
+    await a.write("notes", "again");
+    await c.start();
+    await world.pass(15_000);
+    await assertSettled([a, b, c], "notes", all);
+  });
+
+  test("keeps its name if its past has returned before it writes", async () => {
+    await using world = new MemberWorld();
+    const [a, b, c] = await restored(world);
+    await a.start();
+    await world.until(() => a.links.isCaughtUp(), 4_000);
+    const { source, id } = await a.writeFinal("notes", "again");
+    assert.deepEqual([source, id], ["a", 4]);
+    await world.pass(2_000);
+    await assertSettled([a, b, c], "notes", all);
+  });
+
+  test("answers an eviction only when its past has returned", async () => {
+    await using world = new MemberWorld();
+    const [a, b, c] = await restored(world);
+    await c.stop();
+    world.roster.remove(c);
+    await world.pass(2_000);
+    await a.start();
+    await world.pass(10_000);
+    await a.writeFinal("notes", "again");
+    await world.pass(2_000);
+    await assertSettled([a, b], "notes", all);
+  });
+
+  test("evicts a name that it took after the copy was made", async () => {
+    await using world = new MemberWorld();
+    const [a, b, c] = await world.three();
+    await a.writeFinal("notes", "copied");
+    const copy = a.copyOfFolder();
+    await world.within(3_000, b.documents.evict("notes", "a"));
+    await world.pass(2_000);
+    await a.writeFinal("notes", "renamed");
+    await a.stop();
+    a.files = copy;
+    await a.start();
+    await world.pass(5_000);
+    await b.writeFinal("notes", "ofB");
+    await world.pass(2_000);
+    await assertSettled([a, b, c], "notes", ["copied", "renamed", "ofB"]);
+  });
+});
+
+suite("a member that merely restarts (D18)", () => {
+  test("keeps its name, also for a change that comes before its links", async () => {
+    await using world = new MemberWorld();
+    const [a] = await world.three();
+    await a.writeFinal("notes", "one");
+    await a.stop();
+    await a.start();
+    const { source, id } = await a.write("notes", "two");
+    assert.deepEqual([source, id], ["a", 2]);
+  });
+
+  test("takes no new name for a patch that is refused", async () => {
+    await using world = new MemberWorld();
+    const [a, , c] = await world.three();
+    await c.stop();
+    await a.stop();
+    await a.start();
+    await assert.rejects(a.write("notes", "no/parent"), { code: "PATCHFAILED" });
+    assert.equal(a.documents.sourceOf("notes"), "a");
+  });
+
+  test("together with another while the third is down: all is final once that is back", async () => {
+    await using world = new MemberWorld();
+    const [a, b, c] = await world.three();
+    await a.writeFinal("notes", "one");
+    for (const machine of [a, b, c]) await machine.stop();
+    world.network.cut("a", "b");
+    for (const machine of [a, b]) await machine.start();
+    await a.write("notes", "ofA");
+    await b.write("notes", "ofB");
+    world.network.heal("a", "b");
+    await c.start();
+    await world.pass(15_000);
+    await assertSettled([a, b, c], "notes", ["one", "ofA", "ofB"]);
+  });
+});
