@@ -29,6 +29,11 @@ export class Certificates implements Disposable {
   readonly client = this.#signed("client", this.authority);
   readonly strangeClient = this.#signed("strange-client", this.stranger);
 
+  /** As {@link server}, but it expired yesterday. */
+  expired(): Issued {
+    return this.#signed("expired", this.authority, -1);
+  }
+
   /** A file of this text among the certificates. */
   file(name: string, text: string): string {
     const path = join(this.directory, name);
@@ -49,7 +54,7 @@ export class Certificates implements Disposable {
     return this.#issued(name);
   }
 
-  #signed(name: string, authority: Issued): Issued {
+  #signed(name: string, authority: Issued, days = 2): Issued {
     const { certificateFile, keyFile } = this.#paths(name);
     const request = join(this.directory, `${name}.csr`);
     const extensions = this.file(
@@ -61,7 +66,17 @@ export class Certificates implements Disposable {
       ["-keyout", keyFile, "-out", request],
     );
     openssl(
-      ["x509", "-req", "-in", request, "-days", "2", "-extfile", extensions, "-CAcreateserial"],
+      [
+        "x509",
+        "-req",
+        "-in",
+        request,
+        "-days",
+        `${days}`,
+        "-extfile",
+        extensions,
+        "-CAcreateserial",
+      ],
       ["-CA", authority.certificateFile, "-CAkey", authority.keyFile, "-out", certificateFile],
     );
     return this.#issued(name);

@@ -17,10 +17,11 @@ export interface TlsTrust {
 
 /** Connects over TLS, and verifies the server's certificate and name. Cannot listen. */
 export class NodeTlsNetwork implements Network {
-  readonly #trust: TlsTrust;
+  /** Read for each connection, so it may be replaced. */
+  trust: TlsTrust;
 
   constructor(trust: TlsTrust = {}) {
-    this.#trust = trust;
+    this.trust = trust;
   }
 
   listen(): Promise<Listener> {
@@ -29,9 +30,9 @@ export class NodeTlsNetwork implements Network {
 
   /** Waits for the handshake. Rejects with a system error, or OpenSSL's for a bad certificate. */
   connect({ host, port }: Address): Promise<Connection> {
-    const { authorities, certificate, key } = this.#trust;
+    const { authorities, certificate, key } = this.trust;
     // SNI takes only names (RFC 6066 §3). An IP address is still checked against the certificate.
-    const serverName = this.#trust.serverName ?? (isIP(host) === 0 ? host : undefined);
+    const serverName = this.trust.serverName ?? (isIP(host) === 0 ? host : undefined);
     const options: ConnectionOptions & { allowHalfOpen: boolean } = {
       host,
       port,

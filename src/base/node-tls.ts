@@ -49,6 +49,11 @@ export class NodeTls implements Encryption {
     this.#server.on("tlsClientError", (_error, socket) => socket.destroy());
   }
 
+  /** For later handshakes. Whether clients need a certificate stays as it was at the start. */
+  replace(files: TlsFiles): void {
+    this.#server.setSecureContext(tlsOptions(files));
+  }
+
   accept(plain: Connection, first: Uint8Array): Connection {
     assert(plain instanceof NodeConnection, "TLS is spoken over a socket");
     const socket = plain.release();

@@ -30,4 +30,14 @@ export function addClusterCommands(program: Command): void {
     const { runMemberRemove } = await import("./member-remove.ts");
     await runMemberRemove(name, options);
   });
+
+  const reload = program
+    .command("reload")
+    .description("make one node reread its tokens, certificates and handler secrets")
+    .option("-a, --address <HOST:PORT>", "the node's client port", "127.0.0.1:8765")
+    .option("--json", "print one line of JSON", false);
+  withReachFlags(reload).action(async (options) => {
+    const { runReload } = await import("./reload.ts");
+    await runReload(options);
+  });
 }

@@ -32,6 +32,7 @@ import {
   options,
 } from "./options.ts";
 import { tokenVariable } from "./reach.ts";
+import { readSecrets } from "./secret.ts";
 import { type ValueKind, refusalOf } from "./value-kinds.ts";
 import { Variables } from "./variables.ts";
 
@@ -71,8 +72,8 @@ export interface LoadedConfiguration {
   readonly tls: TlsFiles | undefined;
   /** The secret shown to document peers, if any. */
   readonly peerToken: string | undefined;
-  /** The secret of `--peer-token-file`. */
-  readonly clusterSecret: string | undefined;
+  /** The secrets of `--peer-token-file`. The first is shown to peers, and all are accepted. */
+  readonly clusterSecrets: readonly string[];
   /** `undefined`: the own log. */
   readonly postgres: PostgresOptions | undefined;
   /** Ordered by source (file, environment, flags); conflicts between options come last. */
@@ -115,7 +116,7 @@ export function loadConfiguration(given: ConfigurationSources): LoadedConfigurat
     sections,
     tls: loadTls(layers, files),
     peerToken: files.secret(layers.file("documentPeerTokenFile")),
-    clusterSecret: files.secret(layers.file("peerTokenFile")),
+    clusterSecrets: files.secret(layers.file("peerTokenFile"), readSecrets)?.split("\n") ?? [],
     postgres: loadPostgres(layers, files),
     // Last, because reading the files may add problems.
     values: layers.problems.length === 0 ? layers.all() : undefined,

@@ -8,7 +8,7 @@ import { type TlsFiles, tlsOptions } from "../base/node-tls.ts";
 import { chainOf, readCertificates, readKey } from "../base/pem.ts";
 import type { ConfigurationFiles } from "./configuration-file.ts";
 import type { ConfigurationProblem } from "./configuration-problem.ts";
-import { readSecret } from "./secret.ts";
+import { readSecret, secretStart } from "./secret.ts";
 import type { Variables } from "./variables.ts";
 
 /** A path, and where the configuration names it. */
@@ -20,6 +20,8 @@ export interface NamedFile {
 }
 
 type Reading<Value> = Value | { readonly problem: string };
+
+const pastedToken = new RegExp(`^${secretStart}[\\w-]{43}$`);
 
 /** No method throws: it adds to `problems` and returns `undefined`, as it does without a file. */
 export class NamedFiles {
@@ -38,6 +40,11 @@ export class NamedFiles {
   }
 
   secret(file: NamedFile | undefined, read = readSecret): string | undefined {
+    if (file !== undefined && pastedToken.test(file.path)) {
+      const text = "has a token in place of a path; it must name a file that holds the secret";
+      this.problems.push({ source: file.source, text });
+      return undefined;
+    }
     return this.#read(file, (bytes) => {
       const reading = readText(bytes);
       if ("problem" in reading) return reading;

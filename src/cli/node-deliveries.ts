@@ -1,16 +1,30 @@
 /** The deliveries of a node to the handlers of its configuration. */
+import { must } from "../base/assert.ts";
 import type { Environment } from "../base/environment.ts";
 import { Deliveries } from "../delivery/deliveries.ts";
 import { LocalChannel, type LocalNode } from "../node/local-channel.ts";
 import { HttpEndpoint } from "../server/http-endpoint.ts";
 import type { ConfiguredHandler } from "./handler-settings.ts";
 
-export function nodeDeliveries(
-  node: LocalNode,
-  environment: Pick<Environment, "clock" | "random" | "logger">,
-  handlers: readonly ConfiguredHandler[],
-): Deliveries {
-  const channel = new LocalChannel(node, environment.clock, () => Promise.resolve());
-  const routes = handlers.map((handler) => ({ ...handler, endpoint: new HttpEndpoint(handler) }));
-  return new Deliveries(environment, channel, routes);
+export class NodeDeliveries extends Deliveries {
+  readonly #endpoints: readonly HttpEndpoint[];
+
+  constructor(
+    node: LocalNode,
+    environment: Pick<Environment, "clock" | "random" | "logger">,
+    handlers: readonly ConfiguredHandler[],
+  ) {
+    const channel = new LocalChannel(node, environment.clock, () => Promise.resolve());
+    const routes = handlers.map((handler) => ({ ...handler, endpoint: new HttpEndpoint(handler) }));
+    super(environment, channel, routes);
+    this.#endpoints = routes.map(({ endpoint }) => endpoint);
+  }
+
+  /** For later requests. `handlers` are those of the constructor, in the same order. */
+  replaceSecrets(handlers: readonly ConfiguredHandler[]): void {
+    for (const [at, handler] of handlers.entries()) {
+      this.replaceKeys(at, handler.keys);
+      must(this.#endpoints[at]).replace(handler);
+    }
+  }
 }

@@ -110,7 +110,7 @@ const table = {
   peerTokenFile: {
     ...path(),
     argument: "FILE",
-    help: "file with the secret that the nodes of a cluster show to each other",
+    help: "file with the secret that the nodes of a cluster show to each other; one on a second line is accepted too",
   },
   insecure: {
     ...trueOrFalse(),

@@ -72,7 +72,10 @@ const tlsHints: readonly (readonly [RegExp, string])[] = [
   ],
   [/certificate required|bad certificate/i, "The node wants a certificate: --cert and --key"],
   [/wrong version number|packet length|EPROTO/i, "What is there speaks no TLS; leave --tls out"],
-  [/certificate has expired/i, "The node's certificate has ended, or a clock is wrong"],
+  [
+    /certificate has expired/i,
+    "The node's certificate has expired, or a clock is wrong. Renew its files, then run on its machine, without TLS flags: truba reload --address 127.0.0.1:PORT",
+  ],
 ];
 
 /** For an address where nobody answered, with a hint by the system's or OpenSSL's words. */

@@ -5,6 +5,20 @@ const secretMaxBytes = 1_024;
 /** The secret, or why there is none: to finish "it …". */
 export type SecretReading = { readonly secret: string } | { readonly problem: string };
 
+/** Starts the secrets of `truba token`, so that secret scanners recognise them. */
+export const secretStart = "truba_";
+
+/** One secret, or two during a rotation: a line each, here and in the result. */
+export function readSecrets(given: string): SecretReading {
+  const lines = given.trim().split(/\s*\n\s*/);
+  if (lines.length > 2)
+    return {
+      problem: `has ${lines.length} lines; it must hold one secret, or two during a rotation`,
+    };
+  const refusal = lines.map(readSecret).find((reading) => "problem" in reading);
+  return refusal ?? { secret: lines.join("\n") };
+}
+
 export function readSecret(given: string): SecretReading {
   // The end of a line, that of Windows too, is part of no secret.
   const text = given.trim();

@@ -13,7 +13,6 @@ import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import { machineBytes } from "../base/machine-memory.ts";
 import type { Address } from "../base/network.ts";
-import { NodeTls } from "../base/node-tls.ts";
 import { addressText } from "../client/addresses.ts";
 import { isWildcard } from "../cluster/join.ts";
 import type { Deliveries } from "../delivery/deliveries.ts";
@@ -30,21 +29,19 @@ import { warnOfFactor } from "../server/members.ts";
 import { connectionBounds, openFilesMax } from "../server/open-files.ts";
 import { processFacts } from "../server/process-facts.ts";
 import { ServerContext } from "../server/server-context.ts";
-import {
-  advertisedHttp,
-  clientAccess,
-  clusterOptions,
-  documentDialers,
-} from "./cluster-options.ts";
+import { advertisedHttp, clusterOptions, warnOfPlainPeers } from "./cluster-options.ts";
 import {
   type LoadedConfiguration,
   badConfigurationExitCode,
+  loadConfiguration,
   processConfiguration,
 } from "./configuration.ts";
 import { documentLinks } from "./document-links.ts";
 import { createLogger } from "./log.ts";
 import { endOfCertificate } from "./named-files.ts";
-import { nodeDeliveries } from "./node-deliveries.ts";
+import { NodeCredentials } from "./node-credentials.ts";
+import { NodeDeliveries } from "./node-deliveries.ts";
+import { type ReloadParts, reloadNode } from "./node-reload.ts";
 import { type OptionValues, environmentNameOf, keyOf, optionNames } from "./options.ts";
 import { withAddressHint } from "./own-port.ts";
 import { ProcessMemory } from "./process-memory.ts";
@@ -89,6 +86,7 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
   const chosen = <Name extends keyof OptionValues>(name: Name): OptionValues[Name] | undefined =>
     sources.get(name) === "default" ? undefined : values[name];
   try {
+    const credentials = new NodeCredentials(loaded);
     const node = await Node.open(environment, {
       dataDirectory: values.data,
       partitions: chosen("partitions"),
@@ -104,7 +102,7 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
         machineBytes: machineBytes(),
         ownProcess: new ProcessMemory(),
       },
-      cluster: clusterOptions(values, loaded, version),
+      cluster: clusterOptions(values, credentials, version),
       log: loaded.postgres && {
         store: new PostgresStore(loaded.postgres, environment),
         deadAfterMs: values.deadAfter,
@@ -113,7 +111,9 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
       kinds: loaded.sections.sessions,
       documents: { historyDays: values.documentHistoryDays },
     });
-    await serve({ node, environment, values, loaded, version, signals });
+    const load: ReloadParts["load"] = (files) =>
+      loadConfiguration({ flags, unplaced, environment: process.env, files });
+    await serve({ node, environment, values, credentials, load, version, signals });
   } catch (error) {
     const code = error instanceof TrubaError ? `${error.code}: ` : "";
     process.stderr.write(`truba: ${code}${errorText(error)}${optionHint(error)}\n`);
@@ -123,45 +123,62 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
   }
 }
 
-async function serve(parts: {
-  node: Node;
-  environment: Environment;
-  values: OptionValues;
-  loaded: LoadedConfiguration;
-  version: string;
-  signals: StopSignals;
-}): Promise<void> {
-  const { node, environment, values, loaded, version, signals } = parts;
-  const { clock, logger, network } = environment;
-  const { tls } = loaded;
-  const advertised = { ...(values.advertise ?? values.listen) };
-  const access = clientAccess(loaded);
-  const deliveries = nodeDeliveries(node, environment, loaded.sections.handlers);
-  const shared = { node, clock, logger, advertised, version, access, deliveries };
+interface ServeParts extends Pick<ReloadParts, "credentials" | "load"> {
+  readonly node: Node;
+  readonly environment: Environment;
+  readonly values: OptionValues;
+  readonly version: string;
+  readonly signals: StopSignals;
+}
+
+/** Makes the ports and their companions. Nothing listens, dials or delivers yet. */
+function surfacesOf(parts: ServeParts, advertised: Address) {
+  const { node, environment, values, credentials, version } = parts;
+  const { clock, logger } = environment;
+  const { access, loaded } = credentials;
+  const deliveries = new NodeDeliveries(node, environment, loaded.sections.handlers);
+  const apply = ({ tls, sections }: LoadedConfiguration): void => {
+    if (tls !== undefined) http?.replaceTls(tls);
+    deliveries.replaceSecrets(sections.handlers);
+  };
+  const rereadFiles = () => {
+    const facts = { name: node.identity.name, membersCount: node.cluster.nodes().length };
+    return reloadNode({ ...parts, node: facts, apply });
+  };
+  const shared = { node, clock, logger, advertised, version, access, deliveries, rereadFiles };
   const filesMax = openFilesMax();
   const bounds = connectionBounds(filesMax);
   if (bounds.clients < limits.connectionsMaxCount)
     logger.info({ filesMax, ...bounds }, "the connections are bounded by ulimit -n");
   const connectionsMaxCount = bounds.clients;
   const context = new ServerContext({ ...shared, processFacts, connectionsMaxCount });
-  const encryption = tls === undefined ? undefined : new NodeTls(tls);
-  const port = new ClientPort(context, new CommandIndex(commandTable()), encryption);
+  const port = new ClientPort(context, new CommandIndex(commandTable()), credentials.encryption);
   const origins = values.httpOrigins ?? [];
   const freeBytes = (): number => environment.files.freeBytesSync(values.data);
-  const dialers = documentDialers(values, loaded, logger);
-  const { links, upgrades } = documentLinks(node, environment, values, dialers);
-  const http =
+  const { links, upgrades } = documentLinks(node, environment, values, credentials.dialers);
+  const http: HttpPort | undefined =
     values.http === "off"
       ? undefined
       : new HttpPort({
           context,
           access,
-          tls,
+          tls: loaded.tls,
           origins,
           upgrades,
           freeBytes,
           bounds: { connectionsMaxCount: bounds.http },
         });
+  return { context, port, http, links, deliveries };
+}
+
+async function serve(parts: ServeParts): Promise<void> {
+  const { node, environment, values, credentials, version, signals } = parts;
+  const { logger, network } = environment;
+  const { access, loaded } = credentials;
+  const { tls } = loaded;
+  const advertised = { ...(values.advertise ?? values.listen) };
+  const { context, port, http, links, deliveries } = surfacesOf(parts, advertised);
+  warnOfPlainPeers(values, credentials, logger);
   warnOfExposure(logger, values, loaded);
   warnOfPlace(logger, values.data);
   let address: Address;

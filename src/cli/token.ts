@@ -6,6 +6,7 @@ import { shown } from "../base/shown-value.ts";
 import { hashOf, roles, type TokenSettings } from "../server/access.ts";
 import { badUsage } from "./command-failure.ts";
 import { jsonLine } from "./output.ts";
+import { secretStart } from "./secret.ts";
 import { choice, listedName, type ValueKind } from "./value-kinds.ts";
 
 interface TokenOptions {
@@ -13,9 +14,6 @@ interface TokenOptions {
   readonly role: string;
   readonly json: boolean;
 }
-
-/** A prefix that lets secret scanners recognise our secrets. */
-const secretStart = "truba_";
 
 /** 256 bits: no one guesses them, so that a plain hash is enough to keep. */
 const secretBytes = 32;

@@ -5,6 +5,7 @@
  * epoch or lease once, so nodes need no coordination. Call `run`, then `stop` before the node
  * drains.
  */
+import { must } from "../base/assert.ts";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
@@ -45,6 +46,11 @@ export class Deliveries {
 
   status(): readonly HandlerStatus[] {
     return this.#dispatchers.map(({ handler }) => handler.status);
+  }
+
+  /** Later requests to the handler of the route with this index are signed with `keys`. */
+  protected replaceKeys(route: number, keys: readonly Buffer[]): void {
+    must(this.#dispatchers[route]).handler.keys = keys;
   }
 
   run(): void {

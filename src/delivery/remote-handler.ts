@@ -59,7 +59,9 @@ export interface Failure {
 }
 
 export class RemoteHandler {
-  readonly settings: HandlerSettings;
+  readonly settings: Omit<HandlerSettings, "keys">;
+  /** A reload replaces them. */
+  keys: HandlerSettings["keys"];
   /** `kind "checkout"`, for the log. */
   readonly title: string;
   readonly breaker: Breaker;
@@ -78,6 +80,7 @@ export class RemoteHandler {
   constructor(caller: Caller, settings: HandlerSettings, endpoint: Endpoint) {
     const { source, name, delayMs } = settings;
     this.settings = settings;
+    this.keys = settings.keys;
     this.title = `${source} ${JSON.stringify(name)}`;
     this.#caller = caller;
     this.#endpoint = endpoint;
@@ -101,7 +104,7 @@ export class RemoteHandler {
   async ask(key: string, event: WebhookEvent, lost: AbortSignal): Promise<Reply> {
     lost.throwIfAborted();
     const { clock } = this.#caller;
-    const post = webhookPost(event, this.settings.keys, clock.wallMs());
+    const post = webhookPost(event, this.keys, clock.wallMs());
     const attempt = new Attempt(clock, this.settings.timeoutMs, [() => lost]);
     const sending = { needsNewConnection: false, isConnecting: false };
     const sent = this.breaker.sent(key);

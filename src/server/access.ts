@@ -59,14 +59,30 @@ interface Token {
 export class Access {
   /** Attempts that failed since the start. */
   failures = 0;
-  readonly #tokens: readonly Token[];
+  #tokens: readonly Token[] = [];
+  /** The hash behind each grant, also after its token was replaced. */
+  readonly #hashes = new WeakMap<Grant, Buffer>();
 
   /** Without tokens everybody may do everything. */
   constructor(tokens: readonly TokenSettings[]) {
+    this.replace(tokens);
+  }
+
+  /** Holders of earlier grants must check them with {@link renewed}. */
+  replace(tokens: readonly TokenSettings[]): void {
     this.#tokens = tokens.map(({ name, role, sha256 }) => {
       assert(/^[0-9a-f]{64}$/i.test(sha256), "the hash of a token is 64 hexadecimal digits");
       return { grant: { name, role }, hash: Buffer.from(sha256, "hex") };
     });
+    for (const { grant, hash } of this.#tokens) this.#hashes.set(grant, hash);
+  }
+
+  /** Today's grant for the secret of an earlier one; `undefined` if it has lost any right. */
+  renewed(grant: Grant): Grant | undefined {
+    if (!this.required) return this.unasked;
+    const hash = this.#hashes.get(grant);
+    return this.#tokens.findLast((token) => hash?.equals(token.hash) && covers(token.grant, grant))
+      ?.grant;
   }
 
   /** Whether a token must be shown. */
@@ -79,11 +95,18 @@ export class Access {
     return this.required ? undefined : { name: anyName, role: "admin" };
   }
 
+  /** As {@link grantOf}, and counts a failure. */
+  authenticate(secret: Uint8Array, name?: string): Grant | undefined {
+    const grant = this.grantOf(secret, name);
+    if (grant === undefined) this.failures++;
+    return grant;
+  }
+
   /**
    * The secret's grant, or `undefined` if it is unknown. A `name` must match the token too. All
    * hashes are compared, each in constant time, so timing does not reveal a match.
    */
-  authenticate(secret: Uint8Array, name: string = anyName): Grant | undefined {
+  grantOf(secret: Uint8Array, name: string = anyName): Grant | undefined {
     if (!this.required) return this.unasked;
     const hash = hashOf(secret);
     let found: Grant | undefined;
@@ -91,9 +114,14 @@ export class Access {
       const equal = timingSafeEqual(token.hash, hash);
       if (equal && (name === anyName || name === token.grant.name)) found = token.grant;
     }
-    if (found === undefined) this.failures++;
     return found;
   }
+}
+
+/** Whether `grant` has all rights of `other`. Document links take the role peer or admin. */
+function covers(grant: Grant, other: Grant): boolean {
+  if (other.role !== "peer") return allows(grant, other.role);
+  return grant.role === "peer" || grant.role === "admin";
 }
 
 /** Whether the host is reachable only from this machine, so that a port there needs no tokens. */

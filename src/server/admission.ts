@@ -81,6 +81,13 @@ export class Admission {
     return { failure: wrongToken, afterMs };
   }
 
+  /** Follows a change of the tokens. Returns false, and keeps no grant, if a right was lost. */
+  renew(): boolean {
+    if (this.grant === undefined) return true;
+    this.grant = this.#access.renewed(this.grant);
+    return this.grant !== undefined;
+  }
+
   /** As a new connection; its failures are not forgotten. */
   reset(): void {
     this.grant = this.#access.unasked;

@@ -83,6 +83,7 @@ export class ClientPort {
       context.node.memory.bufferBytes(Infinity, 1 / 64) / limits.valueMaxBytes,
     );
     this.#leaveTurns = context.node.onTurnEnd(() => this.#flush());
+    context.reloadListeners.push((caller) => this.#closeRevoked(caller));
   }
 
   get connections(): number {
@@ -338,6 +339,12 @@ export class ClientPort {
       for (const socket of this.#surplus) this.#refuseSurplus(socket);
       this.#scheduleSweep(clock);
     });
+  }
+
+  /** Closing also ends the subscriptions, waits and transactions begun under the old token. */
+  #closeRevoked(caller: object): void {
+    for (const { client } of this.#sockets)
+      if (client !== undefined && client !== caller && !client.admission.renew()) client.destroy();
   }
 
   /** Closes connections that were accepted at `oldestMs` or before and have shown no token. */

@@ -15,6 +15,7 @@ import { memberCommands } from "./commands/members.ts";
 import { nodeCommands } from "./commands/nodes.ts";
 import { recordReads } from "./commands/record-reads.ts";
 import { manyKeyWrites, recordWrites, setCommand } from "./commands/record-writes.ts";
+import { reloadCommand } from "./commands/reload.ts";
 import { scanCommand } from "./commands/scan.ts";
 import { serverCommands } from "./commands/server.ts";
 import { subscriptionCommands } from "./commands/subscriptions.ts";
@@ -50,6 +51,7 @@ export function commandTable(): readonly Command[] {
     ...memberCommands,
     backupCommand,
     finishUpgradeCommand,
+    reloadCommand,
     clusterCommand,
   ];
   return table;

@@ -17,32 +17,35 @@ export interface EndpointSettings {
 /** Below the five seconds after which many servers close an idle connection. */
 const idleMs = 4_000;
 
-export class HttpEndpoint implements Endpoint {
-  readonly #agent: http.Agent;
+/** The means of sending that depend on secrets. */
+interface Transport {
+  readonly agent: http.Agent;
   /** Keeps no connections, so each of its requests has a new one. */
-  readonly #freshAgent: http.Agent;
-  readonly #options: http.RequestOptions;
-  readonly #headers: EndpointSettings["headers"];
+  readonly freshAgent: http.Agent;
+  readonly headers: EndpointSettings["headers"];
+}
 
-  constructor({ url, headers, trust }: EndpointSettings) {
-    const pool = { keepAlive: true, timeout: idleMs };
-    const { authorities: ca, certificate: cert, key } = trust;
-    const secureContext =
-      url.protocol === "https:" ? createSecureContext({ ca, cert, key }) : undefined;
-    const agentOf = (options: http.AgentOptions): http.Agent =>
-      secureContext === undefined
-        ? new http.Agent(options)
-        : new https.Agent({ ...options, secureContext });
-    this.#agent = agentOf(pool);
-    this.#freshAgent = agentOf({ keepAlive: false });
-    this.#options = { ...urlToHttpOptions(url), method: "POST" };
-    this.#headers = { "user-agent": "truba", "accept-encoding": "identity", ...headers };
+export class HttpEndpoint implements Endpoint {
+  readonly #url: URL;
+  readonly #options: http.RequestOptions;
+  #transport: Transport;
+
+  constructor(settings: EndpointSettings) {
+    this.#url = settings.url;
+    this.#options = { ...urlToHttpOptions(settings.url), method: "POST" };
+    this.#transport = transportOf(settings);
+  }
+
+  /** Later requests use new connections. Old ones finish their requests, and close when idle. */
+  replace({ headers, trust }: Omit<EndpointSettings, "url">): void {
+    this.#transport = transportOf({ url: this.#url, headers, trust });
   }
 
   post(post: Post, signal: AbortSignal, sending: Sending): Promise<Reply> {
     return new Promise((resolve, reject) => {
-      const headers = { ...this.#headers, ...post.headers, "content-length": post.body.length };
-      const agent = sending.needsNewConnection ? this.#freshAgent : this.#agent;
+      const transport = this.#transport;
+      const headers = { ...transport.headers, ...post.headers, "content-length": post.body.length };
+      const agent = sending.needsNewConnection ? transport.freshAgent : transport.agent;
       const request = http.request({ ...this.#options, agent, headers, signal }, (response) => {
         // HTTP/1.1 matches answers by order alone, so a surplus answer would go to another session.
         const echoed = response.headers["webhook-id"];
@@ -86,7 +89,22 @@ export class HttpEndpoint implements Endpoint {
   }
 
   close(): void {
-    this.#agent.destroy();
-    this.#freshAgent.destroy();
+    this.#transport.agent.destroy();
+    this.#transport.freshAgent.destroy();
   }
+}
+
+function transportOf({ url, headers, trust }: EndpointSettings): Transport {
+  const { authorities: ca, certificate: cert, key } = trust;
+  const secureContext =
+    url.protocol === "https:" ? createSecureContext({ ca, cert, key }) : undefined;
+  const agentOf = (options: http.AgentOptions): http.Agent =>
+    secureContext === undefined
+      ? new http.Agent(options)
+      : new https.Agent({ ...options, secureContext });
+  return {
+    agent: agentOf({ keepAlive: true, timeout: idleMs }),
+    freshAgent: agentOf({ keepAlive: false }),
+    headers: { "user-agent": "truba", "accept-encoding": "identity", ...headers },
+  };
 }

@@ -9,6 +9,7 @@ import { RecordKeyParser } from "../machines/records/record-key.ts";
 import { RecordOperation } from "../machines/records/record-request.ts";
 import type { BackupStream } from "../node/backup/online-backup.ts";
 import type { Node } from "../node/node.ts";
+import type { ReloadReport } from "../protocol/reload-report.ts";
 import { Access } from "./access.ts";
 import type { Admission } from "./admission.ts";
 import { EventLoopDelay } from "./event-loop-delay.ts";
@@ -45,6 +46,8 @@ interface ServerContextParts {
   readonly connectionsMaxCount?: number;
   /** To handlers over HTTP. */
   readonly deliveries?: Deliveries;
+  /** Applies the node's files anew, or throws TrubaError. Absent: it has none. */
+  readonly rereadFiles?: () => ReloadReport;
 }
 
 export class ServerContext {
@@ -58,6 +61,9 @@ export class ServerContext {
   readonly processFacts: ProcessFacts | undefined;
   readonly connectionsMaxCount: number;
   readonly deliveries: Deliveries | undefined;
+  readonly rereadFiles: (() => ReloadReport) | undefined;
+  /** After a reload, each port closes the connections that have lost access, except `caller`. */
+  readonly reloadListeners: ((caller: object) => void)[] = [];
   /** The client port closes its connections. */
   isStopping = false;
   readonly counters = { ...zeroCounters };
@@ -88,6 +94,7 @@ export class ServerContext {
     this.version = parts.version;
     this.access = parts.access ?? new Access([]);
     this.deliveries = parts.deliveries;
+    this.rereadFiles = parts.rereadFiles;
     this.processFacts = parts.processFacts;
     this.connectionsMaxCount = parts.connectionsMaxCount ?? limits.connectionsMaxCount;
   }

@@ -7,7 +7,7 @@ import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { SystemClock } from "../../src/base/system-clock.ts";
 import { SystemRandom } from "../../src/base/system-random.ts";
-import { nodeDeliveries } from "../../src/cli/node-deliveries.ts";
+import { NodeDeliveries } from "../../src/cli/node-deliveries.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
 import { load } from "../cli/configuration-fixture.ts";
@@ -69,7 +69,7 @@ export async function deliveryWorld({ kind, queue, files = {}, tls }: WorldOptio
   const world = { clock: new SystemClock(), random: new SystemRandom(), logger };
   const kinds = sections.sessions;
   const node = await openNode({ ...world, partitions: undefined, kinds, log: engineLog() });
-  const deliveries = nodeDeliveries(node, world, sections.handlers);
+  const deliveries = new NodeDeliveries(node, world, sections.handlers);
   deliveries.run();
   const channel = new LocalChannel(node, world.clock, () => node.stop());
   const db = new Truba(channel, world);

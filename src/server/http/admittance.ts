@@ -94,6 +94,12 @@ export class Admittance {
     );
   }
 
+  /** The grant behind the request's token, whatever its role. Counts no failure. */
+  shownGrant(headers: IncomingHttpHeaders): Grant | undefined {
+    const { authorization = offeredToken(headers) ?? "" } = headers;
+    return this.#parts.access.grantOf(Buffer.from(bearer.exec(authorization)?.[1] ?? "", "latin1"));
+  }
+
   #tokenGrant(headers: IncomingHttpHeaders): Grant {
     const { access } = this.#parts;
     if (access.unasked !== undefined) return access.unasked;

@@ -2,7 +2,7 @@
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { TrubaError } from "../../base/errors.ts";
 import { badRequestId } from "../../machines/once/request-id.ts";
-import type { Grant } from "../access.ts";
+import type { Access, Grant } from "../access.ts";
 import type { ServerContext } from "../server-context.ts";
 import { hasBody, isMediaType, parseJson, readBody } from "./bodies.ts";
 import { type FieldError, fieldRefusal, queryValues, takeDurations } from "./field-check.ts";
@@ -62,6 +62,12 @@ export class FastifyCall implements HttpCall {
   /** Aborts its wait. */
   end(reason: TrubaError): void {
     this.#ended.abort(reason);
+  }
+
+  /** Closes its connection if its token has lost a right. That also ends a stream or a wait. */
+  closeIfRevoked(access: Access): void {
+    const { route, reply } = this.#parts;
+    if (route.role !== "public" && access.renewed(this.grant) === undefined) reply.raw.destroy();
   }
 
   /** Told once if the client goes before it has all of its answer. */

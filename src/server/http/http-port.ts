@@ -5,14 +5,16 @@
 import type { FastifyInstance } from "fastify";
 import type { Server, ServerResponse } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
+import type { Duplex } from "node:stream";
+import { Server as TlsServer } from "node:tls";
 import { delay } from "../../base/clock.ts";
 import { TrubaError, systemErrorCode } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Address } from "../../base/network.ts";
-import type { TlsFiles } from "../../base/node-tls.ts";
+import { type TlsFiles, tlsOptions } from "../../base/node-tls.ts";
 import { addressText } from "../../client/addresses.ts";
-import type { Access } from "../access.ts";
 import { stopping } from "../../node/readiness.ts";
+import type { Access, Grant } from "../access.ts";
 import type { ServerContext } from "../server-context.ts";
 import { Upgrades } from "../websocket/upgrades.ts";
 import { Admittance, isLocalHost } from "./admittance.ts";
@@ -36,6 +38,7 @@ import { memberRoutes } from "./routes/member-routes.ts";
 import { nodeRoutes } from "./routes/node-routes.ts";
 import { queueRoutes } from "./routes/queue-routes.ts";
 import { recordRoutes } from "./routes/record-routes.ts";
+import { reloadRoute } from "./routes/reload-route.ts";
 import { scheduleRoutes } from "./routes/schedule-routes.ts";
 import { sessionRoutes } from "./routes/session-routes.ts";
 import { sharedStreamRoutes } from "./routes/shared-stream-routes.ts";
@@ -76,17 +79,29 @@ export class HttpPort {
   readonly #sharedStreams = new StreamRegistry();
   readonly #upgrades: Upgrades;
   readonly #running = new Set<FastifyCall>();
+  /** The sockets of open WebSockets, with the grants that admitted them. */
+  readonly #webSockets = new Map<Duplex, Grant>();
   #app: FastifyInstance | undefined;
+  #tls: TlsFiles | undefined;
   #address = "";
 
   constructor(parts: HttpPortParts) {
     this.#parts = parts;
+    this.#tls = parts.tls;
     this.#bounds = { ...httpBounds, ...parts.bounds };
     const { node, clock, logger } = parts.context;
     this.#subscriptions = new EventSubscriptions(node.requests);
     this.#documentStreams = new DocumentStreams(node.documents);
     this.#upgrades = parts.upgrades ?? new Upgrades({ routes: [], clock, logger });
     this.#upgrades.add(documentEventUpgrade(this.#documentStreams, parts.context));
+    parts.context.reloadListeners.push((caller) => this.#closeRevoked(caller));
+  }
+
+  /** For later handshakes. Whether clients need a certificate stays as it was at the start. */
+  replaceTls(files: TlsFiles): void {
+    this.#tls = files;
+    const server: unknown = this.#app?.server;
+    if (server instanceof TlsServer) server.setSecureContext(tlsOptions(files));
   }
 
   /** Listens; resolves with the address it got. Throws the system's error. */
@@ -120,7 +135,7 @@ export class HttpPort {
 
   /** A server that does not listen yet, for `listen` and for tests that inject requests. */
   injectable(address: Address): FastifyInstance {
-    const { context, access, tls, origins } = this.#parts;
+    const { context, access, origins } = this.#parts;
     const admittance = new Admittance({
       access,
       origins,
@@ -137,13 +152,14 @@ export class HttpPort {
       context,
       admittance,
       counters: this.counters,
-      tls,
+      tls: this.#tls,
       running: this.#running,
       bounds: this.#bounds,
     });
     this.#app = app;
     this.#guard(app.server);
     this.#upgrades.attach(app.server, admittance);
+    this.#noteWebSockets(app.server, admittance);
     return app;
   }
 
@@ -176,10 +192,30 @@ export class HttpPort {
         http: () => ({ address: this.#address, connections: this.counters.connections }),
       }),
       ...memberRoutes(context),
+      reloadRoute(context),
       ...staticRoutes(),
     ];
     const all = [...routes, ...sharedStreamRoutes(this.#sharedStreams, routes)];
     return [...all, ...descriptionRoutes(all, context.version)];
+  }
+
+  #noteWebSockets(server: Server, admittance: Admittance): void {
+    server.on("upgrade", ({ headers }, socket) => {
+      if (headers.upgrade?.toLowerCase() !== "websocket") return;
+      const grant = admittance.shownGrant(headers);
+      if (grant === undefined) return;
+      this.#webSockets.set(socket, grant);
+      socket.once("close", () => this.#webSockets.delete(socket));
+    });
+  }
+
+  /** Idle connections stay, because each request shows its token anew. */
+  #closeRevoked(caller: object): void {
+    const { access } = this.#parts;
+    for (const call of this.#running) if (call !== caller) call.closeIfRevoked(access);
+    this.#sharedStreams.endRevoked(access);
+    for (const [socket, grant] of this.#webSockets)
+      if (access.renewed(grant) === undefined) socket.destroy();
   }
 
   /** Refuses connections over the limit, and malformed HTTP. */

@@ -8,6 +8,7 @@
 import { randomUUID } from "node:crypto";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
+import type { Access, Grant } from "../access.ts";
 import type { EventOutput } from "./event-output.ts";
 
 export class StreamRegistry {
@@ -31,6 +32,11 @@ export class StreamRegistry {
     throw new TrubaError("NOSUBSCRIPTION", `there is no connection ${JSON.stringify(id)}`);
   }
 
+  /** Ends the streams whose token has lost a right. It need not be that of their connection. */
+  endRevoked(access: Access): void {
+    for (const connection of this.#open.values()) connection.endRevoked(access);
+  }
+
   /** Ends all connections; their streams have ended already. */
   end(): void {
     for (const connection of this.#open.values()) connection.end();
@@ -49,13 +55,15 @@ export class SharedConnection {
   }
 
   /** Starts a stream, or throws: TrubaError BADVALUE, TOOLARGE, or the error of `open`. */
-  add(number: number, open: (output: EventOutput) => void): void {
+  add(number: number, grant: Grant, open: (output: EventOutput) => void): void {
     if (this.#streams.has(number))
       throw new TrubaError("BADVALUE", `there is a stream ${number} on this connection already`);
     const max = limits.sharedStreamsMaxCount;
     if (this.#streams.size >= max)
       throw new TrubaError("TOOLARGE", `the connection has ${max} streams; it may have no more`);
-    const stream = new SharedStream(number, this.#output, () => this.#streams.delete(number));
+    const stream = new SharedStream({ number, grant }, this.#output, () =>
+      this.#streams.delete(number),
+    );
     this.#streams.set(number, stream);
     try {
       open(stream);
@@ -70,6 +78,11 @@ export class SharedConnection {
     this.#streams.get(number)?.closed();
   }
 
+  endRevoked(access: Access): void {
+    for (const stream of this.#streams.values())
+      if (access.renewed(stream.grant) === undefined) stream.end();
+  }
+
   end(): void {
     this.#output.end();
   }
@@ -81,6 +94,7 @@ export class SharedConnection {
 }
 
 class SharedStream implements EventOutput {
+  readonly grant: Grant;
   readonly #number: number;
   readonly #output: EventOutput;
   readonly #over: () => void;
@@ -88,7 +102,12 @@ class SharedStream implements EventOutput {
   #drained: () => void = () => {};
   #closed: () => void = () => {};
 
-  constructor(number: number, output: EventOutput, over: () => void) {
+  constructor(
+    { number, grant }: { number: number; grant: Grant },
+    output: EventOutput,
+    over: () => void,
+  ) {
+    this.grant = grant;
     this.#number = number;
     this.#output = output;
     this.#over = over;

@@ -26,20 +26,15 @@ export const versionHeader = "truba-documents";
 const refusalMaxBytes = 4_096;
 
 export class WebSocketDialer implements LinkDialer {
-  readonly #options: ClientOptions;
+  #options: ClientOptions;
 
-  constructor({ token, trust }: DialerParts = {}) {
-    this.#options = {
-      ...socketBounds,
-      ca: trust?.authorities,
-      cert: trust?.certificate,
-      key: trust?.key,
-      handshakeTimeout: limits.tlsHandshakeMaxMs,
-      maxPayload: limits.documentMessageMaxBytes,
-      perMessageDeflate: compression,
-      minVersion: "TLSv1.2",
-      headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
-    };
+  constructor(parts: DialerParts = {}) {
+    this.#options = optionsOf(parts);
+  }
+
+  /** For later links. */
+  replace(parts: DialerParts): void {
+    this.#options = optionsOf(parts);
   }
 
   dial(
@@ -75,6 +70,20 @@ export class WebSocketDialer implements LinkDialer {
       });
     });
   }
+}
+
+function optionsOf({ token, trust }: DialerParts): ClientOptions {
+  return {
+    ...socketBounds,
+    ca: trust?.authorities,
+    cert: trust?.certificate,
+    key: trust?.key,
+    handshakeTimeout: limits.tlsHandshakeMaxMs,
+    maxPayload: limits.documentMessageMaxBytes,
+    perMessageDeflate: compression,
+    minVersion: "TLSv1.2",
+    headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
+  };
 }
 
 /** The URL at which a peer is dialed. */

@@ -29,8 +29,12 @@ export class EventReader {
   }
 
   /** Rejects with the status if the stream does not begin. */
-  static async open(address: Address, path: string): Promise<EventReader> {
-    const asked = request({ ...address, path, headers: { accept: "text/event-stream" } });
+  static async open(address: Address, path: string, headers = {}): Promise<EventReader> {
+    const asked = request({
+      ...address,
+      path,
+      headers: { accept: "text/event-stream", ...headers },
+    });
     asked.on("error", () => {});
     const [response] = (await once(asked.end(), "response")) as [IncomingMessage];
     if (response.statusCode === 200) return new EventReader(response);

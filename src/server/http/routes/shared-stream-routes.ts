@@ -72,7 +72,8 @@ export function sharedStreamRoutes(
         const connection = streams.at(must(call.parameters["id"]));
         const asked = call.json as { stream: number; path: string };
         const { body } = await answerAt(shareable, asked.path, call);
-        if (body.kind === "events") connection.add(asked.stream, (output) => body.open(output));
+        if (body.kind === "events")
+          connection.add(asked.stream, call.grant, (output) => body.open(output));
         return { status: 204, body: { kind: "none" } };
       },
     },

@@ -1,0 +1,88 @@
+/** The tokens, secrets and certificates of a served node, in the objects that use them. */
+import type { Network } from "../base/network.ts";
+import { NodeNetwork } from "../base/node-network.ts";
+import { NodeTlsNetwork, type TlsTrust } from "../base/node-tls-network.ts";
+import { NodeTls, type TlsFiles } from "../base/node-tls.ts";
+import { Access, type TokenSettings, hashOf } from "../server/access.ts";
+import { type DialerParts, WebSocketDialer } from "../server/websocket/web-socket-dialer.ts";
+import type { LoadedConfiguration } from "./configuration.ts";
+import type { DocumentDialers } from "./document-links.ts";
+import { knownAuthorities } from "./known-authorities.ts";
+
+export class NodeCredentials {
+  /** For clients, on both ports. */
+  readonly access: Access;
+  /** For the client port; `undefined`: no TLS. */
+  readonly encryption: NodeTls | undefined;
+  /** Dials the other members. */
+  readonly network: Network;
+  readonly dialers: DocumentDialers & Record<"peers" | "members", WebSocketDialer>;
+  readonly #peerAccess: Access;
+  #loaded: LoadedConfiguration;
+
+  constructor(loaded: LoadedConfiguration) {
+    const { tls } = loaded;
+    const { peers, members } = dialerParts(loaded);
+    this.#loaded = loaded;
+    this.access = new Access(clientTokens(loaded));
+    this.#peerAccess = new Access(allTokens(loaded));
+    this.encryption = tls && new NodeTls(tls);
+    this.network = tls === undefined ? new NodeNetwork() : new NodeTlsNetwork(members.trust);
+    this.dialers = {
+      peers: new WebSocketDialer(peers),
+      members: new WebSocketDialer(members),
+      usesTls: tls !== undefined,
+    };
+  }
+
+  /** The configuration in use. */
+  get loaded(): LoadedConfiguration {
+    return this.#loaded;
+  }
+
+  /** Whether a node that shows this secret may link to this one. */
+  admitsPeer(secret: string): boolean {
+    const access = this.#peerAccess;
+    return !access.required || access.authenticate(Buffer.from(secret))?.role === "peer";
+  }
+
+  /** Applies to new connections. `loaded` must have TLS if and only if the first one had. */
+  replace(loaded: LoadedConfiguration): void {
+    const { peers, members } = dialerParts(loaded);
+    if (loaded.tls !== undefined) this.encryption?.replace(loaded.tls);
+    if (this.network instanceof NodeTlsNetwork) this.network.trust = members.trust ?? {};
+    this.dialers.peers.replace(peers);
+    this.dialers.members.replace(members);
+    this.access.replace(clientTokens(loaded));
+    this.#peerAccess.replace(allTokens(loaded));
+    this.#loaded = loaded;
+  }
+}
+
+/** A cluster secret alone does not make tokens mandatory for clients. */
+function clientTokens(loaded: LoadedConfiguration): readonly TokenSettings[] {
+  return loaded.sections.tokens.length === 0 ? [] : allTokens(loaded);
+}
+
+function allTokens({ sections, clusterSecrets }: LoadedConfiguration): readonly TokenSettings[] {
+  const ofPeers = clusterSecrets.map((secret): TokenSettings => {
+    return { name: "cluster", role: "peer", sha256: hashOf(Buffer.from(secret)).toString("hex") };
+  });
+  return [...ofPeers, ...sections.tokens];
+}
+
+/** The cluster's secret is shown to members only. */
+function dialerParts({
+  peerToken: token,
+  clusterSecrets: [clusterSecret],
+  tls,
+}: LoadedConfiguration): Record<"peers" | "members", DialerParts> {
+  const trust = tls && peerTrust(tls);
+  return { peers: { token, trust }, members: { token: clusterSecret ?? token, trust } };
+}
+
+/** The node shows peers its own certificate, and trusts its client authorities for peers too. */
+function peerTrust({ certificate, key, clientAuthorities }: TlsFiles): TlsTrust {
+  const authorities = clientAuthorities && [...knownAuthorities(), clientAuthorities].join("\n");
+  return { authorities, certificate, key };
+}

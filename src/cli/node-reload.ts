@@ -1,0 +1,61 @@
+/** The reload of a served node: rereads its configuration, and applies all of it or nothing. */
+import { statSync } from "node:fs";
+import type { Environment } from "../base/environment.ts";
+import { TrubaError } from "../base/errors.ts";
+import type { ReloadReport } from "../protocol/reload-report.ts";
+import { type ConfigurationFiles, systemConfigurationFiles } from "./configuration-file.ts";
+import type { LoadedConfiguration } from "./configuration.ts";
+import type { NodeCredentials } from "./node-credentials.ts";
+import { planReload } from "./reload-plan.ts";
+
+export interface ReloadParts {
+  readonly node: { readonly name: string; readonly membersCount: number };
+  readonly environment: Pick<Environment, "clock" | "logger">;
+  readonly credentials: NodeCredentials;
+  /** Loads the configuration with the flags and variables of the start. */
+  load(files: ConfigurationFiles): LoadedConfiguration;
+  /** Hands the new settings to their other users. They have been checked, so it cannot fail. */
+  apply(next: LoadedConfiguration): void;
+}
+
+/** Problems in one refusal, which is a single line. */
+const problemsShownMaxCount = 5;
+
+/** A pipe was emptied at the start, and reading it again could block the node for ever. */
+const regularFiles: ConfigurationFiles = {
+  read(path) {
+    if (statSync(path, { throwIfNoEntry: false })?.isFile() === false)
+      throw new Error("it is not a regular file");
+    return systemConfigurationFiles.read(path);
+  },
+};
+
+/** Synchronous, so no request sees half of it. Throws TrubaError BADCONFIG before any change. */
+export function reloadNode(parts: ReloadParts): ReloadReport {
+  const { node, credentials } = parts;
+  const { clock, logger } = parts.environment;
+  const refuse = (problems: readonly string[]): never => {
+    logger.warn({ problems }, "a reload was refused");
+    throw refusalOf(problems);
+  };
+  const reread = parts.load(regularFiles);
+  if (reread.values === undefined)
+    refuse(reread.problems.map(({ source, text }) => `${source}: ${text}`));
+  const { next, changed, needsRestart, refusals } = planReload({
+    current: credentials.loaded,
+    reread,
+    hasPeers: node.membersCount > 1,
+    wallMs: clock.wallMs(),
+  });
+  if (refusals.length > 0) refuse(refusals);
+  credentials.replace(next);
+  parts.apply(next);
+  logger.info({ changed, needsRestart }, "reloaded");
+  return { node: node.name, changed, needsRestart };
+}
+
+function refusalOf(problems: readonly string[]): TrubaError {
+  const listed = problems.slice(0, problemsShownMaxCount).join(". ");
+  const more = problems.length > problemsShownMaxCount ? ". The node's log lists more" : "";
+  return new TrubaError("BADCONFIG", `not reloaded, and the old settings stay: ${listed}${more}`);
+}
