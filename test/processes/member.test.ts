@@ -1,0 +1,81 @@
+/** `truba member` and its HTTP routes on a cluster of real processes, which shrinks test by test. */
+import assert from "node:assert/strict";
+import { after, before, suite, test } from "node:test";
+import { ProcessCluster } from "./fixtures/cluster.ts";
+import { eventually } from "./fixtures/eventually.ts";
+import { begin, notBuilt, run } from "./fixtures/program.ts";
+
+suite("truba member", { skip: notBuilt }, () => {
+  let cluster: ProcessCluster;
+  before(async () => {
+    // A stopped member's removal waits for it, which gives these tests a state that lasts.
+    cluster = await ProcessCluster.start({ nodes: 5, flags: ["--dead-after", "1h"] });
+  });
+  after(() => cluster[Symbol.asyncDispose]());
+  const at = (node: number): string[] => ["--address", cluster.node(node).address];
+
+  test("remove waits for the contacted node's own removal, and that node exits with 0", async () => {
+    const { stdout, stderr, code } = await run(["member", "remove", "n1", ...at(0)]);
+    assert.deepEqual([code, stderr], [0, ""]);
+    assert.match(stdout, /^(n1: .*\n)*n1 is removed\n$/);
+    assert.equal((await cluster.node(0).ended).code, 0);
+  });
+
+  test("Ctrl-C and --timeout end only the waiting, and another run resumes it", async () => {
+    await cluster.node(4).kill();
+    const remove = ["member", "remove", "n5", ...at(1)];
+    await using first = begin(remove);
+    await eventually(() => first.stdout.includes("n5: waiting for it to return"));
+    const interrupted = await first.end("SIGINT");
+    assert.equal(interrupted.code, 130);
+    assert.match(interrupted.stderr, /only the waiting has ended, and the removal of n5 goes on/);
+    const [late, list, status] = await Promise.all([
+      run([...remove, "--timeout", "1s"]),
+      run(["member", "list", ...at(1)]),
+      run(["status", ...at(1)]),
+    ]);
+    assert.deepEqual([late.code, /--timeout is over/.test(late.stderr)], [1, true]);
+    assert.match(
+      list.stdout,
+      /^name +id +address +role +votes +lag +version +state\nn2 +\d+ .* up\n/,
+    );
+    assert.match(list.stdout, /\nn5 .* no .* down, leaving: waiting for it to return/);
+    assert.match(status.stdout, /\nLeaving +n5: waiting for it to return/);
+
+    await using last = begin([...remove, "--json"]);
+    await eventually(() => last.stderr.includes("n5: "));
+    // It may learn of its removal before it is ready.
+    await cluster
+      .node(4)
+      .start()
+      .catch(() => {});
+    assert.equal((await cluster.node(4).ended).code, 0);
+    assert.match(
+      (await last.killAfter(30_000)).stdout,
+      /^\{"name":"n5","id":\d+,"removed":true\}\n$/,
+    );
+  });
+
+  test("HTTP begins a removal, and waits for its completion", async () => {
+    const { url } = cluster.node(1);
+    const remove = (query: string) => fetch(`${url}/v1/members/n4${query}`, { method: "DELETE" });
+    assert.equal((await remove("")).status, 409);
+    const begun = await remove("?force=true");
+    const { id, complete } = (await begun.json()) as { id: number; complete: boolean };
+    assert.deepEqual([begun.status, complete], [202, false]);
+    const waited = await fetch(`${url}${begun.headers.get("location")}?waitMs=30s`);
+    assert.deepEqual(await waited.json(), { id, complete: true });
+  });
+
+  test("set warns of a factor of 1, and list works without a majority", async () => {
+    const { stdout, stderr } = await run(["set", "replication-factor", "1", ...at(1)]);
+    assert.equal(stdout, "replication-factor is 1 now\n");
+    assert.match(stderr, /^truba: warning: .* only one of 2 members votes/);
+    await eventually(() => cluster.node(1).stderr.includes("only one of 2 members votes"));
+    const { nodes } = await cluster.status(cluster.node(1));
+    const [voter, other] = nodes[0]?.votes === true ? [1, 2] : [2, 1];
+    await cluster.node(voter).kill();
+    const listed = await run(["member", "list", "--json", ...at(other)]);
+    assert.match(listed.stdout, /"up":false,"votes":true/);
+  });
+});

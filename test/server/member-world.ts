@@ -1,0 +1,70 @@
+/** Named members in virtual time, each reached through its own client port. */
+import { must } from "../../src/base/assert.ts";
+import { CommandFailure } from "../../src/cli/command-failure.ts";
+import type { RespReply } from "../../src/protocol/resp-reply.ts";
+import { RespReplyDecoder } from "../../src/protocol/resp-reply-decoder.ts";
+import type { ServerContext } from "../../src/server/server-context.ts";
+import { type Machine, Machines } from "../cluster/machines.ts";
+import { clientPort, serverContext } from "./ports.ts";
+import { Wire, WireNetwork, request } from "./test-server.ts";
+
+interface Running {
+  readonly machine: Machine;
+  readonly context: ServerContext;
+}
+
+export class MemberWorld extends Machines {
+  /** By host, which is also the member's name unless {@link add} was given another. */
+  readonly #running = new Map<string, Running>();
+
+  /** The first host founds the cluster, and leads. */
+  static async of(...hosts: readonly string[]): Promise<MemberWorld> {
+    const world = new MemberWorld();
+    for (const [at, host] of hosts.entries()) await world.add(host, { founds: at === 0 });
+    await world.pass(2_000);
+    return world;
+  }
+
+  async add(host: string, { name = host, founds = false } = {}): Promise<void> {
+    const machine = await (founds ? this.machine(host).start({ name }) : this.join(host, { name }));
+    const context = serverContext(machine.node, machine.clock, { advertised: machine.address });
+    this.#running.set(host, { machine, context });
+  }
+
+  context(host: string): ServerContext {
+    return must(this.#running.get(host)).context;
+  }
+
+  /** The names of the members, as this host knows them. */
+  names(host: string): string {
+    const members = this.context(host).node.cluster.nodes();
+    return members.map(({ name }) => name).join("");
+  }
+
+  kill(host: string): void {
+    must(this.#running.get(host)).machine.kill();
+    this.#running.delete(host);
+  }
+
+  /** As `askNode` of the command line, at `HOST` or `HOST:1`. */
+  async ask(address: string, commands: readonly (readonly string[])[]): Promise<RespReply[]> {
+    const running = this.#running.get(address.replace(":1", ""));
+    if (running === undefined) throw new CommandFailure(`no node answers at ${address}`);
+    const { machine, context } = running;
+    const [port, network] = [clientPort(context), new WireNetwork()];
+    await port.listen(network, machine.address);
+    const wire = new Wire(machine.address, this.time);
+    must(network.accept)(wire);
+    wire.send(commands.map((command) => request(...command)).join(""));
+    const decoder = new RespReplyDecoder();
+    const replies: RespReply[] = [];
+    await this.within(10_000, () => {
+      decoder.push(Buffer.from(wire.take(), "latin1"));
+      while (decoder.next() !== "none") replies.push(decoder.value);
+      return replies.length === commands.length;
+    });
+    wire.hangUp();
+    await port.close();
+    return replies;
+  }
+}

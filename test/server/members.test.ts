@@ -1,0 +1,149 @@
+/** Leaving members and missing voters, as RESP, HTTP and the metrics show them. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { responseIn } from "../../src/client/resp-responses.ts";
+import { RespError } from "../../src/protocol/resp-reply.ts";
+import { heartbeatOf } from "../../src/server/heartbeat.ts";
+import { registryOf } from "../../src/server/http/metrics-registry.ts";
+import { databaseMetrics } from "../../src/server/http/node-metrics.ts";
+import { membersOf } from "../../src/server/members.ts";
+import { del, get } from "./http/exchanges.ts";
+import { HttpWorld } from "./http/http-world.ts";
+import { MemberWorld } from "./member-world.ts";
+import { tokenOf } from "./ports.ts";
+import { TestServer } from "./test-server.ts";
+
+const warningAt = (world: MemberWorld) => heartbeatOf(world.context("a")).warning ?? "none";
+
+const as = (name: string) => ({ authorization: `Bearer ${name}` });
+
+async function seriesOf(world: MemberWorld, member: string): Promise<string[]> {
+  const metrics = databaseMetrics(world.context("a").node, undefined);
+  const lines = (await registryOf(metrics, false).metrics()).split("\n");
+  return lines.filter((line) => /_(up|leaving)\{/.test(line) && line.includes(`"${member}"`));
+}
+
+suite("a leaving member", () => {
+  test("is listed with its step, and no reply sends clients to it", async () => {
+    const world = await MemberWorld.of("a", "b", "c", "leaver");
+    const { node } = world.context("leaver");
+    // Its work never ends, so it stays up and leaving.
+    node.peers.own.departure = { finishWork: () => new Promise(() => {}), removed: () => {} };
+    const [id] = await world.ask("a", [["TRUBA.REMOVEMEMBER", "leaver"]]);
+    assert.equal(id, node.identity.nodeId);
+    await world.pass(2_000);
+    const [, members] = await world.ask("a", [["HELLO", "3"], ["TRUBA.MEMBERS"]]);
+    assert.ok(Array.isArray(members));
+    assert.match(
+      JSON.stringify(members.map(responseIn).at(-1)),
+      new RegExp(`"up":true.*"id":${node.identity.nodeId},"removal":"finishing its work`),
+    );
+    const commands = [
+      "HEARTBEAT",
+      "TRUBA.NODES",
+      "ROLE",
+      "CLUSTER SLOTS",
+      "CLUSTER SHARDS",
+      "CLUSTER NODES",
+    ];
+    for (const command of commands) {
+      const words = (await world.ask("a", [command.split(" ")]))
+        .flat(5)
+        .filter((it) => Buffer.isBuffer(it))
+        .join(" ");
+      assert.match(words, /\bb\b/, command);
+      assert.doesNotMatch(words, /leaver/, command);
+    }
+    assert.equal(heartbeatOf(world.context("leaver")).nodes.length, 3);
+  });
+
+  test("has series until it is removed", async () => {
+    const world = await MemberWorld.of("a", "b", "c", "d");
+    world.kill("d");
+    await world.ask("a", [["TRUBA.REMOVEMEMBER", "d"]]);
+    assert.deepEqual(await seriesOf(world, "d"), [
+      'truba_member_up{member="d"} 0',
+      'truba_member_leaving{member="d"} 1',
+    ]);
+    await world.within(20_000, () => world.names("a") === "abc");
+    assert.deepEqual(await seriesOf(world, "d"), []);
+  });
+
+  test("shares one series with the node that replaces it, and has another id", async () => {
+    const world = await MemberWorld.of("a", "b", "c");
+    const context = world.context("a");
+    const [a, b, c] = context.node.cluster.nodes();
+    assert.ok(a && b && c);
+    const replaced = { ...c, node: 7, isUp: false, removal: "moving its votes" };
+    context.node.cluster.nodes = () => [a, b, replaced, c];
+    assert.deepEqual(await seriesOf(world, "c"), [
+      'truba_member_up{member="c"} 1',
+      'truba_member_leaving{member="c"} 1',
+    ]);
+    assert.equal(new Set(membersOf(context).map(({ id }) => id)).size, 4);
+  });
+});
+
+suite("warnings about voters", () => {
+  test("names a voter that is down although enough nodes are up, until its vote moves", async () => {
+    const world = await MemberWorld.of("a", "b", "c", "d");
+    assert.equal(warningAt(world), "none");
+    world.kill("b");
+    await world.pass(1_000);
+    assert.match(warningAt(world), /^a voter is down \(b\); stop no other node/);
+    await world.within(20_000, () => warningAt(world) === "none");
+  });
+
+  test("stands while a replication factor of 1 leaves one voter", async () => {
+    const world = await MemberWorld.of("a", "b", "c");
+    const set = (factor: string) =>
+      world.ask("b", [["CONFIG", "SET", "replication-factor", factor]]);
+    assert.deepEqual(await set("1"), ["OK"]);
+    await world.pass(5_000);
+    assert.match(warningAt(world), /only one of 3 members votes.*replication-factor 3/);
+    await set("3");
+    await world.within(5_000, () => warningAt(world) === "none");
+  });
+});
+
+suite("requests to remove a member", () => {
+  const tokens = [tokenOf("app", "write"), tokenOf("boss", "admin")];
+
+  test("RESP needs the admin role, and accepts only FORCE after the name", async () => {
+    await using server = await TestServer.start({ tokens });
+    const wire = server.connect();
+    await wire.call("AUTH", "app");
+    assert.match(await wire.call("TRUBA.REMOVEMEMBER", "test"), /^-NOPERM/);
+    await wire.call("AUTH", "boss");
+    assert.match(await wire.call("TRUBA.REMOVEMEMBER", "test", "other"), /^-ERR .* only FORCE/);
+    assert.match(await wire.call("TRUBA.REMOVEMEMBER", "test", "force"), /^-BADCHANGE .* last/);
+  });
+
+  test("FORCE allows fewer voters", async () => {
+    const world = await MemberWorld.of("a", "b", "c");
+    const asked = [
+      ["TRUBA.REMOVEMEMBER", "c"],
+      ["TRUBA.REMOVEMEMBER", "c", "FORCE"],
+    ];
+    const replies = await world.ask("a", asked);
+    assert.deepEqual(
+      replies.map((reply) => reply instanceof RespError),
+      [true, false],
+    );
+  });
+
+  test("HTTP needs the admin role, checks its input, and waits at most waitMs", async () => {
+    await using world = await HttpWorld.start({ tokens });
+    await world.problem(del("/v1/members/test", as("app")), "NOPERM", 403);
+    await world.problem(del("/v1/members/other", as("boss")), "BADVALUE", 400);
+    await world.problem(del("/v1/members/test?force=yes", as("boss")), "BADVALUE", 400);
+    await world.problem(del("/v1/members/test?force=true", as("boss")), "BADCHANGE", 409);
+    await world.problem(get("/v1/removals/test", as("app")), "BADVALUE", 400);
+    const { json } = await world.good(get("/v1/members", as("app")));
+    const id = (json as { members: { id: number }[] }).members[0]?.id;
+    const startedMs = performance.now();
+    const progress = await world.good(get(`/v1/removals/${id}?waitMs=250ms`, as("app")));
+    assert.deepEqual(progress.json, { id: world.node.identity.nodeId, complete: false });
+    assert.ok(performance.now() - startedMs >= 240);
+  });
+});
