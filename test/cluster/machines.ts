@@ -1,5 +1,6 @@
 /** Shipped nodes that join each other, on simulated disks, clocks and TCP. */
 import assert from "node:assert/strict";
+import { type PlainOperation, encodeOperation } from "../../simulator/node-operations.ts";
 import { ProcessClock } from "../../simulator/process-clock.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
@@ -9,9 +10,18 @@ import { silentLogger } from "../../src/base/logger.ts";
 import type { Address } from "../../src/base/network.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { ClusterOptions } from "../../src/cluster/cluster-parts.ts";
+import type { Outcome } from "../../src/machines/outcome.ts";
 import { Node, type NodeOptions } from "../../src/node/node.ts";
+import type { Partition } from "../../src/partition/partition.ts";
+
+export const dataDirectory = "/srv/data";
 
 type Options = Partial<Omit<NodeOptions, "cluster">> & { cluster?: Partial<ClusterOptions> };
+
+/** The answers to one operation. */
+export interface Asked {
+  readonly answers: Outcome[];
+}
 
 export class Machine {
   address: Address;
@@ -20,8 +30,13 @@ export class Machine {
   syncMs = 0;
   /** When it dialed which host. */
   readonly dialed: { host: string; atMs: number }[] = [];
+  /** Why its node has stopped itself. */
+  fatal: Error | undefined;
   readonly #world: Machines;
   #node: Node | undefined;
+  /** Of the last start. */
+  #options: Options = {};
+  #isCutOff = false;
 
   constructor(world: Machines, host: string) {
     this.#world = world;
@@ -38,6 +53,34 @@ export class Machine {
     return must(this.#node);
   }
 
+  get isUp(): boolean {
+    return this.#node !== undefined;
+  }
+
+  /** Checkpoints of other nodes that this process has installed. */
+  get installed(): number {
+    return this.node.peers.checkpoints.installed;
+  }
+
+  get cutOff(): boolean {
+    return this.#isCutOff;
+  }
+
+  /** Nothing passes between it and the others. What was sent meanwhile never arrives. */
+  set cutOff(isCutOff: boolean) {
+    if (isCutOff === this.#isCutOff) return;
+    this.#isCutOff = isCutOff;
+    const { network } = this.#world;
+    for (const other of this.#world.others(this)) {
+      const hosts = [this.address.host, other.address.host] as const;
+      if (isCutOff) network.partition(...hosts);
+      else if (!other.cutOff) {
+        network.cut(...hosts);
+        network.heal(...hosts);
+      }
+    }
+  }
+
   get leads(): boolean {
     return this.#node?.partitions.every(({ ledTerm }) => ledTerm > 0) === true;
   }
@@ -48,8 +91,13 @@ export class Machine {
     return voters.map(({ address }) => address?.host).join("");
   }
 
+  partition(id = 0): Partition {
+    return must(this.node.partitions[id]);
+  }
+
   /** As `truba serve` does. A node that is refused leaves no process. */
   async start(options: Options = {}): Promise<this> {
+    this.#options = options;
     try {
       await this.#world.time.drive(this.#start(options));
     } catch (error) {
@@ -57,6 +105,31 @@ export class Machine {
       throw error;
     }
     return this;
+  }
+
+  /** Starts with the options of the last start. */
+  startAgain(): Promise<this> {
+    return this.start(this.#options);
+  }
+
+  /** The node makes all durable, and the process ends. */
+  async stop(): Promise<void> {
+    await this.#world.time.drive(this.node.stop());
+    this.kill();
+  }
+
+  async restart(how: "stop" | "kill"): Promise<void> {
+    await this[how]();
+    await this.#world.pass(5);
+    await this.startAgain();
+  }
+
+  /** The seed chooses the unsynced data that survives. */
+  async losePower(seed: number): Promise<void> {
+    this.kill();
+    this.files.crash(new SeededRandom(seed));
+    await this.#world.pass(5);
+    this.files.restart();
   }
 
   kill(how: "kill" | "powerOff" = "kill"): void {
@@ -82,6 +155,17 @@ export class Machine {
     return Buffer.from((await this.#world.time.drive(call)).value ?? []).toString();
   }
 
+  /** Submits an operation to a partition, and lets no time pass. */
+  ask(operation: PlainOperation, id = 0): Asked {
+    const partition = this.partition(id);
+    const refusal = partition.admit();
+    if (refusal !== undefined) return { answers: [refusal] };
+    const answers: Outcome[] = [];
+    encodeOperation(partition.open(), operation, undefined);
+    partition.enqueue({ settle: (_tag, outcome) => answers.push(outcome) }, 0);
+    return { answers };
+  }
+
   async #start(options: Options): Promise<void> {
     const { clock, files, address } = this;
     const sockets = this.#world.network.host(address.host, clock);
@@ -97,9 +181,11 @@ export class Machine {
     const cluster = { ...credentials, join: [], deadAfterMs: 10_000, network, ...options.cluster };
     const node = await Node.open(
       { clock, files, random, network, logger: silentLogger },
-      { dataDirectory: "/srv/data", partitions: 2, walSegmentBytes: 65_536, ...options, cluster },
+      { dataDirectory, partitions: 2, walSegmentBytes: 65_536, ...options, cluster },
     );
     this.#node = node;
+    this.fatal = undefined;
+    node.onFatal((error) => (this.fatal = error));
     await sockets.listen(address, (connection) => connection.bind(node.peers.accept(connection)));
     node.peers.start({ address, http: undefined });
     await node.peers.settled(3_000);
@@ -110,9 +196,17 @@ export class Machines {
   readonly time = new SimulatedClock();
   readonly random = new SeededRandom(1);
   readonly network = new SimulatedNetwork({ clock: this.time, random: this.random });
+  /** In the order in which they were made. */
+  readonly all: Machine[] = [];
 
   machine(host: string): Machine {
-    return new Machine(this, host);
+    const machine = new Machine(this, host);
+    this.all.push(machine);
+    return machine;
+  }
+
+  others(machine: Machine): Machine[] {
+    return this.all.filter((other) => other !== machine);
   }
 
   /** A new node that joins by the host `a`. */
@@ -130,6 +224,47 @@ export class Machines {
     while (!holds() && this.time.monotonicMs() < endMs) await this.pass(10);
     assert.ok(holds(), `not within ${maxMs} ms: ${holds.toString()}`);
   }
+
+  /** Waits for a leader of the partition that is not cut off. */
+  async leader(id = 0): Promise<Machine> {
+    const leads = (each: Machine): boolean =>
+      each.isUp && !each.cutOff && each.partition(id).ledTerm > 0;
+    await this.within(10_000, () => this.all.some(leads));
+    return must(this.all.find(leads));
+  }
+
+  /** Asks the leader and waits for the answer. */
+  async ask(operation: PlainOperation, id = 0): Promise<Outcome> {
+    const { answers } = (await this.leader(id)).ask(operation, id);
+    await this.within(10_000, () => answers.length > 0);
+    return must(answers[0]);
+  }
+
+  /** Asserts that the machines have the leader's state of a partition. */
+  async expectEqual(id = 0, machines: readonly Machine[] = this.all): Promise<void> {
+    const wanted = summaryOf((await this.leader(id)).partition(id));
+    for (const each of machines)
+      assert.equal(summaryOf(each.partition(id)), wanted, `${each.address.host}, partition ${id}`);
+  }
+
+  /** Writes until the first partition's log is trimmed, so those cut off need a checkpoint. */
+  async outgrowLog(operation: PlainOperation): Promise<void> {
+    const linked = this.all.filter(({ cutOff }) => !cutOff);
+    const behind = Math.max(...linked.map((each) => each.partition().position));
+    const holds = (each: Machine): boolean => must(each.node.groups[0]).raft.baseIndex <= behind;
+    for (let count = 0; linked.some(holds); count++) {
+      assert.ok(count < 100, "the log is never trimmed");
+      await this.ask(operation);
+    }
+  }
+
+  async stop(): Promise<void> {
+    for (const machine of this.all) if (machine.isUp) await machine.stop();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
 }
 
 /** Three voters that hold the record `key`; `a` leads. */
@@ -140,4 +275,24 @@ export async function threeNodes(options: Options = {}) {
   const [b, c] = [await world.join("b"), await world.join("c")];
   await world.pass(1_000);
   return { world, a, b, c };
+}
+
+/** Three voters without records, by default of one partition. `optionsOf`: by order of joining. */
+export async function emptyCluster(
+  optionsOf: Options | ((order: number) => Options) = {},
+): Promise<Machines> {
+  const world = new Machines();
+  for (const [order, host] of ["a", "b", "c"].entries()) {
+    const own = typeof optionsOf === "function" ? optionsOf(order) : optionsOf;
+    const options = { partitions: 1, ...own };
+    await (order === 0 ? world.machine(host).start(options) : world.join(host, options));
+  }
+  await world.within(2_000, () => world.all.every(({ voters }) => voters === "abc"));
+  return world;
+}
+
+/** Everything that two equal states have in common. */
+export function summaryOf(partition: Partition): string {
+  const { position, number, timestamp, state } = partition;
+  return `${position} ${number} ${timestamp} ${state.rows} ${state.digest}`;
 }

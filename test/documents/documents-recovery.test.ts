@@ -5,9 +5,11 @@ import { TrubaError } from "../../src/base/errors.ts";
 import { delay } from "../../src/base/clock.ts";
 import { limits } from "../../src/base/limits.ts";
 import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
+import { NodeNetwork } from "../../src/base/node-network.ts";
+import { loneRoster, noAddress } from "../../src/cluster/roster.ts";
 import { directoryOf } from "../../src/documents/document-name.ts";
 import { documentsGroup } from "../../src/documents/storage/journal.ts";
-import type { Replication } from "../../src/node/replication.ts";
+import type { Node } from "../../src/node/node.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { openWorld, until, add } from "./documents-world.ts";
 import { enough, short } from "../node/disk-space.ts";
@@ -81,6 +83,23 @@ function damageJournal(files: MemoryFileSystem, text: string): void {
   handle.closeSync();
 }
 
+/** The node's links are never started, so it dials nobody. */
+const cluster = {
+  version: "1",
+  secret: undefined,
+  admits: () => true,
+  join: [],
+  deadAfterMs: limits.deadAfterMs,
+  network: new NodeNetwork(),
+};
+
+/** Marks the node's directory as that of a member whose replicas the others can replace. */
+function makeMember({ identity }: Node): void {
+  const facts = { node: identity.nodeId, name: identity.name, address: noAddress, http: noAddress };
+  const roster = { ...loneRoster(facts, { partitions: 1, factor: 3, level: 1 }), version: 1 };
+  identity.storeMembership({ roster, isReplaceable: true });
+}
+
 suite("a lost journal (P7)", () => {
   test("alone the node refuses to start on it; among others it goes on from its files under a new name", async () => {
     const files = new MemoryFileSystem();
@@ -93,8 +112,8 @@ suite("a lost journal (P7)", () => {
     await first.stop();
     damageJournal(files, '"/k0"');
     await assert.rejects(world.open(), { code: "DATADAMAGED" });
-    const replication: Replication = { sender: { send: () => {} }, copy: () => undefined };
-    const second = await world.open({ replication });
+    makeMember(first);
+    const second = await world.open({ cluster });
     const { source } = second.documents;
     assert.match(source, /^a~[0-9a-f]{8}$/);
     assert.equal((await second.documents.read("notes")).text, '{"a":1}');
@@ -102,7 +121,7 @@ suite("a lost journal (P7)", () => {
     assert.deepEqual({ source: made.source, id: made.id }, { source, id: 1 });
     assert.equal((await second.documents.patch("new", add("/n", 1))).source, source);
     await second.stop();
-    await using third = await world.open({ replication });
+    await using third = await world.open({ cluster });
     assert.equal(third.documents.source, source, "the name is kept");
     assert.equal((await third.documents.read("notes")).text, '{"a":1,"b":2}');
     assert.equal((await third.documents.patch("notes", add("/c", 3))).id, 2);
@@ -117,15 +136,15 @@ suite("a lost journal of documents without files (P7)", () => {
     const world = openWorld(files);
     const first = await world.open();
     for (let n = 0; n < 5; n++) await first.documents.patch("notes", add(`/k${n}`, n));
+    makeMember(first);
     await first.stop();
     damageJournal(files, '"/k2"');
-    const replication: Replication = { sender: { send: () => {} }, copy: () => undefined };
-    const second = await world.open({ replication });
+    const second = await world.open({ cluster });
     await assert.rejects(second.documents.read("notes"), { code: "NODOCUMENT" });
     const made = await second.documents.patch("notes", add("/b", 2));
     assert.match(made.source ?? "", /^a~/);
     await second.stop();
-    await using third = await world.open({ replication });
+    await using third = await world.open({ cluster });
     assert.equal((await third.documents.read("notes")).text, '{"b":2}');
   });
 });

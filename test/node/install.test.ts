@@ -6,11 +6,13 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
+import type { Node } from "../../src/node/node.ts";
 import { readManifestState } from "../../src/partition/manifest-state.ts";
 import { CheckpointStore } from "../../src/state/checkpoint-store.ts";
 import { silentLogger } from "../../src/base/logger.ts";
-import { Cluster, dataDirectory, summaryOf } from "./cluster-world.ts";
-import type { Host } from "./cluster-world.ts";
+import type { Message } from "../../src/raft/vocabulary.ts";
+import { Machines, dataDirectory, emptyCluster, summaryOf } from "../cluster/machines.ts";
+import { copyCheckpoint } from "./checkpoint-copy.ts";
 import { codeOf, set } from "./node-world.ts";
 
 type Story = Awaited<ReturnType<typeof farBehind>>;
@@ -20,19 +22,17 @@ type Story = Awaited<ReturnType<typeof farBehind>>;
  * has operations in hand.
  */
 async function farBehind(leading: boolean) {
-  const cluster = await Cluster.open();
+  const cluster = await emptyCluster();
   for (let i = 0; i < 10; i++) await cluster.ask(set(i, 50));
-  await cluster.run(200);
+  await cluster.pass(200);
   const leader = await cluster.leader();
-  const behind = leading ? leader : must(cluster.followers(leader)[0]);
-  await cluster.clock.drive(behind.node.checkpoint());
+  const behind = leading ? leader : must(cluster.others(leader)[0]);
+  await cluster.time.drive(behind.node.checkpoint());
   behind.cutOff = true;
   const inHand = leading ? [behind.ask(set(70)), behind.ask(set(71))] : [];
-  await cluster.run(10);
+  await cluster.pass(10);
   for (let i = 10; i < 40; i++) await cluster.ask(set(i % 15, 60 + i));
-  await cluster.run(100);
-  for (const host of cluster.hosts)
-    if (host !== behind) await cluster.clock.drive(host.node.checkpoint());
+  await cluster.outgrowLog(set(0, 20_000));
   await cluster.ask(set(50));
   const old = summaryOf(behind.partition());
   return { cluster, behind, old, inHand, [Symbol.asyncDispose]: () => cluster.stop() };
@@ -40,7 +40,7 @@ async function farBehind(leading: boolean) {
 
 async function expectEqual({ cluster }: Story): Promise<void> {
   await cluster.ask(set(60));
-  await cluster.run(1_500);
+  await cluster.pass(1_500);
   await cluster.expectEqual();
 }
 
@@ -50,14 +50,14 @@ suite("a checkpoint of a peer takes the place of a state", () => {
     const { cluster, behind } = story;
     const before = behind.partition();
     behind.cutOff = false;
-    await cluster.run(2_000);
-    assert.deepEqual(behind.installed, [true]);
+    await cluster.pass(2_000);
+    assert.equal(behind.installed, 1);
     assert.notEqual(behind.partition(), before);
     await expectEqual(story);
-    await behind.restart("die");
+    await behind.restart("kill");
     await expectEqual(story);
-    assert.ok(await cluster.clock.drive(behind.node.checkpoint()));
-    await behind.restart("die");
+    assert.ok(await cluster.time.drive(behind.node.checkpoint()));
+    await behind.restart("kill");
     await expectEqual(story);
   });
 
@@ -67,30 +67,30 @@ suite("a checkpoint of a peer takes the place of a state", () => {
     const { files } = await cluster.leader();
     files.flipBit(must(files.paths().find((path) => path.endsWith(".run"))), 100, 1);
     behind.cutOff = false;
-    await cluster.run(2_000);
-    assert.deepEqual(behind.installed, [true]);
+    await cluster.pass(2_000);
+    assert.equal(behind.installed, 1);
     await expectEqual(story);
-    for (const host of cluster.hosts) {
-      assert.ok(await cluster.clock.drive(host.node.checkpoint()));
-      await host.restart("die");
+    for (const host of cluster.all) {
+      assert.ok(await cluster.time.drive(host.node.checkpoint()));
+      await host.restart("kill");
     }
     await expectEqual(story);
   });
 
   test("P7: a run that has rotted under a node that runs does not stop its merges for ever: it is written anew, from memory", async () => {
-    await using cluster = await Cluster.open({ hosts: 1 });
-    const [host] = cluster.hosts;
-    const { files } = must(host);
+    await using cluster = new Machines();
+    const host = await cluster.machine("a").start({ partitions: 1 });
+    const { files } = host;
     const runs = (): string[] => files.paths().filter((path) => path.endsWith(".run"));
     for (let i = 0; i <= limits.deltasMaxCount + 3; i++) {
       for (let key = 0; key < 10; key++) await cluster.ask(set(key, i));
-      assert.ok(await cluster.clock.drive(must(host).node.checkpoint()));
+      assert.ok(await cluster.time.drive(host.node.checkpoint()));
       if (i === 0) files.flipBit(must(runs()[0]), 100, 1);
     }
     assert.ok(runs().length <= limits.deltasMaxCount, `${runs().length} runs`);
-    const { digest } = must(host).partition().state;
-    await must(host).restart("die");
-    assert.equal(must(host).partition().state.digest, digest);
+    const { digest } = host.partition().state;
+    await host.restart("kill");
+    assert.equal(host.partition().state.digest, digest);
   });
 
   test("P3, P7: what waits on the copy goes on waiting, and is done once", async () => {
@@ -98,8 +98,8 @@ suite("a checkpoint of a peer takes the place of a state", () => {
     const { cluster, behind, inHand } = story;
     for (const { answers } of inHand) assert.deepEqual(answers, []);
     behind.cutOff = false;
-    await cluster.run(2_000);
-    assert.deepEqual(behind.installed, [true]);
+    await cluster.pass(2_000);
+    assert.equal(behind.installed, 1);
     for (const { answers } of inHand) {
       assert.equal(answers.length, 1);
       assert.equal(codeOf({ outcome: answers[0] }), "record");
@@ -112,12 +112,14 @@ suite("a checkpoint of a peer takes the place of a state", () => {
     await using story = await farBehind(false);
     const { cluster, behind } = story;
     behind.cutOff = false;
-    await cluster.run(2_000);
-    (await cluster.leader()).node.groups[0]?.transferLeadership(behind.number + 1);
-    await cluster.run(1_000);
+    await cluster.pass(2_000);
+    (await cluster.leader()).node.groups[0]?.transferLeadership(
+      must(behind.node.groups[0]).replica,
+    );
+    await cluster.pass(1_000);
     assert.equal(await cluster.leader(), behind);
     const asked = behind.ask(set(90));
-    await cluster.run(100);
+    await cluster.pass(100);
     assert.equal(codeOf({ outcome: asked.answers[0] }), "record");
     await expectEqual(story);
   });
@@ -127,41 +129,51 @@ suite("a checkpoint of a peer takes the place of a state", () => {
     const { cluster, behind } = story;
     const message = await messageOf(story);
     behind.cutOff = false;
-    await cluster.run(2_000);
+    await cluster.pass(2_000);
     const receiver = behind.node.receiveCheckpoint(0);
     const leader = await cluster.leader();
-    const received = await cluster.clock.drive(leader.sendCheckpoint(0, receiver));
+    const received = await cluster.time.drive(copyCheckpoint(leader.node, 0, receiver));
     const before = behind.partition();
     assert.equal(
-      await cluster.clock.drive(behind.node.installCheckpoint(0, received, message)),
+      await cluster.time.drive(behind.node.installCheckpoint(0, received, message)),
       false,
     );
-    await cluster.clock.drive(receiver.abandon());
+    await cluster.time.drive(receiver.abandon());
     assert.equal(behind.partition(), before);
-    assert.ok(await cluster.clock.drive(behind.node.checkpoint()));
+    assert.ok(await cluster.time.drive(behind.node.checkpoint()));
     await expectEqual(story);
   });
 });
 
 /** The message that announces the checkpoint, as it would have arrived. */
 async function messageOf({ cluster, behind }: Story) {
-  let found: Parameters<Host["node"]["installCheckpoint"]>[2] | undefined;
-  const carry = cluster.carry.bind(cluster);
-  cluster.carry = (from, group, messages) => {
+  let found: Message | undefined;
+  const { peers } = (await cluster.leader()).node;
+  const send = peers.send.bind(peers);
+  peers.send = (partition, messages) => {
     found ??= messages.find(({ snapshot }) => snapshot !== undefined);
-    carry(from, group, messages);
+    send(partition, messages);
   };
   behind.cutOff = false;
-  await cluster.run(500);
+  await cluster.pass(500);
   return must(found, "no checkpoint was announced");
+}
+
+function beforeInstall(node: Node, task: () => void): void {
+  const install = node.installCheckpoint.bind(node);
+  node.installCheckpoint = (partition, received, message) => {
+    node.installCheckpoint = install;
+    task();
+    return install(partition, received, message);
+  };
 }
 
 /** The manifest's flag for a checkpoint that came from a peer. */
 async function installedOn({ cluster, behind }: Story): Promise<number | undefined> {
-  const { store } = await cluster.clock.drive(
+  const { store } = await cluster.time.drive(
     CheckpointStore.open({
       files: behind.files,
-      clock: cluster.clock,
+      clock: cluster.time,
       logger: silentLogger,
       directory: `${dataDirectory}/partitions/0000`,
       partition: 0,
@@ -182,10 +194,9 @@ suite("P1, P7: the power goes while a checkpoint is installed", () => {
         let newest = "";
         const arm = (): void => behind.files.failAfter(operations);
         if (from === "fetch") arm();
-        else behind.beforeInstall = arm;
+        else beforeInstall(behind.node, arm);
         behind.cutOff = false;
-        await cluster.run(1_000);
-        behind.beforeInstall = () => {};
+        await cluster.pass(1_000);
         if (behind.files.alive) {
           behind.files.failAfter(Infinity);
           // It came to its end first.
@@ -194,9 +205,9 @@ suite("P1, P7: the power goes while a checkpoint is installed", () => {
         }
         newest = summaryOf((await cluster.leader()).partition());
         behind.cutOff = true;
-        await behind.loseStart(operations);
+        await behind.losePower(operations);
         const installed = await installedOn(story);
-        await behind.start();
+        await behind.startAgain();
         assert.deepEqual(behind.node.retired, [], `after ${operations} operations`);
         const found = summaryOf(behind.partition());
         seen.add(`installed ${installed}`);

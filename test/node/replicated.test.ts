@@ -4,16 +4,15 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { type KindSettings, kindDefaults } from "../../src/machines/sessions/kinds.ts";
-import { Cluster } from "./cluster-world.ts";
+import { type Asked, type Machine, emptyCluster } from "../cluster/machines.ts";
 import { codeOf as codeOfOutcome, set } from "./node-world.ts";
-import type { Asked, Host } from "./cluster-world.ts";
 
 function codeOf({ answers }: Asked): string {
   assert.ok(answers.length <= 1, `answered ${answers.length} times`);
   return codeOfOutcome({ outcome: answers[0] });
 }
 
-function recordsOf(host: Host): number {
+function recordsOf(host: Machine): number {
   return host.partition().stack.records.count;
 }
 
@@ -23,27 +22,27 @@ function kindsOf(name: string, number: number): readonly KindSettings[] {
 
 suite("three nodes, one partition", () => {
   test("P1, P5: what is acknowledged is on all of them, and their states are equal", async () => {
-    await using cluster = await Cluster.open();
+    await using cluster = await emptyCluster();
     const leader = await cluster.leader();
-    assert.equal(cluster.hosts.filter((host) => host.partition().ledTerm > 0).length, 1);
+    assert.equal(cluster.all.filter((host) => host.partition().ledTerm > 0).length, 1);
     const asked = Array.from({ length: 40 }, (_, i) => leader.ask(set(i)));
-    await cluster.run(100);
+    await cluster.pass(100);
     assert.deepEqual(new Set(asked.map(codeOf)), new Set(["record"]));
-    await cluster.run(200);
+    await cluster.pass(200);
     await cluster.expectEqual();
     assert.equal(recordsOf(leader), 40);
   });
 
   test("P1, P2: every node takes operations and reads, and sees what the others have acknowledged", async () => {
-    await using cluster = await Cluster.open();
+    await using cluster = await emptyCluster();
     await cluster.leader();
-    await cluster.run(200);
-    for (const [i, host] of cluster.hosts.entries()) {
+    await cluster.pass(200);
+    for (const [i, host] of cluster.all.entries()) {
       const asked = host.ask(set(i));
-      await cluster.run(50);
+      await cluster.pass(50);
       assert.equal(codeOf(asked), "record");
-      for (const other of cluster.hosts) {
-        await cluster.clock.drive(other.partition().barrier());
+      for (const other of cluster.all) {
+        await cluster.time.drive(other.partition().barrier());
         assert.equal(recordsOf(other), i + 1);
       }
     }
@@ -57,20 +56,20 @@ suite("kinds of sessions belong to the log", () => {
   ] as const)
     test(`each node adds its own and closes none of others, also when it comes back: ${a}, then ${b}`, async () => {
       const named = { mail: kindsOf("mail", 1), bill: kindsOf("bill", 2) };
-      await using cluster = await Cluster.open({ kinds: [named[a], named[b], named[b]] });
+      await using cluster = await emptyCluster((order) => ({ kinds: named[order === 0 ? a : b] }));
       const open = async () => {
         const { stack } = (await cluster.leader()).partition();
         const { kinds } = stack.sessions.read("session.kinds", {});
         return kinds.filter(({ closed }) => !closed).map(({ kind }) => kind);
       };
       await cluster.leader();
-      await cluster.run(200);
-      for (const host of cluster.hosts) {
+      await cluster.pass(200);
+      for (const host of cluster.all) {
         assert.deepEqual((await open()).toSorted(), ["bill", "mail"]);
-        await host.die();
+        host.kill();
         await cluster.leader();
-        await host.start();
-        await cluster.run(500);
+        await host.startAgain();
+        await cluster.pass(500);
       }
       assert.deepEqual((await open()).toSorted(), ["bill", "mail"]);
     });
@@ -78,40 +77,40 @@ suite("kinds of sessions belong to the log", () => {
 
 suite("the leader is lost", () => {
   test("P1: another one takes over with all that was acknowledged; the old one comes back and has it too", async () => {
-    await using cluster = await Cluster.open();
+    await using cluster = await emptyCluster();
     const first = await cluster.leader();
     for (let i = 0; i < 20; i++) await cluster.ask(set(i));
-    await first.die();
+    first.kill();
     const second = await cluster.leader();
     assert.notEqual(second, first);
     assert.equal(recordsOf(second), 20);
     for (let i = 20; i < 30; i++) await cluster.ask(set(i));
-    await first.start();
-    await cluster.run(2_000);
+    await first.startAgain();
+    await cluster.pass(2_000);
     await cluster.expectEqual();
     assert.equal(recordsOf(first), 30);
   });
 
   test("P3: what it had in hand when it was cut off is answered as undecided, and is done once", async () => {
-    await using cluster = await Cluster.open();
+    await using cluster = await emptyCluster();
     const first = await cluster.leader();
     await cluster.ask(set(0));
     first.cutOff = true;
     const left = Array.from({ length: 5 }, (_, i) => first.ask(set(10 + i)));
-    await cluster.run(20);
+    await cluster.pass(20);
     const second = await cluster.leader();
     assert.notEqual(second, first);
     await cluster.ask(set(1));
-    await cluster.run(1_500);
+    await cluster.pass(1_500);
     // It has noticed that nobody answers.
     assert.equal(first.partition().ledTerm, 0);
     assert.deepEqual(new Set(left.map(codeOf)), new Set(["open"]));
     const gathered = first.ask(set(20));
-    await cluster.run(4_000);
+    await cluster.pass(4_000);
     assert.equal(codeOf(gathered), "NOQUORUM");
     assert.deepEqual(new Set(left.map(codeOf)), new Set(["UNKNOWNOUTCOME"]));
     first.cutOff = false;
-    await cluster.run(3_000);
+    await cluster.pass(3_000);
     assert.ok(left.every(({ answers }) => answers.length === 1));
     await cluster.expectEqual();
     assert.equal(recordsOf(first), 7);
@@ -119,17 +118,17 @@ suite("the leader is lost", () => {
   });
 
   test("the emergency stop does not count the time without a majority", async () => {
-    await using cluster = await Cluster.open();
+    await using cluster = await emptyCluster();
     const first = await cluster.leader();
     first.cutOff = true;
     for (let i = 0; i < 50; i++) {
       first.ask(set(i));
-      await cluster.run(10);
+      await cluster.pass(10);
     }
-    await cluster.run(5 * limits.confirmSilenceMaxMs);
+    await cluster.pass(5 * limits.confirmSilenceMaxMs);
     assert.equal(first.fatal, undefined);
     first.cutOff = false;
-    await cluster.run(3_000);
+    await cluster.pass(3_000);
     await cluster.ask(set(1));
   });
 });
@@ -137,20 +136,19 @@ suite("the leader is lost", () => {
 suite("all nodes stop and start", () => {
   for (const checkpoint of [false, true]) {
     test(`P1, P5: equal states again, ${checkpoint ? "from checkpoints" : "from the logs"}`, async () => {
-      await using cluster = await Cluster.open({ partitions: 2 });
+      await using cluster = await emptyCluster({ partitions: 2 });
       for (let i = 0; i < 20; i++) await cluster.ask(set(i), i % 2);
-      await cluster.run(300);
+      await cluster.pass(300);
       if (checkpoint) {
-        for (const host of cluster.hosts)
-          assert.ok(await cluster.clock.drive(host.node.checkpoint()));
+        for (const host of cluster.all) assert.ok(await cluster.time.drive(host.node.checkpoint()));
       }
       await cluster.stop();
-      for (const host of cluster.hosts) await host.start();
+      for (const host of cluster.all) await host.startAgain();
       for (const id of [0, 1]) await cluster.ask(set(50), id);
-      await cluster.run(300);
+      await cluster.pass(300);
       for (const id of [0, 1]) {
         await cluster.expectEqual(id);
-        assert.equal(must(cluster.hosts[0]).partition(id).stack.records.count, 11);
+        assert.equal(must(cluster.all[0]).partition(id).stack.records.count, 11);
       }
     });
   }
@@ -158,18 +156,18 @@ suite("all nodes stop and start", () => {
 
 suite("a partition without a copy here", () => {
   test("is empty and refuses with NOTLEADER", async () => {
-    await using cluster = await Cluster.open({ hosts: 3, partitions: 2 });
-    const host = must(cluster.hosts[2]);
-    await host.stop();
-    host.plans[1] = undefined;
-    await host.start();
+    await using cluster = await emptyCluster({ partitions: 2 });
+    const host = must(cluster.all[2]);
+    // Otherwise the node would follow the roster, and add the replica again.
+    host.node.peers.stop();
+    await cluster.time.drive(host.node.removeReplica(1));
     await cluster.ask(set(1), 1);
-    await cluster.run(200);
+    await cluster.pass(200);
     assert.equal(host.node.groups[1], undefined);
     assert.equal(host.partition(1).state.rows, 0);
     assert.equal(codeOf(host.ask(set(1), 1)), "NOTLEADER");
     await assert.rejects(host.partition(1).barrier(), { code: "NOTLEADER" });
     await assert.rejects(host.node.exportCheckpoint(1), { code: "NOTLEADER" });
-    assert.ok(await cluster.clock.drive(host.node.checkpoint()));
+    assert.ok(await cluster.time.drive(host.node.checkpoint()));
   });
 });

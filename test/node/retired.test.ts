@@ -3,53 +3,68 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { encodeToken } from "../../src/log/log-token.ts";
-import { changeKinds } from "../../src/raft/membership-change.ts";
-import { Cluster, dataDirectory } from "./cluster-world.ts";
-import type { Host } from "./cluster-world.ts";
+import { memberReplica, soleReplica } from "../../src/node/replication.ts";
+import { type Machine, type Machines, emptyCluster } from "../cluster/machines.ts";
+import { copyCheckpoint } from "./checkpoint-copy.ts";
 import { set } from "./node-world.ts";
-import { openRun } from "../wal/wal-disk.ts";
+import {
+  commitNewId,
+  followerOf,
+  newId,
+  oldId,
+  removeInLog,
+  renumber,
+  settleWithout,
+} from "./replica-changes.ts";
 
-function pathsOf(host: Host, pattern: RegExp): string[] {
+function pathsOf(host: Machine, pattern: RegExp): string[] {
   return host.files.paths().filter((path) => pattern.test(path));
 }
 
 /** Three nodes with records in checkpoints and in the logs behind them. */
-async function clusterAtWork(): Promise<Cluster> {
-  const cluster = await Cluster.open({ partitions: 2 });
+async function clusterAtWork(): Promise<Machines> {
+  const cluster = await emptyCluster({ partitions: 2 });
   for (let i = 0; i < 20; i++) await cluster.ask(set(i, 300), i % 2);
-  await cluster.run(300);
-  for (const host of cluster.hosts) await cluster.clock.drive(host.node.checkpoint());
+  await cluster.pass(300);
+  for (const host of cluster.all) await cluster.time.drive(host.node.checkpoint());
   for (let i = 20; i < 30; i++) await cluster.ask(set(i, 300), i % 2);
-  await cluster.run(300);
+  await cluster.pass(300);
   return cluster;
 }
 
 /** Partition and id of each retired replica. */
-function retiredOn(host: Host) {
+function retiredOn(host: Machine) {
   return host.node.retired.map(({ partition, replica }) => [partition, replica]);
 }
 
-function replicaOn(host: Host, id: number): number | undefined {
+function replicaOn(host: Machine, id: number): number | undefined {
   return host.node.groups[id]?.replica;
 }
 
-async function expectEqual(cluster: Cluster, id: number, hosts: readonly Host[]): Promise<void> {
-  await cluster.run(1_000);
+async function expectEqual(
+  cluster: Machines,
+  id: number,
+  hosts: readonly Machine[],
+): Promise<void> {
+  await cluster.pass(1_000);
   await cluster.expectEqual(id, hosts);
 }
 
-/** Damages the disk of a follower of both partitions, and starts it again. */
-async function damageFollower(cluster: Cluster, damage: (host: Host) => void): Promise<Host> {
-  const leaders = [await cluster.leader(0), await cluster.leader(1)];
-  const host = must(cluster.hosts.findLast((each) => !leaders.includes(each)));
+/** Damages the follower's disk, and starts it cut off, so that nothing is replaced yet. */
+async function damageFollower(
+  cluster: Machines,
+  damage: (host: Machine) => void,
+): Promise<Machine> {
+  const host = followerOf(cluster);
   await host.stop();
+  host.cutOff = true;
   damage(host);
-  await host.start();
+  await host.startAgain();
   return host;
 }
 
 /** A bit of the first record of an entry. */
-function flipInLog(host: Host): void {
+function flipInLog(host: Machine): void {
   const path = must(pathsOf(host, /[0-9a-f]{16}\.wal$/)[0]);
   const bytes = Buffer.from(host.files.contents(path));
   const at = bytes.indexOf(Buffer.alloc(100, 21));
@@ -57,21 +72,17 @@ function flipInLog(host: Host): void {
   host.files.flipBit(path, at, 3);
 }
 
-/** Puts a new copy in the place of a retired one, as the membership of a cluster does. */
-async function replace(cluster: Cluster, host: Host, id: number, replica: number): Promise<void> {
-  const retired = must(host.plans[id]).bootstrap.replica;
-  const plan = cluster.planFor(host, replica);
-  host.plans[id] = plan;
-  await cluster.clock.drive(host.node.addReplica(id, plan));
-  await propose(cluster, id, [{ kind: changeKinds.addLearner, replica }]);
-  await propose(cluster, id, [
-    { kind: changeKinds.addVoter, replica },
-    { kind: changeKinds.remove, replica: retired },
-  ]);
+/** The node is reachable again: the cluster gives it a new replica, which votes in the end. */
+async function expectReplaced(cluster: Machines, host: Machine, id: number): Promise<void> {
+  host.cutOff = false;
+  const voters = (): string | undefined =>
+    host.node.groups[id]?.raft.configuration.voters.join(" ");
+  await cluster.within(10_000, () => voters() === `1 2 ${newId}`);
+  assert.equal(replicaOn(host, id), newId);
 }
 
 suite("P7: a damaged copy is retired", () => {
-  const damages: readonly (readonly [string, (host: Host) => void, readonly number[]])[] = [
+  const damages: readonly (readonly [string, (host: Machine) => void, readonly number[]])[] = [
     [
       "a bit of a run has flipped",
       (host) => {
@@ -102,7 +113,7 @@ suite("P7: a damaged copy is retired", () => {
       const { retired } = host.node;
       assert.deepEqual(
         retiredOn(host),
-        partitions.map((partition) => [partition, host.number + 1]),
+        partitions.map((partition) => [partition, oldId]),
       );
       for (const { reason } of retired) assert.ok(reason.length > 20, reason);
       for (const id of partitions) {
@@ -112,17 +123,19 @@ suite("P7: a damaged copy is retired", () => {
       }
       for (let id = 0; id < 2; id++) await cluster.ask(set(40), id);
       for (let id = 0; id < 2; id++) {
-        const whole = partitions.includes(id) ? cluster.followers(host) : cluster.hosts;
-        await expectEqual(cluster, id, whole);
+        await expectEqual(cluster, id, cluster.others(host));
+        if (!partitions.includes(id)) assert.equal(replicaOn(host, id), oldId);
       }
       for (const id of partitions) {
-        await replace(cluster, host, id, 11);
+        await expectReplaced(cluster, host, id);
+      }
+      for (let id = 0; id < 2; id++) {
         await cluster.ask(set(41), id);
-        await expectEqual(cluster, id, cluster.hosts);
+        await expectEqual(cluster, id, cluster.all);
       }
       await host.restart("stop");
       assert.deepEqual(host.node.retired, []);
-      for (let id = 0; id < 2; id++) await expectEqual(cluster, id, cluster.hosts);
+      for (let id = 0; id < 2; id++) await expectEqual(cluster, id, cluster.all);
     });
   }
 
@@ -131,24 +144,25 @@ suite("P7: a damaged copy is retired", () => {
     const host = await damageFollower(cluster, flipInLog);
     for (let i = 0; i < 3; i++) {
       await host.restart("stop");
-      assert.deepEqual(retiredOn(host), [[0, host.number + 1]]);
+      assert.deepEqual(retiredOn(host), [[0, oldId]]);
       assert.equal(host.node.groups[0], undefined);
     }
-    host.plans[0] = cluster.planFor(host, 12);
+    await expectReplaced(cluster, host, 0);
     await host.restart("stop");
     assert.deepEqual(host.node.retired, []);
-    assert.equal(host.node.groups[0]?.replica, 12);
+    assert.equal(host.node.groups[0]?.replica, newId);
   });
 
   test("one whose name is what was damaged is not taken for the copy before it, and does not begin anew under its id", async () => {
     await using cluster = await clusterAtWork();
     const host = await damageFollower(cluster, flipInLog);
-    await replace(cluster, host, 0, 11);
+    await expectReplaced(cluster, host, 0);
     await cluster.ask(set(41), 0);
-    await cluster.run(500);
+    await cluster.pass(500);
     await host.stop();
-    const { configuration } = must(host.plans[0]).bootstrap;
-    const name = encodeToken({ replica: 11, term: 0, configuration, configurationIndex: 0 });
+    host.cutOff = true;
+    const { configuration } = soleReplica.bootstrap;
+    const name = encodeToken({ replica: newId, term: 0, configuration, configurationIndex: 0 });
     let flipped = 0;
     for (const path of pathsOf(host, /[0-9a-f]{16}\.wal$/)) {
       const bytes = Buffer.from(host.files.contents(path));
@@ -158,9 +172,9 @@ suite("P7: a damaged copy is retired", () => {
       }
     }
     assert.ok(flipped > 0, "the log holds the name of the copy");
-    await host.start();
+    await host.startAgain();
     assert.ok(
-      host.node.retired.some(({ partition, replica }) => partition === 0 && replica === 11),
+      host.node.retired.some(({ partition, replica }) => partition === 0 && replica === newId),
       JSON.stringify(host.node.retired),
     );
     assert.equal(host.node.groups[0], undefined);
@@ -168,16 +182,14 @@ suite("P7: a damaged copy is retired", () => {
 
   test("one that nobody wanted when it was found damaged does not stand in the way of the next one", async () => {
     await using cluster = await clusterAtWork();
-    const host = await damageFollower(cluster, (each) => {
-      flipInLog(each);
-      each.plans[0] = undefined;
-    });
-    assert.deepEqual(host.node.retired, []);
-    host.plans[0] = cluster.planFor(host, 12);
+    const host = followerOf(cluster);
+    await renumber(cluster, host, 0);
+    assert.deepEqual(await settleWithout(cluster, 0, flipInLog), []);
+    await host.startAgain();
     for (let i = 0; i < 2; i++) {
       await host.restart("stop");
       assert.deepEqual(host.node.retired, []);
-      assert.equal(host.node.groups[0]?.replica, 12);
+      assert.equal(host.node.groups[0]?.replica, newId);
     }
   });
 
@@ -185,25 +197,25 @@ suite("P7: a damaged copy is retired", () => {
     let points = 0;
     for (let operations = 0; ; operations++) {
       const cluster = await clusterAtWork();
-      const leaders = [await cluster.leader(0), await cluster.leader(1)];
-      const host = must(cluster.hosts.findLast((each) => !leaders.includes(each)));
+      const host = followerOf(cluster);
       await host.stop();
+      host.cutOff = true;
       flipInLog(host);
       host.files.failAfter(operations);
-      const came = await host.start().then(
+      const came = await host.startAgain().then(
         () => host.files.alive,
         () => false,
       );
       host.files.failAfter(Infinity);
       if (!came) {
         points++;
-        await host.loseStart(operations);
-        await host.start();
+        await host.losePower(operations);
+        await host.startAgain();
       }
-      assert.deepEqual(retiredOn(host), [[0, host.number + 1]], `after ${operations} operations`);
-      await expectEqual(cluster, 1, cluster.hosts);
-      await replace(cluster, host, 0, 11);
-      await expectEqual(cluster, 0, cluster.hosts);
+      assert.deepEqual(retiredOn(host), [[0, oldId]], `after ${operations} operations`);
+      await expectReplaced(cluster, host, 0);
+      await expectEqual(cluster, 1, cluster.all);
+      await expectEqual(cluster, 0, cluster.all);
       await cluster.stop();
       if (came) break;
     }
@@ -214,40 +226,48 @@ suite("P7: a damaged copy is retired", () => {
 suite("copies come and go", () => {
   test("a copy that is wanted no more goes at the next start, with its state", async () => {
     await using cluster = await clusterAtWork();
-    const host = must(cluster.hosts[2]);
-    await host.stop();
-    host.plans[1] = undefined;
-    await host.start();
-    assert.equal(host.node.groups[1], undefined);
+    const host = followerOf(cluster);
+    assert.deepEqual(await settleWithout(cluster, 1), []);
     assert.deepEqual(pathsOf(host, /0001\/(manifest|.*run)$/), []);
-    assert.deepEqual(host.node.retired, []);
+    assert.notDeepEqual(pathsOf(host, /0000\/(manifest|.*run)$/), []);
     await cluster.ask(set(50), 1);
   });
 
   test("a copy under another id begins anew and gets everything from its leader", async () => {
     await using cluster = await clusterAtWork();
-    const host = must(cluster.hosts[2]);
-    await host.stop();
-    await replaceAtStart(cluster, host, 1, 21);
-    await expectEqual(cluster, 1, cluster.hosts);
+    const host = followerOf(cluster);
+    await renumber(cluster, host, 1);
+    await host.restart("stop");
+    await expectReplaced(cluster, host, 1);
+    await expectEqual(cluster, 1, cluster.all);
     assert.equal(host.partition(1).stack.records.count, 15);
   });
 
   test("a copy goes while the node runs, and another one comes", async () => {
     await using cluster = await clusterAtWork();
-    const host = cluster.followers(await cluster.leader(1)).find((each) => each.isUp);
-    assert.ok(host !== undefined);
-    await cluster.clock.drive(host.node.removeReplica(1));
+    const host = followerOf(cluster);
+    const { node } = host;
+    const removeReplica = node.removeReplica.bind(node);
+    const removed = new Promise((resolve) => {
+      node.removeReplica = (id) => {
+        const removal = removeReplica(id);
+        resolve(removal);
+        return removal;
+      };
+    });
+    await commitNewId(cluster, host, 1);
+    await cluster.time.drive(removed);
     assert.equal(replicaOn(host, 1), undefined);
     assert.equal(host.partition(1).state.rows, 0);
     assert.deepEqual(pathsOf(host, /0001\/(manifest|.*run)$/), []);
-    await assert.rejects(host.node.removeReplica(1), { code: "BADCHANGE" });
-    await replace(cluster, host, 1, 31);
-    await assert.rejects(host.node.addReplica(1, cluster.planFor(host, 32)), { code: "BADCHANGE" });
-    await expectEqual(cluster, 1, cluster.hosts);
-    await host.restart("die");
-    assert.equal(replicaOn(host, 1), 31);
-    await expectEqual(cluster, 1, cluster.hosts);
+    await assert.rejects(removeReplica(1), { code: "BADCHANGE" });
+    await expectReplaced(cluster, host, 1);
+    const another = memberReplica({ replica: newId + 1, order: 2 });
+    await assert.rejects(host.node.addReplica(1, another), { code: "BADCHANGE" });
+    await expectEqual(cluster, 1, cluster.all);
+    await host.restart("kill");
+    assert.equal(replicaOn(host, 1), newId);
+    await expectEqual(cluster, 1, cluster.all);
     assert.equal(host.fatal, undefined);
   });
 });
@@ -257,35 +277,27 @@ suite("a copy that comes with a checkpoint of a peer", () => {
     for (let operations = 0; ; operations++) {
       const cluster = await clusterAtWork();
       const leader = await cluster.leader(1);
-      const host = must(cluster.followers(leader)[0]);
-      const replica = must(host.plans[1]).bootstrap.replica;
-      await cluster.clock.drive(host.node.removeReplica(1));
-      const plan = cluster.planFor(host, 41);
-      host.plans[1] = plan;
-      await propose(cluster, 1, [{ kind: changeKinds.addLearner, replica: 41 }]);
+      const host = followerOf(cluster);
+      await renumber(cluster, host, 1);
+      await cluster.time.drive(host.node.removeReplica(1));
+      const plan = memberReplica({ replica: newId, order: 2 });
       const receiver = host.node.receiveCheckpoint(1);
-      const received = await cluster.clock.drive(leader.sendCheckpoint(1, receiver));
+      const received = await cluster.time.drive(copyCheckpoint(leader.node, 1, receiver));
       const position = Number(received.state["position"]);
       host.files.failAfter(operations);
       void host.node.addReplica(1, plan, received).catch(() => {});
-      await cluster.run(20);
+      await cluster.pass(20);
       const came = host.files.alive && host.node.groups[1] !== undefined;
       host.files.failAfter(Infinity);
       if (came) assert.ok(host.partition(1).position >= position);
-      else {
-        await host.loseStart(operations);
-        await host.start();
-      }
+      else await host.losePower(operations);
+      await host.restart("kill");
       assert.deepEqual(host.node.retired, []);
-      assert.equal(replicaOn(host, 1), 41);
-      await propose(cluster, 1, [
-        { kind: changeKinds.addVoter, replica: 41 },
-        { kind: changeKinds.remove, replica },
-      ]);
+      await expectReplaced(cluster, host, 1);
       await cluster.ask(set(60), 1);
-      await expectEqual(cluster, 1, cluster.hosts);
-      await host.restart("die");
-      await expectEqual(cluster, 1, cluster.hosts);
+      await expectEqual(cluster, 1, cluster.all);
+      await host.restart("kill");
+      await expectEqual(cluster, 1, cluster.all);
       await cluster.stop();
       if (came) break;
       assert.ok(operations < 100, "the copy never comes");
@@ -300,50 +312,24 @@ suite("P7: a copy that left never comes back under its old id", () => {
   ] as const) {
     test(name, async () => {
       await using cluster = await clusterAtWork();
-      const host = must(cluster.hosts[1]);
-      if (marked) await cluster.clock.drive(host.node.removeReplica(1));
+      const host = followerOf(cluster);
+      host.cutOff = true;
+      host.node.peers.stop();
+      if (marked) await cluster.time.drive(host.node.removeReplica(1));
       const { nodeId } = host.node.identity;
       await host.stop();
       if (!marked) await removeInLog(cluster, host, nodeId);
       for (let i = 0; i < 2; i++) {
-        await host.start();
+        await host.startAgain();
         assert.equal(replicaOn(host, 1), undefined);
-        assert.deepEqual(retiredOn(host), [[1, 2]]);
+        assert.deepEqual(retiredOn(host), [[1, oldId]]);
         await host.stop();
       }
-      host.plans[1] = cluster.planFor(host, 51);
-      await host.start();
-      assert.equal(replicaOn(host, 1), 51);
+      await host.startAgain();
+      await expectReplaced(cluster, host, 1);
+      await host.restart("stop");
+      assert.equal(replicaOn(host, 1), newId);
       assert.deepEqual(host.node.retired, []);
     });
   }
 });
-
-/** As a crash leaves it between the record of the removal and the mark behind it. */
-async function removeInLog(cluster: Cluster, host: Host, nodeId: number): Promise<void> {
-  const disk = { clock: cluster.clock, files: host.files };
-  const directory = `${dataDirectory}/wal`;
-  const options = { directory, segmentBytes: 65_536, nodeId, onFailure: assert.ifError };
-  await using run = await openRun(disk, options);
-  run.wal.stageRemoved(1, 1, 0);
-}
-
-async function propose(
-  cluster: Cluster,
-  id: number,
-  changes: { kind: 1 | 2 | 4; replica: number }[],
-): Promise<void> {
-  const group = must((await cluster.leader(id)).node.groups[id]);
-  await cluster.clock.drive(group.propose({ transition: "implicit", changes }));
-  await cluster.run(1_000);
-}
-
-async function replaceAtStart(cluster: Cluster, host: Host, id: number, replica: number) {
-  const retired = must(host.plans[id]).bootstrap.replica;
-  host.plans[id] = cluster.planFor(host, replica);
-  await host.start();
-  await propose(cluster, id, [
-    { kind: changeKinds.addVoter, replica },
-    { kind: changeKinds.remove, replica: retired },
-  ]);
-}

@@ -6,8 +6,9 @@ import { VirtualClock } from "../../src/base/virtual-clock.ts";
 import { open } from "../../src/embedded/open.ts";
 import { detached } from "../../src/machines/owner.ts";
 import type { RequestOf, ResponseOf, Verb } from "../../src/protocol/requests.ts";
-import { Cluster } from "./cluster-world.ts";
+import { emptyCluster } from "../cluster/machines.ts";
 import { pluck } from "../lists.ts";
+import { set } from "./node-world.ts";
 
 const queue = "jobs";
 const context = { owner: detached };
@@ -15,12 +16,12 @@ const context = { owner: detached };
 suite("a result and its event, awaited at a follower", () => {
   for (const byCheckpoint of [false, true]) {
     test(`they arrive by ${byCheckpoint ? "a checkpoint that replaces its state" : "the log"}`, async () => {
-      const cluster = await Cluster.open();
+      const cluster = await emptyCluster();
       const leader = await cluster.leader();
-      await cluster.run(300);
-      const follower = must(cluster.followers(leader)[0]);
+      await cluster.pass(300);
+      const follower = must(cluster.others(leader)[0]);
       const call = <V extends Verb>(verb: V, request: RequestOf<V>): Promise<ResponseOf<V>> =>
-        cluster.clock.drive(leader.node.requests.call(verb, request, context));
+        cluster.time.drive(leader.node.requests.call(verb, request, context));
       await call("queue.create", { queue, keepMs: 600_000 });
       const { task } = await call("queue.push", { queue, payload: Buffer.from("x") });
       const { requests } = follower.node;
@@ -29,27 +30,26 @@ suite("a result and its event, awaited at a follower", () => {
         requests.call("queue.task", { queue, task, waitMs }, context),
         requests.call("queue.events", { queue, waitMs }, context),
       ]);
-      await cluster.run(200);
-      const startMs = cluster.clock.monotonicMs();
+      await cluster.pass(200);
+      const startMs = cluster.time.monotonicMs();
       follower.cutOff = byCheckpoint;
       const { tasks: leases } = await call("queue.pop", { queue });
       await call("queue.ack", { queue, leases, result: Buffer.from("7") });
       if (byCheckpoint) {
-        await cluster.run(3_000);
-        await cluster.clock.drive(leader.node.checkpoint());
+        await cluster.outgrowLog(set(0, 20_000));
         follower.cutOff = false;
       }
-      const [{ state, result }, { events }] = await cluster.clock.drive(waits);
-      assert.ok(cluster.clock.monotonicMs() - startMs < waitMs / 2, "woken, not timed out");
-      await cluster.run(100);
-      assert.deepEqual(follower.installed, byCheckpoint ? [true] : []);
+      const [{ state, result }, { events }] = await cluster.time.drive(waits);
+      assert.ok(cluster.time.monotonicMs() - startMs < waitMs / 2, "woken, not timed out");
+      await cluster.pass(100);
+      assert.equal(follower.installed, byCheckpoint ? 1 : 0);
       assert.deepEqual([state, result], ["done", Buffer.from("7")]);
       assert.deepEqual(pluck(events, "type"), ["done", "empty"]);
 
       const stopped = assert.rejects(requests.call("queue.events", { queue, waitMs }, context), {
         code: "STOPPED",
       });
-      await cluster.run(200);
+      await cluster.pass(200);
       await cluster.stop();
       await stopped;
     });

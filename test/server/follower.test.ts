@@ -1,13 +1,14 @@
 /** Reads at a follower: linearizable by default, local on request, always in their order. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { limits } from "../../src/base/limits.ts";
 import { HttpPort } from "../../src/server/http/http-port.ts";
 import { withFollower } from "./follower.ts";
 import { request } from "./test-server.ts";
 
 suite("reads at a follower", () => {
   test("P2: cut off, it answers only local reads, and never that a key is missing", () =>
-    withFollower(async ({ follower, leader }) => {
+    withFollower(async ({ follower, leader, cluster }) => {
       await leader.ask("SET a old; QUEUE.CREATE known");
       follower.host.cutOff = true;
       await leader.ask("SET a new; SET b new");
@@ -17,7 +18,11 @@ suite("reads at a follower", () => {
         assert.match(await follower.ask(`${miss}; GET a`, 6_000), /^-NOQUORUM .* old$/);
       assert.match(await follower.ask("READWRITE; GET a", 6_000), /^\+OK -NOQUORUM/);
       follower.host.cutOff = false;
-      assert.equal(await follower.ask("READONLY; GET b; GET c", 2_000), "+OK new $-1");
+      await cluster.pass(limits.peerRedialMaxMs + limits.peerSilenceMaxMs);
+      follower.host.cutOff = true;
+      await leader.ask("SET c new");
+      follower.host.cutOff = false;
+      assert.equal(await follower.ask("READONLY; GET b; GET c; GET d", 2_000), "+OK new new $-1");
     }));
 
   test("P2: a read sees the connection's writes before it and none behind it", () =>
@@ -40,7 +45,7 @@ suite("reads at a follower", () => {
   test("a pipeline of reads takes one round and one write", () =>
     withFollower(async ({ follower, cluster }) => {
       follower.wire.send(request("GET", "a").repeat(100));
-      await cluster.run(5);
+      await cluster.pass(5);
       assert.deepEqual(follower.wire.writes, ["$-1\r\n".repeat(100)]);
     }));
 
@@ -54,7 +59,7 @@ suite("reads at a follower", () => {
       const statusOf = async (path: string): Promise<number> => {
         const statuses: number[] = [];
         void app.inject(`/v1/${path}`).then(({ statusCode }) => statuses.push(statusCode));
-        while (statuses[0] === undefined) await cluster.run(500);
+        while (statuses[0] === undefined) await cluster.pass(500);
         return statuses[0];
       };
       for (const path of ["records/a", "records", "queues/known"]) {

@@ -67,7 +67,7 @@ suite("habits of Redis' users", () => {
     withFollower(async ({ follower, cluster }) => {
       await follower.ask("GET a; SET a 1; GET a", 0);
       follower.wire.shut();
-      await cluster.run(100);
+      await cluster.pass(100);
       assert.equal(follower.wire.take(), "$-1\r\n+OK\r\n$1\r\n1\r\n");
       assert.equal(follower.wire.state, "ended");
     }));
