@@ -91,3 +91,14 @@ export const operationNumbers: Readonly<Record<OperationKind, number>> = {
   write: 8,
   sync: 9,
 };
+
+/** Operations that change the disk or its durability; `failAfter` counts these. */
+export const changingKinds: ReadonlySet<OperationKind> = new Set<OperationKind>([
+  "create",
+  "makeDirectory",
+  "rename",
+  "unlink",
+  "syncDirectory",
+  "write",
+  "sync",
+]);

@@ -14,6 +14,7 @@
 import { posix } from "node:path";
 import { assert } from "../src/base/assert.ts";
 import type { Clock } from "../src/base/clock.ts";
+import { DirectAppender } from "../src/base/direct-appender.ts";
 import { TrubaError } from "../src/base/errors.ts";
 import type { FileHandle, FileSystem, OpenMode } from "../src/base/file-system.ts";
 import type { Random } from "../src/base/random.ts";
@@ -21,8 +22,8 @@ import { losePower, visitSectors } from "./crash-chooser.ts";
 import type { CrashChooser, SectorWrite } from "./crash-chooser.ts";
 import { DiskError, PowerLossError } from "./disk-error.ts";
 import type { DiskFile } from "./disk-file.ts";
-import { DiskFaults } from "./disk-faults.ts";
-import type { Fault, Operation, OperationKind } from "./disk-faults.ts";
+import { DiskFaults, changingKinds } from "./disk-faults.ts";
+import type { Fault, Operation } from "./disk-faults.ts";
 import { NameTree } from "./name-tree.ts";
 import { SimulatedFileHandle } from "./simulated-file-handle.ts";
 import type { DiskAccess } from "./simulated-file-handle.ts";
@@ -39,20 +40,11 @@ export interface SimulatedFileSystemOptions<Time extends DiskClock = SimulatedCl
   readonly capacityBytes?: number;
   /** An operation's duration in ms, default 0. A synchronous one moves the clock by it. */
   readonly latencyMs?: (operation: Operation) => number;
+  /** Default: a log is written in whole pages, as on Linux. `false`: through the cache. */
+  readonly directWrites?: boolean;
   /** Directories that are there, durably, from the start. */
   readonly directories?: readonly string[];
 }
-
-/** Operations that change the disk or its durability; `failAfter` counts these. */
-const counted: ReadonlySet<OperationKind> = new Set<OperationKind>([
-  "create",
-  "makeDirectory",
-  "rename",
-  "unlink",
-  "syncDirectory",
-  "write",
-  "sync",
-]);
 
 export class SimulatedFileSystem implements FileSystem {
   /** May be changed at any time, to fill the disk or to make room. */
@@ -100,9 +92,13 @@ export class SimulatedFileSystem implements FileSystem {
       }
       return this.#tree.createFile(posix.resolve("/", path));
     });
-    const handle = new SimulatedFileHandle(file, mode !== "read", this.#access());
-    this.#handles.add(handle);
-    return handle;
+    const open = (): FileHandle => {
+      const handle = new SimulatedFileHandle(file, mode !== "read", this.#access());
+      this.#handles.add(handle);
+      return handle;
+    };
+    const isDirect = mode === "append" && this.#options.directWrites !== false;
+    return isDirect ? new DirectAppender({ cached: open(), direct: open() }) : open();
   }
 
   listSync(directory: string): string[] {
@@ -325,7 +321,7 @@ export class SimulatedFileSystem implements FileSystem {
     this.#mustBeAlive(`${kind} '${path}'`);
     const code = this.#faults.take(operation);
     if (code !== undefined) throw new DiskError(code, kind, path);
-    if (!counted.has(kind)) return effect();
+    if (!changingKinds.has(kind)) return effect();
     this.#count(operation);
     if (this.#allowed-- > 0) return effect();
     this.#state = "powerless";

@@ -54,8 +54,11 @@ interface Cut {
 }
 
 /** Plays the story on a fresh disk until `operations` have been done. */
-async function play(operations: number, plant?: (disk: WalDisk) => void): Promise<Cut> {
-  const disk = newDisk();
+async function play(
+  operations: number,
+  plant?: (disk: WalDisk) => void,
+  disk = newDisk(),
+): Promise<Cut> {
   plant?.(disk);
   disk.files.failAfter(operations);
   const run = new WalRun(disk);
@@ -114,22 +117,27 @@ async function recover(disk: WalDisk, allowed: readonly string[], where: string)
 }
 
 suite("P1, P7: power loss at every operation", () => {
-  test("what was confirmed is there, whole batches only, and the log goes on", async () => {
-    let cuts = 0;
-    for (let operations = 0; ; operations++) {
-      const { disk, allowed, finished } = await play(operations);
-      if (finished) break;
-      cuts += 1;
-      for (const [name, chooser] of choosers) {
-        const copy = crashed(disk, chooser);
-        const where = `after ${operations} operations, ${name}`;
-        const run = await recover(copy, allowed, where);
-        if (operations % 3 === 0) await goOn(run, where);
-        else await run.close();
+  for (const directWrites of [true, false])
+    test(`what was confirmed is there, whole batches only, and the log goes on: ${directWrites ? "direct" : "buffered"} writes`, async () => {
+      let cuts = 0;
+      for (let operations = 0; ; operations++) {
+        const { disk, allowed, finished } = await play(
+          operations,
+          undefined,
+          newDisk({ directWrites }),
+        );
+        if (finished) break;
+        cuts += 1;
+        for (const [name, chooser] of choosers) {
+          const copy = crashed(disk, chooser);
+          const where = `after ${operations} operations, ${name}`;
+          const run = await recover(copy, allowed, where);
+          if (operations % 3 === 0) await goOn(run, where);
+          else await run.close();
+        }
       }
-    }
-    assert.ok(cuts > 100, `the story has only ${cuts} operations`);
-  });
+      assert.ok(cuts > 100, `the story has only ${cuts} operations`);
+    });
 
   test("the same on a disk that fills up within writes again and again, and has room later", async () => {
     for (let first = 0; first < 3; first++) {
