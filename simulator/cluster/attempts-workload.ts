@@ -27,7 +27,7 @@ import {
 } from "./attempts-handler.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Host } from "./host.ts";
-import { fairWeather } from "./message-network.ts";
+import { fairWeather } from "./paths.ts";
 import { type Swarm, pick } from "./swarm.ts";
 import { Violation } from "./violation.ts";
 
@@ -45,7 +45,7 @@ export function attemptsSwarm(swarm: Swarm): Swarm {
   const kinds = names.map((name, number) => ({ ...kindDefaults, name, number, maxRepeats }));
   const calm = { faultEveryMs: {}, weather: fairWeather, limits: {}, wallOffsetMaxMs: 0 };
   const members = { hosts, replicationFactor: hosts, changeEveryMs: 0, deadAfterMs: 10_000 };
-  return { ...swarm, ...calm, ...members, kinds, network: "streams", safetyMs: 40_000 };
+  return { ...swarm, ...calm, ...members, kinds, safetyMs: 40_000 };
 }
 
 export class AttemptsWorkload {

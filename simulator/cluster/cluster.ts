@@ -1,34 +1,37 @@
 /**
- * A simulated cluster: its hosts on one time line, the network between them, the operator, the
- * faults, and the checks after every event. It runs as its owner lets time pass.
+ * A simulated cluster: its hosts on one time line, the network between them, the faults, and the
+ * checks after every event. It runs as its owner lets time pass.
  */
 import { must } from "../../src/base/assert.ts";
 import type { Random } from "../../src/base/random.ts";
+import type { RaftGroup } from "../../src/log/raft-group.ts";
 import type { Node } from "../../src/node/node.ts";
-import type { Message } from "../../src/raft/vocabulary.ts";
+import { type Message, messageTypes, roles } from "../../src/raft/vocabulary.ts";
 import { SimulationError } from "../node-state.ts";
 import type { SimulatedClock } from "../simulated-clock.ts";
 import { Checks } from "./checks.ts";
 import type { ClusterPort, Oracle } from "./cluster-port.ts";
-import { Directory } from "./directory.ts";
+import { Directory, type PlacedReplica } from "./directory.ts";
 import { DocumentRun } from "./document-run.ts";
 import type { DocumentDraw } from "./document-run.ts";
 import { Host } from "./host.ts";
 import type { Death, HostWorld } from "./host.ts";
 import { JoinedNodes } from "./joined-nodes.ts";
-import { Membership } from "./membership.ts";
-import { MessageNetwork } from "./message-network.ts";
+import { LateDuplicates } from "./late-duplicates.ts";
 import { Nemesis } from "./nemesis.ts";
+import { Paths } from "./paths.ts";
 import { Promises } from "./promises.ts";
 import { StreamNetwork } from "./stream-network.ts";
 import { drawInterval } from "./swarm.ts";
 import type { Swarm } from "./swarm.ts";
 import type { Trace } from "./trace.ts";
-import type { Packet } from "./transport.ts";
 import { Upgrades } from "./upgrades.ts";
 
 /** How long it is between two looks whether something is violated in a promise's continuation. */
 const stepMs = 50;
+const messageNames: ReadonlyMap<number, string> = new Map(
+  Object.entries(messageTypes).map(([name, type]) => [type, name]),
+);
 
 export class Cluster implements ClusterPort, HostWorld {
   readonly #promises = new Promises();
@@ -40,20 +43,23 @@ export class Cluster implements ClusterPort, HostWorld {
   readonly trace: Trace;
   readonly swarm: Swarm;
   readonly directory: Directory;
-  readonly network: MessageNetwork<Packet>;
-  /** Both of the seeds with the shipped transport. */
-  readonly streams: StreamNetwork | undefined;
-  readonly joined: JoinedNodes | undefined;
+  readonly network: Paths;
+  readonly streams: StreamNetwork;
+  readonly joined: JoinedNodes;
   /** Of a run that begins at feature level 1. */
   readonly upgrades: Upgrades | undefined;
+  /** Wiped hosts return under their old names, and so replace their old members. */
+  readonly keepsNames: boolean;
   readonly checks: Checks;
-  readonly membership: Membership;
   readonly nemesis: Nemesis;
   /** Processes that ended; checkpoints that went from one host to another. */
   deaths = 0;
   checkpointsInstalled = 0;
+  /** Of Raft. */
+  messages = 0;
   /** Of a run that has documents. */
   readonly documents: DocumentRun | undefined;
+  readonly #duplicates: LateDuplicates | undefined;
   #violation: SimulationError | undefined;
   #healing = false;
   readonly #downListeners: ((host: number) => void)[] = [];
@@ -67,7 +73,7 @@ export class Cluster implements ClusterPort, HostWorld {
     trace: Trace;
     swarm: Swarm;
     documents?: DocumentDraw | undefined;
-    /** For the operator of a rolling upgrade, which needs the shipped transport. */
+    /** For the operator of a rolling upgrade. */
     upgrade?: Random | undefined;
   }) {
     const { time, random, trace, swarm, documents } = parts;
@@ -77,37 +83,16 @@ export class Cluster implements ClusterPort, HostWorld {
     this.swarm = swarm;
     this.partitions = swarm.partitions;
     this.hosts = Array.from({ length: swarm.hosts }, (_, host) => host);
-    this.directory = new Directory(swarm, random);
-    this.network = new MessageNetwork<Packet>({
-      clock: time,
-      random,
-      hosts: swarm.hosts,
-      weather: swarm.weather,
-      trace,
-      deliver: (to, from, packet) => {
-        // The message may rest on writes that became durable between two tasks.
-        this.ranTask(must(this.machines[from]));
-        must(this.machines[to]).deliver(from, packet);
-      },
-    });
-    if (swarm.network === "streams") {
-      this.streams = new StreamNetwork(time, random, this.network);
-      this.joined = new JoinedNodes(this, this.streams);
-      this.upgrades = parts.upgrade && new Upgrades(this, parts.upgrade);
-    }
+    this.directory = new Directory(swarm.partitions);
+    this.network = new Paths(time, swarm);
+    this.streams = new StreamNetwork(time, random, this.network);
+    if (swarm.network === "datagrams") this.#duplicates = new LateDuplicates(this.directory);
+    this.joined = new JoinedNodes(this, this.streams);
+    this.upgrades = parts.upgrade && new Upgrades(this, parts.upgrade);
+    this.keepsNames = swarm.keepsNames && this.upgrades === undefined;
     this.checks = new Checks(trace, swarm.partitions);
     this.machines = this.hosts.map((number) => new Host(number, this));
     if (documents !== undefined) this.documents = new DocumentRun(this, documents);
-    this.membership = new Membership({
-      time,
-      random,
-      trace,
-      directory: this.directory,
-      hosts: this.machines,
-      partitions: swarm.partitions,
-      whimEveryMs: swarm.changeEveryMs,
-      hasty: swarm.hasty,
-    });
     this.nemesis = new Nemesis({
       time,
       random,
@@ -115,7 +100,7 @@ export class Cluster implements ClusterPort, HostWorld {
       swarm,
       hosts: this.machines,
       network: this.network,
-      mayLose: (host) => this.joined?.mayLose(host) !== false && this.membership.mayLose(host),
+      mayLose: (host) => this.joined.mayLose(host),
       loseReplicas: (host) => this.#eachReplica(host, (copy) => (copy.state = "lost")),
       doubtReplicas: (host) => {
         host.doubtful = true;
@@ -127,10 +112,10 @@ export class Cluster implements ClusterPort, HostWorld {
 
   start(): void {
     for (const host of this.machines) {
-      if (this.joined === undefined || host.number === 0) host.start();
+      if (host.number === 0) host.start();
       else this.#startLater(host, drawInterval(this.random, this.swarm.safetyMs / 20));
     }
-    (this.joined ?? this.membership).start();
+    this.joined.start();
     this.nemesis.start();
     this.documents?.start();
     this.upgrades?.start();
@@ -138,6 +123,17 @@ export class Cluster implements ClusterPort, HostWorld {
 
   nodeOn(host: number): Node | undefined {
     return this.machines[host]?.node;
+  }
+
+  /** The replica that leads a partition in the highest term. */
+  leader(partition: number): RaftGroup | undefined {
+    let found: RaftGroup | undefined;
+    for (const host of this.machines) {
+      const group = host.group(partition);
+      if (group === undefined || group.raft.role !== roles.leader) continue;
+      if (found === undefined || group.raft.term > found.raft.term) found = group;
+    }
+    return found;
   }
 
   arrive(host: number, task: () => void): void {
@@ -171,7 +167,7 @@ export class Cluster implements ClusterPort, HostWorld {
     this.#healing = true;
     this.nemesis.stop();
     this.upgrades?.stop();
-    (this.joined ?? this.membership).calm();
+    this.joined.calm();
     this.documents?.calm();
     this.network.heal();
     for (const host of this.machines) {
@@ -193,14 +189,16 @@ export class Cluster implements ClusterPort, HostWorld {
   ranTask(host: Host): void {
     const { node } = host;
     if (node === undefined || this.#violation !== undefined) return;
-    this.joined?.look(host, node);
+    this.joined.look(host, node);
     this.upgrades?.look(host, node);
     this.checks.look(host, node);
+    this.#duplicates?.look(host);
+    this.nemesis.look(host);
   }
 
   opened(host: Host): void {
     const node = must(host.node);
-    this.joined?.opened(host, node);
+    this.joined.opened(host, node);
     this.#eachReplica(host, (copy) => {
       const damage = node.retired.find(
         ({ partition, replica }) => partition === copy.partition && replica === copy.replica,
@@ -247,18 +245,15 @@ export class Cluster implements ClusterPort, HostWorld {
   sent(host: Host, partition: number, message: Message): void {
     const { node } = host;
     if (node !== undefined) this.#guard(() => this.#promises.leaves(node, partition, message));
-    if (this.streams === undefined) return;
-    this.trace.mix("message", host.number, message.to, ++this.network.sent, message.type);
+    this.#duplicates?.sent(host, partition, message);
+    if (this.trace.verbose) this.trace.tell("message", partition, textOf(host, message));
+    this.trace.mix("message", host.number, message.to, ++this.messages, message.type);
     if (this.#senders.has(host)) return;
     this.#senders.add(host);
     this.time.soon(() => {
       this.#senders.delete(host);
       this.ranTask(host);
     });
-  }
-
-  checkpointInstalled(): void {
-    this.checkpointsInstalled++;
   }
 
   /** Keeps the first violation for {@link pass} to throw, since foreign code is running here. */
@@ -281,10 +276,15 @@ export class Cluster implements ClusterPort, HostWorld {
     });
   }
 
-  #eachReplica(host: Host, visit: (copy: NonNullable<ReturnType<Directory["on"]>>) => void): void {
+  #eachReplica(host: Host, visit: (copy: PlacedReplica) => void): void {
     for (let partition = 0; partition < this.partitions; partition++) {
       const copy = this.directory.on(partition, host.number);
       if (copy !== undefined) visit(copy);
     }
   }
+}
+
+function textOf(host: Host, message: Message): string {
+  const { type, from, to, term, index, logTerm, commit, entries, reject } = message;
+  return `h${host.number} ${messageNames.get(type)} r${from}>r${to} term ${term} at ${index}/${logTerm} commit ${commit} entries ${entries.length}${reject ? " reject" : ""}`;
 }

@@ -14,18 +14,17 @@ import type { Clock } from "../../src/base/clock.ts";
 import type { DocumentShape } from "./document-shape.ts";
 import type { Death, Host } from "./host.ts";
 import { LinkNetwork, addressOf } from "./link-network.ts";
-import type { MessageNetwork } from "./message-network.ts";
+import type { Paths } from "./paths.ts";
 import { PlainPeer } from "./plain-peer.ts";
 import { drawInterval } from "./swarm.ts";
 import type { Trace } from "./trace.ts";
-import type { Packet } from "./transport.ts";
 
 export interface DocumentNetParts {
   readonly time: Clock;
   readonly random: Random;
   readonly trace: Trace;
   readonly hosts: number;
-  readonly network: MessageNetwork<Packet>;
+  readonly network: Paths;
   readonly shape: DocumentShape;
 }
 

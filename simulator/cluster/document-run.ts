@@ -11,10 +11,9 @@ import type { DocumentShape } from "./document-shape.ts";
 import { DocumentWatch } from "./document-watch.ts";
 import { DocumentWorkload } from "./document-workload.ts";
 import type { Death, Host } from "./host.ts";
-import type { MessageNetwork } from "./message-network.ts";
+import type { Paths } from "./paths.ts";
 import type { SimulationError } from "../node-state.ts";
 import type { Trace } from "./trace.ts";
-import type { Packet } from "./transport.ts";
 import { Violation } from "./violation.ts";
 
 /** The drawn shape of the documents, and the source of further draws. */
@@ -28,7 +27,7 @@ export interface DocumentWorld {
   readonly time: Clock;
   readonly trace: Trace;
   readonly machines: readonly Host[];
-  readonly network: MessageNetwork<Packet>;
+  readonly network: Paths;
   pass(ms: number): Promise<void>;
   violate(error: SimulationError): void;
 }

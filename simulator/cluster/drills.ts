@@ -1,5 +1,5 @@
 /**
- * The last phase of a seed with the shipped cluster: its promises in fair weather. A short absence
+ * The last phase of a seed: the cluster's promises in fair weather. A short absence
  * costs no checkpoint and no lease, and a closed connection gives its task back. A killed leader is
  * followed within a second, while the writes of a connection keep their order.
  */
@@ -8,7 +8,8 @@ import { limits } from "../../src/base/limits.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Host } from "./host.ts";
-import { Liveness, submitProbe } from "./liveness.ts";
+import { Liveness } from "./liveness.ts";
+import { submitProbe } from "./probe.ts";
 import { Violation } from "./violation.ts";
 
 const lookEveryMs = 20;
@@ -25,7 +26,8 @@ export class Drills {
   /** Until no lead is handed over any more: no disk has stalled lately, and one node leads all. */
   async settle(): Promise<void> {
     const { directory, machines, swarm } = this.#cluster;
-    if (swarm.faultEveryMs.slowDisk !== undefined) await this.#cluster.pass(limits.walSyncWaryMs);
+    const { slowDisk, strandLeader } = swarm.faultEveryMs;
+    if ((slowDisk ?? strandLeader) !== undefined) await this.#cluster.pass(limits.walSyncWaryMs);
     const knowsAll = ({ node }: Host): boolean =>
       node?.cluster.nodes().filter(({ isUp }) => isUp).length === machines.length;
     await this.#until("all nodes are linked", 20_000, () => machines.every(knowsAll));
@@ -43,14 +45,18 @@ export class Drills {
     if (follower === undefined) return;
     await this.#closedConnection(follower);
     await this.#shortAbsence(leader, follower);
-    if (this.#cluster.swarm.faultEveryMs.rot !== undefined) await this.#damage(follower);
-    if (must(this.#cluster.joined).voters > 1) await this.#failover(leader, follower);
+    const { nemesis, swarm } = this.#cluster;
+    if (swarm.faultEveryMs.rot !== undefined)
+      await this.#damage(follower, () => nemesis.rot(follower));
+    if (swarm.faultEveryMs.wipe !== undefined && this.#cluster.keepsNames)
+      await this.#damage(follower, () => nemesis.wipe(follower));
+    if (this.#cluster.joined.voters > 1) await this.#failover(leader, follower);
   }
 
   /** Among other faults damage is seldom allowed, since it needs all other replicas whole. */
-  async #damage(follower: Host): Promise<void> {
+  async #damage(follower: Host, strike: () => boolean): Promise<void> {
     await this.settle();
-    if (!this.#cluster.nemesis.rot(follower)) return;
+    if (!strike()) return;
     follower.die("kill");
     await new Liveness(this.#cluster).require(() => Promise.resolve());
   }

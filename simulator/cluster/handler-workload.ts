@@ -35,17 +35,14 @@ const jobEveryMs = 150;
 /** Twice the longest back-off. */
 const finishMaxMs = 600_000;
 
-/**
- * A cluster in which every node has a replica of every partition, and keeps it. Leases need the
- * leaders to agree on log time, which they do only over streams.
- */
+/** A cluster in which every node keeps its replicas. */
 export function handlerSwarm(swarm: Swarm): Swarm {
   const hosts = Math.min(swarm.hosts, 3);
   const { rot: _rot, wipe: _wipe, ...faultEveryMs } = swarm.faultEveryMs;
   const kinds = [{ ...kindDefaults, name, number: 1, delayMs, maxRepeats: 0, silenceMs: holdMs }];
   const members = { hosts, replicationFactor: hosts, changeEveryMs: 0 };
   const safetyMs = Math.min(swarm.safetyMs, 30_000);
-  return { ...swarm, ...members, faultEveryMs, kinds, safetyMs, network: "streams" };
+  return { ...swarm, ...members, faultEveryMs, kinds, safetyMs };
 }
 
 export class HandlerWorkload {

@@ -2,7 +2,7 @@
  * One machine of a simulated cluster: a lasting disk, and a process that runs the shipped node.
  * Each death is reported to the cluster, which decides when the next process begins.
  */
-import { AssertionError, assert } from "../../src/base/assert.ts";
+import { AssertionError, assert, must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/clock.ts";
 import type { Environment } from "../../src/base/environment.ts";
 import { TrubaError, errorText, systemErrorCode } from "../../src/base/errors.ts";
@@ -10,8 +10,10 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
 import type { Random } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
+import type { OwnPort } from "../../src/cluster/cluster-parts.ts";
 import type { RaftGroup } from "../../src/log/raft-group.ts";
 import { Node, type NodeOptions } from "../../src/node/node.ts";
+import type { PeerSender } from "../../src/raft/peer-sender.ts";
 import type { Message } from "../../src/raft/vocabulary.ts";
 import { type Operation, operationNumbers } from "../disk-faults.ts";
 import { SimulationError } from "../node-state.ts";
@@ -19,11 +21,11 @@ import { type DiskClock, SimulatedFileSystem } from "../simulated-file-system.ts
 import { type SimulatedHost, SimulatedNetwork } from "../simulated-network.ts";
 import type { Directory } from "./directory.ts";
 import { HostClock } from "./host-clock.ts";
-import type { MessageNetwork } from "./message-network.ts";
+import type { Paths } from "./paths.ts";
 import { type StreamNetwork, addressOf } from "./stream-network.ts";
 import type { Swarm } from "./swarm.ts";
 import type { Trace } from "./trace.ts";
-import { type Packet, Transport } from "./transport.ts";
+import { UnreliableSender } from "./unreliable-sender.ts";
 
 export const dataDirectory = "/srv/data";
 export const diskBytes = 2 ** 40;
@@ -38,9 +40,9 @@ export interface HostWorld {
   readonly trace: Trace;
   readonly swarm: Swarm;
   readonly directory: Directory;
-  readonly network: MessageNetwork<Packet>;
-  /** In the place of the datagrams. */
-  readonly streams: StreamNetwork | undefined;
+  readonly network: Paths;
+  readonly streams: StreamNetwork;
+  readonly keepsNames: boolean;
   readonly upgrades: { maxLevelOf(host: Host): number } | undefined;
   /** A task of the process has run. */
   ranTask(host: Host): void;
@@ -50,7 +52,6 @@ export interface HostWorld {
   died(host: Host): void;
   /** It has an empty disk now. */
   diskReplaced(host: Host): void;
-  checkpointInstalled(): void;
   /** A message of a replica leaves. */
   sent(host: Host, partition: number, message: Message): void;
   /** Something is as it must never be. */
@@ -79,12 +80,8 @@ export class Host {
   /** By so much the clock of the machine was set, over all its processes. */
   #setMs = 0;
   #node: Node | undefined;
-  #transport: Transport | undefined;
   #sockets: SimulatedHost | undefined;
-  /** Partitions whose replica is coming or going. */
-  readonly #following = new Set<number>();
   readonly #pathNumbers = new Map<string, number>();
-  readonly #echoes = new Map<number, Message>();
 
   constructor(number: number, world: HostWorld) {
     this.number = number;
@@ -106,9 +103,9 @@ export class Host {
     return this.#clock;
   }
 
-  /** The replica of a partition that is here; not while it comes or goes. */
+  /** The replica of a partition that is here, once it has started. */
   group(partition: number): RaftGroup | undefined {
-    const group = this.#following.has(partition) ? undefined : this.node?.groups[partition];
+    const group = this.node?.groups[partition];
     return group?.started === true ? group : undefined;
   }
 
@@ -121,7 +118,7 @@ export class Host {
   /** Starts a process, whose node opens as time passes. */
   start(): void {
     assert(this.#state === "down", "a host runs one process at a time");
-    const { time, random, directory, network, trace, swarm } = this.#world;
+    const { time, random, streams, trace, swarm } = this.#world;
     const { wallOffsetMaxMs } = swarm;
     const life = ++this.#life;
     this.#state = "opening";
@@ -134,17 +131,8 @@ export class Host {
       turnMs: swarm.turnMs,
     });
     this.#clock = clock;
-    this.#transport = new Transport({
-      echoes: this.#echoes,
-      host: this.number,
-      clock,
-      network,
-      directory,
-      trace,
-      onInstalled: () => this.#world.checkpointInstalled(),
-      onSend: (partition, message) => this.#world.sent(this, partition, message),
-    });
-    this.#sockets = this.#world.streams?.host(addressOf(this.number).host, clock);
+    const sockets = streams.host(addressOf(this.number).host, clock);
+    this.#sockets = sockets;
     trace.say("host", -1, `h${this.number} starts`);
     const environment: Environment = {
       clock,
@@ -156,13 +144,13 @@ export class Host {
     Node.open(environment, {
       dataDirectory,
       partitions: swarm.partitions,
-      name: `h${this.number}.${this.disks}`,
+      name: `h${this.number}.${this.#world.keepsNames ? 1 : this.disks}`,
       walSegmentBytes: swarm.segmentBytes,
       // More than the nemesis leaves free, so at times only operations that make room are served.
       diskReserveBytes: 2 ** 25,
       kinds: swarm.kinds,
       maxLevel: this.#world.upgrades?.maxLevelOf(this),
-      ...this.#amongOthers(this.#transport),
+      ...this.#amongOthers(sockets),
     }).then(
       (node) => this.#opened(life, node),
       (error: unknown) => this.#failedToOpen(life, error),
@@ -185,9 +173,7 @@ export class Host {
     this.#state = "down";
     this.#life++;
     this.#node = undefined;
-    this.#transport = undefined;
     this.#clock = undefined;
-    this.#following.clear();
     this.files.clearFaults();
     trace.say("host", -1, `h${this.number} down: ${how}`);
     this.#world.died(this);
@@ -209,52 +195,18 @@ export class Host {
     this.#world.diskReplaced(this);
   }
 
-  /** Makes the running node add or remove its replica by the directory, as a restart would. */
-  followDirectory(partition: number): void {
-    const { node } = this;
-    if (node === undefined || this.#following.has(partition)) return;
-    const plan = this.#copyOf(partition);
-    const group = node.groups[partition];
-    if (group?.replica === plan?.bootstrap.replica) return;
-    if (group !== undefined) {
-      const what = `loses its copy r${group.replica}`;
-      this.#tellOutcome(partition, what, node.removeReplica(partition));
-    } else if (plan !== undefined) {
-      const what = `gets a copy r${plan.bootstrap.replica}`;
-      this.#tellOutcome(partition, what, node.addReplica(partition, plan));
-    }
-  }
-
-  #tellOutcome(partition: number, what: string, done: Promise<void>): void {
-    const life = this.#life;
-    this.#following.add(partition);
-    const tell = (text: string): void => {
-      if (life === this.#life) this.#following.delete(partition);
-      this.#world.trace.say("host", partition, `h${this.number} ${what}${text}`);
-    };
-    done.then(
-      () => tell(""),
-      (error: unknown) => tell(`: no, ${errorText(error)}`),
-    );
-  }
-
   /** See `ClusterPort.arrive`. */
   arrive(task: () => void): void {
     if (this.#clock === undefined) task();
     else this.#clock.soon(task);
   }
 
-  deliver(from: number, packet: Packet): void {
-    const transport = this.#transport;
-    this.#clock?.soon(() => transport?.receive(from, packet));
-  }
-
-  #amongOthers(sender: Transport): Partial<NodeOptions> {
+  #amongOthers(network: SimulatedHost): Partial<NodeOptions> {
     const { replicationFactor, deadAfterMs, hosts } = this.#world.swarm;
-    const network = this.#sockets;
-    if (network === undefined)
-      return { replicationFactor, replication: { sender, copy: (id) => this.#copyOf(id) } };
-    const cluster = { version: "1", secret: undefined, admits: () => true, deadAfterMs, network };
+    const advertised = addressOf(this.number);
+    const port: OwnPort = { advertised, listen: (accept) => network.listen(advertised, accept) };
+    const credentials = { version: "1", secret: undefined, admits: () => true };
+    const cluster = { ...credentials, deadAfterMs, network, port };
     if (this.number === 0 && this.disks === 1)
       return { replicationFactor, cluster: { ...cluster, join: [] } };
     const others = Array.from({ length: hosts - 1 }, (_, at) => (this.number + 1 + at) % hosts);
@@ -262,25 +214,28 @@ export class Host {
     return { cluster: { ...cluster, join: isNew ? others.map(addressOf) : [] } };
   }
 
-  /** The shipped transport begins; the world sees its messages as they leave. */
+  /** The node's links begin. The world sees Raft's messages as they leave, before any fault. */
   #listen({ peers }: Node, sockets: SimulatedHost): void {
-    const send = peers.send.bind(peers);
+    const shipped = { send: peers.send.bind(peers), flush: () => peers.flush() };
+    const sender = this.#world.swarm.network === "datagrams" ? this.#unreliable(shipped) : shipped;
     peers.send = (partition, messages) => {
       for (const message of messages) this.#world.sent(this, partition, message);
-      send(partition, messages);
+      sender.send(partition, messages);
     };
     const address = addressOf(this.number);
     void sockets.listen(address, (connection) => connection.bind(peers.accept(connection)));
     this.arrive(() => peers.start({ address, http: undefined }));
   }
 
-  #copyOf(partition: number) {
-    const { directory } = this.#world;
-    const copy = directory.on(partition, this.number);
-    if (copy === undefined) return undefined;
-    const { replica, priority } = copy;
-    const configuration = directory.initial(partition);
-    return { bootstrap: { replica, configuration }, priority };
+  #unreliable(shipped: Required<PeerSender>): PeerSender {
+    const { random, network: paths, directory } = this.#world;
+    return new UnreliableSender(shipped, {
+      clock: must(this.#clock),
+      random,
+      paths,
+      isBlocked: (partition, { to }) =>
+        paths.isBlocked(this.number, directory.copy(partition, to)?.host ?? this.number),
+    });
   }
 
   #opened(life: number, node: Node): void {
@@ -291,14 +246,7 @@ export class Host {
     }
     this.#node = node;
     this.#state = "up";
-    this.#transport?.attach({
-      group: (partition) => (life === this.#life ? this.group(partition) : undefined),
-      exportCheckpoint: (partition) => node.exportCheckpoint(partition),
-      receiveCheckpoint: (partition) => node.receiveCheckpoint(partition),
-      installCheckpoint: (partition, received, message) =>
-        node.installCheckpoint(partition, received, message),
-    });
-    if (this.#sockets !== undefined) this.#listen(node, this.#sockets);
+    this.#listen(node, must(this.#sockets));
     node.onFatal((error) => this.#stoppedItself(life, error));
     this.#world.trace.say("host", -1, `h${this.number} open`);
     this.#world.opened(this);

@@ -1,20 +1,20 @@
 /**
- * The seeds in which the shipped cluster runs itself: nodes join at random moments, and the keeper
- * chooses the voters. The simulator only mirrors the roster into its directory, checks it, breaks
- * connections, and changes the replication factor for no reason.
+ * The shipped cluster runs itself: nodes join at random moments, and the keeper chooses the voters.
+ * The simulator mirrors the roster into its directory, checks it, and breaks connections. As an
+ * operator it changes the replication factor and transfers leadership for no reason.
  */
 import { must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/clock.ts";
 import { type Random, chance, randomBelow } from "../../src/base/random.ts";
-import { type Roster, votersWanted } from "../../src/cluster/roster.ts";
+import { type Roster, memberOf, votersWanted } from "../../src/cluster/roster.ts";
+import type { RaftGroup } from "../../src/log/raft-group.ts";
 import type { Node } from "../../src/node/node.ts";
 import type { Directory } from "./directory.ts";
 import type { Host } from "./host.ts";
-import type { MessageNetwork } from "./message-network.ts";
+import type { Paths } from "./paths.ts";
 import { type StreamNetwork, addressOf } from "./stream-network.ts";
 import { type Swarm, drawInterval, pick } from "./swarm.ts";
 import type { Trace } from "./trace.ts";
-import type { Packet } from "./transport.ts";
 import { Violation } from "./violation.ts";
 
 export interface JoinedWorld {
@@ -24,7 +24,8 @@ export interface JoinedWorld {
   readonly swarm: Swarm;
   readonly directory: Directory;
   readonly machines: readonly Host[];
-  readonly network: MessageNetwork<Packet>;
+  readonly network: Paths;
+  leader(partition: number): RaftGroup | undefined;
   /** A leader has not heard the process on this host for `dead-after`. */
   suspected(host: number): void;
 }
@@ -36,6 +37,8 @@ export class JoinedNodes {
   readonly #streams: StreamNetwork;
   /** By node id. */
   readonly #places = new Map<number, { readonly host: Host; readonly disk: number }>();
+  /** By partition: the newest configuration seen, and the entry that last changed its members. */
+  readonly #configurations = new Map<number, { text: string; index: number; changedAt: number }>();
   #roster: Roster | undefined;
   #isCalm = false;
 
@@ -50,11 +53,17 @@ export class JoinedNodes {
     return Math.min(wanted, (this.#world.machines.length - 1) | 1);
   }
 
+  get hasLeavingMembers(): boolean {
+    return (this.#roster?.leaving?.length ?? 0) > 0;
+  }
+
   start(): void {
     const { changeEveryMs, faultEveryMs, weather } = this.#world.swarm;
     if (weather.loss > 0) this.#every(cutEveryMs, () => this.#cut());
+    if (changeEveryMs === 0) return;
+    this.#every(2 * changeEveryMs, () => this.#transferLeadership());
     // A disk must not be lost while the voters become fewer.
-    if (changeEveryMs > 0 && faultEveryMs.rot === undefined && faultEveryMs.wipe === undefined)
+    if (faultEveryMs.rot === undefined && faultEveryMs.wipe === undefined)
       this.#every(changeEveryMs, () => this.#changeFactor());
   }
 
@@ -77,10 +86,15 @@ export class JoinedNodes {
       node.partitions[0]?.ledTerm
     )
       throw new Violation(0, `P7: h${host.number} is the only voter, and would retire its copy`);
+    for (const partition of this.#world.directory.partitions)
+      this.#noteConfiguration(partition, host.group(partition));
     if (membership.roster.version > (this.#roster?.version ?? 0)) this.#mirror(membership.roster);
   }
 
-  /** Beyond Raft's own conditions: the keeper may give a vote to any learner at any time. */
+  /**
+   * Whether a host may lose its disk within Raft's promises. All replicas must be whole, not only
+   * the voters: the keeper may give a vote to any learner at any time.
+   */
   mayLose(host: Host): boolean {
     const { machines, directory } = this.#world;
     if (host.node?.identity.membership?.isReplaceable !== true) return false;
@@ -88,11 +102,43 @@ export class JoinedNodes {
       !each.doubtful &&
       directory.on(partition, each.number) !== undefined &&
       each.group(partition)?.raft.configuration.voters.length === this.voters;
-    return machines.every((each) => directory.partitions.every((id) => isWhole(each, id)));
+    return directory.partitions.every(
+      (id) => machines.every((each) => isWhole(each, id)) && this.#bearsLoss(id, host),
+    );
+  }
+
+  /** No change of members is pending, and a voter leaves at least two other voters, all whole. */
+  #bearsLoss(partition: number, host: Host): boolean {
+    const { machines, directory } = this.#world;
+    const raft = this.#world.leader(partition)?.raft;
+    if (raft === undefined || !raft.hasCommittedInTerm || raft.isChanging) return false;
+    if (machines.some((each) => (each.group(partition)?.raft.term ?? 0) > raft.term)) return false;
+    const { configuration } = raft;
+    const { changedAt } = must(this.#configurations.get(partition));
+    const voters = configuration.voters.map((id) => must(directory.copy(partition, id)));
+    if (configuration.outgoing.length > 0) return false;
+    if (voters.some(({ state }) => state !== "alive")) return false;
+    // A replica that forgets the configuration in a restart uses the previous one, and may need
+    // its members.
+    const knowing = voters.filter(
+      (voter) => durableCommit(must(machines[voter.host]?.node), partition) >= changedAt,
+    );
+    if (2 * knowing.length <= voters.length) return false;
+    return voters.length >= 3 || voters.every((voter) => voter.host !== host.number);
+  }
+
+  #noteConfiguration(partition: number, group: RaftGroup | undefined): void {
+    const known = this.#configurations.get(partition);
+    if (group === undefined || group.raft.configurationIndex <= (known?.index ?? -1)) return;
+    const { configuration, configurationIndex: index } = group.raft;
+    const text = JSON.stringify(configuration);
+    const changedAt = text === known?.text ? known.changedAt : index;
+    this.#configurations.set(partition, { text, index, changedAt });
   }
 
   #mirror(roster: Roster): void {
     const { directory, trace } = this.#world;
+    const before = this.#roster;
     this.#roster = roster;
     const members = roster.members.map(({ name, replicas }) => `${name} r${replicas.join(",")}`);
     trace.say(
@@ -100,13 +146,19 @@ export class JoinedNodes {
       -1,
       `roster ${roster.version}, factor ${roster.factor}: ${members.join("; ")}`,
     );
+    for (const { node, replicas } of before?.members ?? []) {
+      if (memberOf(roster, node) !== undefined) continue;
+      for (const [partition, replica] of replicas.entries())
+        must(directory.copy(partition, replica)).state = "removed";
+    }
     for (const { node, replicas } of roster.members) {
       const { host, disk } = must(this.#places.get(node));
       for (const [partition, replica] of replicas.entries()) {
         if (directory.copy(partition, replica) !== undefined) continue;
         if (disk === host.disks && directory.on(partition, host.number) !== undefined)
           throw new Violation(partition, `h${host.number} gets r${replica} beside a sound copy`);
-        directory.add(partition, host.number, replica).doubtful = host.doubtful;
+        const state = disk === host.disks ? "alive" : "lost";
+        directory.add({ partition, replica, host: host.number, state, doubtful: host.doubtful });
       }
     }
   }
@@ -134,6 +186,16 @@ export class JoinedNodes {
     if (chance(random, network.weather.loss)) this.#streams.cut(name(), name());
   }
 
+  #transferLeadership(): void {
+    const { random, machines, directory } = this.#world;
+    const host = pick(random, machines);
+    const partition = pick(random, directory.partitions);
+    host.arrive(() => {
+      const group = host.group(partition);
+      if (group?.raft.isVoter === true) group.transferLeadership(group.replica);
+    });
+  }
+
   #changeFactor(): void {
     const { random, machines } = this.#world;
     const host = pick(random, machines);
@@ -149,4 +211,10 @@ export class JoinedNodes {
       this.#every(meanMs, task);
     });
   }
+}
+
+/** The highest index that a node's disk shows as committed: in the log, or by a checkpoint. */
+function durableCommit(node: Node, partition: number): number {
+  const commit = node.wal.group(partition).hardState?.commit ?? 0;
+  return Math.max(commit, node.partitions[partition]?.checkpointer.position ?? 0);
 }

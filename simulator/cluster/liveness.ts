@@ -4,23 +4,19 @@
  * writes taken, all replicas equal.
  */
 import { must } from "../../src/base/assert.ts";
-import type { Outcome } from "../../src/machines/outcome.ts";
 import type { Node } from "../../src/node/node.ts";
-import type { Partition } from "../../src/partition/partition.ts";
 import { roles } from "../../src/raft/vocabulary.ts";
-import { encodeOperation } from "../node-operations.ts";
 import { textOfConfiguration } from "./checks.ts";
 import { Violation } from "./violation.ts";
 import type { Cluster } from "./cluster.ts";
 import { membersOf } from "./directory.ts";
+import { submitProbe } from "./probe.ts";
 
 /** Virtual time that each step may take. */
 const stepMaxMs = 60_000;
 const lookEveryMs = 100;
 /** So long log time is watched. */
 const logTimeMs = 1_000;
-/** A key that no workload uses. */
-const probeKey = "ffffffffffff4fff8fffffffffffffff";
 
 export class Liveness {
   readonly #cluster: Cluster;
@@ -36,7 +32,7 @@ export class Liveness {
   async require(stopWorkload: () => Promise<void>): Promise<void> {
     const cluster = this.#cluster;
     cluster.heal();
-    await this.#until("has a leader", (partition) => cluster.membership.copies.leader(partition));
+    await this.#until("has a leader", (partition) => cluster.leader(partition));
     const stopped = { done: false };
     const stopping = stopWorkload().then(() => {
       stopped.done = true;
@@ -66,10 +62,10 @@ export class Liveness {
 
   /** Log time passes, at 15/16 of real speed at least, also where the wall clock is behind it. */
   async #timeGoesOn(): Promise<void> {
-    const { directory, membership } = this.#cluster;
+    const { directory } = this.#cluster;
     const stamps = (): { term: number | undefined; timestamp: number }[] =>
       directory.partitions.map((partition) => ({
-        term: membership.copies.leader(partition)?.raft.term,
+        term: this.#cluster.leader(partition)?.raft.term,
         timestamp: Math.max(
           ...this.#cluster.machines.map(({ node }) => node?.partitions[partition]?.timestamp ?? 0),
         ),
@@ -118,19 +114,17 @@ export class Liveness {
 
   /** One configuration without lost members, whose replicas hold the same log and state. */
   #isConverged(partition: number): boolean {
-    const { machines, directory, membership } = this.#cluster;
-    const leader = membership.copies.leader(partition)?.raft;
+    const { machines, directory } = this.#cluster;
+    const leader = this.#cluster.leader(partition)?.raft;
     if (leader === undefined || leader.configuration.outgoing.length > 0) return false;
     const states = new Set<string>();
     const members = membersOf(leader.configuration);
-    const { joined } = this.#cluster;
-    if (joined !== undefined) {
-      // A node whose disk was wiped stays a member, without a vote. All others hold the partition.
-      for (const id of leader.configuration.learners)
-        if (directory.copy(partition, id)?.state === "lost") members.delete(id);
-      const isComplete = leader.configuration.voters.length === joined.voters;
-      if (!isComplete || members.size !== machines.length) return false;
-    }
+    // A wiped node stays a member without a vote, unless its host has returned under its name.
+    for (const id of this.#cluster.keepsNames ? [] : leader.configuration.learners)
+      if (directory.copy(partition, id)?.state === "lost") members.delete(id);
+    const isComplete = leader.configuration.voters.length === this.#cluster.joined.voters;
+    if (!isComplete || members.size !== machines.length) return false;
+    if (this.#cluster.joined.hasLeavingMembers) return false;
     for (const id of members) {
       const copy = must(directory.copy(partition, id));
       const host = must(machines[copy.host]);
@@ -150,9 +144,9 @@ export class Liveness {
   }
 
   #describe(partition: number): string {
-    const { machines, directory, membership } = this.#cluster;
+    const { machines, directory } = this.#cluster;
     const lines: string[] = [];
-    const leader = membership.copies.leader(partition);
+    const leader = this.#cluster.leader(partition);
     for (const [id, progress] of leader?.status().progress ?? [])
       lines.push(`  leader r${leader?.replica} on r${id}: ${progress.describe()}`);
     for (const copy of directory.copies(partition)) {
@@ -170,20 +164,6 @@ export class Liveness {
     }
     return lines.join("\n");
   }
-}
-
-/** A write that no workload sees. */
-export function submitProbe(partition: Partition, settled: (outcome: Outcome) => void): void {
-  const operation = {
-    kind: "set",
-    key: probeKey,
-    value: Buffer.from("probe"),
-    condition: "none",
-    version: 0,
-    expiryMs: 0,
-  } as const;
-  encodeOperation(partition.open(), operation, undefined);
-  partition.enqueue({ settle: (_tag, outcome) => settled(outcome) }, 0);
 }
 
 function stateOf(node: Node, partition: number): string {

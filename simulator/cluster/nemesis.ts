@@ -1,22 +1,23 @@
 /**
  * The faults of a run, each at its own random times. None of them may make a promise void: disks
- * are lost or damaged only where the other voters are whole (`Membership.mayLose`); everything else
+ * are lost or damaged only where the other voters are whole (`JoinedNodes.mayLose`); everything else
  * a cluster must bear in any number.
  */
 import { must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/clock.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
 import type { Random } from "../../src/base/random.ts";
+import { roles } from "../../src/raft/vocabulary.ts";
 import { segmentHeaderBytes } from "../../src/wal/format.ts";
 import { readLog } from "../../src/wal/recovery.ts";
 import { segmentFile } from "../../src/wal/segment.ts";
 import { dataDirectory, diskBytes } from "./host.ts";
 import type { Host } from "./host.ts";
-import type { MessageNetwork } from "./message-network.ts";
+import type { Paths } from "./paths.ts";
+import { submitProbe } from "./probe.ts";
 import { drawInterval, faultNames, pick } from "./swarm.ts";
 import type { FaultName, Swarm } from "./swarm.ts";
 import type { Trace } from "./trace.ts";
-import type { Packet } from "./transport.ts";
 
 export interface NemesisWorld {
   readonly time: Clock;
@@ -24,7 +25,7 @@ export interface NemesisWorld {
   readonly trace: Trace;
   readonly swarm: Swarm;
   readonly hosts: readonly Host[];
-  readonly network: MessageNetwork<Packet>;
+  readonly network: Paths;
   /** Whether a disk may go without breaking Raft's promises. */
   mayLose(host: Host): boolean;
   /** Marks the replicas on a host: their disk is gone, or may be damaged. */
@@ -38,6 +39,8 @@ export class Nemesis {
   readonly #world: NemesisWorld;
   readonly #faults: Readonly<Record<FaultName, () => boolean>>;
   #stopped = false;
+  /** The next joint configuration loses its leader. */
+  #awaitsJoint = false;
 
   constructor(world: NemesisWorld) {
     this.#world = world;
@@ -56,9 +59,11 @@ export class Nemesis {
       fullDisk: () => this.#fullDisk(),
       syncError: () => this.#diskError("sync", "EIO"),
       writeError: () => this.#diskError("write", pick(this.#world.random, ["EIO", "ENOSPC"])),
-      wipe: () => this.#wipe(),
+      wipe: () => this.wipe(pick(this.#world.random, this.#world.hosts)),
       checkpoint: () => this.#checkpoint(),
       restart: () => this.#restartAll(),
+      strandLeader: () => this.#strandLeader(),
+      cutJoint: () => (this.#awaitsJoint = true),
     };
   }
 
@@ -72,6 +77,23 @@ export class Nemesis {
   /** No more faults; the caller heals the ongoing ones. */
   stop(): void {
     this.#stopped = true;
+  }
+
+  /** The node of a host may have changed. */
+  look(host: Host): void {
+    if (!this.#awaitsJoint || this.#stopped) return;
+    const { hosts, swarm } = this.#world;
+    for (let partition = 0; partition < swarm.partitions; partition++) {
+      const raft = host.group(partition)?.raft;
+      if (raft?.role !== roles.follower || raft.configuration.outgoing.length === 0) continue;
+      const leader = hosts.find((each) => each.group(partition)?.replica === raft.leader);
+      if (leader === undefined) continue;
+      // A joint configuration lasts one round trip, so a fault at a random time seldom meets it.
+      this.#awaitsJoint = false;
+      this.#silence(leader);
+      this.#say(`h${leader.number} is not heard, in a joint configuration`);
+      return;
+    }
   }
 
   #plan(name: FaultName, everyMs: number): void {
@@ -110,6 +132,35 @@ export class Nemesis {
     }
     this.#later(1_500, () => network.unblockAll());
     return this.#say(`partition: h${[...side].join(" h")} | rest${oneWay ? ", one way" : ""}`);
+  }
+
+  /** Nothing that the host sends arrives for a while. It still hears the others. */
+  #silence({ number }: Host): void {
+    const { hosts, network } = this.#world;
+    for (const other of hosts) if (other.number !== number) network.block(number, other.number);
+    this.#later(1_500, () => network.unblockAll());
+  }
+
+  /**
+   * A leader's disk stalls while nobody hears it. Its successor then replaces entries whose writes
+   * are still in flight.
+   */
+  #strandLeader(): boolean {
+    const { hosts, random, swarm } = this.#world;
+    const id = randomBelow(random, swarm.partitions);
+    const host = hosts.find((each) => each.group(id)?.raft.role === roles.leader);
+    if (host === undefined || hosts.length < 3) return false;
+    this.#silence(host);
+    this.#slowDown(host, 500);
+    const write = (): void => {
+      const partition = host.node?.partitions[id];
+      if (partition !== undefined && partition.admit() === undefined)
+        submitProbe(partition, () => {});
+    };
+    // The node makes the first write synchronously, and only later ones in the background.
+    host.arrive(write);
+    host.clock?.after(10, write);
+    return this.#say(`h${host.number} leads partition ${id} unheard, on a stalled disk`);
   }
 
   /** One host alone, each by a coin, or a minority. */
@@ -200,8 +251,12 @@ export class Nemesis {
   }
 
   #slowDisk(): boolean {
-    const host = pick(this.#world.random, this.#world.hosts);
-    host.slowness = pick(this.#world.random, [20, 100, 500]);
+    const { random, hosts } = this.#world;
+    return this.#slowDown(pick(random, hosts), pick(random, [20, 100, 500]));
+  }
+
+  #slowDown(host: Host, slowness: number): boolean {
+    host.slowness = slowness;
     this.#later(2_000, () => {
       host.slowness = 1;
     });
@@ -233,9 +288,8 @@ export class Nemesis {
     return this.#say(`${on} error ${code} at ${path.source} on h${host.number}`);
   }
 
-  #wipe(): boolean {
-    const { random, hosts } = this.#world;
-    const host = pick(random, hosts);
+  /** The host returns with an empty disk, unless the cluster cannot do without its data. */
+  wipe(host: Host): boolean {
     if (!this.#world.mayLose(host)) return false;
     this.#say(`h${host.number} loses its disk`);
     host.die("kill");
@@ -244,8 +298,10 @@ export class Nemesis {
     return true;
   }
 
-  /** Flips bits in old data. The process ends soon after, and its successor must notice. */
-  /** Flips bits in a file of the host, unless the cluster cannot do without it. */
+  /**
+   * Flips bits in old data of the host, unless the cluster cannot do without it. The process ends
+   * soon after, and its successor must notice.
+   */
   rot(host: Host | undefined): boolean {
     const { random } = this.#world;
     if (host === undefined || !this.#world.mayLose(host)) return false;

@@ -58,7 +58,7 @@ export interface RunOptions {
   readonly attempts?: boolean | undefined;
   /** In the place of the network that the seed draws. */
   readonly network?: Swarm["network"] | undefined;
-  /** Forces backups into the run, and over streams a rolling upgrade. Default: every fourth seed. */
+  /** Forces backups and a rolling upgrade into the run. Default: every fourth seed. */
   readonly lifecycle?: boolean | undefined;
   /** Forces documents into the run. */
   readonly documents?: boolean | undefined;
@@ -133,7 +133,7 @@ async function runSwarm(
     hash: trace.hash,
     events: trace.events,
     virtualMs: time.monotonicMs(),
-    messages: cluster.network.sent,
+    messages: cluster.messages,
     deaths: cluster.deaths,
     elections: cluster.checks.elections,
     snapshots: cluster.checkpointsInstalled,
@@ -158,11 +158,11 @@ async function play(cluster: Cluster, workload: Workload, backups?: Backups): Pr
   backups?.stop();
   await new Liveness(cluster).require(() => workload.stop());
   await cluster.documents?.require();
-  const drills = cluster.joined && new Drills(cluster);
-  await drills?.settle();
+  const drills = new Drills(cluster);
+  await drills.settle();
   await new Steadiness(cluster).require();
   const { undecided } = workload.check();
-  await drills?.require();
+  await drills.require();
   await cluster.documents?.drill();
   await backups?.require();
   return undecided;

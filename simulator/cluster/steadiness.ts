@@ -99,9 +99,9 @@ export class Steadiness {
   }
 
   #reigns(): Reign[] {
-    const { directory, membership } = this.#cluster;
+    const { directory } = this.#cluster;
     return directory.partitions.flatMap((partition) => {
-      const group = membership.copies.leader(partition);
+      const group = this.#cluster.leader(partition);
       if (group === undefined) return [];
       const { host } = must(directory.copy(partition, group.replica));
       return [{ partition, leader: host, term: group.raft.term }];
@@ -126,8 +126,8 @@ export class Steadiness {
 
   /** The hosts of the voters. */
   #voters(partition: number): number[] {
-    const { directory, membership } = this.#cluster;
-    const leader = membership.copies.leader(partition);
+    const { directory } = this.#cluster;
+    const leader = this.#cluster.leader(partition);
     const voters = leader?.raft.configuration.voters ?? [];
     return voters.map((id) => must(directory.copy(partition, id)).host);
   }

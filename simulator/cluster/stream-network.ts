@@ -1,23 +1,21 @@
 /**
- * The network of the seeds that run the shipped transport: TCP between the hosts. The weather and
- * the blocked or clogged paths are those of the datagrams; here bytes wait instead of being lost,
- * and loss breaks connections.
+ * TCP between the hosts of a simulated cluster. On a blocked or clogged path bytes wait instead of
+ * being lost.
  */
 import type { Clock } from "../../src/base/clock.ts";
 import type { Address } from "../../src/base/network.ts";
 import type { Random } from "../../src/base/random.ts";
 import type { Lane } from "../lane.ts";
 import { SimulatedNetwork } from "../simulated-network.ts";
-import type { MessageNetwork } from "./message-network.ts";
-import type { Packet } from "./transport.ts";
+import type { Paths } from "./paths.ts";
 
 const retransmitMs = 50;
 
 export class StreamNetwork extends SimulatedNetwork {
-  readonly #paths: MessageNetwork<Packet>;
+  readonly #paths: Paths;
   #retries = false;
 
-  constructor(clock: Clock, random: Random, paths: MessageNetwork<Packet>) {
+  constructor(clock: Clock, random: Random, paths: Paths) {
     super({ clock, random, splitProbability: 0.1, windowBytes: 1_048_576 });
     this.#paths = paths;
   }

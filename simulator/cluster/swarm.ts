@@ -5,7 +5,7 @@
 import { must } from "../../src/base/assert.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
 import type { Random } from "../../src/base/random.ts";
-import type { Weather } from "./message-network.ts";
+import type { Weather } from "./paths.ts";
 import type { KindSettings } from "../../src/machines/sessions/kinds.ts";
 import type { RecordShape } from "./record-shape.ts";
 import { drawKinds } from "./session-shape.ts";
@@ -29,20 +29,23 @@ export const faultNames = [
   "checkpoint",
   "restart",
   "setClock",
+  "strandLeader",
+  "cutJoint",
 ] as const;
 export type FaultName = (typeof faultNames)[number];
 
 export interface Swarm {
   /**
-   * `datagrams`: messages are lost, doubled and reordered, and the simulator's operator moves
-   * replicas. `streams`: the shipped transport and roster, over TCP.
+   * The shipped links run over TCP in both. With `datagrams` the weather also drops, duplicates and
+   * reorders Raft's messages.
    */
   readonly network: "datagrams" | "streams";
-  /** Of `streams`. */
   readonly deadAfterMs: number;
+  /** A wiped host returns under its old name, where the cluster is at feature level 2. */
+  readonly keepsNames: boolean;
   readonly hosts: number;
   readonly partitions: number;
-  /** Voters of each partition at the start. */
+  /** At the start. */
   readonly replicationFactor: number;
   /** Small segments fill soon, and bound the clients' requests: see {@link recordLimits}. */
   readonly segmentBytes: number;
@@ -55,10 +58,8 @@ export interface Swarm {
   readonly diskMs: number;
   /** Mean time between two faults of a kind in the cluster. Absent kinds never happen. */
   readonly faultEveryMs: Readonly<Partial<Record<FaultName, number>>>;
-  /** Mean time between needless changes of members; 0 = only lost replicas are replaced. */
+  /** Mean time between needless changes of the replication factor or the leader; 0 = none. */
   readonly changeEveryMs: number;
-  /** The operator does not await its earlier changes. */
-  readonly hasty: boolean;
   /** Mean time of a process that is down. */
   readonly downMs: number;
   readonly wallOffsetMaxMs: number;
@@ -92,15 +93,20 @@ const ranges: Readonly<
   checkpoint: { share: 0.8, every: [100, 2_000] },
   restart: { share: 0.3, every: [1_500, 8_000] },
   setClock: { share: 0.25, every: [2_000, 20_000] },
+  strandLeader: { share: 0.2, every: [1_500, 8_000] },
+  cutJoint: { share: 0.3, every: [100, 2_000] },
 };
+
+const replicasMaxCount = 10;
 
 /** `sizes` is a second generator, so that its draws do not change a seed's faults. */
 export function drawSwarm(random: Random, sizes: Random, network?: Swarm["network"]): Swarm {
-  const hosts = pick(random, [1, 2, 3, 3, 3, 4, 4, 5, 5, 6, 7]);
+  const hosts = pick(random, [1, 1, 2, 3, 3, 3, 3, 3, 3, 4, 4, 4, 5, 5, 6, 7]);
   const replicationFactor = Math.min(hosts, pick(random, [1, 2, 2, 3, 3, 3, 4, 5]));
   const swarm = {
     hosts,
-    partitions: pick(random, [1, 1, 2, 3]),
+    // Every host holds every partition, and a second of the run costs by the number of replicas.
+    partitions: Math.min(pick(random, [1, 1, 2, 3]), Math.floor(replicasMaxCount / hosts)),
     replicationFactor,
     segmentBytes: pick(random, [32_768, 262_144, 4_194_304]),
     weather: drawWeather(random),
@@ -109,17 +115,16 @@ export function drawSwarm(random: Random, sizes: Random, network?: Swarm["networ
     diskMs: pick(random, [0, 0, 0.2, 1, 4]),
     faultEveryMs: { ...drawFaults(random), ...drawFaults(sizes, ["setClock"]) },
     changeEveryMs: hosts > 1 && chance(random, 0.6) ? logarithmic(random, 200, 5_000) : 0,
-    hasty: chance(random, 0.25),
     downMs: logarithmic(random, 100, 3_000),
     wallOffsetMaxMs: pick(random, [0, 100, 5_000]),
     safetyMs: Math.round(logarithmic(random, 8_000, 80_000)),
     kinds: drawKinds(random),
     network: pick(sizes, ["datagrams", "streams"] as const),
     deadAfterMs: pick(sizes, [2_000, 4_000, 10_000]),
+    keepsNames: chance(sizes, 0.5),
   };
   swarm.network = network ?? swarm.network;
-  // There every host holds every partition, so a second costs several times as much.
-  if (swarm.network === "streams") swarm.safetyMs = 4_000 + Math.round(swarm.safetyMs / hosts);
+  swarm.safetyMs = 4_000 + Math.round(swarm.safetyMs / hosts);
   return swarm;
 }
 

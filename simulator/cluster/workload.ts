@@ -129,7 +129,9 @@ export class Workload {
       return { number: index + 1, client: new Client(surroundings, own), random: own };
     });
     const { oracle } = cluster;
-    const everyMs = this.shape.watchEveryMs;
+    // Each replica asks, and its leader asks all the others.
+    const replicas = cluster.hosts.length * cluster.partitions;
+    const everyMs = this.shape.watchEveryMs * Math.max(1, replicas / 3);
     if (oracle !== undefined && everyMs > 0)
       this.#watch = new ReadWatch({ clock, cluster, oracle, lives: this.#lives, everyMs });
     const patient = { ...this.shape, loss: 0, loyalty: 0, timeoutMs: lastTimeoutMs };

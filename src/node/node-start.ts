@@ -22,7 +22,7 @@ import {
 } from "./identity.ts";
 import { identify } from "./joining.ts";
 import type { MemoryOptions } from "./memory-budget.ts";
-import { type ReplicaPlan, type Replication, memberReplica, soleReplica } from "./replication.ts";
+import { type ReplicaPlan, memberReplica, soleReplica } from "./replication.ts";
 import { type OpenedStore, type StoreOptions, openStore } from "./store/store-start.ts";
 
 export interface DocumentOptions {
@@ -54,8 +54,6 @@ export interface NodeOptions extends BootstrapOptions {
   readonly cluster?: ClusterOptions | undefined;
   /** The log is in a database, and the directory is a cache. Then there is no `cluster`. */
   readonly log?: StoreOptions | undefined;
-  /** Replicas and their transport by the caller, in the place of a cluster: for the simulator. */
-  readonly replication?: Replication | undefined;
   /** A lower feature level than this version supports: the simulator's older version. */
   readonly maxLevel?: number | undefined;
 }
@@ -180,8 +178,7 @@ async function openWritable(
       (await openStore(environment, { ...options, ...ownBuild(options) }, options.log));
     const cluster = options.cluster && { ...options.cluster, ...ownBuild(options) };
     const stored = store?.identity ?? (await identify(environment, { ...options, cluster }));
-    const mayRetire =
-      options.replication !== undefined || stored.membership?.isReplaceable === true;
+    const mayRetire = stored.membership?.isReplaceable === true;
     if (isConfirmed(files, path)) mustHoldLog(files, path);
     await disk.openStores(stored.partitions, mayRetire || store !== undefined);
     if (store !== undefined) await disk.dropDamaged(damage);
@@ -190,7 +187,7 @@ async function openWritable(
     const identity = confirmIdentity(files, path, stored);
     let plans: (ReplicaPlan | undefined)[] = Array.from(
       { length: identity.partitions },
-      (_, partition) => planOf(partition, stored, options),
+      (_, partition) => planOf(partition, stored),
     );
     if (mayRetire || stored.membership !== undefined) {
       const damaged = new Map([...wal.damaged, ...damage]);
@@ -227,10 +224,8 @@ async function openWritable(
 function planOf(
   partition: number,
   { membership, nodeId, log }: StoredIdentity,
-  { replication }: NodeOptions,
 ): ReplicaPlan | undefined {
   if (log !== undefined) return undefined;
-  if (replication !== undefined) return replication.copy(partition);
   if (membership === undefined) return soleReplica;
   const { members } = membership.roster;
   const order = members.findIndex(({ node }) => node === nodeId);

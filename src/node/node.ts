@@ -46,7 +46,6 @@ import { StoreEngine } from "./store/store-engine.ts";
 import { type TurningNode, Turns } from "./turns.ts";
 
 export type { NodeOptions } from "./node-start.ts";
-export type { ReplicaPlan, RetiredReplica } from "./replication.ts";
 
 export class Node {
   readonly identity: Identity;
@@ -89,8 +88,7 @@ export class Node {
     const plans = [...directory.plans];
     this.#environment = environment;
     this.#directory = directory;
-    this.#replicated =
-      (options.replication ?? directory.identity.membership ?? store) !== undefined;
+    this.#replicated = (directory.identity.membership ?? store) !== undefined;
     this.identity = directory.identity;
     this.build = ownBuild(options);
     this.wal = wal;
@@ -115,7 +113,7 @@ export class Node {
       wal,
       entryMaxBytes: directory.entryMaxBytes,
       random,
-      sender: options.replication?.sender ?? this.peers,
+      sender: this.peers,
       keepsLog: () => this.peers.keepsLog,
       stamp: (batch, isOwn) => {
         if (!isOwn || !isStamped(batch)) stampBatch(batch, logClock.now());
@@ -140,10 +138,7 @@ export class Node {
         run: this.run,
         kinds: options.kinds,
         targetLevel: () => this.cluster.level,
-        watch:
-          options.replication === undefined
-            ? (this.store?.nodes ?? this.peers)
-            : options.replication.watch,
+        watch: this.store?.nodes ?? this.peers,
         idRoom,
         wake,
         onNotice: (owner, notice) => this.requests.owners.tell(owner, notice),

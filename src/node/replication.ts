@@ -1,7 +1,5 @@
-/** A node's settings for partitions that have replicas on other nodes too. */
+/** The replicas that a node is to have, and those that it has retired. */
 import type { ReplicaIdentity } from "../log/raft-group.ts";
-import type { NodeWatch } from "../partition/silence.ts";
-import type { PeerSender } from "../raft/peer-sender.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
 
 /** One replica that a node is to have. */
@@ -10,14 +8,6 @@ export interface ReplicaPlan {
   readonly bootstrap: ReplicaIdentity;
   /** 0 = campaigns first. */
   readonly priority: number;
-}
-
-export interface Replication {
-  readonly sender: PeerSender;
-  /** Detects dead nodes, to release their clients' holdings; absent: only their restart does. */
-  readonly watch?: NodeWatch;
-  /** The replica that this node is to have; `undefined` = none, and any on disk is removed. */
-  copy(partition: number): ReplicaPlan | undefined;
 }
 
 /** A replica that is gone from here for good (P7): a new one, under another id, must replace it. */

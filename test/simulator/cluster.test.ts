@@ -2,104 +2,83 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { type Message, messageTypes } from "../../src/raft/vocabulary.ts";
 import { Cluster } from "../../simulator/cluster/cluster.ts";
 import { HostClock } from "../../simulator/cluster/host-clock.ts";
-import { MessageNetwork, fairWeather } from "../../simulator/cluster/message-network.ts";
-import type { Weather } from "../../simulator/cluster/message-network.ts";
+import { Paths, type Weather, fairWeather } from "../../simulator/cluster/paths.ts";
 import { runSeed } from "../../simulator/cluster/run.ts";
 import { drawSwarm } from "../../simulator/cluster/swarm.ts";
 import { Trace } from "../../simulator/cluster/trace.ts";
+import { UnreliableSender } from "../../simulator/cluster/unreliable-sender.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
+import { messageOf } from "../raft/cores.ts";
 
-interface Arrival {
-  readonly packet: number;
-  readonly atMs: number;
-}
-
-/** A network of three hosts, and the arrivals at host 1. */
-function newNetwork(weather: Partial<Weather> = {}, seed = 1) {
+/** A sender from host 0 to host 1, and the indexes of the messages that it has passed on. */
+function newSender(weather: Partial<Weather> = {}) {
   const clock = new SimulatedClock();
-  const arrivals: Arrival[] = [];
-  const network = new MessageNetwork<number>({
-    clock,
-    random: new SeededRandom(seed),
-    hosts: 3,
-    weather: { ...fairWeather, ...weather },
-    trace: new Trace(() => clock.monotonicMs()),
-    deliver: (to, _from, packet) => {
-      if (to === 1) arrivals.push({ packet, atMs: clock.monotonicMs() });
-    },
-  });
-  const send = (count: number): void => {
-    for (let packet = 0; packet < count; packet++) network.send(0, 1, packet, 0);
+  const paths = new Paths(clock, { hosts: 2, weather: { ...fairWeather, ...weather } });
+  const passed: number[] = [];
+  const sender = new UnreliableSender(
+    { send: (_, messages) => passed.push(...messages.map(({ index }) => index)), flush: () => {} },
+    { clock, random: new SeededRandom(1), paths, isBlocked: () => paths.isBlocked(0, 1) },
+  );
+  const send = (count: number, type: Message["type"] = messageTypes.append): void => {
+    for (let index = 0; index < count; index++)
+      sender.send(0, [messageOf({ type, from: 1, to: 2, term: 1, index })]);
   };
-  return { clock, network, arrivals, send };
+  return { clock, paths, passed, send };
 }
 
-function packetsOf(arrivals: readonly Arrival[]): number[] {
-  return arrivals.map(({ packet }) => packet);
-}
-
-suite("the datagram network of a cluster", () => {
-  test("in fair weather everything arrives once, in order, after a delay", () => {
-    const { clock, arrivals, send } = newNetwork();
+suite("the faults of Raft's messages", () => {
+  test("in fair weather every message passes at once, once and in order", () => {
+    const { clock, passed, send } = newSender();
+    const all = Array.from({ length: 50 }, (_, index) => index);
     send(50);
-    assert.equal(arrivals.length, 0);
-    clock.advance(100);
-    assert.deepEqual(
-      packetsOf(arrivals),
-      Array.from({ length: 50 }, (_, packet) => packet),
-    );
-    assert.ok(arrivals.every(({ atMs }) => atMs >= fairWeather.delayMinMs));
+    assert.deepEqual(passed, all);
+    clock.advance(10_000);
+    assert.deepEqual(passed, all);
   });
 
-  test("loss loses and duplication doubles about as many as the weather says", () => {
-    const { clock, arrivals, send } = newNetwork({ loss: 0.3, duplication: 0.5 });
+  test("about as many are dropped and duplicated as the weather says", () => {
+    const { clock, passed, send } = newSender({ loss: 0.3, duplication: 0.5 });
     send(10_000);
     clock.advance(10_000);
-    const different = new Set(packetsOf(arrivals)).size;
+    const different = new Set(passed).size;
     assert.ok(different > 6_700 && different < 7_300, `${different} of 10000 arrived`);
-    const doubled = arrivals.length - different;
+    const doubled = passed.length - different;
     assert.ok(doubled > different * 0.45 && doubled < different * 0.55, `${doubled} came twice`);
   });
 
-  test("only where the weather says so a packet overtakes another", () => {
+  test("a message overtakes another only if the weather reorders", () => {
     for (const reorders of [false, true]) {
-      const { clock, arrivals, send } = newNetwork({ delayMeanMs: 10, reorders });
+      const { clock, passed, send } = newSender({ delayMeanMs: 10, reorders });
       send(100);
       clock.advance(1_000);
-      const found = packetsOf(arrivals);
-      const sorted = found.toSorted((a, b) => a - b);
-      if (reorders) assert.notDeepEqual(found, sorted);
-      else assert.deepEqual(found, sorted);
+      const sorted = passed.toSorted((a, b) => a - b);
+      assert.equal(sorted.length, 100);
+      if (reorders) assert.notDeepEqual(passed, sorted);
+      else assert.deepEqual(passed, sorted);
     }
   });
 
-  test("a blocked way loses in its direction, also what is under way; healing lets pass", () => {
-    const { clock, network, arrivals, send } = newNetwork();
-    send(1);
-    network.block(0, 1);
-    clock.advance(100);
+  test("a blocked path drops all but snapshot messages, until it is healed", () => {
+    const { paths, passed, send } = newSender();
+    paths.block(0, 1);
+    send(3);
+    assert.equal(passed.length, 0);
+    send(1, messageTypes.snapshot);
+    paths.heal();
     send(2);
-    clock.advance(100);
-    assert.deepEqual(arrivals, []);
-    network.send(2, 1, 77, 0);
-    clock.advance(100);
-    assert.deepEqual(packetsOf(arrivals), [77]);
-    network.heal();
-    send(1);
-    clock.advance(100);
-    assert.deepEqual(packetsOf(arrivals), [77, 0]);
+    assert.deepEqual(passed, [0, 0, 1]);
   });
 
-  test("a clogged way holds what is sent until it is free", () => {
-    const { clock, network, arrivals, send } = newNetwork();
-    network.clog(0, 1, 500);
-    send(3);
+  test("a clogged path is held in one direction, until its time is over", () => {
+    const { clock, paths } = newSender();
+    paths.clog(0, 1, 500);
     clock.advance(499);
-    assert.deepEqual(arrivals, []);
-    clock.advance(100);
-    assert.deepEqual(packetsOf(arrivals), [0, 1, 2]);
+    assert.deepEqual([paths.isHeld(0, 1), paths.isHeld(1, 0)], [true, false]);
+    clock.advance(1);
+    assert.equal(paths.isHeld(0, 1), false);
   });
 });
 
@@ -242,7 +221,7 @@ suite("the runs of a cluster", () => {
       hosts.add(swarm.hosts);
       assert.ok(swarm.replicationFactor <= swarm.hosts, `seed ${seed}`);
     }
-    assert.equal(faults.size, 17);
+    assert.equal(faults.size, 19);
     assert.deepEqual(
       [...hosts].toSorted((a, b) => a - b),
       [1, 2, 3, 4, 5, 6, 7],
