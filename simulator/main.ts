@@ -13,6 +13,7 @@
  *     npm run simulate -- --store --seeds 50        nodes on one database, in the place of Raft
  *
  * Exits with code 1 at the first violation, and prints it with its replay command and last events.
+ * `--brief` leaves out those events, which cost a second run of the seed.
  */
 import { parseArgs } from "node:util";
 import { SystemClock } from "../src/base/system-clock.ts";
@@ -39,6 +40,7 @@ const { values } = parseArgs({
     minutes: { type: "string" },
     network: { type: "string" },
     trace: { type: "boolean", default: false },
+    brief: { type: "boolean", default: false },
     handlers: { type: "boolean", default: false },
     attempts: { type: "boolean", default: false },
     lifecycle: { type: "boolean", default: false },
@@ -131,6 +133,10 @@ async function tellViolation({ seed, hash, violation }: SeedReport | StoreReport
   const text = violation?.text ?? "";
   const partition = violation?.partition ?? -1;
   console.log(`violation: ${text}`);
+  if (values.brief) {
+    console.log(`again: npm run simulate -- --seed ${seed} --seeds 1${wanted}`);
+    return;
+  }
   const lines: string[] = [];
   let healedAt = Infinity;
   const again = await run(seed, {

@@ -4,7 +4,10 @@
  *
  *     npm run mutants                        all of them, two at a time
  *     npm run mutants -- --only 'aba|^store' --seeds 500 --jobs 1
- *     npm run mutants -- --write             and puts the table into docs/inside/simulator.md
+ *     npm run mutants -- --write             and updates their rows in docs/inside/simulator.md
+ *
+ * The table there names a seed that has caught each mutant, and that seed is played first. Each
+ * row is written as soon as it is known, so a run can be split with `--only`, or ended early.
  *
  * The first word of a name chooses the kind of run: see {@link modes}. A `postgres-` mutant is in
  * the SQL or its driver, and must fail the tests on a real database.
@@ -24,19 +27,21 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { build } from "esbuild";
 import { SystemClock } from "../src/base/system-clock.ts";
 import { type Mutant, applyMutant, parseMutant } from "./mutation.ts";
 
 interface Verdict {
   readonly mutant: Mutant;
-  /** How many seeds it took; `undefined` when it was not caught. */
-  readonly seeds: number | undefined;
+  /** The seed that caught it, if any. */
+  readonly seed: number | undefined;
   readonly caughtBy: string;
 }
 
 const root = join(import.meta.dirname, "..");
 const folder = join(import.meta.dirname, "mutants");
 const document = join(root, "docs", "inside", "simulator.md");
+const bundle = "simulate.mjs";
 const tableStart = "<!-- mutants -->";
 const tableEnd = "<!-- /mutants -->";
 
@@ -49,16 +54,15 @@ const { values } = parseArgs({
     write: { type: "boolean", default: false },
   },
 });
-const firstSeed = Number(values.seed);
 
 /** Flags of the simulator, by the first word of a mutant's name. */
 const modes: Readonly<Record<string, readonly string[]>> = {
   attempts: ["--attempts"],
-  backup: ["--network", "streams", "--lifecycle"],
-  level: ["--network", "streams", "--lifecycle"],
-  restore: ["--network", "streams", "--lifecycle", "--documents"],
+  backup: ["--lifecycle"],
+  level: ["--lifecycle"],
+  restore: ["--lifecycle", "--documents"],
   cluster: ["--network", "streams"],
-  document: ["--network", "datagrams", "--documents"],
+  document: ["--documents"],
   handler: ["--handlers"],
   store: ["--store"],
 };
@@ -70,14 +74,14 @@ const onBoth = new Set([
   "read-without-barrier",
 ]);
 
-const mutants = readdirSync(folder)
+const all = readdirSync(folder)
   .filter((name) => name.endsWith(".patch"))
   .sort()
   .map((name) => parseMutant(name.slice(0, -6), readFileSync(join(folder, name), "utf8")))
   .flatMap((mutant) =>
     onBoth.has(mutant.name) ? [mutant, { ...mutant, name: `store-${mutant.name}` }] : mutant,
-  )
-  .filter(({ name }) => new RegExp(values.only).test(name));
+  );
+const mutants = all.filter(({ name }) => new RegExp(values.only).test(name));
 
 const verdicts = new Map<string, Verdict>();
 const queue = [...mutants];
@@ -85,8 +89,7 @@ const clock = new SystemClock();
 const startedMs = clock.monotonicMs();
 await Promise.all(Array.from({ length: Number(values.jobs) }, work));
 const ordered = mutants.flatMap(({ name }) => verdicts.get(name) ?? []);
-const missed = ordered.filter(({ seeds }) => seeds === undefined);
-if (values.write) writeTable(ordered);
+const missed = ordered.filter(({ seed }) => seed === undefined);
 console.log(
   `${ordered.length} mutants, ${missed.length} not caught, ${((clock.monotonicMs() - startedMs) / 1_000).toFixed(0)} s`,
 );
@@ -94,11 +97,14 @@ if (missed.length > 0) process.exitCode = 1;
 
 async function work(): Promise<void> {
   for (let mutant = queue.shift(); mutant !== undefined; mutant = queue.shift()) {
+    const beganMs = clock.monotonicMs();
     const verdict = await judge(mutant);
     verdicts.set(mutant.name, verdict);
-    const { seeds, caughtBy } = verdict;
-    const result = seeds === undefined ? `NOT CAUGHT: ${caughtBy}` : `seed ${seeds}: ${caughtBy}`;
-    console.log(`${mutant.name.padEnd(32)} ${result}`);
+    if (values.write) writeRow(verdict);
+    const { seed, caughtBy } = verdict;
+    const seconds = ((clock.monotonicMs() - beganMs) / 1_000).toFixed(0).padStart(4);
+    const result = seed === undefined ? `NOT CAUGHT: ${caughtBy}` : `seed ${seed}: ${caughtBy}`;
+    console.log(`${mutant.name.padEnd(32)} ${seconds} s  ${result}`);
   }
 }
 
@@ -111,31 +117,39 @@ async function judge(mutant: Mutant): Promise<Verdict> {
     try {
       applyMutant(mutant, copy);
     } catch (error) {
-      return { mutant, seeds: undefined, caughtBy: String(error) };
+      return { mutant, seed: undefined, caughtBy: String(error) };
     }
-    return await (mutant.name.startsWith("postgres-") ? runTests : play)(mutant, copy);
+    return await (mutant.name.startsWith("postgres-") ? runTests : simulate)(mutant, copy);
   } finally {
     rmSync(copy, { recursive: true });
   }
 }
 
-function play(mutant: Mutant, directory: string): Promise<Verdict> {
+async function simulate(mutant: Mutant, directory: string): Promise<Verdict> {
+  // A bundle starts much sooner than a fresh copy of the source under tsx.
+  await build({
+    entryPoints: [join(directory, "simulator", "main.ts")],
+    outfile: join(directory, bundle),
+    bundle: true,
+    format: "esm",
+    platform: "node",
+    packages: "external",
+  });
+  const known = /^\d+$/.exec(readRows().get(mutant.name)?.split(" | ")[2] ?? "")?.[0];
+  if (known !== undefined && known !== values.seed) {
+    const verdict = await play(mutant, directory, ["--seed", known]);
+    if (verdict.seed !== undefined) return verdict;
+  }
+  return play(mutant, directory, ["--seed", values.seed, "--seeds", values.seeds]);
+}
+
+function play(mutant: Mutant, cwd: string, seeds: readonly string[]): Promise<Verdict> {
   const mode = modes[mutant.name.replace(/-.*/, "")] ?? ["--network", "datagrams"];
   return new Promise((resolve, reject) => {
-    const child = spawn(
-      process.execPath,
-      [
-        "--import",
-        "tsx",
-        "simulator/main.ts",
-        "--seed",
-        values.seed,
-        "--seeds",
-        values.seeds,
-        ...mode,
-      ],
-      { cwd: directory, stdio: ["ignore", "pipe", "pipe"] },
-    );
+    const child = spawn(process.execPath, [bundle, ...seeds, ...mode, "--brief"], {
+      cwd,
+      stdio: ["ignore", "pipe", "pipe"],
+    });
     let output = "";
     child.stdout.on("data", (chunk: Buffer) => (output += chunk.toString()));
     child.stderr.on("data", (chunk: Buffer) => (output += chunk.toString()));
@@ -144,9 +158,9 @@ function play(mutant: Mutant, directory: string): Promise<Verdict> {
       const violation = /^violation: (.*)$/m.exec(output)?.[1];
       const seed = /--seed (\d+) --seeds 1/.exec(output)?.[1];
       if (violation !== undefined && seed !== undefined)
-        resolve({ mutant, seeds: Number(seed) - firstSeed + 1, caughtBy: violation });
-      else if (code === 0) resolve({ mutant, seeds: undefined, caughtBy: "all seeds passed" });
-      else resolve({ mutant, seeds: undefined, caughtBy: `the run broke: ${output.slice(-400)}` });
+        resolve({ mutant, seed: Number(seed), caughtBy: violation });
+      else if (code === 0) resolve({ mutant, seed: undefined, caughtBy: "all seeds passed" });
+      else resolve({ mutant, seed: undefined, caughtBy: `the run broke: ${output.slice(-400)}` });
     });
   });
 }
@@ -157,19 +171,31 @@ function runTests(mutant: Mutant, cwd: string): Promise<Verdict> {
   return new Promise((resolve) => {
     execFile(process.execPath, args, { cwd }, (_error, output) => {
       const failed = /not ok \d+ - (.*)/.exec(output)?.[1];
-      if (failed !== undefined) resolve({ mutant, seeds: 1, caughtBy: `test: ${failed}` });
+      if (failed !== undefined) resolve({ mutant, seed: 1, caughtBy: `test: ${failed}` });
       else
-        resolve({ mutant, seeds: undefined, caughtBy: "no test failed; is PostgreSQL installed?" });
+        resolve({ mutant, seed: undefined, caughtBy: "no test failed; is PostgreSQL installed?" });
     });
   });
 }
 
-function writeTable(rows: readonly Verdict[]): void {
-  const lines = ["| Mutant | Planted bug | Seeds | Caught by |", "| --- | --- | ---: | --- |"];
-  for (const { mutant, seeds, caughtBy } of rows) {
-    const cause = caughtBy.replaceAll("|", "\\|").slice(0, 160);
-    lines.push(`| ${mutant.name} | ${mutant.title} | ${seeds ?? "not caught"} | ${cause} |`);
-  }
+/** The rows of the table, by the name of the mutant. */
+function readRows(): Map<string, string> {
+  const text = readFileSync(document, "utf8");
+  const lines = text.slice(text.indexOf(tableStart), text.indexOf(tableEnd)).split("\n");
+  return new Map(lines.map((line) => [line.split(" ")[1] ?? "", line]));
+}
+
+/** Keeps the rows of the other mutants. */
+function writeRow({ mutant, seed, caughtBy }: Verdict): void {
+  const cause = caughtBy.replaceAll("|", "\\|").slice(0, 160);
+  const row = `| ${mutant.name} | ${mutant.title} | ${seed ?? "not caught"} | ${cause} |`;
+  const rows = readRows().set(mutant.name, row);
+  const names = all.map(({ name }) => name).sort();
+  const lines = [
+    "| Mutant | Planted bug | Seed | Caught by |",
+    "| --- | --- | ---: | --- |",
+    ...names.flatMap((name) => rows.get(name) ?? []),
+  ];
   const text = readFileSync(document, "utf8");
   const before = text.slice(0, text.indexOf(tableStart) + tableStart.length);
   const after = text.slice(text.indexOf(tableEnd));
