@@ -1,0 +1,207 @@
+/** A machine that runs a node as `truba serve` does, under a service manager. */
+import { must } from "../../src/base/assert.ts";
+import type { Clock } from "../../src/base/clock.ts";
+import type { Environment } from "../../src/base/environment.ts";
+import { TrubaError, errorText } from "../../src/base/errors.ts";
+import { silentLogger } from "../../src/base/logger.ts";
+import type { Address } from "../../src/base/network.ts";
+import type { Random } from "../../src/base/random.ts";
+import { SeededRandom } from "../../src/base/seeded-random.ts";
+import type { ClusterOptions } from "../../src/cluster/cluster-parts.ts";
+import { Node, type NodeOptions } from "../../src/node/node.ts";
+import { unready } from "../../src/node/readiness.ts";
+import type { Trace } from "../cluster/trace.ts";
+import { ProcessClock } from "../process-clock.ts";
+import { SimulatedFileSystem } from "../simulated-file-system.ts";
+import type { SimulatedNetwork } from "../simulated-network.ts";
+
+const usualDirectory = "/srv/data";
+
+export interface HostWorld {
+  readonly time: Clock;
+  readonly random: Random;
+  readonly trace: Trace;
+  readonly network: SimulatedNetwork;
+  /** The node has opened, and is about to meet the others. */
+  opened(host: MemberHost, node: Node, environment: Environment): void;
+  ended(host: MemberHost, how: Ending): void;
+  /** The process has ended with an error that no configuration explains. */
+  failed(host: MemberHost, error: unknown): void;
+}
+
+export type Ending = "kill" | "powerLoss";
+
+/** The flags of its command line. */
+export type HostOptions = Partial<Omit<NodeOptions, "cluster">> & {
+  readonly cluster?: Partial<ClusterOptions>;
+};
+
+interface Process {
+  readonly clock: ProcessClock;
+  node?: Node;
+  isStopping?: true;
+}
+
+export class MemberHost {
+  readonly number: number;
+  readonly name: string;
+  address: Address;
+  options: HostOptions = {};
+  files: SimulatedFileSystem;
+  dataDirectory = usualDirectory;
+  /** Why the last process exited with code 2. */
+  refusal: string | undefined;
+  /** The last process stopped because its node was removed. */
+  wasRemoved = false;
+  /** The warnings of all its processes. */
+  readonly warnings: string[] = [];
+  readonly #world: HostWorld;
+  #process: Process | undefined;
+
+  constructor(world: HostWorld, number: number) {
+    this.#world = world;
+    this.number = number;
+    this.name = `h${number}`;
+    this.address = { host: this.name, port: 8_765 };
+    this.files = this.#newDisk();
+  }
+
+  get isRunning(): boolean {
+    return this.#process !== undefined;
+  }
+
+  get node(): Node | undefined {
+    return this.#process?.node;
+  }
+
+  get clock(): ProcessClock | undefined {
+    return this.#process?.clock;
+  }
+
+  /** As `/health/ready` answers. */
+  get isReady(): boolean {
+    const { node } = this;
+    return node !== undefined && unready(node) === undefined;
+  }
+
+  /** Does nothing while a process runs. */
+  start(): void {
+    if (this.#process !== undefined) return;
+    const process: Process = { clock: new ProcessClock(this.#world.time) };
+    this.#process = process;
+    this.refusal = undefined;
+    this.wasRemoved = false;
+    this.#say("starts");
+    this.#serve(process).catch((error: unknown) => this.#exit(process, error));
+  }
+
+  /** As SIGTERM. */
+  stop(): void {
+    const process = this.#process;
+    if (process?.node === undefined) this.end("kill");
+    else if (process.isStopping === undefined) {
+      const { node, clock } = process;
+      process.isStopping = true;
+      this.#say("stops in order");
+      const exit = (error?: unknown): void => this.#exit(process, error);
+      clock.soon(() => void stopInOrder(node).then(exit, exit));
+    }
+  }
+
+  end(how: Ending): void {
+    const process = this.#process;
+    if (process === undefined) return;
+    const { network, random } = this.#world;
+    this.#say(`ends: ${how}`);
+    network.host(this.address.host, process.clock)[how === "kill" ? "kill" : "powerOff"]();
+    process.clock.kill();
+    this.#process = undefined;
+    if (how === "kill") this.files.kill();
+    else this.files.crash(new SeededRandom(random.u32()));
+    // Calls of the old process that are under way must not reach its successor's disk.
+    this.files = this.files.clone();
+    this.#world.ended(this, how);
+  }
+
+  /** The process must have ended. */
+  wipe(): void {
+    this.#say("is wiped");
+    this.files = this.#newDisk();
+    this.dataDirectory = usualDirectory;
+  }
+
+  async #serve(process: Process): Promise<void> {
+    const { clock } = process;
+    const { address, files, name, dataDirectory } = this;
+    const network = this.#world.network.host(address.host, clock);
+    const warn = (fields: object, text: string): void => {
+      if (this.#process !== process) return;
+      this.warnings.push(`${text} ${JSON.stringify(fields)}`);
+      this.#say(must(this.warnings.at(-1)));
+    };
+    const random = new SeededRandom(this.#world.random.u32());
+    const logger = { ...silentLogger, warn, error: warn };
+    const environment = { clock, files, network, random, logger };
+    const cluster: ClusterOptions = {
+      version: "1",
+      secret: undefined,
+      admits: () => true,
+      join: [],
+      deadAfterMs: 2_000,
+      network,
+      port: { advertised: address, listen: (accept) => network.listen(address, accept) },
+      ...this.options.cluster,
+    };
+    const options = { dataDirectory, name, walSegmentBytes: 65_536, ...this.options, cluster };
+    const node = await Node.open(environment, options);
+    if (this.#process !== process) return;
+    process.node = node;
+    node.onFatal((error) => this.#exit(process, error));
+    node.peers.own.departure = {
+      finishWork: () => node.finishWork(0),
+      removed: () => {
+        this.wasRemoved = true;
+        this.stop();
+      },
+    };
+    this.#world.opened(this, node, environment);
+    await network.listen(address, (connection) => connection.bind(node.peers.accept(connection)));
+    node.peers.start({ address, http: { host: address.host, port: 8_000 + this.number } });
+  }
+
+  #exit(process: Process, error: unknown): void {
+    if (this.#process !== process) return;
+    this.end("kill");
+    if (error === undefined) return;
+    this.#say(`exits: ${errorText(error)}`);
+    if (error instanceof TrubaError && error.code === "BADCONFIG") this.refusal = error.message;
+    else if (errorText(error).endsWith("start the node again")) this.start();
+    else this.#world.failed(this, error);
+  }
+
+  #newDisk(): SimulatedFileSystem {
+    const { time } = this.#world;
+    const present = (): Clock => this.#process?.clock ?? time;
+    return new SimulatedFileSystem({
+      clock: {
+        wallMs: () => time.wallMs(),
+        monotonicMs: () => time.monotonicMs(),
+        after: (delayMs, task) => present().after(delayMs, task),
+        soon: (task) => present().soon(task),
+        elapse: () => {},
+      },
+      directories: ["/srv"],
+    });
+  }
+
+  #say(text: string): void {
+    this.#world.trace.say("host", -1, `${this.name} ${text}`);
+  }
+}
+
+async function stopInOrder(node: Node): Promise<void> {
+  await node.peers.transferLeadership();
+  await node.peers.own.handOverDocuments();
+  await node.drain();
+  await node.stop();
+}

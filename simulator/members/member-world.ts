@@ -1,0 +1,91 @@
+/** Machines on one simulated network, and the rules that hold for their clusters at all times. */
+import { must } from "../../src/base/assert.ts";
+import type { Environment } from "../../src/base/environment.ts";
+import { errorText } from "../../src/base/errors.ts";
+import type { Random } from "../../src/base/random.ts";
+import { SeededRandom } from "../../src/base/seeded-random.ts";
+import type { Node } from "../../src/node/node.ts";
+import { Trace, type TraceLine } from "../cluster/trace.ts";
+import { Violation } from "../cluster/violation.ts";
+import { SimulatedClock } from "../simulated-clock.ts";
+import { SimulatedNetwork } from "../simulated-network.ts";
+import { type Ending, type HostWorld, MemberHost } from "./member-host.ts";
+import { RosterChecks } from "./roster-checks.ts";
+
+const stepMs = 10;
+
+/** On whole milliseconds, so that many arrivals share an instant. */
+class CoarseNetwork extends SimulatedNetwork {
+  override drawLatencyMs(): number {
+    return Math.ceil(super.drawLatencyMs());
+  }
+}
+
+export class MemberWorld implements HostWorld {
+  readonly time = new SimulatedClock();
+  readonly random: Random;
+  readonly trace: Trace;
+  readonly network: SimulatedNetwork;
+  readonly hosts: readonly MemberHost[];
+  readonly rosters: RosterChecks;
+  deaths = 0;
+  #violation: Violation | undefined;
+
+  constructor(seed: number, onLine?: (line: TraceLine) => void) {
+    const clock = this.time;
+    this.random = new SeededRandom(seed);
+    this.trace = new Trace(() => clock.monotonicMs(), onLine);
+    const latencyMs = { min: 0.1, max: 3 };
+    const random = new SeededRandom(this.random.u32());
+    this.network = new CoarseNetwork({ clock, random, latencyMs, splitProbability: 0.05 });
+    this.hosts = Array.from({ length: 6 }, (_, number) => new MemberHost(this, number));
+    this.rosters = new RosterChecks(this.trace);
+  }
+
+  host(number: number): MemberHost {
+    return must(this.hosts[number]);
+  }
+
+  opened(_host: MemberHost, node: Node, _environment: Environment): void {
+    this.rosters.opened(node);
+  }
+
+  ended(_host: MemberHost, _how: Ending): void {
+    this.deaths++;
+  }
+
+  failed({ name }: MemberHost, cause: unknown): void {
+    this.violate(new Violation(-1, `${name} has failed: ${errorText(cause)}`, { cause }));
+  }
+
+  /** For callbacks: the next step throws it. */
+  violate(violation: Violation): void {
+    this.#violation ??= violation;
+  }
+
+  /** Throws Violation. */
+  async pass(ms: number): Promise<void> {
+    for (let passedMs = 0; passedMs < ms; passedMs += stepMs) {
+      await this.time.advanceSettled(stepMs);
+      if (this.#violation !== undefined) throw this.#violation;
+      for (const { name, node } of this.hosts) if (node) this.rosters.check(name, node);
+    }
+  }
+
+  /** Resolves with whether the condition held within the time. Throws Violation. */
+  async within(maxMs: number, holds: () => boolean): Promise<boolean> {
+    for (let waitedMs = 0; !holds(); waitedMs += stepMs) {
+      if (waitedMs >= maxMs) return false;
+      await this.pass(stepMs);
+    }
+    return true;
+  }
+
+  /** The outcome of a call into a node; `undefined` if there is none in time. */
+  async outcome<T>(call: Promise<T>, maxMs = 10_000): Promise<PromiseSettledResult<T> | undefined> {
+    let settled: PromiseSettledResult<T> | undefined;
+    void Promise.allSettled([call]).then(([result]) => (settled = result));
+    await this.within(maxMs, () => settled !== undefined);
+    return settled;
+  }
+}

@@ -1,0 +1,356 @@
+/** Clusters that are created with one configuration, and members that are replaced or removed. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import type { HostOptions, MemberHost } from "../../simulator/members/member-host.ts";
+import { MemberWorld } from "../../simulator/members/member-world.ts";
+import { recoverOnto } from "../../simulator/members/recovery.ts";
+import { must } from "../../src/base/assert.ts";
+import { sectionKinds } from "../../src/cluster/frames.ts";
+import { dial } from "../../src/cluster/link.ts";
+import { unready } from "../../src/node/readiness.ts";
+
+class World extends MemberWorld {
+  /** `join`: the numbers of the hosts that `--join` names. */
+  launch(number: number, join: readonly number[], options: HostOptions = {}): MemberHost {
+    const host = this.host(number);
+    const cluster = { join: join.map((each) => this.host(each).address), ...options.cluster };
+    host.options = { partitions: 2, ...options, cluster };
+    host.start();
+    return host;
+  }
+
+  async until(holds: () => boolean, maxMs = 10_000): Promise<void> {
+    assert.ok(await this.within(maxMs, holds), `not within ${maxMs} ms: ${holds.toString()}`);
+  }
+
+  async result<T>(call: Promise<T>): Promise<T> {
+    await this.outcome(call);
+    return call;
+  }
+
+  async set({ node }: MemberHost, value: string): Promise<void> {
+    const { requests } = must(node);
+    const request = { key: "key", value: Buffer.from(value) };
+    await this.result(requests.call("record.set", request, { owner: requests.openOwner() }));
+  }
+
+  async get({ node }: MemberHost): Promise<string> {
+    const { requests } = must(node);
+    const call = requests.call("record.get", { key: "key" }, { owner: requests.openOwner() });
+    return Buffer.from((await this.result(call)).value ?? []).toString();
+  }
+
+  remove({ node }: MemberHost, { name }: MemberHost): Promise<number> {
+    return this.result(must(node).cluster.removeMember({ name, force: true }));
+  }
+}
+
+/** A running cluster that holds a record. The first host leads. */
+async function clusterOf(count: number, options: HostOptions = {}, isShared = true) {
+  const world = new World(1);
+  const all = Array.from({ length: count }, (_, number) => number);
+  const hosts = all.map((at) => world.launch(at, isShared ? all : at === 0 ? [] : [0], options));
+  await world.until(() => hosts.every(({ isReady }) => isReady));
+  await world.pass(1_000);
+  await world.set(world.host(0), "first");
+  return { world, hosts, a: world.host(0), b: world.host(1), c: world.host(2), d: world.host(3) };
+}
+
+/** The members as a node knows them; voters have a star. */
+function membersOf({ node }: MemberHost): string {
+  const members = must(node).cluster.nodes();
+  return members
+    .map(({ name, votes }) => `${name}${votes ? "*" : ""}`)
+    .toSorted()
+    .join(" ");
+}
+
+const why = ({ node }: MemberHost): string => unready(must(node))?.message ?? "ready";
+
+function wipe(host: MemberHost): void {
+  host.end("kill");
+  host.wipe();
+}
+
+suite("cluster: one configuration for all nodes", () => {
+  test("nodes with one list create one cluster, once all of them run", async () => {
+    const world = new World(1);
+    const hosts = [0, 1].map((at) => world.launch(at, [0, 1, 2]));
+    await world.pass(15_000);
+    assert.deepEqual(world.host(0).files.paths(), []);
+    assert.match(world.host(1).warnings.join(), /empty too; the node that advertises h0:8765/);
+    hosts.push(world.launch(2, [0, 1, 2]));
+    await world.until(() => hosts.every(({ isReady }) => isReady));
+    assert.equal(membersOf(world.host(2)), "h0* h1* h2*");
+  });
+
+  test("the founder refuses writes until the others have joined, also after a restart", async () => {
+    const world = new World(1);
+    const [a, , c] = [0, 1, 2].map((at) => world.launch(at, [0, 1, 2]));
+    await world.until(() => a?.node !== undefined);
+    wipe(must(c));
+    for (const _ of ["before", "after"]) {
+      await world.pass(3_000);
+      await assert.rejects(world.set(must(a), "x"), { code: "NOQUORUM", message: /all 3 nodes/ });
+      await assert.rejects(world.set(world.host(1), "x"), { code: "NOQUORUM" });
+      assert.match(why(must(a)), /all 3 nodes/);
+      a?.end("powerLoss");
+      a?.start();
+    }
+    c?.start();
+    await world.until(() => a?.isReady === true);
+    await world.set(must(a), "x");
+  });
+
+  test("different lists, or another secret, create no cluster", async () => {
+    const world = new World(1);
+    const [a, b] = [world.launch(0, [0, 1]), world.launch(1, [1, 0])];
+    await world.pass(3_000);
+    assert.deepEqual([a.node, b.node], [undefined, undefined]);
+    assert.match(a.warnings.join(), /another --join list: h1:8765,h0:8765/);
+    b.end("kill");
+    world.launch(1, [0, 1], { cluster: { admits: (secret) => secret === "right" } });
+    await world.until(() => a.refusal !== undefined);
+    assert.match(must(a.refusal), /wants the secret/);
+  });
+
+  test("a node that a member has called founds no cluster, though all listed nodes are empty", async () => {
+    const { world, hosts } = await clusterOf(3);
+    const d = world.launch(3, [0, 1, 2]);
+    await world.until(() => d.isReady);
+    for (const host of hosts) wipe(host);
+    world.host(0).start();
+    await world.pass(6_000);
+    for (const host of hosts) host.start();
+    await world.pass(6_000);
+    assert.ok(hosts.every(({ node, isRunning }) => isRunning && node === undefined));
+  });
+});
+
+suite("cluster: a wiped node", () => {
+  test("returns under its name with a new source, and is ready only once it votes", async () => {
+    const { world, hosts } = await clusterOf(3);
+    for (const host of hosts) {
+      wipe(host);
+      host.start();
+      await world.until(() => host.isReady, 2_000);
+      assert.equal(membersOf(host), "h0* h1* h2*");
+      assert.match(must(host.node?.identity.source), /^h\d~[0-9a-f]{8}$/);
+    }
+    assert.equal(await world.get(world.host(0)), "first");
+    assert.deepEqual(world.host(2).node?.cluster.removedSources, ["h0", "h1", "h2"]);
+  });
+
+  test("under a new name is ready only when it has the absent member's vote", async () => {
+    const { world, a, b, c, d } = await clusterOf(3);
+    wipe(c);
+    world.launch(3, [0]);
+    await world.pass(1_500);
+    assert.deepEqual([a, b, d].map(why), [
+      "ready",
+      "ready",
+      "the node is waiting for the votes that are due to it",
+    ]);
+    await world.until(() => d.isReady);
+    assert.equal(membersOf(d), "h0* h1* h2 h3*");
+    // A serving node without a vote stays ready while a voter is absent.
+    const e = world.launch(4, [0]);
+    await world.until(() => e.isReady);
+    await world.pass(200);
+    b.end("kill");
+    assert.equal(await world.within(3_000, () => !e.isReady), false);
+  });
+
+  test("is ready only when its documents have caught up", async () => {
+    const { world, c } = await clusterOf(3);
+    wipe(c);
+    c.start();
+    await world.until(() => c.node !== undefined);
+    const { own } = must(c.node).peers;
+    const { documents } = own;
+    own.documents = { isDrained: () => true, isCaughtUp: () => false };
+    await world.pass(2_000);
+    assert.match(why(c), /its documents to catch up/);
+    own.documents = documents;
+    await world.until(() => c.isReady);
+  });
+
+  test("is refused at another address, and before feature level 2", async () => {
+    const { world, c, d } = await clusterOf(3);
+    wipe(c);
+    world.launch(3, [0], { name: "h2" });
+    await world.until(() => !d.isRunning);
+    assert.match(must(d.refusal), /member named h2 at h2:8765; to replace it, advertise that/);
+    const old = await clusterOf(3, { maxLevel: 1 }, false);
+    wipe(old.c);
+    old.c.start();
+    await old.world.until(() => !old.c.isRunning);
+    assert.match(must(old.c.refusal), /needs feature level 2/);
+  });
+
+  test("without a majority waits, points to truba recover, and joins the recovered node", async () => {
+    const { world, hosts, a, b, c } = await clusterOf(3);
+    for (const host of [a, b]) wipe(host);
+    for (const host of [a, b]) host.start();
+    await world.pass(12_000);
+    assert.deepEqual([a.node, b.node], [undefined, undefined]);
+    assert.match(a.warnings.join(), /cannot reach a majority.*truba recover/);
+    c.end("kill");
+    await recoverOnto(world, [c]);
+    c.start();
+    await world.until(() => hosts.every(({ isReady }) => isReady));
+    assert.equal(await world.get(a), "first");
+  });
+
+  test("that founds a second cluster stops for good when the first calls, and deletes nothing", async () => {
+    const { world, a, b } = await clusterOf(3, {}, false);
+    wipe(a);
+    for (const other of ["h1", "h2"]) world.network.partition("h0", other);
+    a.start();
+    await world.until(() => a.isReady);
+    await world.set(a, "astray");
+    world.network.healAll();
+    await world.until(() => !a.isRunning);
+    const advice = /former cluster \w+ still runs at (h[12]:8765).*--join \1.*truba recover/;
+    assert.match(must(a.refusal), advice);
+    for (const other of ["h1", "h2"]) world.network.partition("h0", other);
+    a.start();
+    await world.until(() => !a.isRunning, 100);
+    assert.match(must(a.refusal), advice);
+    // Its data can still be served, and then the old members' calls do not stop it.
+    await recoverOnto(world, [a]);
+    world.network.healAll();
+    a.start();
+    b.end("kill");
+    b.start();
+    await world.pass(6_000);
+    assert.deepEqual([await world.get(a), await world.get(b)], ["astray", "first"]);
+  });
+
+  for (const [difference, options] of [
+    ["name", { name: "other" }],
+    ["cluster name", { clusterName: "Other" }],
+    ["secret", { cluster: { admits: () => false } }],
+  ] as const)
+    test(`with another ${difference} is not stopped by the members' calls`, async () => {
+      const { world, a } = await clusterOf(3, {}, false);
+      wipe(a);
+      world.launch(0, [], options);
+      await world.pass(6_000);
+      assert.ok(a.isReady);
+    });
+
+  test("that has had another member is not stopped by its former cluster", async () => {
+    const { world, a } = await clusterOf(3, {}, false);
+    wipe(a);
+    for (const other of ["h1", "h2"]) world.network.partition("h0", other);
+    a.start();
+    const d = world.launch(3, [0]);
+    await world.until(() => d.isReady);
+    world.network.healAll();
+    await world.pass(6_000);
+    assert.ok(a.isReady);
+  });
+});
+
+suite("cluster: removing a member", () => {
+  test("the leader hands over, stops, keeps its files, and is refused from then on", async () => {
+    const { world, a, b } = await clusterOf(4);
+    await world.remove(a, a);
+    assert.equal(why(a), "the node is leaving the cluster");
+    await world.until(() => !a.isRunning, 2_000);
+    assert.deepEqual([a.wasRemoved, a.refusal, membersOf(b)], [true, undefined, "h1* h2* h3*"]);
+    const paths = a.files.paths();
+    a.start();
+    await world.until(() => !a.isRunning);
+    assert.match(must(a.refusal), /was removed .* its files are kept/);
+    assert.deepEqual(a.files.paths(), paths);
+  });
+
+  test("three members become two and then one, and the sole voter may leave", async () => {
+    const { world, a, b, c } = await clusterOf(3);
+    await world.remove(a, c);
+    await world.until(() => membersOf(a) === "h0* h1");
+    assert.equal(a.node?.identity.membership?.isReplaceable, false);
+    await world.remove(b, a);
+    await world.until(() => !a.isRunning);
+    b.end("powerLoss");
+    b.start();
+    await world.until(() => b.isReady);
+    assert.deepEqual([membersOf(b), await world.get(b)], ["h1*", "first"]);
+  });
+
+  test("a running member is removed only when another has its documents", async () => {
+    const { world, a, d } = await clusterOf(4);
+    const { own } = must(d.node).peers;
+    const { documents } = own;
+    own.documents = { isDrained: () => false, isCaughtUp: () => true };
+    await world.remove(a, d);
+    await world.pass(5_000);
+    const steps = must(a.node)
+      .cluster.nodes()
+      .flatMap(({ removal }) => removal ?? []);
+    assert.deepEqual(steps, ["finishing its work and handing over its documents"]);
+    await assert.rejects(world.set(d, "x"), { code: "SHUTTINGDOWN" });
+    own.documents = documents;
+    await world.until(() => d.wasRemoved);
+  });
+
+  test("a dead member is removed after dead-after, and refused when it returns", async () => {
+    const { world, a, b } = await clusterOf(4);
+    b.end("kill");
+    await world.remove(a, b);
+    await world.pass(1_000);
+    assert.match(membersOf(a), /h1/);
+    await world.until(() => membersOf(a) === "h0* h2* h3*", 2_000);
+    for (const join of [[0], []]) {
+      world.launch(1, join);
+      await world.until(() => !b.isRunning);
+      assert.match(must(b.refusal), /refused by .* was removed/);
+    }
+    b.wipe();
+    world.launch(1, [0]);
+    await world.until(() => b.isReady);
+    assert.match(must(b.node?.identity.source), /^h1~/);
+  });
+});
+
+suite("cluster: rosters and addresses", () => {
+  test("a node ignores an older roster from a peer", async () => {
+    const { world, a, b } = await clusterOf(3);
+    const { clusterId: cluster, membership } = must(a.node).identity;
+    const { roster } = must(membership);
+    const caller = { purpose: "link", version: "1", maxLevel: 2, from: 9, run: 9, to: 0 };
+    const network = world.network.host("peer");
+    const hello = { ...caller, cluster, roster: 0, secret: "" };
+    const { link } = await world.result(dial({ network, clock: world.time }, b.address, hello));
+    const older = { ...roster, version: roster.version - 1, factor: 1 };
+    link.send(sectionKinds.roster, JSON.stringify(older));
+    const hasChanged = () => b.node?.identity.membership?.roster.version !== roster.version;
+    assert.equal(await world.within(300, hasChanged), false);
+  });
+
+  test("five voters return at new addresses, and --join names only one that lags", async () => {
+    const { world, hosts, a } = await clusterOf(5, { replicationFactor: 5 });
+    world.host(4).end("kill");
+    await world.set(a, "second");
+    for (const host of hosts) host.end("kill");
+    for (const host of hosts) host.address = { ...host.address, port: 2 };
+    for (const { number } of hosts) world.launch(number, [4]);
+    await world.until(() => hosts.every(({ isReady }) => isReady));
+    assert.equal(await world.get(world.host(4)), "second");
+  });
+
+  test("a member starts although another cluster answers at an address of --join", async () => {
+    const { world, a, b, c } = await clusterOf(3);
+    const stranger = world.launch(3, [], { clusterName: "Other" });
+    b.end("kill");
+    world.launch(1, [3]);
+    await world.until(() => b.isReady);
+    for (const host of [a, b, c]) host.end("kill");
+    b.start();
+    await world.until(() => !b.isRunning);
+    assert.match(must(b.refusal), /"Other".*keep this directory/);
+    assert.ok(stranger.isReady);
+  });
+});

@@ -1,0 +1,232 @@
+/** The next roster and the check of a removal, as tables of cases. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { limits } from "../../src/base/limits.ts";
+import { dialTargets } from "../../src/cluster/dial-targets.ts";
+import { checkRemoval } from "../../src/cluster/removal-check.ts";
+import { type Claim, type NodeFacts, type Roster, noAddress } from "../../src/cluster/roster.ts";
+import { nextRoster, votersDue } from "../../src/cluster/roster.ts";
+
+function factsOf(node: number, changes: Partial<NodeFacts> = {}): NodeFacts {
+  const address = { host: `h${node}`, port: 1 };
+  return { node, name: `n${node}`, address, http: noAddress, maxLevel: 2, ...changes };
+}
+
+function rosterOf(count: number, changes: Partial<Roster> = {}): Roster {
+  const members = Array.from({ length: count }, (_, at) => ({
+    ...factsOf(at + 1),
+    replicas: [at + 1, at + 1],
+  }));
+  return { version: 7, factor: 0, nextReplica: count + 1, members, level: 2, ...changes };
+}
+
+const claim = (node: number, changes?: Partial<NodeFacts>): Claim => ({
+  facts: factsOf(node, changes),
+  lost: [],
+});
+/** Node 9 is the machine of node 2 with a wiped disk. */
+const successor = { name: "n2", source: "n2~1", address: factsOf(2).address };
+const gone = { node: 5, name: "n5", source: "n5" };
+
+function textOf(roster: Roster | undefined): string {
+  if (roster === undefined) return "unchanged";
+  const { version, members, leaving = [], removed = [], expected } = roster;
+  assert.equal(version, 8);
+  return [
+    ...members.map(({ node, address, replicas }) => `${node}@${address.host}:${replicas.join()}`),
+    ...leaving.map((node) => `leaving ${node}`),
+    ...removed.map(({ source }) => `removed ${source}`),
+    ...(expected === undefined ? [] : [`expected ${expected}`]),
+  ].join(" ");
+}
+
+suite("cluster: the next roster", () => {
+  const two = "1@h1:1,1 2@h2:2,2";
+  const cases: [string, Roster, Claim[], string, { released?: number[]; hasVoters?: boolean }?][] =
+    [
+      ["known nodes change nothing", rosterOf(2), [claim(1), claim(2)], "unchanged"],
+      ["a silent member stays", rosterOf(2), [claim(1)], "unchanged"],
+      [
+        "new nodes get unused replica ids",
+        rosterOf(2),
+        [claim(8), claim(9)],
+        `${two} 8@h8:3,3 9@h9:4,4`,
+      ],
+      [
+        "a member's new address is noted",
+        rosterOf(2),
+        [claim(2, { address: { host: "x", port: 1 } })],
+        "1@h1:1,1 2@x:2,2",
+      ],
+      [
+        "a lost replica gets a new id",
+        rosterOf(2),
+        [{ ...claim(2), lost: [{ partition: 1, replica: 2 }] }],
+        "1@h1:1,1 2@h2:2,3",
+      ],
+      [
+        "a replaced replica gets no further id",
+        rosterOf(2),
+        [{ ...claim(2), lost: [{ partition: 1, replica: 1 }] }],
+        "unchanged",
+      ],
+      [
+        "a node below the feature level is not added",
+        rosterOf(2),
+        [claim(9, { maxLevel: 1 })],
+        "unchanged",
+      ],
+      ["a full cluster adds nobody", rosterOf(limits.membersMaxCount), [claim(99)], "unchanged"],
+      [
+        "a wiped node replaces its namesake",
+        rosterOf(2),
+        [claim(9, successor)],
+        `${two} 9@h2:3,3 leaving 2`,
+      ],
+      [
+        "a namesake with a link is not replaced",
+        rosterOf(2),
+        [claim(9, successor), claim(2)],
+        "unchanged",
+      ],
+      [
+        "a namesake at another address is not replaced",
+        rosterOf(2),
+        [claim(9, { ...successor, address: noAddress })],
+        "unchanged",
+      ],
+      [
+        "a namesake is not replaced at level 1",
+        rosterOf(2, { level: 1 }),
+        [claim(9, successor)],
+        "unchanged",
+      ],
+      [
+        "two new nodes do not share a name",
+        rosterOf(2),
+        [claim(8), claim(9, { name: "n8" })],
+        `${two} 8@h8:3,3`,
+      ],
+      [
+        "a member's source is not used again",
+        rosterOf(2),
+        [claim(9, { ...successor, source: "n2" })],
+        "unchanged",
+      ],
+      [
+        "a removed source is not used again",
+        rosterOf(2, { removed: [gone] }),
+        [claim(9, { name: "n5" })],
+        "unchanged",
+      ],
+      [
+        "a removed node does not return",
+        rosterOf(2, { removed: [gone] }),
+        [claim(5, { name: "other" })],
+        "unchanged",
+      ],
+      [
+        "a leaving member stays until it is released",
+        rosterOf(2, { leaving: [2] }),
+        [claim(2)],
+        "unchanged",
+      ],
+      [
+        "a released member is removed despite its link",
+        rosterOf(2, { leaving: [2] }),
+        [claim(2)],
+        "1@h1:1,1 removed n2",
+        { released: [2] },
+      ],
+      [
+        "a new cluster waits for all its nodes",
+        rosterOf(2, { expected: 3 }),
+        [claim(9)],
+        `${two} 9@h9:3,3 expected 3`,
+        { hasVoters: true },
+      ],
+      ["a new cluster waits for its voters", rosterOf(2, { expected: 2 }), [], "unchanged"],
+      [
+        "a complete new cluster expects nobody",
+        rosterOf(2, { expected: 2 }),
+        [],
+        two,
+        { hasVoters: true },
+      ],
+    ];
+  for (const [title, roster, claims, expected, progress] of cases)
+    test(title, () => {
+      const next = nextRoster(roster, claims, { released: [], hasVoters: false, ...progress });
+      assert.equal(textOf(next), expected);
+    });
+
+  test("a member of a full cluster can be replaced", () => {
+    const progress = { released: [], hasVoters: true };
+    const next = nextRoster(rosterOf(limits.membersMaxCount), [claim(99, successor)], progress);
+    assert.deepEqual([next?.members.at(-1)?.node, next?.leaving], [99, [2]]);
+  });
+
+  test("leaving members do not count towards the voters that are due", () => {
+    const rosters = [rosterOf(3), rosterOf(3, { leaving: [1] }), rosterOf(4, { factor: 5 })];
+    assert.deepEqual(rosters.map(votersDue), [3, 1, 3]);
+  });
+});
+
+suite("cluster: the check of a removal", () => {
+  function check(roster: Roster, name: string, { down = [0], force = false } = {}): number {
+    const members = roster.members.map((each) => ({ ...each, isUp: !down.includes(each.node) }));
+    return checkRemoval(roster, members, { name, force });
+  }
+
+  test("accepts a running or a dead member while the voters stay as many", () => {
+    assert.equal(check(rosterOf(4), "n2"), 2);
+    assert.equal(check(rosterOf(4), "n2", { down: [2, 3] }), 2);
+    assert.equal(check(rosterOf(2), "n1"), 1);
+  });
+
+  test("accepts fewer voters only by force", () => {
+    assert.throws(() => check(rosterOf(3), "n2"), {
+      code: "BADCHANGE",
+      message: /3 to 1.*--force/,
+    });
+    assert.throws(() => check(rosterOf(4, { leaving: [1] }), "n2"), /3 to 1/);
+    assert.equal(check(rosterOf(3), "n2", { force: true }), 2);
+  });
+
+  test("refuses the last member, and the loss of a running majority, even by force", () => {
+    const force = true;
+    assert.throws(() => check(rosterOf(1), "n1", { force }), /last member/);
+    assert.throws(() => check(rosterOf(2, { leaving: [2] }), "n1", { force }), /last member/);
+    assert.throws(() => check(rosterOf(2), "n1", { force, down: [2] }), /start or remove n2$/);
+    assert.throws(() => check(rosterOf(4), "n1", { force, down: [3, 4] }), /n3, n4$/);
+  });
+
+  test("refuses an unknown name, and a cluster at feature level 1", () => {
+    assert.throws(() => check(rosterOf(2), "x"), { code: "BADVALUE", message: /"x".*n1, n2/ });
+    assert.throws(() => check(rosterOf(4, { level: 1 }), "n1"), { code: "NOTSUPPORTED" });
+  });
+
+  test("a name that two members share means the one that is leaving", () => {
+    const { members, ...rest } = rosterOf(3, { leaving: [2] });
+    const roster = { ...rest, members: [{ ...factsOf(9, successor), replicas: [4] }, ...members] };
+    assert.equal(check(roster, "n2"), 2);
+  });
+});
+
+suite("cluster: the addresses to dial", () => {
+  const hostsOf = (facts: NodeFacts, statuses: Parameters<typeof dialTargets>[1]) =>
+    dialTargets({ roster: rosterOf(3), facts }, statuses, [factsOf(1).address, factsOf(7).address])
+      .map(({ node, address }) => `${node}@${address.host}`)
+      .join(" ");
+
+  test("without a link: the members and the other addresses of --join", () =>
+    assert.equal(hostsOf(factsOf(1), []), "2@h2 3@h3 0@h7"));
+
+  test("with a link: also members' addresses that peers report", () => {
+    const linked = [3, 8].map((node) => ({ node, address: { host: "moved", port: 1 } }));
+    assert.equal(hostsOf(factsOf(1), [{ linked }]), "2@h2 3@h3 3@moved");
+  });
+
+  test("never the member that this node replaces", () =>
+    assert.equal(hostsOf(factsOf(9, successor), [{}]), "1@h1 3@h3"));
+});
