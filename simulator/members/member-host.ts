@@ -10,6 +10,7 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { ClusterOptions } from "../../src/cluster/cluster-parts.ts";
 import { Node, type NodeOptions } from "../../src/node/node.ts";
 import { unready } from "../../src/node/readiness.ts";
+import { addressOf as linkAddressOf } from "../cluster/link-network.ts";
 import type { Trace } from "../cluster/trace.ts";
 import { ProcessClock } from "../process-clock.ts";
 import { SimulatedFileSystem } from "../simulated-file-system.ts";
@@ -53,6 +54,8 @@ export class MemberHost {
   refusal: string | undefined;
   /** The last process stopped because its node was removed. */
   wasRemoved = false;
+  /** The last process stopped in order, and did not warn that it keeps document changes. */
+  hasHandedOver = false;
   /** The warnings of all its processes. */
   readonly warnings: string[] = [];
   readonly #world: HostWorld;
@@ -91,6 +94,7 @@ export class MemberHost {
     this.#process = process;
     this.refusal = undefined;
     this.wasRemoved = false;
+    this.hasHandedOver = false;
     this.#say("starts");
     this.#serve(process).catch((error: unknown) => this.#exit(process, error));
   }
@@ -104,7 +108,13 @@ export class MemberHost {
       process.isStopping = true;
       this.#say("stops in order");
       const exit = (error?: unknown): void => this.#exit(process, error);
-      clock.soon(() => void stopInOrder(node).then(exit, exit));
+      const earlier = this.warnings.length;
+      const stopped = (): void => {
+        if (this.#process !== process) return;
+        this.hasHandedOver = !this.warnings.slice(earlier).join().includes("on this node only");
+        exit();
+      };
+      clock.soon(() => void stopInOrder(node).then(stopped, exit));
     }
   }
 
@@ -166,7 +176,8 @@ export class MemberHost {
     };
     this.#world.opened(this, node, environment);
     await network.listen(address, (connection) => connection.bind(node.peers.accept(connection)));
-    node.peers.start({ address, http: { host: address.host, port: 8_000 + this.number } });
+    const { host, port } = linkAddressOf(this.number);
+    node.peers.start({ address, http: { host, port } });
   }
 
   #exit(process: Process, error: unknown): void {

@@ -1,6 +1,6 @@
-/** Writes records at random nodes, and requires that every acknowledged one is kept. */
+/** Writes records and a document at random nodes, and requires that acknowledged writes are kept. */
 import { must } from "../../src/base/assert.ts";
-import { type Random, randomBelow } from "../../src/base/random.ts";
+import { type Random, chance, randomBelow } from "../../src/base/random.ts";
 import type { Node } from "../../src/node/node.ts";
 import { slotOfAscii } from "../../src/placement/slots.ts";
 import { drawInterval, pick } from "../cluster/swarm.ts";
@@ -16,12 +16,17 @@ interface Acknowledged {
   readonly position: number;
 }
 
+const document = "changes";
+
 export class MemberLoad {
   /** As the library does, the clients keep to one cluster. `undefined`: any. */
   clusterId: string | undefined;
   acknowledged: Acknowledged[] = [];
   isPaused = false;
   writes = 0;
+  patches = 0;
+  /** The keys that were added to the document, and whether the writer waited until it was final. */
+  readonly #changes = new Map<string, boolean>();
   readonly #world: MemberWorld;
   readonly #random: Random;
 
@@ -35,7 +40,12 @@ export class MemberLoad {
       const running = this.#world.hosts.filter(({ node }) => node !== undefined);
       if (!this.isPaused && running.length > 0) {
         const { node, clock } = pick(this.#random, running);
-        clock?.soon(() => this.#write(must(node)));
+        clock?.soon(() => {
+          const { identity } = must(node);
+          if (identity.clusterId !== (this.clusterId ?? identity.clusterId)) return;
+          if (chance(this.#random, 0.2)) this.#patch(must(node));
+          else this.#write(must(node));
+        });
       }
       this.start();
     });
@@ -46,6 +56,29 @@ export class MemberLoad {
     this.acknowledged = this.acknowledged.filter(({ partition, position }) =>
       survivors.some(({ partitions }) => must(partitions[partition]).position >= position),
     );
+  }
+
+  /** A disk is lost without an orderly stop: only final changes of the document must be kept. */
+  keepFinalChanges(): void {
+    for (const [key, isFinal] of this.#changes) if (!isFinal) this.#changes.delete(key);
+  }
+
+  /** A change at the host becomes final, and then it has all earlier ones. Throws Violation. */
+  async requireDocument({ name, node }: MemberHost): Promise<void> {
+    const { documents } = must(node);
+    const expected = [...this.#changes.keys()];
+    const final = documents.patch(document, addition(name), { untilFinal: true });
+    const read = await this.#world.outcome(
+      final.then(() => documents.read(document)),
+      60_000,
+    );
+    if (read?.status !== "fulfilled")
+      throw new Violation(
+        -1,
+        `Documents: a change at ${name} is not final: ${String(read?.reason)}`,
+      );
+    const lost = expected.filter((key) => !read.value.text.includes(`"${key}"`));
+    if (lost.length > 0) throw new Violation(-1, `Documents: ${name} lacks ${lost.join(", ")}`);
   }
 
   /** The host must be ready. Throws Violation. */
@@ -62,9 +95,15 @@ export class MemberLoad {
         throw new Violation(partition, `P1: the acknowledged ${key} is lost at ${host.name}`);
   }
 
+  #patch({ documents }: Node): void {
+    const key = `change${++this.patches}`;
+    const untilFinal = chance(this.#random, 0.5);
+    const done = (): void => void this.#changes.set(key, untilFinal);
+    documents.patch(document, addition(key), { untilFinal }).then(done, () => {});
+  }
+
   #write(node: Node): void {
-    const { requests, identity } = node;
-    if (identity.clusterId !== (this.clusterId ?? identity.clusterId)) return;
+    const { requests } = node;
     const key = `key${++this.writes}`;
     // Large enough that logs are trimmed, and new members need checkpoints.
     const value = key.padEnd(randomBelow(this.#random, 4_000), ".");
@@ -75,4 +114,8 @@ export class MemberLoad {
     };
     requests.call("record.set", request, { owner: requests.openOwner() }).then(done, () => {});
   }
+}
+
+function addition(key: string): string {
+  return JSON.stringify([{ op: "add", path: `/${key}`, value: 1 }]);
 }

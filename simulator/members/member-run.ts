@@ -10,7 +10,10 @@ import { Operator, type OperatorParts } from "./operator.ts";
 import { Outages } from "./outages.ts";
 
 export type MemberReport = Operator["counts"] &
-  Pick<SeedReport, "seed" | "hash" | "events" | "virtualMs" | "deaths" | "writes" | "violation">;
+  Pick<
+    SeedReport,
+    "seed" | "hash" | "events" | "virtualMs" | "deaths" | "writes" | "patches" | "violation"
+  >;
 
 export async function runMemberSeed(
   seed: number,
@@ -30,6 +33,7 @@ export async function runMemberSeed(
     virtualMs: time.monotonicMs(),
     deaths,
     writes: parts.load.writes,
+    patches: parts.load.patches,
     ...operator.counts,
     violation,
   };
@@ -51,6 +55,7 @@ async function play(operator: Operator, parts: OperatorParts): Promise<void> {
   await operator.settle();
   load.isPaused = true;
   for (const host of operator.members) await load.require(host);
+  for (const host of operator.members) await load.requireDocument(host);
   const states = (): string[] =>
     operator.members.map(({ node }) =>
       must(node)

@@ -4,7 +4,10 @@ import type { Environment } from "../../src/base/environment.ts";
 import { errorText } from "../../src/base/errors.ts";
 import type { Random } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { protocolVersion } from "../../src/documents/links/wire.ts";
+import { documentLinks } from "../../src/node/document-links.ts";
 import type { Node } from "../../src/node/node.ts";
+import { LinkNetwork } from "../cluster/link-network.ts";
 import { Trace, type TraceLine } from "../cluster/trace.ts";
 import { Violation } from "../cluster/violation.ts";
 import { SimulatedClock } from "../simulated-clock.ts";
@@ -29,6 +32,7 @@ export class MemberWorld implements HostWorld {
   readonly hosts: readonly MemberHost[];
   readonly rosters: RosterChecks;
   deaths = 0;
+  readonly #links: LinkNetwork;
   #violation: Violation | undefined;
 
   constructor(seed: number, onLine?: (line: TraceLine) => void) {
@@ -38,6 +42,11 @@ export class MemberWorld implements HostWorld {
     const latencyMs = { min: 0.1, max: 3 };
     const random = new SeededRandom(this.random.u32());
     this.network = new CoarseNetwork({ clock, random, latencyMs, splitProbability: 0.05 });
+    const paths = {
+      isBlocked: (from: number, to: number) => this.network.isBlocked(`h${from}`, `h${to}`),
+      drawDelayMs: () => this.network.drawLatencyMs(),
+    };
+    this.#links = new LinkNetwork({ clock, random, trace: this.trace, paths });
     this.hosts = Array.from({ length: 6 }, (_, number) => new MemberHost(this, number));
     this.rosters = new RosterChecks(this.trace);
   }
@@ -46,11 +55,24 @@ export class MemberWorld implements HostWorld {
     return must(this.hosts[number]);
   }
 
-  opened(_host: MemberHost, node: Node, _environment: Environment): void {
+  opened({ number }: MemberHost, node: Node, environment: Environment): void {
+    const { clock } = environment;
+    const dialer = this.#links.dialer(number, clock);
+    const dialers = { peers: dialer, members: dialer, usesTls: false };
+    const links = documentLinks(node, environment, { peers: [], listens: true }, dialers);
+    this.#links.listen(number, {
+      clock,
+      accept(link) {
+        links.acceptTruba(link);
+        return protocolVersion;
+      },
+    });
+    links.start();
     this.rosters.opened(node);
   }
 
-  ended(_host: MemberHost, _how: Ending): void {
+  ended({ number }: MemberHost, how: Ending): void {
+    this.#links.gone(number, how === "powerLoss");
     this.deaths++;
   }
 

@@ -1,5 +1,5 @@
 /**
- * Changes the members as docs/runbook.md says, and waits for no more than the runbook does. Each
+ * Changes the members as docs/cluster.md says, and waits for no more than that page does. Each
  * step destroys a disk as soon as the cluster claims that it can do without.
  */
 import { must } from "../../src/base/assert.ts";
@@ -193,6 +193,7 @@ export class Operator {
     outages.targets.clear();
     for (const host of members) host.end(chance(random, 0.5) ? "kill" : "powerLoss");
     for (const host of members) if (!survivors.includes(host)) host.wipe();
+    load.keepFinalChanges();
     // An old node that is started by mistake must neither join nor stop the new cluster.
     const straggler = members.length > 2 ? survivors[1] : undefined;
     await recoverOnto(world, survivors);
@@ -217,6 +218,7 @@ export class Operator {
     if (chance(random, 0.5)) host.stop();
     else host.end(chance(random, 0.5) ? "kill" : "powerLoss");
     await this.until(`${host.name} has stopped`, () => !host.isRunning);
+    if (!host.hasHandedOver) this.#parts.load.keepFinalChanges();
   }
 
   #requireRefusal({ name, refusal, files }: MemberHost, reason: RegExp): void {

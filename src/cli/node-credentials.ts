@@ -6,7 +6,7 @@ import { NodeTls, type TlsFiles } from "../base/node-tls.ts";
 import { Access, type TokenSettings, hashOf } from "../server/access.ts";
 import { type DialerParts, WebSocketDialer } from "../server/websocket/web-socket-dialer.ts";
 import type { LoadedConfiguration } from "./configuration.ts";
-import type { DocumentDialers } from "./document-links.ts";
+import type { DocumentDialers } from "../node/document-links.ts";
 import { knownAuthorities } from "./known-authorities.ts";
 
 export class NodeCredentials {

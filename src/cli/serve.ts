@@ -17,6 +17,7 @@ import { addressText } from "../client/addresses.ts";
 import { isWildcard } from "../cluster/join.ts";
 import type { Deliveries } from "../delivery/deliveries.ts";
 import type { Links } from "../documents/links/links.ts";
+import { documentLinks } from "../node/document-links.ts";
 import { Node } from "../node/node.ts";
 import { warnOfUpgrade } from "../node/upgrade.ts";
 import { PostgresStore } from "../postgres/postgres-store.ts";
@@ -29,6 +30,8 @@ import { warnOfFactor } from "../server/members.ts";
 import { connectionBounds, openFilesMax } from "../server/open-files.ts";
 import { processFacts } from "../server/process-facts.ts";
 import { ServerContext } from "../server/server-context.ts";
+import { documentUpgrades } from "../server/websocket/document-upgrades.ts";
+import { Upgrades } from "../server/websocket/upgrades.ts";
 import { advertisedHttp, clusterOptions, warnOfPlainPeers } from "./cluster-options.ts";
 import {
   type LoadedConfiguration,
@@ -36,7 +39,6 @@ import {
   loadConfiguration,
   processConfiguration,
 } from "./configuration.ts";
-import { documentLinks } from "./document-links.ts";
 import { createLogger } from "./log.ts";
 import { endOfCertificate } from "./named-files.ts";
 import { NodeCredentials } from "./node-credentials.ts";
@@ -155,7 +157,9 @@ function surfacesOf(parts: ServeParts, advertised: Address) {
   const port = new ClientPort(context, new CommandIndex(commandTable()), credentials.encryption);
   const origins = values.httpOrigins ?? [];
   const freeBytes = (): number => environment.files.freeBytesSync(values.data);
-  const { links, upgrades } = documentLinks(node, environment, values, credentials.dialers);
+  const linked = { peers: values.documentPeers ?? [], listens: values.http !== "off" };
+  const links = documentLinks(node, environment, linked, credentials.dialers);
+  const upgrades = new Upgrades({ routes: documentUpgrades(links), clock, logger });
   const http: HttpPort | undefined =
     values.http === "off"
       ? undefined

@@ -69,13 +69,14 @@ export class OwnMembership {
    * member has its documents, at most `documentHandOverMaxMs`.
    */
   async handOverDocuments(): Promise<void> {
-    const { node, statuses, clock, logger } = this.#parts;
-    if (this.isRemoved || statuses.current.length === 0) return;
+    const { node, seats, statuses, clock, logger } = this.#parts;
+    if (this.isRemoved || seats.roster.members.length === 1) return;
     const endMs = clock.monotonicMs() + limits.documentHandOverMaxMs;
     await Promise.race([node.drain(), delay(clock, limits.documentHandOverMaxMs)]);
-    while (!this.documents.isDrained() && clock.monotonicMs() < endMs) await delay(clock, 10);
+    const mayWait = (): boolean => statuses.current.length > 0 && clock.monotonicMs() < endMs;
+    while (!this.documents.isDrained() && mayWait()) await delay(clock, 10);
     if (!this.documents.isDrained())
-      logger.warn({}, "some document changes are on this node only; keep its data directory");
+      logger.warn({}, "some document changes may be on this node only; keep its data directory");
   }
 
   /** Called with each tick. */

@@ -5,10 +5,8 @@ import { sourceOf } from "../cluster/roster.ts";
 import { defaultDocument } from "../documents/document-name.ts";
 import type { ClusterPeer, ClusterPeers } from "../documents/links/cluster-peers.ts";
 import { Links } from "../documents/links/links.ts";
-import type { Node } from "../node/node.ts";
-import { documentUpgrades } from "../server/websocket/document-upgrades.ts";
-import { Upgrades } from "../server/websocket/upgrades.ts";
-import type { OptionValues } from "./options.ts";
+import type { PeerAddress } from "../documents/links/message-link.ts";
+import type { Node } from "./node.ts";
 
 export interface DocumentDialers {
   readonly peers: ClusterPeers["dialer"];
@@ -17,17 +15,17 @@ export interface DocumentDialers {
   readonly usesTls: boolean;
 }
 
-/** Nothing is dialed before `Links.start`. */
+/** `listens`: the node has an HTTP port. Nothing is dialed before `Links.start`. */
 export function documentLinks(
   node: Node,
   { clock, random, logger }: Environment,
-  { documentPeers: peers = [], http }: OptionValues,
+  { peers, listens }: { readonly peers: readonly PeerAddress[]; readonly listens: boolean },
   dialers: DocumentDialers,
-): { readonly links: Links; readonly upgrades: Upgrades } {
+): Links {
   const cluster: ClusterPeers = {
     id: node.identity.clusterId,
     source: sourceOf(node.identity),
-    listens: http !== "off",
+    listens,
     removed: () => node.cluster.removedSources,
     dialer: dialers.members,
     members: () =>
@@ -43,8 +41,7 @@ export function documentLinks(
     cluster,
   });
   node.peers.own.documents = links;
-  const upgrades = new Upgrades({ routes: documentUpgrades(links), clock, logger });
-  return { links, upgrades };
+  return links;
 }
 
 function otherMembers({ cluster, store }: Node, tls: boolean): readonly ClusterPeer[] {
