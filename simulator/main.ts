@@ -9,6 +9,7 @@
  *     npm run simulate -- --lifecycle --seeds 50    every run has backups, a restore, an upgrade
  *     npm run simulate -- --handlers --seeds 50     the nodes deliver to a handler that misbehaves
  *     npm run simulate -- --attempts --seeds 50     poison, throttling, outages, orderly restarts
+ *     npm run simulate -- --members --seeds 50      bootstraps, wipes, removals and recoveries
  *     npm run simulate -- --network streams         every run has this network, or `datagrams`
  *     npm run simulate -- --store --seeds 50        nodes on one database, in the place of Raft
  *
@@ -20,6 +21,7 @@ import { SystemClock } from "../src/base/system-clock.ts";
 import { runSeed } from "./cluster/run.ts";
 import type { SeedReport } from "./cluster/run.ts";
 import type { Topic, TraceLine } from "./cluster/trace.ts";
+import { type MemberReport, runMemberSeed } from "./members/member-run.ts";
 import { type StoreReport, runStoreSeed } from "./store/store-run.ts";
 
 const progressEveryMs = 15_000;
@@ -44,18 +46,19 @@ const { values } = parseArgs({
     handlers: { type: "boolean", default: false },
     attempts: { type: "boolean", default: false },
     lifecycle: { type: "boolean", default: false },
+    members: { type: "boolean", default: false },
     store: { type: "boolean", default: false },
     documents: { type: "boolean", default: false },
   },
 });
 const first = Number(values.seed ?? 1);
 const count = values.seeds === undefined ? Infinity : Number(values.seeds);
-const { documents, handlers, attempts, lifecycle, store } = values;
+const { documents, handlers, attempts, lifecycle, members, store } = values;
 const network = (["streams", "datagrams"] as const).find((one) => one === values.network);
 if (network !== values.network)
   throw new Error(`--network is streams or datagrams, not ${values.network}`);
-const run = store ? runStoreSeed : runSeed;
-const wanted = `${documents ? " --documents" : ""}${handlers ? " --handlers" : ""}${attempts ? " --attempts" : ""}${lifecycle ? " --lifecycle" : ""}${store ? " --store" : ""}${network === undefined ? "" : ` --network ${network}`}`;
+const run = store ? runStoreSeed : members ? runMemberSeed : runSeed;
+const wanted = `${documents ? " --documents" : ""}${handlers ? " --handlers" : ""}${attempts ? " --attempts" : ""}${lifecycle ? " --lifecycle" : ""}${members ? " --members" : ""}${store ? " --store" : ""}${network === undefined ? "" : ` --network ${network}`}`;
 const minutes = values.minutes === undefined ? Infinity : Number(values.minutes);
 if (!Number.isSafeInteger(first)) throw new Error(`--seed is a whole number, not ${values.seed}`);
 if (!(count >= 1)) throw new Error(`--seeds is a number from 1 on, not ${values.seeds}`);
@@ -75,8 +78,12 @@ const numbers = [
   "backups",
   "upgrades",
   "losses",
+  "bootstraps",
+  "wipes",
+  "removals",
+  "recoveries",
   "undecided",
-] as const satisfies readonly (keyof SeedReport | keyof StoreReport)[];
+] as const satisfies readonly (keyof SeedReport | keyof StoreReport | keyof MemberReport)[];
 const totals = new Map<string, number>();
 const clock = new SystemClock();
 const startedMs = clock.monotonicMs();
@@ -129,7 +136,11 @@ function summary(): string {
 }
 
 /** Plays the seed once more to have its text. */
-async function tellViolation({ seed, hash, violation }: SeedReport | StoreReport): Promise<void> {
+async function tellViolation({
+  seed,
+  hash,
+  violation,
+}: Pick<SeedReport, "seed" | "hash" | "violation">): Promise<void> {
   const text = violation?.text ?? "";
   const partition = violation?.partition ?? -1;
   console.log(`violation: ${text}`);

@@ -64,6 +64,7 @@ const modes: Readonly<Record<string, readonly string[]>> = {
   cluster: ["--network", "streams"],
   document: ["--documents"],
   handler: ["--handlers"],
+  members: ["--members"],
   store: ["--store"],
 };
 

@@ -4,6 +4,7 @@ import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { type RunOptions, type SeedReport, describe } from "../cluster/run.ts";
 import { pick } from "../cluster/swarm.ts";
+import { Violation } from "../cluster/violation.ts";
 import { MemberLoad } from "./member-load.ts";
 import { MemberWorld } from "./member-world.ts";
 import { Operator, type OperatorParts } from "./operator.ts";
@@ -56,6 +57,9 @@ async function play(operator: Operator, parts: OperatorParts): Promise<void> {
   load.isPaused = true;
   for (const host of operator.members) await load.require(host);
   for (const host of operator.members) await load.requireDocument(host);
+  const impatient = world.hosts.find(({ warnings }) => warnings.join().includes("no longer waits"));
+  if (faultEveryMs === 0 && impatient !== undefined)
+    throw new Violation(-1, `Documents: ${impatient.name} became ready without catching up`);
   const states = (): string[] =>
     operator.members.map(({ node }) =>
       must(node)
