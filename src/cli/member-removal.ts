@@ -37,6 +37,8 @@ export class MemberRemoval {
   id: number | undefined;
   /** Whether the cluster has confirmed that the member is leaving. */
   hasBegun = false;
+  /** Whether another member has its name now. A second run could remove that one. */
+  hasSuccessor = false;
   /** The client ports to ask, in this order. */
   addresses: readonly string[];
   readonly #removal: Removal;
@@ -65,6 +67,9 @@ export class MemberRemoval {
     const view = await this.#view();
     if (view === undefined) return false;
     const member = view.members.find(({ id }) => id === this.id);
+    this.hasSuccessor = view.members.some(
+      ({ id, name }) => id !== this.id && name === this.#removal.name,
+    );
     if (member === undefined && this.id !== undefined) return true;
     if (member?.removal !== undefined) {
       this.hasBegun = true;

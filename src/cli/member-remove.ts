@@ -43,7 +43,9 @@ export async function runMemberRemove(name: string, flags: RemoveFlags): Promise
     removal.run().then(resolve, reject);
   });
   const result = { name, id: removal.id, removed: true };
-  process.stdout.write(flags.json ? jsonLine(result) : `${cellText(name)} is removed\n`);
+  const successor = removal.hasSuccessor ? "; the newer member of that name stays" : "";
+  const text = `${cellText(name)} is removed${successor}\n`;
+  process.stdout.write(flags.json ? jsonLine(result) : text);
 }
 
 function timeoutOf({ timeout }: RemoveFlags): number | undefined {
@@ -54,8 +56,11 @@ function timeoutOf({ timeout }: RemoveFlags): number | undefined {
   throw badUsage(`--timeout is ${shown(timeout)}; it ${refusalOf(kind, timeout, timeout)}`);
 }
 
-function sequelText(name: string, { hasBegun, addresses: [address] }: MemberRemoval): string {
-  if (!hasBegun)
+function sequelText(name: string, removal: MemberRemoval): string {
+  if (!removal.hasBegun)
     return `the removal of ${name} may have begun\n"truba member list" shows whether it has`;
-  return `only the waiting has ended, and the removal of ${name} goes on\nKeep its data until that is complete. To wait again: truba member remove ${name} --address ${address}`;
+  const next = removal.hasSuccessor
+    ? `A newer member has the same name, so follow the id ${removal.id} with: truba member list`
+    : `Keep its data until that is complete. To wait again: truba member remove ${name}`;
+  return `only the waiting has ended, and the removal of ${name} goes on\n${next} --address ${removal.addresses[0]}`;
 }

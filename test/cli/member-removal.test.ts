@@ -4,11 +4,10 @@ import { suite, test } from "node:test";
 import { MemberRemoval, type RemovalParts } from "../../src/cli/member-removal.ts";
 import { MemberWorld } from "../server/member-world.ts";
 
-/** Resolves with the reported steps. */
 async function remove(world: MemberWorld, name: string, parts: Partial<RemovalParts> = {}) {
   const steps: string[] = [];
   const endMs = world.time.monotonicMs() + 60_000;
-  await new MemberRemoval(
+  const removal = new MemberRemoval(
     { name, force: false },
     {
       address: "a:1",
@@ -20,8 +19,9 @@ async function remove(world: MemberWorld, name: string, parts: Partial<RemovalPa
       report: (step) => void steps.push(step),
       ...parts,
     },
-  ).run();
-  return steps;
+  );
+  await removal.run();
+  return { steps, hasSuccessor: removal.hasSuccessor };
 }
 
 const isRequest = (commands: readonly (readonly string[])[]): boolean =>
@@ -30,7 +30,7 @@ const isRequest = (commands: readonly (readonly string[])[]): boolean =>
 suite("following a removal", () => {
   test("goes on at other members when the contacted leader dies while it is removed", async () => {
     const world = await MemberWorld.of("a", "b", "c", "d");
-    const steps = await remove(world, "a", {
+    const { steps } = await remove(world, "a", {
       ask: async (address, commands) => {
         const replies = await world.ask(address, commands);
         if (isRequest(commands)) world.kill("a");
@@ -45,7 +45,7 @@ suite("following a removal", () => {
 
   test("spares a node that has taken the name while an answer was lost", async () => {
     const world = await MemberWorld.of("a", "b", "c", "d");
-    await remove(world, "d", {
+    const { hasSuccessor } = await remove(world, "d", {
       ask: async (address, commands) => {
         const replies = await world.ask(address, commands);
         if (!isRequest(commands)) return replies;
@@ -55,7 +55,7 @@ suite("following a removal", () => {
       },
     });
     await world.pass(5_000);
-    assert.equal(world.names("a"), "abcd");
+    assert.deepEqual([world.names("a"), hasSuccessor], ["abcd", true]);
   });
 
   test("does not take the answer of another cluster for completion", async () => {
