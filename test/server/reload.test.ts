@@ -72,7 +72,8 @@ suite("a reload on the client port", () => {
   test("answers a caller that revokes its own token, and runs nothing after that", async () => {
     await using server = await serverWith(before, [tokenOf("heir", "admin")]);
     const wire = await enter(server, "boss");
-    const answer = await wire.ask(request("TRUBA.RELOAD") + request("SET", "a", "1"));
+    const pipeline = [request("SET", "b", "1"), request("TRUBA.RELOAD"), request("SET", "a", "1")];
+    const answer = await wire.ask(pipeline.join(""));
     assert.match(answer, /needsRestart\r\n\*0\r\n$/);
     assert.equal(wire.state, "ended");
     assert.equal(await (await enter(server, "heir")).call("GET", "a"), "$-1\r\n");
