@@ -11,7 +11,7 @@ async function remove(world: MemberWorld, name: string, parts: Partial<RemovalPa
     { name, force: false },
     {
       address: "a:1",
-      ask: (address, commands) => world.ask(address, commands),
+      ask: (address, commands) => world.command(address, commands),
       pause: async () => {
         assert.ok(world.time.monotonicMs() < endMs, `it never ends: ${steps.join("; ")}`);
         await world.pass(200);
@@ -32,7 +32,7 @@ suite("following a removal", () => {
     const world = await MemberWorld.of("a", "b", "c", "d");
     const { steps } = await remove(world, "a", {
       ask: async (address, commands) => {
-        const replies = await world.ask(address, commands);
+        const replies = await world.command(address, commands);
         if (isRequest(commands)) world.kill("a");
         return replies;
       },
@@ -47,7 +47,7 @@ suite("following a removal", () => {
     const world = await MemberWorld.of("a", "b", "c", "d");
     const { hasSuccessor } = await remove(world, "d", {
       ask: async (address, commands) => {
-        const replies = await world.ask(address, commands);
+        const replies = await world.command(address, commands);
         if (!isRequest(commands)) return replies;
         await world.within(10_000, () => world.names("a") === "abc");
         await world.add("e", { name: "d" });
@@ -65,7 +65,7 @@ suite("following a removal", () => {
     let asked = 0;
     await remove(world, "d", {
       ask: (address, commands) =>
-        world.ask(++asked > 3 && address === "a:1" ? "z" : address, commands),
+        world.command(++asked > 3 && address === "a:1" ? "z" : address, commands),
     });
     assert.equal(world.names("b"), "abc");
   });

@@ -47,7 +47,7 @@ export class MemberWorld extends Machines {
   }
 
   /** As `askNode` of the command line, at `HOST` or `HOST:1`. */
-  async ask(address: string, commands: readonly (readonly string[])[]): Promise<RespReply[]> {
+  async command(address: string, commands: readonly (readonly string[])[]): Promise<RespReply[]> {
     const running = this.#running.get(address.replace(":1", ""));
     if (running === undefined) throw new CommandFailure(`no node answers at ${address}`);
     const { machine, context } = running;

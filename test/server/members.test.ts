@@ -29,10 +29,10 @@ suite("a leaving member", () => {
     const { node } = world.context("leaver");
     // Its work never ends, so it stays up and leaving.
     node.peers.own.departure = { finishWork: () => new Promise(() => {}), removed: () => {} };
-    const [id] = await world.ask("a", [["TRUBA.REMOVEMEMBER", "leaver"]]);
+    const [id] = await world.command("a", [["TRUBA.REMOVEMEMBER", "leaver"]]);
     assert.equal(id, node.identity.nodeId);
     await world.pass(2_000);
-    const [, members] = await world.ask("a", [["HELLO", "3"], ["TRUBA.MEMBERS"]]);
+    const [, members] = await world.command("a", [["HELLO", "3"], ["TRUBA.MEMBERS"]]);
     assert.ok(Array.isArray(members));
     assert.match(
       JSON.stringify(members.map(responseIn).at(-1)),
@@ -47,7 +47,7 @@ suite("a leaving member", () => {
       "CLUSTER NODES",
     ];
     for (const command of commands) {
-      const words = (await world.ask("a", [command.split(" ")]))
+      const words = (await world.command("a", [command.split(" ")]))
         .flat(5)
         .filter((it) => Buffer.isBuffer(it))
         .join(" ");
@@ -60,7 +60,7 @@ suite("a leaving member", () => {
   test("has series until it is removed", async () => {
     const world = await MemberWorld.of("a", "b", "c", "d");
     world.kill("d");
-    await world.ask("a", [["TRUBA.REMOVEMEMBER", "d"]]);
+    await world.command("a", [["TRUBA.REMOVEMEMBER", "d"]]);
     assert.deepEqual(await seriesOf(world, "d"), [
       'truba_member_up{member="d"} 0',
       'truba_member_leaving{member="d"} 1',
@@ -97,7 +97,7 @@ suite("warnings about voters", () => {
   test("stands while a replication factor of 1 leaves one voter", async () => {
     const world = await MemberWorld.of("a", "b", "c");
     const set = (factor: string) =>
-      world.ask("b", [["CONFIG", "SET", "replication-factor", factor]]);
+      world.command("b", [["CONFIG", "SET", "replication-factor", factor]]);
     assert.deepEqual(await set("1"), ["OK"]);
     await world.pass(5_000);
     assert.match(warningAt(world), /only one of 3 members votes.*replication-factor 3/);
@@ -125,7 +125,7 @@ suite("requests to remove a member", () => {
       ["TRUBA.REMOVEMEMBER", "c"],
       ["TRUBA.REMOVEMEMBER", "c", "FORCE"],
     ];
-    const replies = await world.ask("a", asked);
+    const replies = await world.command("a", asked);
     assert.deepEqual(
       replies.map((reply) => reply instanceof RespError),
       [true, false],
