@@ -97,6 +97,9 @@ export class CoreHost {
   readonly #unsynced = new Fifo<Unsynced>();
   /** The flush that carries the newest staged record. */
   #flush = 0;
+  /** The Ready with this replica's newest vote, until that is durable. */
+  #unsyncedVote: Ready | undefined;
+  #votedTerm = 0;
 
   /** Stages the records needed before the first message. A sole voter campaigns at once. */
   constructor(parts: CoreHostParts, recovered: RecoveredReplica) {
@@ -136,12 +139,22 @@ export class CoreHost {
     return this.#unsynced.length > 0;
   }
 
+  /**
+   * An election waits for this replica's vote to reach the disk. Meanwhile the replica neither
+   * times out nor answers pre-votes. With syncs longer than the election timeout, either would
+   * begin the next election before this one can end, for ever.
+   */
+  get isVoting(): boolean {
+    return this.#unsyncedVote !== undefined && this.#raft.leader === nobody;
+  }
+
   /** Carries out a Ready, except for {@link send} and {@link fetch}. */
   carryOut(ready: Ready): void {
     assert(ready.snapshot === undefined, "a checkpoint is installed, not carried out");
     for (const message of ready.messages) this.#outbox.push(message);
     const staged = this.#staging.stage(ready);
     const answers = ready.afterAppend.length > 0 || ready.ack !== undefined;
+    if (staged) this.#noteVote(ready);
     if (staged) this.#staged(ready);
     else if (answers && this.waits) this.#unsynced.push({ flush: this.#flush, ready });
     else if (answers) this.#acknowledge(ready);
@@ -167,6 +180,7 @@ export class CoreHost {
       const { first } = this.#unsynced;
       if (first === undefined || first.flush > flushes) return;
       this.#unsynced.shift();
+      if (first.ready === this.#unsyncedVote) this.#unsyncedVote = undefined;
       if (first.ready !== undefined) this.#acknowledge(first.ready);
     }
   }
@@ -216,6 +230,7 @@ export class CoreHost {
     this.#reader = this.#newReader(position, position);
     // Drop the pending answers of the replaced core.
     this.#unsynced.clear();
+    this.#unsyncedVote = undefined;
     const flush = this.#staged();
     if (this.#raft.isAlone) this.#raft.campaign();
     return flush;
@@ -250,6 +265,13 @@ export class CoreHost {
     const { wal, group } = this.#parts;
     wal.stageReset(group, position, token.term, encodeToken(token));
     this.#points = pointsOf(token);
+  }
+
+  #noteVote(ready: Ready): void {
+    const { hard } = ready;
+    if (hard === undefined || hard.vote === nobody || hard.term === this.#votedTerm) return;
+    this.#votedTerm = hard.term;
+    this.#unsyncedVote = ready;
   }
 
   /** Notes a staged write, to acknowledge `ready` when it is durable. Returns its flush. */

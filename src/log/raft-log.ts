@@ -255,6 +255,10 @@ export class RaftLog implements SharedLog, GroupReplica {
     return this.#host?.raft;
   }
 
+  get isVoting(): boolean {
+    return this.#host?.isVoting === true;
+  }
+
   get stopped(): TrubaError | undefined {
     return this.#stopped;
   }
@@ -314,7 +318,7 @@ export class RaftLog implements SharedLog, GroupReplica {
     const host = this.#host;
     if (host === undefined || this.#stopped !== undefined) return false;
     const { raft } = host;
-    raft.tick();
+    if (!host.isVoting) raft.tick();
     // A learner never campaigns, and would pass batches on to a silent leader for ever.
     if (raft.hasElectionTimedOut) raft.forgetLeader();
     if (raft.role === roles.leader || this.changes.count === 0) this.#undecidedTicks = 0;

@@ -26,6 +26,8 @@ export interface GroupReplica {
   readonly replica: ReplicaId;
   /** The core, from the start on; also after a failure. */
   readonly core: Raft | undefined;
+  /** See `CoreHost.isVoting`. */
+  readonly isVoting: boolean;
   /** Why nothing is done any more. */
   readonly stopped: TrubaError | undefined;
   readonly checkpoint: CheckpointPoint;
@@ -60,6 +62,7 @@ export class ReplicaGroup implements RaftGroup {
   step(message: Message): void {
     const core = this.#running();
     if (core === undefined) return;
+    if (message.type === messageTypes.preVote && this.#replica.isVoting) return;
     if (message.type === messageTypes.snapshot) {
       this.#replica.snapshotArrived(message);
       return;

@@ -10,6 +10,7 @@ import { appendOwn, broadcastAppend } from "./replication.ts";
 import {
   type Index,
   type Message,
+  type ReplicaId,
   type Term,
   entryKinds,
   messageTypes,
@@ -100,19 +101,34 @@ export function learnCommitted(replica: RaftReplica, { commit, commitTerm }: Mes
     replica.log.commitTo(commit);
 }
 
-/** A candidate receives a vote or a refusal. */
+/**
+ * A candidate receives a vote or a refusal.
+ *
+ * A candidate that has timed out, and asks for pre-votes, can still win its term. A vote is valid
+ * for the whole term, and a voter with a slow disk would be late in every later term too.
+ */
 export function countVote(replica: RaftReplica, message: Message): void {
-  const expected =
-    replica.role === roles.preCandidate ? messageTypes.preVoteResponse : messageTypes.voteResponse;
-  if (message.type !== expected) return;
-  if (!replica.votes.has(message.from)) replica.votes.set(message.from, !message.reject);
-  const result = replica.members.voteResult((id) => replica.votes.get(id));
-  if (result === "won") {
-    if (replica.role === roles.preCandidate) start(replica, "vote");
-    else if (replica.votes.has(replica.id)) lead(replica);
-    // Else the others form a majority, but this replica's term is not on disk yet. After a crash it
-    // could win the same term again and write different entries in it.
-  } else if (result === "lost") becomeFollower(replica, replica.term, nobody);
+  const isCandidate = replica.role === roles.candidate;
+  if (message.type === messageTypes.preVoteResponse && !isCandidate) countPreVote(replica, message);
+  if (message.type !== messageTypes.voteResponse) return;
+  // Without its own vote a pre-candidate has not campaigned in this term, or has led in it already.
+  if (!isCandidate && !replica.votes.has(replica.id)) return;
+  const result = tally(replica, replica.votes, message);
+  // The others may form a majority before this replica's term is on disk. After a crash it could
+  // then win the same term again, and write different entries in it.
+  if (result === "won" && replica.votes.has(replica.id)) lead(replica);
+  else if (result === "lost" && isCandidate) becomeFollower(replica, replica.term, nobody);
+}
+
+function countPreVote(replica: RaftReplica, message: Message): void {
+  const result = tally(replica, replica.preVotes, message);
+  if (result === "won") start(replica, "vote");
+  else if (result === "lost") becomeFollower(replica, replica.term, nobody);
+}
+
+function tally({ members }: RaftReplica, votes: Map<ReplicaId, boolean>, message: Message) {
+  if (!votes.has(message.from)) votes.set(message.from, !message.reject);
+  return members.voteResult((id) => votes.get(id));
 }
 
 function lead(replica: RaftReplica): void {

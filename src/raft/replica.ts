@@ -51,7 +51,9 @@ export class RaftReplica {
   configurationIndex: Index;
   /** No other change may be proposed before this entry is applied. */
   pendingConfigurationIndex: Index = 0;
+  /** Answers to its candidacy in this term. They outlast its timeout: see `countVote`. */
   readonly votes = new Map<ReplicaId, boolean>();
+  readonly preVotes = new Map<ReplicaId, boolean>();
   reads = new Reads();
   transferee: ReplicaId = nobody;
   uncommittedBytes = 0;
@@ -200,7 +202,7 @@ export function becomeCandidate(replica: RaftReplica): void {
 /** Thesis 9.6: term and vote stay as they are. */
 export function becomePreCandidate(replica: RaftReplica): void {
   assert(replica.role !== roles.leader, "a leader does not campaign");
-  replica.votes.clear();
+  replica.preVotes.clear();
   replica.leader = nobody;
   replica.role = roles.preCandidate;
 }
@@ -210,7 +212,8 @@ export function becomePreCandidate(replica: RaftReplica): void {
  * an entry of its own (thesis 6.4).
  */
 export function becomeLeader(replica: RaftReplica): void {
-  assert(replica.role === roles.candidate, "only a candidate becomes leader");
+  const isCandidate = replica.role === roles.candidate || replica.role === roles.preCandidate;
+  assert(isCandidate && replica.vote === replica.id, "only a candidate becomes leader");
   replica.electionFailed = false;
   reset(replica, replica.term);
   replica.leader = replica.id;

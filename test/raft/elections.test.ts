@@ -42,6 +42,28 @@ suite("raft: elections", () => {
     assert.deepEqual(cores.texts(2), ["a"]);
   });
 
+  test("a candidate that has timed out wins its term by a late vote", () => {
+    const cores = new Cores({ preVote: true });
+    const raft = cores.raft(1);
+    cores.lost.add(messageTypes.voteResponse);
+    cores.elect(1);
+    cores.isolate(1);
+    cores.tick([1], 20);
+    assert.deepEqual([raft.role, raft.term], [roles.preCandidate, 1]);
+    raft.step(messageOf({ type: messageTypes.voteResponse, from: 2, to: 1, term: 1 }));
+    assert.deepEqual([raft.role, raft.term], [roles.leader, 1]);
+  });
+
+  test("late votes do not elect a former leader again in the same term", () => {
+    const cores = ledBy(1, { preVote: true });
+    const raft = cores.raft(1);
+    raft.stepDown();
+    raft.campaign();
+    for (const from of [1, 2, 3])
+      raft.step(messageOf({ type: messageTypes.voteResponse, from, to: 1, term: 1 }));
+    assert.deepEqual([raft.role, raft.term], [roles.preCandidate, 1]);
+  });
+
   test("thesis 3.8: a vote leaves only when it is durable, the own one too", () => {
     const cores = new Cores();
     cores.slow.add(1).add(2).add(3);
