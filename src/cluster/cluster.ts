@@ -356,7 +356,9 @@ export class Cluster implements PeerSender, NodeWatch {
       this.#seats.group(partition)?.step(message);
     } catch (error) {
       if (!(error instanceof TrubaError)) throw error;
-      this.#seats.retire({ partition, replica: message.to }, error);
+      // This replica may hold the only copy of acknowledged writes.
+      if (error.code === "BADCONFIG") this.#node.fail(error);
+      else this.#seats.retire({ partition, replica: message.to }, error);
     }
   }
 }
