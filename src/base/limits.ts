@@ -473,6 +473,13 @@ export const limits = {
   raftElectionTicks: 10,
   /** Ticks between two heartbeats. */
   raftHeartbeatTicks: 2,
+  /**
+   * The only voter skips up to this many terms at its start, at random. So a node that is started
+   * from an old copy of its folder does not use a term for the second time.
+   */
+  raftTermSkipMaxCount: 65_536,
+  /** Terms whose first entries a checkpoint records, so that a replica can compare its log. */
+  checkpointTermsMaxCount: 64,
   /** Entries in one append to another replica; a larger entry goes alone. */
   raftMessageMaxBytes: 1_048_576,
   /** Unanswered appends to one replica. */

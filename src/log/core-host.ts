@@ -15,7 +15,7 @@ import { assert, must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
 import { limits } from "../base/limits.ts";
-import type { Random } from "../base/random.ts";
+import { type Random, randomBelow } from "../base/random.ts";
 import type { RaftStart } from "../raft/options.ts";
 import type { PeerSender } from "../raft/peer-sender.ts";
 import { Raft } from "../raft/raft.ts";
@@ -29,8 +29,9 @@ import {
   nobody,
 } from "../raft/vocabulary.ts";
 import type { Wal } from "../wal/wal.ts";
+import { termIn } from "./checkpoint-tokens.ts";
 import { CommittedReader } from "./committed-reader.ts";
-import { type ConfigurationPoints, pointsOf } from "./configuration-points.ts";
+import { type ConfigurationPoints, isSoleVoter, pointsOf } from "./configuration-points.ts";
 import { type LogToken, decodeToken, encodeToken } from "./log-token.ts";
 import type { PendingEntries } from "./pending-entries.ts";
 import type { CheckpointPoint } from "./raft-group.ts";
@@ -111,7 +112,7 @@ export class CoreHost {
     this.#trimming = new Trimming({ wal, group, replica });
     this.#points = points;
     const { start, staged, checkpoint } = recovered.start();
-    this.#raft = this.#newCore(start);
+    this.#raft = this.#newCore(this.#withUnusedTerm(start));
     this.#reader = this.#newReader(start.applied, Math.min(recovered.read, start.applied));
     this.#trimming.checkpointed(this.#raft, checkpoint, points);
     if (staged) this.#staged();
@@ -189,13 +190,24 @@ export class CoreHost {
   checkpointed(position: Position): void {
     if (position > this.checkpoint.position)
       this.#trimming.checkpointed(this.#raft, position, this.#points);
-    this.trim();
+    this.#trim();
   }
 
-  /** Trims as far as other replicas allow now. */
-  trim(): void {
-    if (this.checkpoint.position <= this.#raft.baseIndex) return;
-    this.#trimming.trim(this.#raft, this.#points, this.#parts.keepsLog());
+  tick(): void {
+    this.#trim();
+    // Only committed entries are protected from a voter that has lost them (raft/divergence.ts). So
+    // its followers must still know the commit index after a restart.
+    if (this.#raft.followsSoleVoter && this.#staging.stageCommit()) this.#staged();
+  }
+
+  /**
+   * Whether a leader's checkpoint holds the entries committed here, as far as its token tells.
+   * Throws as `Raft.agreesWithLeader`.
+   */
+  isContinuedBy({ position, token }: CheckpointPoint, message: Message): boolean {
+    const index = Math.min(position, this.#raft.committed);
+    const term = termIn(decodeToken(token).terms ?? [], index);
+    return term === undefined || this.#raft.agreesWithLeader(message, index, term);
   }
 
   /** Resets the log to the checkpoint in `ready`. Returns the flush that makes this durable. */
@@ -248,6 +260,26 @@ export class CoreHost {
     } catch (error) {
       if (!(error instanceof TrubaError)) throw error;
     }
+  }
+
+  /** Trims as far as other replicas allow now. */
+  #trim(): void {
+    if (this.checkpoint.position <= this.#raft.baseIndex) return;
+    this.#trimming.trim(this.#raft, this.#points, this.#parts.keepsLog());
+  }
+
+  /**
+   * No other voter stops a sole voter from winning a term twice, when its folder is an old copy.
+   * Followers would take the entries of the one run for those of the other. So it skips terms at
+   * random. A copy from before it had followers needs no skip: the others refuse to link with it.
+   */
+  #withUnusedTerm(start: RaftStart): RaftStart {
+    const { configuration, hardState } = start;
+    const hasFollowers = configuration.learners.length > 0;
+    if (hardState.term === 0 || !hasFollowers || !isSoleVoter(configuration, this.#replica))
+      return start;
+    const term = hardState.term + 1 + randomBelow(this.#parts.random, limits.raftTermSkipMaxCount);
+    return { ...start, hardState: { ...hardState, term, vote: nobody } };
   }
 
   #newCore(start: RaftStart): Raft {

@@ -25,8 +25,8 @@ import {
   roles,
 } from "../raft/vocabulary.ts";
 import { ReplicaGroup, type GroupReplica, type BatchStamper, announcing } from "./replica-group.ts";
+import { CheckpointTokens } from "./checkpoint-tokens.ts";
 import { CoreHost, type CoreHostParts } from "./core-host.ts";
-import { encodeToken } from "./log-token.ts";
 import { PendingEntries } from "./pending-entries.ts";
 import { PendingReads } from "./pending-reads.ts";
 import type { CheckpointPoint, ReplicaIdentity, RaftGroup } from "./raft-group.ts";
@@ -72,6 +72,7 @@ export class RaftLog implements SharedLog, GroupReplica {
   readonly #parts: RaftLogParts;
   readonly #recovered: RecoveredReplica;
   readonly #reads: PendingReads;
+  readonly #tokens: CheckpointTokens;
   /** From the start on. */
   #host: CoreHost | undefined;
   /** Ticks that undecided changes have waited without this replica leading. */
@@ -86,13 +87,13 @@ export class RaftLog implements SharedLog, GroupReplica {
   /** The listener is to be told at the end of this turn. */
   #news = false;
   #told: Leadership = { role: roles.follower, leader: nobody, term: 0 };
-  #token: { term: Term; configurationIndex: Position; bytes: Buffer } | undefined;
 
   /** Throws BADCONFIG for another replica's log; DATADAMAGED or DATAVERSION if unclear. */
   constructor(parts: RaftLogParts) {
     this.#parts = parts;
     this.#reads = new PendingReads(parts.random);
     this.#recovered = new RecoveredReplica(parts.wal, parts.group, parts.bootstrap);
+    this.#tokens = new CheckpointTokens(this.replica);
     this.group = new ReplicaGroup(this, parts.stamp);
   }
 
@@ -118,6 +119,7 @@ export class RaftLog implements SharedLog, GroupReplica {
   readFrom(position: Position, token?: Uint8Array, installed = false): void {
     if (this.#host === undefined) {
       this.#recovered.readFrom(position, token, installed);
+      this.#tokens.restart(token);
       return;
     }
     this.#host.reader.readFrom(position);
@@ -164,6 +166,7 @@ export class RaftLog implements SharedLog, GroupReplica {
       installing === undefined
         ? host.beginAnew(position, token)
         : host.install(position, installing);
+    this.#tokens.restart(token);
     this.#rejectUndecided("the log was reset behind a checkpoint before it confirmed the change");
     this.touch();
     await new Promise<void>((resolve, reject) => {
@@ -174,12 +177,12 @@ export class RaftLog implements SharedLog, GroupReplica {
   status(): LogStatus {
     const failed = this.#stopped !== undefined;
     if (this.#host === undefined) {
-      const { first, last, term, committed, read } = this.#recovered;
-      const token = this.#tokenAt(read, this.#recovered.termAt(read));
+      const { first, last, term, committed, read, points } = this.#recovered;
+      const token = this.#tokens.at(read, this.#recovered, points);
       const role = failed ? "stopped" : "follower";
       return { role, leader: undefined, term, first, last, committed, token };
     }
-    const { raft, reader } = this.#host;
+    const { raft, reader, points } = this.#host;
     const { term, leader, baseIndex, lastIndex } = raft;
     return {
       role: failed ? "stopped" : this.leadingTerm > 0 ? "leader" : "follower",
@@ -188,7 +191,7 @@ export class RaftLog implements SharedLog, GroupReplica {
       first: baseIndex + 1,
       last: lastIndex,
       committed: reader.last,
-      token: this.#tokenAt(reader.read, raft.termAt(reader.read)),
+      token: this.#tokens.at(reader.read, raft, points),
     };
   }
 
@@ -223,7 +226,8 @@ export class RaftLog implements SharedLog, GroupReplica {
 
   /**
    * The checkpoint that `message` announced has arrived, or the later `checkpoint`. Returns whether
-   * the core accepted it. If so the replica pauses until {@link resetTo}, which must follow.
+   * the core accepted it. If so the replica pauses until {@link resetTo}, which must follow. Throws
+   * as `Raft.agreesWithLeader`.
    */
   installing(message: Message, checkpoint?: CheckpointPoint): boolean {
     const host = this.#host;
@@ -231,6 +235,7 @@ export class RaftLog implements SharedLog, GroupReplica {
     assert(this.#installing === undefined, "two checkpoints are installed at once");
     const { raft } = host;
     this.#carryOutAll(host);
+    if (checkpoint !== undefined && !host.isContinuedBy(checkpoint, message)) return false;
     raft.step(checkpoint === undefined ? message : announcing(message, checkpoint));
     this.touch();
     if (!raft.hasReady()) return false;
@@ -328,7 +333,7 @@ export class RaftLog implements SharedLog, GroupReplica {
       );
     }
     this.#reads.tick();
-    if (this.#installing === undefined) host.trim();
+    if (this.#installing === undefined) host.tick();
     return raft.hasReady() || host.waits || this.#reads.isAsking;
   }
 
@@ -384,17 +389,5 @@ export class RaftLog implements SharedLog, GroupReplica {
     const error = unknownOutcome(why, cause);
     this.#undecidedTicks = 0;
     this.changes.rejectAll(error);
-  }
-
-  /** The token for a checkpoint at this position; cached while it stays the same. */
-  #tokenAt(position: Position, term: Term = 0): Buffer {
-    const { replica } = this;
-    const { points } = this.#host ?? this.#recovered;
-    const { configuration, index: configurationIndex } = points.at(position);
-    if (this.#token?.term !== term || this.#token.configurationIndex !== configurationIndex) {
-      const bytes = encodeToken({ replica, term, configuration, configurationIndex });
-      this.#token = { term, configurationIndex, bytes };
-    }
-    return this.#token.bytes;
   }
 }

@@ -10,6 +10,7 @@ import { assert } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { decodeChange } from "../raft/membership-change.ts";
 import type { RaftStart } from "../raft/options.ts";
+import type { TermRun } from "../raft/term-runs.ts";
 import {
   type Configuration,
   type Index,
@@ -153,7 +154,7 @@ export class RecoveredReplica {
     readonly staged: boolean;
     readonly checkpoint: Position;
   } {
-    const { id, terms, hardState, lastIndex } = this.#group;
+    const { id, hardState, lastIndex } = this.#group;
     const staged = this.#beginning !== undefined;
     if (this.#beginning !== undefined) {
       const { index, term } = this.#beginning;
@@ -174,12 +175,17 @@ export class RecoveredReplica {
         commit: alone ? applied : Math.max(applied, Math.min(hardState?.commit ?? 0, lastIndex)),
       },
       base,
-      runs: staged ? [{ first: base, term: this.#beginning?.term ?? 0 }] : terms.runs,
+      runs: this.termRuns,
       last: this.last,
       applied,
     };
     const checkpoint = Math.max(this.#checkpoint, base);
     return { start, staged, checkpoint };
+  }
+
+  get termRuns(): readonly TermRun[] {
+    if (this.#beginning === undefined) return this.#group.terms.runs;
+    return [{ first: this.#beginning.index, term: this.#beginning.term }];
   }
 
   /** The term of an entry of the log. */

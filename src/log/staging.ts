@@ -41,14 +41,17 @@ export class Staging {
   stage({ hard, entries }: Ready): boolean {
     let staged = false;
     if (hard !== undefined) staged = this.stageHard(hard);
-    if (
-      this.#committed > this.#commit &&
-      entries.some(({ kind }) => kind === entryKinds.configuration)
-    )
-      this.#stageHard({ term: this.#term, vote: this.#vote, commit: this.#committed });
+    if (entries.some(({ kind }) => kind === entryKinds.configuration)) this.stageCommit();
     for (const entry of entries)
       this.#wal.stageEntry(this.#group, entry.index, entry.term, storedBody(entry));
     return staged || entries.length > 0;
+  }
+
+  /** Stages the commit index by itself. Returns whether it had grown. */
+  stageCommit(): boolean {
+    if (this.#committed <= this.#commit) return false;
+    this.#stageHard({ term: this.#term, vote: this.#vote, commit: this.#committed });
+    return true;
   }
 
   /** Returns whether anything was staged: a term or a vote. */

@@ -1,18 +1,23 @@
 /** The follower's part: appends, heartbeats, snapshots (thesis 3.5, 5.1). */
 import { TrubaError } from "../base/errors.ts";
 import { type RaftReplica, becomeFollower } from "./replica.ts";
+import { agreesWithLeader } from "./divergence.ts";
 import { Members } from "./members.ts";
 import { type Message, type SnapshotMeta, messageTypes, nobody, roles } from "./vocabulary.ts";
 
+/** Throws as {@link agreesWithLeader}. */
 export function handleAppend(replica: RaftReplica, message: Message): void {
   const { log } = replica;
-  const { index, logTerm, from } = message;
+  const { index, logTerm, from, entries } = message;
+  // If the newest entry that is committed here agrees, so do all before it (thesis 3.5).
+  const newest = index < log.committed ? entries.slice(0, log.committed - index).at(-1) : undefined;
+  if (!agreesWithLeader(replica, message, newest?.index ?? index, newest?.term ?? logTerm)) return;
   replica.toldTrimLimit = message.trimLimit;
   if (index < log.committed) {
     replica.sendDurable(messageTypes.appendResponse, from, { index: log.committed });
     return;
   }
-  const last = log.appendBehind(index, logTerm, message.entries);
+  const last = log.appendBehind(index, logTerm, entries);
   if (last !== undefined) {
     log.commitTo(Math.min(message.commit, last));
     replica.sendDurable(messageTypes.appendResponse, from, { index: last });
@@ -44,6 +49,7 @@ export function handleHeartbeat(replica: RaftReplica, message: Message): void {
 export function handleSnapshot(replica: RaftReplica, message: Message): void {
   const { snapshot, from } = message;
   if (snapshot === undefined) return;
+  if (!agreesWithLeader(replica, message, snapshot.index, snapshot.term)) return;
   const restored = restore(replica, snapshot);
   const index = restored ? replica.log.last : replica.log.committed;
   replica.sendDurable(messageTypes.appendResponse, from, { index });

@@ -109,6 +109,10 @@ export class ReplicatedLog {
     return this.#terms.termAt(index);
   }
 
+  get termRuns(): readonly TermRun[] {
+    return this.#terms.runs;
+  }
+
   matches(index: Index, term: Term): boolean {
     return this.#terms.termAt(index) === term;
   }

@@ -12,6 +12,7 @@
  * then {@link Raft.applyDone}. docs/inside/raft.md maps the thesis's sections to the code.
  */
 import { RaftReplica, abortTransfer, becomeFollower, trimLimitOf } from "./replica.ts";
+import { agreesWithLeader } from "./divergence.ts";
 import { campaign } from "./election.ts";
 import { broadcastHeartbeat } from "./heartbeats.ts";
 import { applyChange, changeRefusal, maybeLeaveJoint } from "./membership.ts";
@@ -21,6 +22,7 @@ import { read } from "./reading.ts";
 import { ReadyMaker } from "./ready.ts";
 import { checkQuorum, entriesArrived, transferTo } from "./replication.ts";
 import { propose, step } from "./step.ts";
+import type { TermRun } from "./term-runs.ts";
 import {
   type AppendAck,
   type Configuration,
@@ -65,10 +67,18 @@ export class Raft {
 
   /**
    * Handles a message from another replica, or from `afterAppend`. Throws TrubaError DATADAMAGED if
-   * it shows that this replica has lost acknowledged entries.
+   * it shows that this replica has lost acknowledged entries, and as {@link agreesWithLeader}.
    */
   step(message: Message): void {
     if (message.to === this.#replica.id) step(this.#replica, message);
+  }
+
+  /**
+   * Whether the sender of `message`, whose log has `term` at `index`, may be followed. Throws
+   * TrubaError BADCONFIG if it contradicts a committed entry, and the group has only one voter.
+   */
+  agreesWithLeader(message: Message, index: Index, term: Term): boolean {
+    return agreesWithLeader(this.#replica, message, index, term);
   }
 
   /** Appends proposals to the leader's log, all or none. Returns the reason for a refusal. */
@@ -245,6 +255,11 @@ export class Raft {
     return this.#replica.log.termAt(index);
   }
 
+  /** Oldest first; the first one begins at {@link baseIndex}. */
+  get termRuns(): readonly TermRun[] {
+    return this.#replica.log.termRuns;
+  }
+
   get configuration(): Configuration {
     return this.#replica.members.toConfiguration();
   }
@@ -269,8 +284,12 @@ export class Raft {
 
   /** The only voter: nobody else is needed for anything. */
   get isAlone(): boolean {
-    const { members } = this.#replica;
-    return !members.isJoint && members.voters.length === 1 && members.voters[0] === this.id;
+    return this.#replica.soleVoter === this.id;
+  }
+
+  /** Another replica is the only voter. */
+  get followsSoleVoter(): boolean {
+    return this.#replica.soleVoter !== nobody && !this.isAlone;
   }
 
   /** An entry of this term is committed, so the leader's commit index is current (thesis 6.4). */

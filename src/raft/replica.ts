@@ -62,6 +62,8 @@ export class RaftReplica {
   electionTimeout = 0;
   /** It has campaigned and no leader was heard of since. */
   electionFailed = false;
+  /** The leader of this term contradicts committed entries, and is ignored (divergence.ts). */
+  refusedTerm: Term = 0;
   /** As the leader said last. */
   toldTrimLimit: Index;
   /** The newest checkpoint that can be sent. */
@@ -118,6 +120,12 @@ export class RaftReplica {
   get isPromotable(): boolean {
     const { self } = this;
     return self !== undefined && !self.isLearner && this.log.snapshot === undefined;
+  }
+
+  /** The group's only voter; 0 if it has several. */
+  get soleVoter(): ReplicaId {
+    const { isJoint, voters } = this.members;
+    return !isJoint && voters.length === 1 ? (voters[0] ?? nobody) : nobody;
   }
 
   get hasCommittedInTerm(): boolean {

@@ -26,6 +26,7 @@ export function step(replica: RaftReplica, message: Message): void {
   const { term } = message;
   // A late answer from a removed member must not end a term.
   if (isAnswer(message.type) && !replica.members.progress.has(message.from)) return;
+  if (term > 0 && term === replica.refusedTerm && isFromLeader(message.type)) return;
   if (term > replica.term && !stepLater(replica, message)) return;
   if (term > 0 && term < replica.term && message.type !== messageTypes.preVote) {
     answerEarlier(replica, message);

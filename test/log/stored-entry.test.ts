@@ -72,6 +72,20 @@ suite("the token of a log", () => {
     assert.deepEqual(decodeToken(encodeToken(token)), token);
   });
 
+  test("carries term runs in the list that version 0.4.0 skips", () => {
+    const terms = [
+      { first: 0, term: 0 },
+      { first: 5, term: 40_000 },
+    ];
+    const bytes = encodeToken({ ...token, terms });
+    assert.deepEqual(decodeToken(bytes), { ...token, terms });
+    // That version does not read the count of runs.
+    bytes.writeUInt16LE(0, 14);
+    assert.deepEqual(decodeToken(bytes), token);
+    bytes.writeUInt16LE(3, 14);
+    assert.throws(() => decodeToken(bytes), { code: "DATADAMAGED" });
+  });
+
   test("stands in these bytes; one that names a witness is read with that among the voters", () => {
     const configuration = { ...token.configuration, outgoing: [], learners: [], learnersNext: [] };
     const bytes = encodeToken({ ...token, configuration });
