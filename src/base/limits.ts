@@ -289,6 +289,8 @@ export const limits = {
   clientRetryMaxMs: 2_000,
   /** How long one attempt to reach a node may take. */
   clientConnectMaxMs: 5_000,
+  /** After so long without an answer, an HTTP client of a cluster checks the node's cluster id. */
+  clientClusterCheckAfterMs: 500,
   /** Silence after which a client pings its node; after twice as long the connection is lost. */
   clientSilenceMs: 5_000,
 

@@ -37,8 +37,11 @@ export interface FailoverEvents {
   connected(link: RespLink): void;
   /** Told before the requests in flight are. */
   lost(link: RespLink, reason: string): void;
-  /** No node was reached in a whole round. The error is that of a given address. */
-  unreachable(error: TrubaError): void;
+  /**
+   * No node was reached in a whole round. The error is that of a given address, unless a node of
+   * another cluster answered (`isForeign`).
+   */
+  unreachable(error: TrubaError, isForeign: boolean): void;
   /** The link has a new heartbeat. */
   beat?(link: RespLink): void;
   push?(items: readonly RespReply[]): void;
@@ -84,13 +87,18 @@ export class Failover {
    * A second connection to the node of `link`, without heartbeats, for requests that block theirs.
    * Its loss ends `link` too. The caller closes it.
    */
-  openBeside(link: RespLink): Promise<RespLink> {
+  async openBeside(link: RespLink): Promise<RespLink> {
     const { patience = usualPatience } = this.#options;
     const owner: LinkOwner = {
       lost: (reason) => link.lose(reason),
       refused: (code) => this.#refused(code),
     };
-    return this.#dial(link.address, owner, { ...patience, beatMs: Infinity });
+    const beside = await this.#dial(link.address, owner, { ...patience, beatMs: Infinity });
+    // A proxy may have chosen another node.
+    const refusal = this.#refusal(beside);
+    if (refusal === undefined) return beside;
+    void beside.close();
+    throw refusal;
   }
 
   /** Resolves when the connection is over. */
@@ -104,25 +112,43 @@ export class Failover {
 
   async #connect(round: number): Promise<void> {
     let failure: TrubaError | undefined;
+    /** Of a node that answers for another cluster: it says more than a refused connection. */
+    let foreign: TrubaError | undefined;
     for (const address of this.#known.candidates()) {
-      const isGiven = this.#known.isGiven(address);
-      try {
-        const link = await this.#open(address);
-        if (!link.isOpen) throw connectionLost("it was closed again at once");
-        if (!this.#closed && (isGiven || this.#known.isSameCluster(link.heartbeat?.clusterId))) {
+      const link = await this.#open(address).catch((error: unknown) => {
+        if (this.#known.isGiven(address)) failure = error as TrubaError;
+      });
+      if (link !== undefined) {
+        const refusal = this.#refusal(link) ?? (await this.#checkFirst(address, link));
+        if (refusal === undefined && link.isOpen && !this.#closed) {
           this.#adopt(link);
           return;
         }
+        if (refusal === undefined) failure = connectionLost("it was closed again at once");
+        else if (link.heartbeat === undefined) failure ??= refusal;
+        else foreign ??= refusal;
         void link.close();
-      } catch (error) {
-        if (isGiven) failure = error as TrubaError;
       }
       if (this.#closed) return;
       this.#known.failed([address]);
     }
     const again = (): void => void this.#connect(round + 1);
     this.#nextRound = this.#options.clock.after(this.#backoff.delayMs(round), again);
-    this.#events.unreachable(must(failure));
+    this.#events.unreachable(must(foreign ?? failure), foreign !== undefined);
+  }
+
+  #refusal({ address, heartbeat, heartbeatError }: RespLink): TrubaError | undefined {
+    const refusal = this.#known.refusal(addressText(address), heartbeat?.clusterId);
+    return refusal && heartbeat === undefined ? (heartbeatError ?? refusal) : refusal;
+  }
+
+  #checkFirst(address: string, { heartbeat }: RespLink): Promise<TrubaError | undefined> {
+    const idAt = async (other: string): Promise<string | undefined> => {
+      const link = await this.#open(other);
+      void link.close();
+      return link.heartbeat?.clusterId;
+    };
+    return this.#known.checkFirst(address, heartbeat ?? {}, idAt);
   }
 
   #refused(code: string): void {
@@ -139,8 +165,8 @@ export class Failover {
       if (this.#link !== from) break;
       if (from.spellings.includes(address)) continue;
       const link = await this.#open(address).catch(() => undefined);
-      const { ready = false, clusterId } = link?.heartbeat ?? {};
-      if (link?.isOpen && ready && this.#known.isSameCluster(clusterId) && this.#link === from) {
+      const isReady = link?.isOpen === true && link.heartbeat?.ready === true;
+      if (isReady && this.#refusal(link) === undefined && this.#link === from) {
         const reason = "the node cannot serve, and another one can";
         this.#drop(from, reason);
         from.lose(reason);

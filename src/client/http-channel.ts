@@ -82,6 +82,8 @@ export class HttpChannel implements Channel {
   readonly #time: LogTime;
   /** When the node was asked for its time last. */
   #asked: ClockReading;
+  /** Requests wait for this check of the node's cluster id. */
+  #checking: Promise<void> | undefined;
 
   constructor(options: HttpChannelOptions) {
     this.#options = options;
@@ -89,6 +91,7 @@ export class HttpChannel implements Channel {
     this.#failover = new HttpFailover({
       urls: [options.url, ...(options.others ?? [])],
       discover: options.discover,
+      clock: options.clock,
       status: (url) => this.#status(url, options.clock.monotonicMs() + limits.clientConnectMaxMs),
       moved: () => {
         this.moves++;
@@ -180,9 +183,9 @@ export class HttpChannel implements Channel {
     this.#asked = asked;
     const { url } = this.#failover;
     const status = await this.#status(url, untilMs);
+    await this.#failover.check(url, status);
     this.#time.stamped(status.timeMs, asked);
     this.level = status.level ?? 1;
-    this.#failover.learn(url, status);
     if (!status.ready) this.#failover.failed(url);
   }
 
@@ -200,6 +203,15 @@ export class HttpChannel implements Channel {
     return status;
   }
 
+  /** What a request must wait for, if anything. Rejects with TrubaError. */
+  #nodeChosen(): Promise<void> | undefined {
+    const check = (): Promise<void> | undefined => {
+      if (!this.#failover.isInDoubt) return undefined;
+      return (this.#checking ??= this.ready().finally(() => (this.#checking = undefined)));
+    };
+    return this.#failover.moving?.then(check) ?? check();
+  }
+
   #sharedStreams(url: string): SharedStreams {
     const { clock } = this.#options;
     return new SharedStreams({ clock, fetch: (sent) => this.#fetch(url, sent) });
@@ -209,7 +221,11 @@ export class HttpChannel implements Channel {
     if (this.#closed) throw channelClosed();
     const stream = new HttpStream({
       clock: this.#options.clock,
-      open: (signal) => this.#shared.open(path, signal),
+      open: async (signal) => {
+        const chosen = this.#nodeChosen();
+        if (chosen !== undefined) await chosen.then(() => signal.throwIfAborted());
+        return this.#shared.open(path, signal);
+      },
       tell: (sent) => this.#send(sent).catch(() => {}),
       notice: (notice) => {
         for (const listener of this.#noticeListeners) listener(notice);
@@ -241,20 +257,25 @@ export class HttpChannel implements Channel {
       controller.abort(new Error(`no answer within ${Math.round(maxMs)} ms`)),
     );
     this.#inFlight.add(controller);
-    const { moving } = this.#failover;
-    if (moving !== undefined && sent.url === undefined)
-      await Promise.race([moving, new Promise<void>((end) => onAbort(controller.signal, end))]);
-    const { url = this.#failover.url } = sent;
+    /** Set when the request leaves. */
+    let url: string | undefined;
     try {
+      const chosen = sent.url === undefined ? this.#nodeChosen() : undefined;
+      if (chosen !== undefined)
+        await Promise.race([chosen, new Promise<void>((end) => onAbort(controller.signal, end))]);
+      controller.signal.throwIfAborted();
+      url = sent.url ?? this.#failover.url;
       const response = await this.#fetch(url, { ...sent, signal: controller.signal });
+      if (sent.url === undefined) this.#failover.answered(url);
       if (!response.ok) throw await refusalIn(response, sent.changes);
       return await read(response);
     } catch (error) {
       if (sent.signal?.aborted === true) throw error;
       const isCut = controller.signal.aborted && !(error instanceof TrubaError);
-      const failure = failureOf(isCut ? controller.signal.reason : error, url, sent);
-      if (failures.has(failure.code)) this.#failover.failed(url);
-      throw failure;
+      const cause: unknown = isCut ? controller.signal.reason : error;
+      const failure = failureOf(cause, url ?? this.#failover.url, url !== undefined && sent.changes);
+      if (url !== undefined && failures.has(failure.code)) this.#failover.failed(url);
+      throw failure.code === "NOCONNECTION" ? (this.#failover.foreign ?? failure) : failure;
     } finally {
       timer.cancel();
       offAbort(sent.signal, abort);
@@ -292,7 +313,7 @@ async function jsonOf(response: Response): Promise<unknown> {
   }
 }
 
-function failureOf(cause: unknown, url: string, { changes }: HttpExchange): TrubaError {
+function failureOf(cause: unknown, url: string, changes = false): TrubaError {
   if (cause instanceof TrubaError) return cause;
   // Node's fetch tells that nothing was sent; a browser's does not.
   const isUnsent = cause instanceof Error && systemErrorCode(cause.cause) === "ECONNREFUSED";

@@ -4,8 +4,11 @@
  * A node's list is believed only if it has the address by which that node was reached. Behind a
  * proxy, a load balancer or a mapped port it does not. The listed addresses then belong to another
  * network, and neither requests nor the token go there.
+ *
+ * The client stays with the cluster that it reached first. The exception is one address with one
+ * node: that server may be restarted with an empty or restored folder, and nothing else holds data.
  */
-import type { ErrorCode } from "../base/errors.ts";
+import { type ErrorCode, TrubaError } from "../base/errors.ts";
 
 /** Refusals that may concern one node alone: the client looks for a node that is ready. */
 export const nodeTroubles: ReadonlySet<string> = new Set<ErrorCode>([
@@ -29,10 +32,17 @@ export class KnownNodes {
   /** The latest failure last. */
   readonly #failed = new Set<string>();
   #clusterId: string | undefined;
+  #hasSeveralNodes: boolean;
 
   constructor(given: readonly string[], discovers = true) {
     this.#given = given;
     this.#discovers = discovers;
+    this.#hasSeveralNodes = given.length > 1;
+  }
+
+  /** Whether only nodes with the known cluster id get requests. */
+  get isPinned(): boolean {
+    return this.#hasSeveralNodes && this.#clusterId !== undefined;
   }
 
   /** Takes the list of the node in use. `reached` are the spellings of its address. */
@@ -44,6 +54,7 @@ export class KnownNodes {
     const { clusterId, listed, reached } = list;
     if (clusterId !== this.#clusterId) this.#learned = [];
     this.#clusterId = clusterId;
+    this.#hasSeveralNodes ||= listed.length > 1;
     const own = listed.find((address) => reached.includes(address));
     if (!this.#discovers || own === undefined) return;
     // The loopback of another machine is not ours.
@@ -58,9 +69,35 @@ export class KnownNodes {
     return this.#given.includes(address);
   }
 
-  /** Whether it is the cluster of the node in use: an address may have passed to another. */
-  isSameCluster(clusterId: string | undefined): boolean {
-    return clusterId !== undefined && clusterId === this.#clusterId;
+  /** Why the node at `address` gets no requests, if so: an address may pass to another cluster. */
+  refusal(address: string, clusterId: string | undefined): TrubaError | undefined {
+    if (clusterId !== undefined && clusterId === this.#clusterId) return undefined;
+    if (!this.isPinned && this.isGiven(address)) return undefined;
+    return new TrubaError(
+      "NOCONNECTION",
+      `${address} belongs to cluster ${clusterId ?? "(no id)"}, but this client uses cluster ${this.#clusterId}; if the cluster was replaced on purpose, connect again`,
+    );
+  }
+
+  /**
+   * The first node that a client reaches may have lost its disk and founded another cluster. It then
+   * lists no other node, and the other given addresses are asked for their ids. Gives the
+   * refusal if one differs.
+   */
+  async checkFirst(
+    address: string,
+    { clusterId, nodes = [] }: { clusterId?: string; nodes?: readonly unknown[] },
+    idAt: (other: string) => Promise<string | undefined>,
+  ): Promise<TrubaError | undefined> {
+    if (this.#clusterId !== undefined || clusterId === undefined || nodes.length > 1) return undefined;
+    const others = this.#given.filter((other) => other !== address);
+    const ids = await Promise.all(others.map((other) => idAt(other).catch(() => undefined)));
+    const at = ids.findIndex((id) => id !== undefined && id !== clusterId);
+    if (at < 0) return undefined;
+    return new TrubaError(
+      "NOCONNECTION",
+      `${address} belongs to cluster ${clusterId}, but ${others[at]} to cluster ${ids[at]}; give the addresses of one cluster only`,
+    );
   }
 
   /** These are tried last from now on. */

@@ -56,6 +56,8 @@ export class RespChannel implements Channel {
   readonly #noticeListeners: ((notice: Notice) => void)[] = [];
   #level = 1;
   #closed = false;
+  /** Why no node was reached in the last round, while there is no connection. */
+  #unreachable: TrubaError | undefined;
   /** Times out all requests; runs while any is pending. */
   #timer: Timer | undefined;
 
@@ -64,13 +66,17 @@ export class RespChannel implements Channel {
     this.#failover = new Failover(options, {
       connected: (link) => {
         const level = link.heartbeat?.level;
+        this.#unreachable = undefined;
         this.#level = level ?? 1;
         // A node that reports no level has no notices either.
         if (level !== undefined) void link.ask(["SUBSCRIPTION.NOTICES"]);
         for (const unsent of this.#unsent.splice(0)) unsent.send(link);
       },
       lost: (_link, reason) => this.#lose(reason),
-      unreachable: (error) => this.#refuseUnsent(error),
+      unreachable: (error) => {
+        this.#unreachable = error;
+        this.#refuseUnsent(error);
+      },
       beat: ({ heartbeat }) => (this.#level = heartbeat?.level ?? 1),
       push: ([kind, id, ...content]) => {
         if (typeof id === "number") this.#byId.get(id)?.pushed(textIn(kind), content);
@@ -259,7 +265,7 @@ export class RespChannel implements Channel {
       link?.refuseOverdue(nowMs, () => new TrubaError("UNKNOWNOUTCOME", text));
       for (const one of this.#unsent.splice(0)) {
         if ((one.endMs ?? Infinity) > nowMs) this.#unsent.push(one);
-        else one.refuse(new TrubaError("NOCONNECTION", text));
+        else one.refuse(this.#unreachable ?? new TrubaError("NOCONNECTION", text));
       }
       if (this.#unsent.length > 0 || (link?.inFlight ?? 0) > 0) this.#startTimer();
     });

@@ -1,6 +1,7 @@
 /** Which nodes a client goes to, and which never see it (docs/cluster.md#clients). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { connect as connectHttp } from "../../src/client/connect-http.ts";
 import { connect } from "../../src/client/connect.ts";
 import { HttpFailover } from "../../src/client/http-failover.ts";
@@ -88,10 +89,11 @@ suite("failover over HTTP", () => {
     const failover = new HttpFailover({
       urls: ["https://a"],
       discover: true,
+      clock: new SimulatedClock(),
       status: async (url) => status(url),
       moved() {},
     });
-    failover.learn("https://a", status("https://a"));
+    await failover.check("https://a", status("https://a"));
     failover.failed("https://a");
     await failover.moving;
     assert.equal(failover.url, "https://b");
@@ -107,7 +109,9 @@ suite("failover over HTTP", () => {
       async fetch(address, init) {
         const response = await fetch(address, init);
         if (init.method === "PATCH" && ++patches === 1) throw new TypeError("Failed to fetch");
-        return response;
+        if (!address.endsWith("/v1/status")) return response;
+        // The two nodes stand for members of one cluster that have not exchanged the patch yet.
+        return Response.json({ ...((await response.json()) as object), clusterId: "13" });
       },
     });
     const patch = [{ op: "add", path: "/a", value: 1 }] as const;

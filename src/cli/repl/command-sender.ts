@@ -35,9 +35,12 @@ export class Unanswered extends Error {
   readonly reason: "unreachable" | "interrupted";
   /** It is a write that may have been done. */
   readonly wasSent: boolean;
+  /** Why the nodes that answer are not used. */
+  readonly detail: string | undefined;
 
-  constructor(reason: Unanswered["reason"], wasSent: boolean) {
+  constructor(reason: Unanswered["reason"], wasSent: boolean, detail?: string) {
     super(reason);
+    this.detail = detail;
     this.reason = reason;
     this.wasSent = wasSent;
   }
@@ -66,6 +69,8 @@ export class CommandSender {
   #line: RespLink | undefined;
   /** Every known node was tried in vain since the last connection. */
   #triedAll = false;
+  /** In the last such round a node of another cluster answered. */
+  #foreign: string | undefined;
 
   constructor(options: SenderOptions, news: ClusterNews) {
     this.#options = options;
@@ -77,6 +82,7 @@ export class CommandSender {
     this.#failover = new Failover(options, {
       connected: (link) => {
         this.#triedAll = false;
+        this.#foreign = undefined;
         news.connected(link);
         settle(link.heartbeatError);
       },
@@ -85,7 +91,8 @@ export class CommandSender {
         news.lost(link);
         this.#hangUp();
       },
-      unreachable: (error) => {
+      unreachable: (error, isForeign) => {
+        this.#foreign = isForeign ? error.message : undefined;
         this.#triedAll = true;
         settle(error);
       },
@@ -163,7 +170,7 @@ export class CommandSender {
       } else return reply;
       await pause(clock, retryEveryMs);
     }
-    throw new Unanswered(signal.aborted ? "interrupted" : "unreachable", wasSent);
+    throw new Unanswered(signal.aborted ? "interrupted" : "unreachable", wasSent, this.#foreign);
   }
 
   async #openLine(link: RespLink): Promise<RespLink | undefined> {

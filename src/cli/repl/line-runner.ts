@@ -1,6 +1,7 @@
 /** Runs one typed line and returns its answer. Shared by the terminal, the pipe and `-c`. */
 import { unreachable } from "../../base/assert.ts";
 import { RespError } from "../../protocol/resp-reply.ts";
+import { cellText } from "../output.ts";
 import { answerOf, errorAnswer, type PrintedAnswer, type Screen } from "./answer-text.ts";
 import { type CommandSender, Unanswered } from "./command-sender.ts";
 import { helpAnswer } from "./help-text.ts";
@@ -72,7 +73,8 @@ export class LineRunner {
       const rest = error.wasSent ? maybeDone : "";
       if (error.reason === "interrupted") return answered(errorAnswer(`interrupted${rest}`));
       const text = `Failed to ${request?.writes === true ? "write" : "read"} an entry`;
-      return { kind: "unreachable", answer: { text: text + rest, succeeded: false } };
+      const detail = error.detail === undefined ? "" : ` (${cellText(error.detail)})`;
+      return { kind: "unreachable", answer: { text: text + rest + detail, succeeded: false } };
     } finally {
       this.#running = undefined;
     }

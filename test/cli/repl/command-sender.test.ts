@@ -8,6 +8,7 @@ import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { plainText } from "../../../src/cli/repl/answer-text.ts";
 import { ClusterNews } from "../../../src/cli/repl/cluster-news.ts";
 import { CommandSender } from "../../../src/cli/repl/command-sender.ts";
+import { LineRunner } from "../../../src/cli/repl/line-runner.ts";
 import { readTypedLine, type TypedRequest } from "../../../src/cli/repl/typed-line.ts";
 import { RespError } from "../../../src/protocol/resp-reply.ts";
 import type { RespReply } from "../../../src/protocol/resp-reply.ts";
@@ -113,6 +114,21 @@ suite("the client of a cluster", () => {
       return world.clock.drive(play().finally(() => world.stop()));
     });
   }
+
+  it("sends no command to another cluster at the given address, and names both ids", async () => {
+    const client = await world.connected(2);
+    await world.node(1).die();
+    await world.node(0).die();
+    world.cluster.id = "14";
+    await world.node(0).listen();
+    const runner = new LineRunner(client, { isTerminal: false, hasColors: false });
+    const text = `Failed to read an entry (${world.node(0).text} belongs to cluster 14, but this client uses cluster 13; if the cluster was replaced on purpose, connect again)`;
+    assert.deepEqual(await runner.run(Buffer.from(`GET ${key}`)), {
+      kind: "unreachable",
+      answer: { text, succeeded: false },
+    });
+    assert.deepEqual(world.whoGot("RECORD.GET"), []);
+  });
 
   it("goes to the nodes that live, the last to join first, and leaves those out that it lost", async () => {
     await world.start(3, 2);

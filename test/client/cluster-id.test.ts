@@ -1,0 +1,148 @@
+/** A client stays with the cluster that it reached first (docs/cluster.md#clients). */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { limits } from "../../src/base/limits.ts";
+import { connect as connectHttp } from "../../src/client/connect-http.ts";
+import { connect } from "../../src/client/connect.ts";
+import type { Truba } from "../../src/client/truba.ts";
+import { ScriptedCluster, ScriptedNode } from "../cli/repl/scripted-node.ts";
+
+const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
+const timeout = 400;
+
+/** Three addresses. Each answers for the cluster `own` until it is told otherwise. */
+interface Nodes extends AsyncDisposable {
+  readonly addresses: readonly string[];
+  /** The id of the cluster that got each write. */
+  writes(): readonly string[];
+  connect(given: readonly number[], discover?: boolean): Promise<Truba>;
+  kill(at: number): Promise<void>;
+  /** The node comes back as the only node of the cluster `id`. */
+  replace(at: number, id: string): Promise<void>;
+}
+
+async function respNodes(): Promise<Nodes> {
+  const clusters = [0, 1, 2].map(() => Object.assign(new ScriptedCluster(), { id: "own" }));
+  const nodes = await Promise.all(clusters.map((cluster) => ScriptedNode.start(cluster)));
+  const addresses = nodes.map(({ text }) => text);
+  for (const cluster of clusters) cluster.nodes = addresses;
+  return {
+    addresses,
+    writes: () =>
+      clusters.flatMap(({ id, requests }) =>
+        requests.filter(([, command]) => command === "RECORD.SET").map(() => id),
+      ),
+    connect: (given, discover = true) =>
+      connect(pick(addresses, given), { timeout: 3 * timeout, discover }),
+    kill: async (at) => nodes[at]?.die(),
+    async replace(at, id) {
+      await nodes[at]?.die();
+      Object.assign(clusters[at] ?? {}, { id, nodes: [addresses[at]], requests: [] });
+      await nodes[at]?.listen();
+    },
+    [Symbol.asyncDispose]: async () => void (await Promise.all(nodes.map((node) => node.die()))),
+  };
+}
+
+async function httpNodes(): Promise<Nodes> {
+  const addresses = ["http://a:1", "http://b:1", "http://c:1"];
+  const ids: (string | undefined)[] = addresses.map(() => "own");
+  const writes: string[] = [];
+  const fetch = async (address: string): Promise<Response> => {
+    const { origin, host, pathname } = new URL(address);
+    const clusterId = ids[addresses.indexOf(origin)];
+    if (clusterId === undefined)
+      throw new TypeError("fetch failed", { cause: { code: "ECONNREFUSED" } });
+    const hosts = clusterId === "own" ? ["a:1", "b:1", "c:1"] : [host];
+    const nodes = hosts.map((http) => ({ http }));
+    if (pathname === "/v1/status")
+      return Response.json({ timeMs: Date.now(), ready: true, clusterId, nodes });
+    writes.push(clusterId);
+    return Response.json({ status: "created", version: 1, copies: 1 });
+  };
+  return {
+    addresses,
+    writes: () => writes,
+    connect: (given, discover = true) =>
+      connectHttp(pick(addresses, given), { timeout: 3 * timeout, discover, fetch }),
+    kill: async (at) => void (ids[at] = undefined),
+    async replace(at, id) {
+      // No request fails meanwhile, so only the time of a restart tells the client anything.
+      await sleep(limits.clientClusterCheckAfterMs + 20);
+      ids[at] = id;
+    },
+    [Symbol.asyncDispose]: async () => {},
+  };
+}
+
+function pick(addresses: readonly string[], given: readonly number[]): string[] {
+  return given.map((at) => addresses[at] ?? "");
+}
+
+for (const [protocol, start] of [
+  ["RESP", respNodes],
+  ["HTTP", httpNodes],
+] as const) {
+  suite(`cluster ids over ${protocol}`, { concurrency: true }, () => {
+    test("a failover passes over a given address of another cluster", async () => {
+      await using nodes = await start();
+      await using db = await nodes.connect([0, 1, 2]);
+      await nodes.replace(1, "other");
+      await nodes.kill(0);
+      await db.records().set(key, "v");
+      assert.deepEqual(nodes.writes(), ["own"]);
+    });
+
+    test("the node in use is left when it returns in another cluster", async () => {
+      await using nodes = await start();
+      await using db = await nodes.connect([0]);
+      await nodes.replace(0, "other");
+      await db.records().set(key, "v");
+      assert.deepEqual(nodes.writes(), ["own"]);
+    });
+
+    for (const [given, foreign] of [
+      [[0], 0],
+      [[0, 1], 1],
+    ] as const) {
+      test(`if only another cluster answers at ${given.length} given addresses, the error names both ids and the address`, async () => {
+        await using nodes = await start();
+        await using db = await nodes.connect(given, false);
+        await nodes.replace(foreign, "other");
+        if (foreign !== 0) await nodes.kill(0);
+        const text = `${nodes.addresses[foreign]} belongs to cluster other, but this client uses cluster own`;
+        const refusal = { code: "NOCONNECTION", message: new RegExp(text) };
+        await assert.rejects(db.records().get(key), refusal);
+        await assert.rejects(db.records().set(key, "v"), refusal);
+        assert.deepEqual(nodes.writes(), []);
+      });
+    }
+
+    test("a client of one lone server follows its restart with another folder", async () => {
+      await using nodes = await start();
+      await nodes.replace(0, "first");
+      await using db = await nodes.connect([0]);
+      await nodes.replace(0, "second");
+      await db.records().set(key, "v");
+      assert.deepEqual(nodes.writes(), ["second"]);
+    });
+
+    test("a new client prefers the cluster to a given node that is alone in another", async () => {
+      await using nodes = await start();
+      await nodes.replace(0, "other");
+      await using db = await nodes.connect([0, 1, 2]);
+      await db.records().set(key, "v");
+      assert.deepEqual(nodes.writes(), ["own"]);
+    });
+
+    test("a new client refuses the addresses of two lone servers", async () => {
+      await using nodes = await start();
+      await Promise.all([nodes.replace(0, "first"), nodes.replace(1, "second")]);
+      await assert.rejects(nodes.connect([0, 1]), {
+        code: "NOCONNECTION",
+        message: /belongs to cluster (first|second), but \S+ to cluster (second|first)/,
+      });
+    });
+  });
+}
