@@ -351,7 +351,7 @@ export const errorKinds = {
   NOCONNECTION: {
     status: 503,
     retryable: true,
-    meaning: "The client reached no node within its timeout; nothing was sent.",
+    meaning: "The client reached no node within its timeout; nothing was changed.",
   },
   CLOSED: {
     status: 503,

@@ -6,7 +6,7 @@
 import { offAbort, onAbort } from "../base/abort.ts";
 import type { Clock } from "../base/clock.ts";
 import { consoleLogger } from "../base/console-logger.ts";
-import { type ErrorCode, errorText, TrubaError } from "../base/errors.ts";
+import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
 import { limits } from "../base/limits.ts";
 import { type Logger, unfailingLogger } from "../base/logger.ts";
@@ -26,6 +26,7 @@ import type { CallOptions, Channel, GroupRefusal } from "./channel.ts";
 import { findChange, markedPatch } from "./marked-change.ts";
 import type { NamesOf } from "./options.ts";
 import { RequestIds } from "./request-ids.ts";
+import { readError, repeatable, saysNothing, unknownOutcome } from "./unknown-outcome.ts";
 
 /** How one call may be limited. */
 export interface CallLimits {
@@ -133,7 +134,24 @@ export class Caller {
     const waitMs = "waitMs" in request ? request.waitMs : 0;
     const attempt = (options: CallOptions) => this.channel.call(verb, request, options);
     if (takesRequestId(verb)) return this.#once(attempt, limited, waitMs);
+    if (verbKinds[verb] === "read") return this.read(attempt, limited, waitMs);
     return this.retried(attempt, limited, waitMs);
+  }
+
+  /** As {@link retried}, for a request that changes nothing: it never ends as UNKNOWNOUTCOME. */
+  read<T>(
+    attempt: (options: CallOptions) => Promise<T>,
+    { signal }: CallLimits = noLimits,
+    waitMs = 0,
+  ): Promise<T> {
+    const endMs = this.#endMs(waitMs);
+    return attempt({ signal }).catch((error: unknown) => {
+      const again = (): Promise<T> =>
+        attempt({ signal, untilMs: endMs }).catch((later: unknown) => {
+          throw readError(later);
+        });
+      return this.#again(again, readError(error), { signal, endMs, mayTry: isTriedAgain });
+    });
   }
 
   /** Makes attempts without a request id, until one succeeds or `mayTry` refuses its error. */
@@ -256,9 +274,10 @@ export class Caller {
     limited?: CallLimits,
   ): Promise<DocumentResponseOf<V>> {
     const waitMs = "waitMs" in request ? request.waitMs : 0;
-    const isRepeatable = verbKinds[verb] === "read" || verb === "doc.evict";
     const attempt = (options: CallOptions) => this.channel.document(verb, request, options);
-    return this.retried(attempt, limited, waitMs, isRepeatable ? isTriedAgain : isRefusal);
+    if (verbKinds[verb] === "read" || ("dryRun" in request && request.dryRun === true))
+      return this.read(attempt, limited, waitMs);
+    return this.retried(attempt, limited, waitMs, verb === "doc.evict" ? isTriedAgain : isRefusal);
   }
 
   /**
@@ -363,37 +382,10 @@ export function takesRequestId(verb: Verb): boolean {
   return kind === "write" || kind === "admin";
 }
 
-/** Refusals before the log that are not retryable. */
-const refusedUnseen: ReadonlySet<ErrorCode> = new Set([
-  ...(["CLOSED", "REQUESTTOOOLD", "BADANSWER"] as const),
-  ...(["NOAUTH", "WRONGPASS", "NOPERM"] as const),
-]);
-
-/** Whether the error leaves earlier attempts in doubt: the request id was not looked up. */
-function saysNothing(error: unknown): error is TrubaError {
-  if (!(error instanceof TrubaError) || error.code === "QUEUEFULL") return false;
-  return refusedUnseen.has(error.code) || error.retryable || error.code === "UNKNOWNOUTCOME";
-}
-
-/** The same call with the caller's own request id cannot do it twice. */
-function repeatable(error: unknown): unknown {
-  if (!(error instanceof TrubaError) || error.code !== "UNKNOWNOUTCOME") return error;
-  return new TrubaError(error.code, error.message, { cause: error.cause, retryable: true });
-}
-
 function checkRequestId(id: string): void {
   if (/^("[!-~]{1,64}"|[!-~]{1,64})$/.test(id)) return;
   throw new TrubaError(
     "BADVALUE",
     `requestId is ${shown(id)}; it must be 1 to ${limits.requestIdMaxBytes} printable ASCII characters without blanks`,
-  );
-}
-
-function unknownOutcome(last: TrubaError): TrubaError {
-  if (last.code === "UNKNOWNOUTCOME") return last;
-  return new TrubaError(
-    "UNKNOWNOUTCOME",
-    `an attempt was sent and not answered, and later ones were refused: ${errorText(last)}`,
-    { cause: last },
   );
 }

@@ -183,7 +183,7 @@ export class Truba implements AsyncDisposable {
     const limited = { signal: optionsOf(options, limitNames, "where").signal ?? undefined };
     nameGiven(key, "the key");
     const { channel } = this.#caller;
-    return this.#caller.retried((call) => {
+    return this.#caller.read((call) => {
       if (channel.where === undefined)
         throw new TrubaError("NOTSUPPORTED", "this channel knows no nodes");
       return channel.where(key, call);

@@ -1,10 +1,22 @@
 /** Where outcomes go: the fourth stage. */
-import type { Outcome } from "../machines/outcome.ts";
+import { limits } from "../base/limits.ts";
+import { type Outcome, errorOutcome } from "../machines/outcome.ts";
 
 /** An operation's waiter: a connection, a caller in the process, or the node itself. */
 export interface OutcomeSink {
   /** Told once for each operation given with this tag. Must not throw. */
   settle(tag: number, outcome: Outcome): void;
+}
+
+/** For reads that go through the log: they change nothing, so no outcome is in doubt. */
+export function readingSink(sink: OutcomeSink): OutcomeSink {
+  return {
+    settle(tag, outcome) {
+      const isUnknown = outcome.kind === "error" && outcome.code === "UNKNOWNOUTCOME";
+      const text = "the log did not confirm the read; nothing was changed";
+      sink.settle(tag, isUnknown ? errorOutcome("NOQUORUM", text, limits.notLeaderRetryAfterMs) : outcome);
+    },
+  };
 }
 
 /** The waiters of one batch, in order. Two arrays rather than objects: this is a hot path. */

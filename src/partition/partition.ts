@@ -27,6 +27,7 @@ import {
   type OperationGroup,
   type OperationWriter,
   levelOfCode,
+  operationCodes,
 } from "../machines/operation.ts";
 import { type ErrorOutcome, type Outcome, errorOf, errorOutcome } from "../machines/outcome.ts";
 import type { KindSettings } from "../machines/sessions/kinds.ts";
@@ -37,7 +38,7 @@ import type { CheckpointStore } from "../state/checkpoint-store.ts";
 import type { Notice } from "../protocol/notice.ts";
 import { State } from "../state/state.ts";
 import { AbsentLog } from "./absent-log.ts";
-import type { OutcomeSink, BatchWaiters } from "./answer.ts";
+import { type BatchWaiters, type OutcomeSink, readingSink } from "./answer.ts";
 import { Apply, type OwnBatches } from "./apply.ts";
 import { Barriers } from "./barriers.ts";
 import type { BatchHeader } from "./batch.ts";
@@ -407,9 +408,14 @@ export class Partition implements Proposing {
     }
     const writer = this.open();
     writer.beginGroup(group.count, requestId);
-    for (const operation of group.operations()) writer.write(operation, undefined);
+    let onlyReads = true;
+    for (const operation of group.operations()) {
+      const { code } = operation;
+      onlyReads &&= code === operationCodes.recordGet || code === operationCodes.recordCheck;
+      writer.write(operation, undefined);
+    }
     writer.endGroup();
-    this.enqueue(sink, tag);
+    this.enqueue(onlyReads ? readingSink(sink) : sink, tag);
   }
 
   /** The writer for an operation after {@link admit}; {@link enqueue} must follow in this turn. */
