@@ -273,7 +273,11 @@ export class HttpChannel implements Channel {
       if (sent.signal?.aborted === true) throw error;
       const isCut = controller.signal.aborted && !(error instanceof TrubaError);
       const cause: unknown = isCut ? controller.signal.reason : error;
-      const failure = failureOf(cause, url ?? this.#failover.url, url !== undefined && sent.changes);
+      const failure = failureOf(
+        cause,
+        url ?? this.#failover.url,
+        url !== undefined && sent.changes,
+      );
       if (url !== undefined && failures.has(failure.code)) this.#failover.failed(url);
       throw failure.code === "NOCONNECTION" ? (this.#failover.foreign ?? failure) : failure;
     } finally {

@@ -80,8 +80,8 @@ export class KnownNodes {
   }
 
   /**
-   * The first node that a client reaches may have lost its disk and founded another cluster. It then
-   * lists no other node, and the other given addresses are asked for their ids. Gives the
+   * The first node that a client reaches may have lost its disk and founded another cluster. It
+   * then lists no other node, and the other given addresses are asked for their ids. Gives the
    * refusal if one differs.
    */
   async checkFirst(
@@ -89,7 +89,8 @@ export class KnownNodes {
     { clusterId, nodes = [] }: { clusterId?: string; nodes?: readonly unknown[] },
     idAt: (other: string) => Promise<string | undefined>,
   ): Promise<TrubaError | undefined> {
-    if (this.#clusterId !== undefined || clusterId === undefined || nodes.length > 1) return undefined;
+    if (this.#clusterId !== undefined || clusterId === undefined || nodes.length > 1)
+      return undefined;
     const others = this.#given.filter((other) => other !== address);
     const ids = await Promise.all(others.map((other) => idAt(other).catch(() => undefined)));
     const at = ids.findIndex((id) => id !== undefined && id !== clusterId);

@@ -14,7 +14,10 @@ export function readingSink(sink: OutcomeSink): OutcomeSink {
     settle(tag, outcome) {
       const isUnknown = outcome.kind === "error" && outcome.code === "UNKNOWNOUTCOME";
       const text = "the log did not confirm the read; nothing was changed";
-      sink.settle(tag, isUnknown ? errorOutcome("NOQUORUM", text, limits.notLeaderRetryAfterMs) : outcome);
+      sink.settle(
+        tag,
+        isUnknown ? errorOutcome("NOQUORUM", text, limits.notLeaderRetryAfterMs) : outcome,
+      );
     },
   };
 }

@@ -40,8 +40,9 @@ suite("a read without an answer", () => {
       const clock = new SimulatedClock();
       const fetch = async (): Promise<Response> => new Response(null, { status: 504 });
       const channel = new HttpChannel({ clock, fetch, url: "http://proxy" });
-      await using db = new Truba(channel, { clock, random: new SeededRandom(1) });
+      const db = new Truba(channel, { clock, random: new SeededRandom(1) });
       await assert.rejects(clock.drive(read(db)), { code: "NOCONNECTION" });
+      await clock.drive(db.close());
     });
   }
 
