@@ -1,27 +1,34 @@
-/** Counts the suites and tests that a run has skipped. Pure. */
+/** Lists the suites and tests that a run has skipped. Pure. */
+
+/** @typedef {{ name: string, reason: string }} Skip */
 
 /**
- * The reason, if the line reports a skip: in Node's spec reporter, or as `skipped: REASON`.
+ * The skip that a line reports: in Node's spec reporter, or as `skipped: [NAME # ]REASON`.
  * @param {string} line
+ * @returns {Skip | undefined}
  */
-export function skipReason(line) {
-  return /^(?:\s*﹣ .*ms\) # |skipped: )(.*)$/.exec(line)?.[1];
+export function skipIn(line) {
+  const parts =
+    /^\s*﹣ (.*) \([\d.]+ms\) # (.*)$/.exec(line) ?? /^skipped: (?:(.*?) # )?(.*)$/.exec(line);
+  return parts === null ? undefined : { name: parts[1] ?? "a whole step", reason: parts[2] ?? "" };
 }
 
 /**
  * The last lines of `npm test`. On a build machine a missing program fails the run, because its
  * suites would otherwise never run anywhere. Such a reason begins with `not installed:`.
- * @param {readonly string[]} reasons
+ * @param {readonly Skip[]} skips
  * @param {{ isCi: boolean }} options
  */
-export function skipReport(reasons, { isCi }) {
-  const lines = [...new Set(reasons)].map(
-    (reason) => `  ${reasons.filter((each) => each === reason).length} × ${reason}`,
-  );
+export function skipReport(skips, { isCi }) {
+  const reasons = [...new Set(skips.map(({ reason }) => reason))];
+  const lines = reasons.flatMap((reason) => [
+    `  ${reason}`,
+    ...skips.filter((skip) => skip.reason === reason).map(({ name }) => `    ${name}`),
+  ]);
   const fails = isCi && reasons.some((reason) => reason.startsWith("not installed:"));
   const verdict = fails ? ["Failed: with CI=true every program must be installed."] : [];
   return {
-    text: [`Skipped suites and tests: ${reasons.length}`, ...lines, ...verdict].join("\n"),
+    text: [`Skipped suites and tests: ${skips.length}`, ...lines, ...verdict].join("\n"),
     fails,
   };
 }

@@ -13,7 +13,7 @@ const { availableParallelism } = await import("node:os");
 const path = await import("node:path");
 const { prepare, PrepareError, root } = await import("./prepare.mjs");
 const { executeAll, readSteps, secondsSince } = await import("./runs.mjs");
-const { skipReason, skipReport } = await import("./skips.mjs");
+const { skipIn, skipReport } = await import("./skips.mjs");
 
 /** @typedef {import("./runs.mjs").Run} Run */
 
@@ -72,7 +72,7 @@ const steps = {
 
 const chosen = readSteps(process.argv.slice(2), Object.keys(steps));
 const started = Date.now();
-/** @type {string[]} */
+/** @type {import("./skips.mjs").Skip[]} */
 const skips = [];
 try {
   await prepare({ build: false });
@@ -80,8 +80,8 @@ try {
     const names = chosen.names.filter((name) => firstSteps.has(name) === isFirst);
     const runs = names.flatMap((name) => steps[name]?.(chosen.words) ?? []);
     await executeAll(runs, Math.min(2, availableParallelism()), (line) => {
-      const reason = skipReason(line);
-      if (reason !== undefined) skips.push(reason);
+      const skip = skipIn(line);
+      if (skip !== undefined) skips.push(skip);
     });
   }
   const { text, fails } = skipReport(skips, { isCi: process.env["CI"] === "true" });

@@ -36,4 +36,4 @@ if (noPostgres === false) {
     if (child.exitCode !== 0) process.exitCode = 1;
   });
   await Promise.all(halves);
-} else console.log(`skipped: ${noPostgres}`);
+} else console.log(`skipped: the library and acceptance suites on PostgreSQL # ${noPostgres}`);
