@@ -172,8 +172,7 @@ export class PostgresStore implements LogStore {
     const { session, facts } = primary;
     try {
       if (this.#clusterId === undefined) await this.#prepare(primary);
-      else if ((await this.#readCluster(session)).clusterId !== this.#clusterId)
-        throw new TrubaError("BADCONFIG", `${session.host} holds another cluster than before`);
+      else await this.#checkCluster(session, this.#clusterId);
       // Behind a pooler LISTEN succeeds, and the notifications go to other clients or to none.
       if (listens && facts.pid === session.announcedPid) await this.#listen(session);
       return session;
@@ -181,6 +180,13 @@ export class PostgresStore implements LogStore {
       session.end();
       throw error;
     }
+  }
+
+  async #checkCluster(session: PostgresSession, known: string): Promise<void> {
+    const { clusterId } = await this.#readCluster(session);
+    if (clusterId === known) return;
+    const text = `the cluster id at ${session.host} changed from ${known} to ${clusterId || "none"}; check the database address`;
+    throw new TrubaError("BADCONFIG", text);
   }
 
   async #prepare(primary: Primary): Promise<void> {

@@ -2,9 +2,11 @@
 import assert from "node:assert/strict";
 import type { ServerResponse } from "node:http";
 import { suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Webhook } from "standardwebhooks";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
+import { queue } from "../../src/client/definitions.ts";
 import { Certificates, noOpenssl } from "../certificates.ts";
 import { until } from "../checks.ts";
 import { deliveryWorld } from "./delivery-world.ts";
@@ -12,6 +14,15 @@ import { deliveryWorld } from "./delivery-world.ts";
 const secretOf = (fill: string): string => `whsec_${Buffer.alloc(32, fill).toString("base64")}`;
 
 suite("handlers over HTTP: sessions", () => {
+  test("a session is kept beyond its silence while the handler works", async () => {
+    await using here = await deliveryWorld({ kind: { silence: "1s" } });
+    await here.jobs.start("a");
+    const { response, data } = await here.next();
+    await sleep(1_500);
+    const { epoch } = await here.jobs.get(data.session);
+    assert.deepEqual([epoch, response.destroyed, here.inbox.length], [data.epoch, false, 0]);
+  });
+
   test("each step is posted when the one before is durable, on one connection", async () => {
     await using here = await deliveryWorld();
     const session = await here.jobs.start("груша", { tag: "Ёж. 7" });
@@ -257,6 +268,17 @@ suite("handlers over HTTP: sessions", () => {
 });
 
 suite("handlers over HTTP: tasks", () => {
+  test("the lease is extended while the handler works", async () => {
+    await using here = await deliveryWorld();
+    const mails = here.db.queue(queue("mails", { lease: "1s" }));
+    await mails.create();
+    await mails.push("hello");
+    const { response } = await here.next();
+    await sleep(1_500);
+    const [task] = await mails.peek({ state: "leased" });
+    assert.deepEqual([task?.deliveries, response.destroyed, here.inbox.length], [1, false, 0]);
+  });
+
   test("a queue is waited for; its task is posted under one id until a 2xx acknowledges it", async () => {
     await using here = await deliveryWorld();
     assert.match(here.warnings.join(), /queue "mails" waits: there is no queue/);

@@ -1,6 +1,7 @@
 /** Schedules on a virtual clock: firing times across sleeps, crashes and refusals. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, suite, test } from "node:test";
+import { must } from "../../src/base/assert.ts";
 import { operationCodes } from "../../src/machines/operation.ts";
 import { detached } from "../../src/machines/owner.ts";
 import { nextStep } from "../../src/machines/schedules/due-times.ts";
@@ -207,6 +208,57 @@ suite("schedules", () => {
     await sleep(1.5 * hour);
     assert.equal(await fired(), "01:00");
   });
+
+  /** Works out the step for the next due time now; the function submits it. */
+  const preparedStep = (): (() => void) => {
+    const partition = world.node.partitionOf(scheduleSlot({ ...named, kind: null }));
+    const row = must(partition.stack.schedules.table.get(keyOf({ ...named, kind: null })));
+    const operation = { ...stepOperation(row, nextStep(row, row.nextAtMs)), slot: 0 };
+    return () => partition.submit(operation, { settle: () => {} }, 0);
+  };
+
+  for (const [since, change, times] of [
+    ["has fired", async () => {}, "01:00"],
+    ["was paused", () => call("schedule.pause", named), ""],
+    ["got another pattern", () => create({ cron: "@daily" }), ""],
+    ["was deleted", () => call("schedule.delete", named), ""],
+  ] as const)
+    test(`a late step of another leader does nothing if the schedule ${since} since`, async () => {
+      await create({ cron: "@hourly" });
+      await world.clock.advance(0);
+      const submit = preparedStep();
+      await change();
+      await sleep(1.5 * hour);
+      submit();
+      await world.clock.advance(0);
+      assert.equal(await fired(), times);
+    });
+
+  test("a step whose due time has not come by the log's clock does nothing", async () => {
+    await create({ cron: "@hourly" });
+    await world.clock.advance(0);
+    preparedStep()();
+    await world.clock.advance(0);
+    assert.equal(await fired(), "");
+  });
+
+  for (const part of ["time zone", "pattern", "moment"] as const)
+    test(`a schedule that is created again with another ${part} is planned again`, async () => {
+      const nowMs = world.clock.wallMs();
+      const [before, after] = {
+        "time zone": [{ cron: "0 12 * * *" }, { cron: "0 12 * * *", timeZone: "Asia/Tokyo" }],
+        pattern: [{ cron: "0 12 * * *" }, { cron: "0 3 * * *" }],
+        moment: [{ atMs: nowMs + 12 * hour }, { atMs: nowMs + 3 * hour }],
+      }[part];
+      for (const [settings, hours] of [
+        [before, 12],
+        [after, 3],
+      ] as const) {
+        await create({ ...settings });
+        await world.clock.advance(0);
+        assert.equal((await call("schedule.get", named)).nextAtMs, nowMs + hours * hour);
+      }
+    });
 
   test("P3: a repeated run fires once", async () => {
     await create({ cron: "@daily" });

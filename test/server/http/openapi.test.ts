@@ -82,9 +82,10 @@ suite("HTTP: /openapi.json and /api", () => {
         );
       const { json, status } = await world.ask({ method, path: filled, json: example });
       const code = (json as { code?: string } | undefined)?.code;
+      // An example may name a queue or session that is missing, or that an earlier one has changed.
+      const isOfState = [404, 409].includes(status) || code === "PRIORITYOUTOFRANGE";
       assert.ok(
-        status < 400 ||
-          !["BADVALUE", "BADJSON", "BADKEY", "BADSESSION", "BADQUEUENAME"].includes(code ?? ""),
+        status < 400 || (isOfState && code !== "NOROUTE"),
         `${method} ${path} refused its own example: ${JSON.stringify(json)}`,
       );
     }
