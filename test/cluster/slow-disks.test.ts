@@ -42,7 +42,11 @@ suite("cluster: slow disks", () => {
       for (const [at, machine] of survivors.entries()) machine.syncMs = must(syncsMs[at]);
       await meetDisks(world, must(machines[0]));
       const { term } = raftOf(must(survivors[0]));
-      for (const machine of machines) machine.kill();
+      // The leader dies last, so that the survivors agree on their order and no vote is split.
+      for (const machine of machines.toReversed()) {
+        await world.pass(100);
+        machine.kill();
+      }
       const slowestMs = Math.max(...syncsMs);
       const isElected = (machine: Machine): boolean => raftOf(machine).role === roles.leader;
       await world.within(2 * slowestMs + 1_000, () => survivors.some(isElected));
