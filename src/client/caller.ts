@@ -275,7 +275,7 @@ export class Caller {
   ): Promise<DocumentResponseOf<V>> {
     const waitMs = "waitMs" in request ? request.waitMs : 0;
     const attempt = (options: CallOptions) => this.channel.document(verb, request, options);
-    if (verbKinds[verb] === "read" || ("dryRun" in request && request.dryRun === true))
+    if (verbKinds[verb] === "read" || ("dryRun" in request && request.dryRun))
       return this.read(attempt, limited, waitMs);
     return this.retried(attempt, limited, waitMs, verb === "doc.evict" ? isTriedAgain : isRefusal);
   }
