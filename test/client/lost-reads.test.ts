@@ -18,6 +18,8 @@ const reads: Readonly<Record<string, (db: Truba) => Promise<unknown>>> = {
   "a dry run": (db) => db.document("default").patch(patch, { dryRun: true }),
 };
 
+const fetch = async (): Promise<Response> => new Response(null, { status: 504 });
+
 suite("a read without an answer", () => {
   for (const [name, read] of Object.entries(reads)) {
     test(`${name} is asked again when the connection breaks`, async () => {
@@ -38,7 +40,6 @@ suite("a read without an answer", () => {
 
     test(`${name} ends as NOCONNECTION when a proxy answers 504`, async () => {
       const clock = new SimulatedClock();
-      const fetch = async (): Promise<Response> => new Response(null, { status: 504 });
       const channel = new HttpChannel({ clock, fetch, url: "http://proxy" });
       const db = new Truba(channel, { clock, random: new SeededRandom(1) });
       await assert.rejects(clock.drive(read(db)), { code: "NOCONNECTION" });
