@@ -277,7 +277,7 @@ export const errorKinds = {
   NOMEMBER: {
     status: 404,
     retryable: false,
-    meaning: "No node of this name takes part in the document.",
+    meaning: "No node of this name takes part in the document, or is a member of the cluster.",
   },
   SOURCECONFLICT: {
     status: 409,

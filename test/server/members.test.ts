@@ -135,7 +135,7 @@ suite("requests to remove a member", () => {
   test("HTTP needs the admin role, checks its input, and waits at most waitMs", async () => {
     await using world = await HttpWorld.start({ tokens });
     await world.problem(del("/v1/members/test", as("app")), "NOPERM", 403);
-    await world.problem(del("/v1/members/other", as("boss")), "BADVALUE", 400);
+    await world.problem(del("/v1/members/other", as("boss")), "NOMEMBER", 404);
     await world.problem(del("/v1/members/test?force=yes", as("boss")), "BADVALUE", 400);
     await world.problem(del("/v1/members/test?force=true", as("boss")), "BADCHANGE", 409);
     await world.problem(get("/v1/removals/test", as("app")), "BADVALUE", 400);

@@ -41,7 +41,7 @@ export function memberRoutes(context: ServerContext): readonly Route[] {
       summary: "Begins to remove a member",
       description:
         "The removal cannot be cancelled. Follow it at /v1/removals/{id}. Send both requests to a member that stays, because the removed member closes its connections.",
-      parameters: { name: text({ description: "name of the member", example: "node-3" }) },
+      parameters: { name: text({ description: "name of the member", example: "retired-node" }) },
       query: object({ force: flag("allows a removal that leaves fewer voters").optional() }),
       answers: {
         202: {
@@ -50,7 +50,7 @@ export function memberRoutes(context: ServerContext): readonly Route[] {
           headers: { Location: "the address of its progress" },
         },
       },
-      errors: ["BADCHANGE", "NOTSUPPORTED"],
+      errors: ["NOMEMBER", "BADCHANGE", "NOTSUPPORTED"],
       handle: async ({ parameters, query }) => {
         const removal = { name: must(parameters["name"]), force: query["force"] === true };
         const id = await beginRemoval(context, removal);
