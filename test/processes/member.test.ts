@@ -1,6 +1,7 @@
 /** `truba member` and its HTTP routes on a cluster of real processes, which shrinks test by test. */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
+import { closePage, launch, noChromium, openPage } from "./fixtures/chromium.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { begin, notBuilt, run } from "./fixtures/program.ts";
@@ -21,7 +22,7 @@ suite("truba member", { skip: notBuilt }, () => {
     assert.equal((await cluster.node(0).ended).code, 0);
   });
 
-  test("Ctrl-C and --timeout end only the waiting, and another run resumes it", async () => {
+  test("Ctrl-C and --timeout end only the waiting", async () => {
     await cluster.node(4).kill();
     const remove = ["member", "remove", "n5", ...at(1)];
     await using first = begin(remove);
@@ -41,8 +42,18 @@ suite("truba member", { skip: notBuilt }, () => {
     );
     assert.match(list.stdout, /\nn5 .* no .* down, leaving: waiting for it to return/);
     assert.match(status.stdout, /\nLeaving +n5: waiting for it to return/);
+  });
 
-    await using last = begin([...remove, "--json"]);
+  test("the page shows the leaving member", { skip: noChromium }, async () => {
+    await using browser = await launch();
+    const page = await openPage(browser, cluster.node(1).url);
+    await page.getByText("3 of 4 up").waitFor();
+    assert.match(await page.locator("#nodes tbody").innerText(), /n5\tdown, leaving: waiting for/);
+    await closePage(page);
+  });
+
+  test("another run resumes the waiting", async () => {
+    await using last = begin(["member", "remove", "n5", "--json", ...at(1)]);
     await eventually(() => last.stderr.includes("n5: "));
     // It may learn of its removal before it is ready.
     await cluster

@@ -114,7 +114,10 @@ suite("truba status", { skip: notBuilt }, () => {
     {
       title: "a server that knows none of this",
       serve: (socket) =>
-        socket.on("data", () => socket.write("-ERR unknown command\r\n".repeat(4))),
+        socket.on("data", (requests) => {
+          const count = requests.toString().split("*").length - 1;
+          socket.write("-ERR unknown command\r\n".repeat(count));
+        }),
       says: /answers INFO with "ERR unknown command": it is no node/,
     },
     {
