@@ -6,6 +6,7 @@
  * they are next used. Every node does this, because each knows other members of a document, and a
  * request is also its author's answer: three requests cost what one and two answers cost.
  */
+import type { Logger } from "../base/logger.ts";
 import type { Document } from "./document.ts";
 import type { MemberView } from "./exchange.ts";
 import type { Replica } from "./order/replica.ts";
@@ -19,9 +20,11 @@ const reviewedMaxCount = 500;
 export class Departures {
   readonly #view: MemberView;
   readonly #ownSources: readonly Source[];
+  readonly #logger: Logger;
 
   /** `ownSources`: the names by which other nodes expect this one in every document. */
-  constructor(view: MemberView, ownSources: readonly Source[]) {
+  constructor(view: MemberView, ownSources: readonly Source[], logger: Logger) {
+    this.#logger = logger;
     this.#view = view;
     this.#ownSources = ownSources;
   }
@@ -32,6 +35,14 @@ export class Departures {
     const { replica } = document;
     replica.deferAnswers(this.#view.isBehind(document.name) || document.mayReuseIds);
     this.#joinDeparted(replica);
+    // The member that reported the greatest count may have lost its disk since.
+    for (const source of replica.giveUpLost()) {
+      const facts = { source, held: document.countOf(source), cut: replica.cutOf(source) };
+      this.#logger.error(
+        { document: document.name, ...facts },
+        "no member holds the last transactions of an evicted source any more; the document goes on without them",
+      );
+    }
   }
 
   /** Issues the requests and answers that are due. */

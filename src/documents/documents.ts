@@ -467,7 +467,7 @@ export class Documents implements DocumentService, DocumentExchange {
 
   setMembers(view: MemberView): void {
     this.#members = view;
-    this.#departures = new Departures(view, [this.#parts.source, this.#source]);
+    this.#departures = new Departures(view, [this.#parts.source, this.#source], this.#parts.logger);
   }
 
   reviewMembers(): void {

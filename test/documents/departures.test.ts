@@ -6,6 +6,13 @@ import { limits } from "../../src/base/limits.ts";
 import { freshSource } from "../../src/documents/source-name.ts";
 import { assertSettled, type Machine, MemberWorld, Roster } from "./links/member-world.ts";
 
+/** A message without the transactions of `c`. */
+function withoutC(text: string): readonly string[] {
+  if (!text.startsWith("[")) return [text];
+  const transactions = JSON.parse(text) as { Source: string }[];
+  return [JSON.stringify(transactions.filter(({ Source }) => Source !== "c"))];
+}
+
 suite("a removed member (D16)", () => {
   test("holds back neither present nor future documents, and is not dialed, also after restarts", async () => {
     await using world = new MemberWorld();
@@ -45,6 +52,29 @@ suite("a removed member (D16)", () => {
     await world.pass(35_000);
     await assertSettled([a, b], "notes", ["shared", "onlyAtB", "ofA"]);
     await assertSettled([a, b], "unknownToA", ["onlyAtB", "ofA"]);
+  });
+
+  test("does not hold finality back when the only holder of its last transaction is lost too", async () => {
+    await using world = new MemberWorld();
+    const [a, b, c] = await world.three();
+    await c.writeFinal("notes", "shared");
+    world.network.cut("a", "c");
+    // The answer of b reaches a, but nothing that c has written.
+    for (const { near, far } of world.network.between("a", "b"))
+      near.tamper = far.tamper = withoutC;
+    await c.write("notes", "onlyAtB");
+    await c.stop();
+    world.roster.remove(c);
+    await a.write("notes", "ofA");
+    await world.pass(5_000);
+    const { members, view } = await a.status("notes");
+    assert.equal(members.find(({ source }) => source === "c")?.cut, 2);
+    assert.deepEqual([view.final, a.warnings], [1, []], "it waits while b has the transaction");
+    await b.stop();
+    world.roster.remove(b);
+    await a.writeFinal("notes", "later");
+    await assertSettled([a], "notes", ["shared", "ofA", "later"]);
+    assert.match(a.warnings.join(), /no member holds the last transactions of an evicted source/);
   });
 
   test("costs a document at rest nothing until it is used", async () => {

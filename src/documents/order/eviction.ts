@@ -56,6 +56,16 @@ export class Evictions {
     );
   }
 
+  /** A request names `self`, and all its members have answered or can do so. */
+  isUnderWay(source: Source, self: Source, canAnswer: (member: Source) => boolean): boolean {
+    const eviction = this.#evictions.get(source);
+    return (eviction?.asked ?? []).some(
+      (members) =>
+        members.includes(self) &&
+        members.every((member) => this.hasAnswered(member, source) || canAnswer(member)),
+    );
+  }
+
   ask(source: Source, members: readonly Source[]): void {
     this.#of(source).asked.push(members);
   }

@@ -208,7 +208,7 @@ export class Ledger {
       if (cut === undefined) continue;
       if (log.count > cut) batch.rebuild = true;
       if (cutsBefore.has(source) && cutsBefore.get(source) !== cut) batch.rebuild = true;
-      if (log.count >= cut) members.remove(source);
+      if (log.count >= cut || members.lost.has(source)) members.remove(source);
       // Damage may have lost transactions below the cut. Finality waits for their return.
       else members.add(source);
     }

@@ -30,6 +30,8 @@ export class Membership {
   readonly #members = new Map<Source, Member>();
   /** Members that joined by name. A base must remember them. */
   readonly joined = new Set<Source>();
+  /** Evicted sources whose last transactions below the cut no member holds any more. */
+  readonly lost = new Set<Source>();
   /** Configured peers that are still unidentified. */
   expected = 0;
   #frontier: Stamp = firstStamp;

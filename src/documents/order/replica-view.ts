@@ -1,6 +1,7 @@
 /** Read-only views of a replica: vector clock, members, placed transactions and earlier states. */
 import { canonicalText } from "../../patch/canonical.ts";
 import { prefixLength } from "../bisect.ts";
+import { countIn } from "../vector-clock.ts";
 import type { PlacedTransaction, Source, Stamp, VectorClock } from "../vocabulary.ts";
 import type { Fold } from "./fold.ts";
 import type { Ledger } from "./ledger.ts";
@@ -66,18 +67,35 @@ export function answeringMembers({ members, evictions }: Ledger, source: Source)
 }
 
 /**
- * The members without a cut for which this node has to make a request: those that have departed,
- * and those whose eviction lacks this node's count. A request is made again when its members have
- * changed, because two members that depart together would wait for each other's answers.
+ * The sources without a cut for which this node has to make a request: those that have departed,
+ * and those whose eviction lacks this node's count. A request is made again when all earlier ones
+ * wait for a source that departs itself, because two such sources would wait for each other.
  */
 export function dueEvictions(ledger: Ledger, hasDeparted: (source: Source) => boolean): Source[] {
   const { members, evictions, self } = ledger;
-  return [...members.sources()].filter((source) => {
+  const canAnswer = (member: Source): boolean => members.has(member) && !evictions.isAsked(member);
+  return [...new Set([...members.sources(), ...evictions.sources()])].filter((source) => {
     if (source === self.source || evictions.cutOf(source) !== undefined) return false;
     const lacksCount = evictions.isAsked(source) && !evictions.hasAnswered(self.source, source);
     if (!lacksCount && !hasDeparted(source)) return false;
-    return !evictions.isAskedOf(source, answeringMembers(ledger, source));
+    return !evictions.isUnderWay(source, self.source, canAnswer);
   });
+}
+
+/** Evicted sources whose cut is not reached here, nor at any other member by its report. */
+export function lostSources(ledger: Ledger): Source[] {
+  const { members, evictions, self } = ledger;
+  const all = [...members.sources()];
+  const evicted = all.filter((source) => evictions.cutOf(source) !== undefined);
+  if (evicted.length === 0 || members.expected > 0) return [];
+  const others = all.filter((source) => source !== self.source && !evicted.includes(source));
+  const lacks = (member: Source, source: Source): boolean => {
+    const report = members.vclockOf(member);
+    // A report from before the member's last transaction may be older than its answer.
+    if (report === null || countIn(report, member) < ledger.countOf(member)) return false;
+    return countIn(report, source) <= ledger.countOf(source);
+  };
+  return evicted.filter((source) => others.every((member) => lacks(member, source)));
 }
 
 /** Sources that members report, and of which nothing is here. */

@@ -48,6 +48,7 @@ import {
   isAnyBetween,
   isFinalNow,
   lookBack,
+  lostSources,
   type MemberState,
   memberStates,
   type PastView,
@@ -420,6 +421,17 @@ export class Replica {
     const hasAnswered = evictions.hasAnswered(this.source, source);
     this.#author.record(batch, hasAnswered ? { eviction } : { eviction, frozen }, NaN);
     return this.#conclude(batch, new ChangeRecorder(), []);
+  }
+
+  /** Stops waiting for transactions below a cut that no member holds. Returns their sources. */
+  giveUpLost(): readonly Source[] {
+    const { members } = this.#ledger;
+    const lost = lostSources(this.#ledger);
+    for (const source of lost) {
+      members.lost.add(source);
+      members.remove(source);
+    }
+    return lost;
   }
 
   /** For a restore: evicts every member with the transactions held here, and this source last. */
