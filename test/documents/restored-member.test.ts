@@ -120,6 +120,24 @@ suite("a member that merely restarts (D18)", () => {
     assert.deepEqual([source, id], ["a", 2]);
   });
 
+  test("sends a new member what it wrote under its old name at once, while it goes on writing", async () => {
+    await using world = new MemberWorld();
+    const a = await world.join("a");
+    const b = await world.join("b");
+    await a.writeFinal("notes", "old");
+    for (const machine of [a, b]) await machine.stop();
+    await a.start();
+    await a.write("notes", "renamed");
+    world.roster.remove(b);
+    await a.writeFinal("notes", "final");
+    const c = await world.join("c");
+    for (let writes = 0; !c.links.isCaughtUp(); writes++) {
+      assert.ok(writes < 20, "it catches up without waiting for a heartbeat");
+      await a.write("notes", "busy", writes);
+    }
+    assert.ok((await c.keys("notes")).includes("old"));
+  });
+
   test("takes no new name for a patch that is refused", async () => {
     await using world = new MemberWorld();
     const [a, , c] = await world.three();

@@ -136,7 +136,8 @@ export class LinkPump {
     const { exchange, clock, cursors } = this.#parts;
     const head = exchange.head(document);
     if (head === undefined) return true;
-    const own = exchange.sourceOf(document);
+    // The peer's direct link to this node's own source is this one, also after a renaming.
+    const own = [exchange.sourceOf(document), exchange.source];
     const nowMs = clock.monotonicMs();
     const left = (): void => {
       this.#left.add(document);

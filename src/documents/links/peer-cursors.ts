@@ -88,7 +88,7 @@ export class PeerCursors {
     }
   }
 
-  /** The peer requests a resend after these counts. */
+  /** The peer requests a resend after these counts. Repeating it must not prolong any wait. */
   wanted(document: string, from: VectorClock): void {
     const cursors = this.#of(document);
     for (const [source, count] of Object.entries(from)) {
@@ -96,7 +96,6 @@ export class PeerCursors {
       if (cursor === undefined) continue;
       cursor.said = Math.min(cursor.said, count);
       cursor.sent = Math.min(cursor.sent, count);
-      cursor.leftSinceMs = -1;
     }
   }
 
@@ -109,7 +108,7 @@ export class PeerCursors {
   behind(
     document: string,
     vclock: VectorClock,
-    own: Source,
+    own: readonly Source[],
     nowMs: number,
     left: () => void,
   ): readonly Behind[] {
@@ -125,7 +124,7 @@ export class PeerCursors {
         cursor.leftSinceMs = -1;
         continue;
       }
-      if (source !== own && this.#direct.has(source)) {
+      if (!own.includes(source) && this.#direct.has(source)) {
         if (cursor.leftSinceMs < 0) cursor.leftSinceMs = nowMs;
         if (nowMs - cursor.leftSinceMs < patienceFirstMs) {
           left();

@@ -7,7 +7,7 @@ const document = "default";
 
 function next(cursors: PeerCursors, held: Record<string, number>, nowMs = 0): string {
   const left: string[] = [];
-  const behind = cursors.behind(document, held, "own", nowMs, () => left.push("left"));
+  const behind = cursors.behind(document, held, ["own"], nowMs, () => left.push("left"));
   return [...behind.map(({ source, count }) => `${source} behind ${count}`), ...left].join(", ");
 }
 
@@ -66,6 +66,14 @@ suite("cursors of a peer", () => {
     cursors.said(document, { a: 3 }, 1_999);
     assert.equal(next(cursors, { a: 5 }, 3_900), "left");
     assert.equal(next(cursors, { a: 5 }, 4_000), "a behind 3");
+  });
+
+  test("requests for a source that is left to another link do not prolong the wait", () => {
+    const cursors = new PeerCursors();
+    cursors.setDirect(["a"]);
+    assert.equal(next(cursors, { a: 5 }, 0), "left");
+    cursors.wanted(document, { a: 0 });
+    assert.equal(next(cursors, { a: 5 }, 2_000), "a behind 0");
   });
 
   test("what the peer has sent it holds", () => {
