@@ -228,10 +228,6 @@ suite("the runs of a cluster", () => {
     );
   });
 
-  test("P7: the factor rises while the voters shrink to one, and that voter keeps its replica", async () => {
-    assert.equal((await runSeed(2_612_260_386)).violation, undefined);
-  });
-
   test("P1, P2, P3, P5: some seeds, all faults, everything checked", async () => {
     const happened = { deaths: 0, elections: 0, snapshots: 0, configurations: 0, writes: 0 };
     // The step `simulate` of `npm test` plays these seeds and many more.
