@@ -18,6 +18,7 @@ const pauseMs = 2_200;
 
 export class Drills {
   readonly #cluster: Cluster;
+  #hasSettled = false;
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
@@ -27,7 +28,9 @@ export class Drills {
   async settle(): Promise<void> {
     const { directory, machines, swarm } = this.#cluster;
     const { slowDisk, strandLeader } = swarm.faultEveryMs;
-    if ((slowDisk ?? strandLeader) !== undefined) await this.#cluster.pass(limits.walSyncWaryMs);
+    if ((slowDisk ?? strandLeader) !== undefined && !this.#hasSettled)
+      await this.#cluster.pass(limits.walSyncWaryMs);
+    this.#hasSettled = true;
     const knowsAll = ({ node }: Host): boolean =>
       node?.cluster.nodes().filter(({ isUp }) => isUp).length === machines.length;
     await this.#until("all nodes are linked", 20_000, () => machines.every(knowsAll));

@@ -65,6 +65,8 @@ export class Host {
   files: SimulatedFileSystem;
   /** A disk that is slow for a while: so many times. */
   slowness = 1;
+  /** The next sync of the log takes so long; 0 = its usual time. */
+  stallMs = 0;
   /** Times that something on its disk was damaged. */
   rots = 0;
   /** How many of them preceded the process's start, and so were found if they matter. */
@@ -185,6 +187,7 @@ export class Host {
     this.files.failAfter(Infinity);
     this.files.capacityBytes = diskBytes;
     this.slowness = 1;
+    this.stallMs = 0;
     this.#clock?.resume();
   }
 
@@ -327,8 +330,13 @@ export class Host {
     return files;
   }
 
-  #latencyMs({ kind }: Operation): number {
+  #latencyMs({ kind, path }: Operation): number {
     const { swarm, random } = this.#world;
+    const { stallMs } = this;
+    if (stallMs > 0 && kind === "sync" && path.endsWith(".wal")) {
+      this.stallMs = 0;
+      return stallMs;
+    }
     const meanMs = Math.max(swarm.diskMs, this.slowness > 1 ? 1 : 0) * this.slowness;
     if (meanMs === 0) return 0;
     if (kind === "read" || kind === "write") return meanMs / 16;

@@ -19,6 +19,9 @@ import { drawInterval, faultNames, pick } from "./swarm.ts";
 import type { FaultName, Swarm } from "./swarm.ts";
 import type { Trace } from "./trace.ts";
 
+/** Long enough for the others to elect a leader, and for that one to append entries. */
+const strandedMs = 1_500;
+
 export interface NemesisWorld {
   readonly time: Clock;
   readonly random: Random;
@@ -136,9 +139,11 @@ export class Nemesis {
 
   /** Nothing that the host sends arrives for a while. It still hears the others. */
   #silence({ number }: Host): void {
-    const { hosts, network } = this.#world;
+    const { hosts, network, time } = this.#world;
     for (const other of hosts) if (other.number !== number) network.block(number, other.number);
-    this.#later(1_500, () => network.unblockAll());
+    time.after(strandedMs, () => {
+      if (!this.#stopped) network.unblockAll();
+    });
   }
 
   /**
@@ -150,16 +155,20 @@ export class Nemesis {
     const id = randomBelow(random, swarm.partitions);
     const host = hosts.find((each) => each.group(id)?.raft.role === roles.leader);
     if (host === undefined || hosts.length < 3) return false;
-    this.#silence(host);
-    this.#slowDown(host, 500);
     const write = (): void => {
       const partition = host.node?.partitions[id];
       if (partition !== undefined && partition.admit() === undefined)
         submitProbe(partition, () => {});
     };
-    // The node makes the first write synchronously, and only later ones in the background.
+    // After some slow syncs the node writes in the background, and reads messages meanwhile.
+    this.#slowDown(host, 50);
     host.arrive(write);
-    host.clock?.after(10, write);
+    host.clock?.after(100, () => {
+      if (this.#stopped) return;
+      this.#silence(host);
+      host.stallMs = strandedMs;
+      write();
+    });
     return this.#say(`h${host.number} leads partition ${id} unheard, on a stalled disk`);
   }
 

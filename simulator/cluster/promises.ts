@@ -2,10 +2,10 @@
  * A replica's votes and acknowledged entries must be on its disk as the message leaves (thesis
  * 3.8). It must also vote only once in a term, across restarts. The disk cannot show that, since a
  * second vote overwrites the first. A candidate that restarts before its own vote is durable may
- * vote for another: it has not counted its own.
+ * vote for another: it has not counted its own. A leader sends one change of members at a time.
  */
 import type { Node } from "../../src/node/node.ts";
-import { messageTypes } from "../../src/raft/vocabulary.ts";
+import { entryKinds, messageTypes } from "../../src/raft/vocabulary.ts";
 import type { Message, ReplicaId } from "../../src/raft/vocabulary.ts";
 import { Violation } from "./violation.ts";
 
@@ -14,6 +14,8 @@ export class Promises {
   readonly #votes = new Map<string, ReplicaId>();
   /** The newest read round of a leader, by partition and term. */
   readonly #rounds = new Map<string, number>();
+  /** The index of the newest configuration entry that a leader made, by partition and term. */
+  readonly #changes = new Map<string, number>();
 
   /** Throws Violation. */
   leaves(node: Node, partition: number, message: Message): void {
@@ -23,6 +25,7 @@ export class Promises {
       this.#voted(partition, message, to);
       checkVote(node, partition, message);
     } else if (type === messageTypes.appendResponse) checkAcknowledgement(node, partition, message);
+    else if (type === messageTypes.append) this.#appended(node, partition, message);
     else if (type === messageTypes.heartbeat && message.context > 0)
       this.#asked(partition, message);
   }
@@ -37,6 +40,23 @@ export class Promises {
         partition,
         `P2 (thesis 6.4): read round ${context} follows round ${newest} in term ${term}`,
       );
+  }
+
+  /** The keeper repeats its changes, so the configurations alone would seldom show an overlap. */
+  #appended(node: Node, partition: number, { from, term, entries }: Message): void {
+    for (const entry of entries) {
+      if (entry.kind !== entryKinds.configuration || entry.term !== term) continue;
+      const key = `${partition} ${term}`;
+      const previous = this.#changes.get(key) ?? 0;
+      if (entry.index <= previous) continue;
+      this.#changes.set(key, entry.index);
+      const applied = node.groups[partition]?.raft.applied ?? previous;
+      if (applied < previous)
+        throw new Violation(
+          partition,
+          `One Change At A Time (thesis 4.1): replica ${from} sends a change in entry ${entry.index}; it has applied ${applied}, and the last change is in entry ${previous}`,
+        );
+    }
   }
 
   #voted(partition: number, { from, term }: Message, candidate: ReplicaId): void {

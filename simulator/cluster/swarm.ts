@@ -93,7 +93,7 @@ const ranges: Readonly<
   checkpoint: { share: 0.8, every: [100, 2_000] },
   restart: { share: 0.3, every: [1_500, 8_000] },
   setClock: { share: 0.25, every: [2_000, 20_000] },
-  strandLeader: { share: 0.2, every: [1_500, 8_000] },
+  strandLeader: { share: 0.25, every: [1_000, 4_000] },
   cutJoint: { share: 0.3, every: [100, 2_000] },
 };
 

@@ -13,6 +13,8 @@ interface Played {
   readonly plan: TaskPlan;
   /** Deliveries that no client has settled yet; any client may. */
   readonly hands: Lease[];
+  /** Requests that come before any drawn one. */
+  readonly planned: AnyRequest[];
   lastPushed: number;
   isMade: boolean;
 }
@@ -35,8 +37,10 @@ export class TaskWorkload implements MachineWorkload {
         ratePeriodMs: pick(random, [300, 5_000]),
         keepMs: limits.keepMaxMs,
       };
-      const plan = { settings, waits: chance(random, 0.4), revives: chance(random, 0.4) };
-      return { plan, hands: [], lastPushed: 1, isMade: false };
+      // A queue with a dead-letter queue keeps no dead task to revive.
+      const revives = settings.deadLetter === null && chance(random, 0.7);
+      const plan = { settings, waits: chance(random, 0.4), revives };
+      return { plan, hands: [], planned: [], lastPushed: 1, isMade: false };
     });
   }
 
@@ -77,15 +81,21 @@ export class TaskWorkload implements MachineWorkload {
   }
 }
 
-function stepOf({ plan, hands, lastPushed, isMade }: Played, random: Random): AnyRequest {
+function stepOf({ plan, hands, planned, lastPushed, isMade }: Played, random: Random): AnyRequest {
   const { queue } = plan.settings;
   if (!isMade) return { verb: "queue.create", request: { ...plan.settings, ifAbsent: true } };
+  const next = planned.shift();
+  if (next !== undefined) return next;
   if (hands.length > 0 && chance(random, 0.6)) {
     const leases = hands.splice(randomBelow(random, hands.length), 1);
     const result = Buffer.from(String(leases[0]?.lease));
     if (chance(random, plan.revives ? 0.4 : 0.8))
       return { verb: "queue.ack", request: { queue, leases, result } };
     const how = { delayMs: pick(random, [0, 200]), dead: chance(random, 0.5), reason: "failed" };
+    // The dead task returns while its successor in the group is leased.
+    const pop = { verb: "queue.pop", request: { queue, count: 4 } } as const;
+    if (how.dead && plan.revives)
+      planned.push(pop, { verb: "queue.revive", request: { queue } }, pop);
     return { verb: "queue.nack", request: { queue, leases, ...how } };
   }
   if (chance(random, 0.05)) return { verb: "queue.cancel", request: { queue, task: lastPushed } };
