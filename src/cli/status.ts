@@ -4,6 +4,7 @@ import { shown } from "../base/shown-value.ts";
 import { sizeText } from "../base/size.ts";
 import type { ClusterMemberStatus } from "../protocol/heartbeat.ts";
 import { RespError, type RespReply } from "../protocol/resp-reply.ts";
+import { downVotersWarning } from "../server/voter-warnings.ts";
 import { CommandFailure } from "./command-failure.ts";
 import { jsonLine, numberColumns, pairsText, tableText } from "./output.ts";
 import { refusalHint } from "./reach.ts";
@@ -145,7 +146,7 @@ function statusText({ address, info, heartbeat, nodes, partitions }: NodeReport)
     ...limitPairs(info),
     ...deliveryPairs(info),
   ];
-  const { warning } = heartbeat;
+  const { warning = downVotersWarning(nodes) } = heartbeat;
   if (typeof warning === "string") pairs.push(["Warning", warning]);
   if (info["truba_upgrade"] !== undefined) pairs.push(["Upgrade", info["truba_upgrade"]]);
   for (const { name, removal } of nodes)

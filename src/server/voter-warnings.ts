@@ -1,17 +1,18 @@
 /** Warnings about a cluster that tolerates fewer failures than its size suggests. Pure. */
 import type { KnownNode } from "../cluster/cluster-view.ts";
+import type { ClusterMemberStatus } from "../protocol/heartbeat.ts";
 
 type Member = Pick<KnownNode, "name" | "isUp" | "votes" | "removal">;
 
-/** The most urgent warning, if there is one. */
+/** The heartbeat's most urgent warning about voters, if there is one. */
 export function votersWarning(members: readonly Member[], factor: number): string | undefined {
   const voters = members.filter(({ votes }) => votes);
   const down = voters.filter(({ isUp }) => !isUp).map(({ name }) => name);
   const upCount = voters.length - down.length;
   if (voters.length > 0 && upCount * 2 <= voters.length)
     return `a majority is missing: ${upCount} of ${voters.length} voting nodes can be reached`;
-  if (down.length > 0)
-    return `${down.length === 1 ? "a voter is" : `${down.length} voters are`} down (${down.join(", ")}); stop no other node until all voters are up`;
+  // Clients are warned only below the factor, as in Warehouse. Status always names these voters.
+  if (down.length > 0) return upCount < factor ? downText(down) : undefined;
   const [sole, second] = voters;
   const stayingCount = members.filter(({ removal }) => removal === undefined).length;
   if (sole === undefined || second !== undefined || stayingCount < 2) return undefined;
@@ -26,4 +27,15 @@ export function factorWarning(factor: number, membersCount: number): string | un
   if (factor > 1 || membersCount < 2) return undefined;
   const remedy = `${membersCount === 2 ? "add a third node, and " : ""}run "truba set replication-factor 3"`;
   return `with replication factor 1 only one of ${membersCount} members votes: writes stop if it dies, and acknowledged writes can be lost with its disk; ${remedy}`;
+}
+
+/** For status. An even factor has one more voter, whose loss the heartbeat does not report. */
+export function downVotersWarning(members: readonly ClusterMemberStatus[]): string | undefined {
+  const down = members.filter(({ votes, up }) => votes && !up).map(({ name }) => name);
+  return down.length === 0 ? undefined : downText(down);
+}
+
+function downText(names: readonly string[]): string {
+  const subject = names.length === 1 ? "a voter is" : `${names.length} voters are`;
+  return `${subject} down (${names.join(", ")}); stop no other node until all voters are up`;
 }

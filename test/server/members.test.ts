@@ -6,6 +6,7 @@ import { RespError } from "../../src/protocol/resp-reply.ts";
 import { heartbeatOf } from "../../src/server/heartbeat.ts";
 import { registryOf } from "../../src/server/http/metrics-registry.ts";
 import { databaseMetrics } from "../../src/server/http/node-metrics.ts";
+import { statusOf } from "../../src/server/http/node-status.ts";
 import { membersOf } from "../../src/server/members.ts";
 import { del, get } from "./http/exchanges.ts";
 import { HttpWorld } from "./http/http-world.ts";
@@ -92,6 +93,16 @@ suite("warnings about voters", () => {
     await world.pass(1_000);
     assert.match(warningAt(world), /^a voter is down \(b\); stop no other node/);
     await world.within(20_000, () => warningAt(world) === "none");
+  });
+
+  test("leaves it to status while as many voters are up as the factor asks for", async () => {
+    const world = await MemberWorld.of("a", "b", "c");
+    await world.command("a", [["CONFIG", "SET", "replication-factor", "2"]]);
+    world.kill("b");
+    await world.pass(1_000);
+    assert.equal(warningAt(world), "none");
+    const status = statusOf(world.context("a"), { address: "", connections: 0 });
+    assert.match(JSON.stringify(status), /"warning":"a voter is down \(b\)/);
   });
 
   test("stands while a replication factor of 1 leaves one voter", async () => {

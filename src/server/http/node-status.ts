@@ -11,6 +11,7 @@ import { kindStatuses } from "../kind-status.ts";
 import { membersOf } from "../members.ts";
 import { failingSchedulesCount, firstFailingSchedules } from "../schedule-status.ts";
 import type { ServerContext } from "../server-context.ts";
+import { downVotersWarning } from "../voter-warnings.ts";
 import { clusterIdSchema, membersSchema } from "./cluster-schemas.ts";
 import { kindName, verbSchemas } from "./verb-schemas.ts";
 import { count, flag, moment, object, text } from "./wire-fields.ts";
@@ -157,6 +158,7 @@ export function statusOf(
   const { node, advertised, version } = context;
   const { identity, partitions } = node;
   const { warning, replicationFactor, clusterId, ready } = heartbeatOf(context);
+  const nodes = membersOf(context);
   const database = databaseStatus(node.cluster);
   const { records, tasks, sessions, queuesCount } = stateTotals(node);
   return {
@@ -165,7 +167,7 @@ export function statusOf(
     version,
     condition: node.condition,
     ready,
-    warning,
+    warning: warning ?? downVotersWarning(nodes),
     level: node.cluster.level,
     upgrade: upgradeNotice(node),
     startedAtMs: node.startedMs,
@@ -174,7 +176,7 @@ export function statusOf(
     httpAddress: http.address,
     replicationFactor,
     clusterId,
-    nodes: membersOf(context),
+    nodes,
     database,
     connections: { client: context.sessions.size, http: http.connections },
     memoryBytes: context.processFacts?.memory().residentBytes ?? 0,
