@@ -23,7 +23,10 @@ function asFromAfar(port: number, node: ServerProcess): Disposable {
     socket.on("error", () => {});
     socket.once("data", (first: Buffer) => {
       const isTls = first[0] === 0x16;
-      if (!isTls) return void socket.end("-NOTSUPPORTED this node takes TLS only\r\n");
+      if (!isTls) {
+        socket.end("-NOTSUPPORTED this node takes TLS only\r\n");
+        return;
+      }
       const onward = createConnection(node.port, "127.0.0.1").on("error", () => socket.destroy());
       onward.write(first);
       socket.pipe(onward).pipe(socket);

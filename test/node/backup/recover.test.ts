@@ -234,20 +234,20 @@ suite("a recovery", () => {
   });
 });
 
-suite("the documents of a recovery", () => {
-  /** The nodes have no document links, so each holds only what it wrote or is given. */
-  async function writers() {
-    const { world, a, b, c } = await threeNodes();
-    const { time } = world;
-    const patch = async ({ node }: Machine, name: string, member: string, value: number) => {
-      await world.pass(5);
-      return time.drive(node.documents.patch(name, add(`/${member}`, value)));
-    };
-    const read = async ({ node }: Machine, name: string) =>
-      (await time.drive(node.documents.read(name))).text;
-    return { world, a, b, c, patch, read };
-  }
+/** The nodes have no document links, so each holds only what it wrote or is given. */
+async function writers() {
+  const { world, a, b, c } = await threeNodes();
+  const { time } = world;
+  const patch = async ({ node }: Machine, name: string, member: string, value: number) => {
+    await world.pass(5);
+    return time.drive(node.documents.patch(name, add(`/${member}`, value)));
+  };
+  const read = async ({ node }: Machine, name: string) =>
+    (await time.drive(node.documents.read(name))).text;
+  return { world, a, b, c, patch, read };
+}
 
+suite("the documents of a recovery", () => {
   for (const knowEachOther of [true, false]) {
     const title = knowEachOther ? "tentative" : "final on their nodes";
     test(`hold the changes of all survivors in one order, if those were ${title}`, async () => {

@@ -1,0 +1,28 @@
+# From the root of the repository: docker build -f deploy/Dockerfile -t truba .
+FROM node:22-bookworm-slim AS build
+WORKDIR /src
+COPY package.json package-lock.json ./
+RUN npm ci --ignore-scripts --no-audit --no-fund
+COPY . ./
+RUN npm run build \
+    && npm pack --ignore-scripts --silent \
+    && npm install --global --prefix /opt/truba --ignore-scripts --no-audit ./truba-*.tgz
+
+FROM node:22-bookworm-slim
+COPY --from=build /opt/truba /usr/local
+# The lock on the data folder needs flock. Without it a killed container's successor waits 20 s.
+RUN command -v flock && truba --version
+RUN install -d -o 1000 -g 1000 /var/lib/truba
+# The user "node" of the base image, by number, so that Kubernetes can verify runAsNonRoot.
+USER 1000:1000
+WORKDIR /var/lib/truba
+VOLUME /var/lib/truba
+# The data is in a subfolder of the volume, so that it can be moved aside.
+ENV TRUBA_DATA=/var/lib/truba/data \
+    TRUBA_LISTEN=0.0.0.0:8765 \
+    TRUBA_HTTP=0.0.0.0:8080
+EXPOSE 8765 8080
+HEALTHCHECK --interval=5s --timeout=5s --start-period=5m \
+    CMD ["node", "-e", "fetch('http://127.0.0.1:8080/health/ready').then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"]
+ENTRYPOINT ["truba"]
+CMD ["serve"]

@@ -1,0 +1,223 @@
+# promtool test rules deploy/alerts.test.yaml
+# Each alert is silent while all is well, waits for its time, and then fires.
+rule_files: [alerts.yaml]
+tests:
+  - interval: 1m
+    input_series:
+      - series: up{job="truba",instance="a"}
+        values: 1x9 0x3
+    alert_rule_test:
+      - { alertname: TrubaNodeDown, eval_time: 11m }
+      - alertname: TrubaNodeDown
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { job: truba, instance: a, severity: warning }
+            exp_annotations:
+              summary: a does not answer
+              runbook: docs/runbook.md#a-node-is-down
+  - interval: 1m
+    input_series:
+      - series: truba_member_up{job="truba",instance="a",member="b"}
+        values: 1x9 0x3
+    alert_rule_test:
+      - { alertname: TrubaMemberUnreachable, eval_time: 11m }
+      - alertname: TrubaMemberUnreachable
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { job: truba, member: b, severity: warning }
+            exp_annotations:
+              summary: A node does not hear the member b
+              runbook: docs/runbook.md#a-node-is-down
+  - interval: 1m
+    input_series:
+      - series: up{job="truba",instance="a"}
+        values: 1x9 1x2
+      - series: truba_ready{job="truba",instance="a"}
+        values: 1x9 0x2
+      - series: up{job="truba",instance="b"}
+        values: 0x9 0x2
+    alert_rule_test:
+      - { alertname: TrubaNoNodeReady, eval_time: 10m }
+      - alertname: TrubaNoNodeReady
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: { job: truba, severity: critical }
+            exp_annotations:
+              summary: No node of truba accepts writes
+              runbook: docs/runbook.md#the-majority-is-lost
+  - interval: 1m
+    input_series:
+      - series: truba_ready{job="truba",instance="a"}
+        values: 1x9 0x6
+    alert_rule_test:
+      - { alertname: TrubaNodeNotReady, eval_time: 14m }
+      - alertname: TrubaNodeNotReady
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { job: truba, instance: a, severity: warning }
+            exp_annotations:
+              summary: a is not ready
+              runbook: docs/runbook.md#a-node-is-not-ready-or-lags
+  - interval: 1m
+    input_series:
+      - series: truba_member_lag_entries{job="truba",instance="a",member="b"}
+        values: 9000x9 20000x11
+      - series: truba_member_up{job="truba",instance="a",member="b"}
+        values: 1x9 1x11
+    alert_rule_test:
+      - { alertname: TrubaMemberLagging, eval_time: 19m }
+      - alertname: TrubaMemberLagging
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { job: truba, member: b, severity: warning }
+            exp_annotations:
+              summary: The member b does not catch up
+              runbook: docs/runbook.md#a-node-is-not-ready-or-lags
+  - interval: 1m
+    input_series:
+      - series: truba_member_leaving{job="truba",instance="a",member="b"}
+        values: 0x9 1x31
+    alert_rule_test:
+      - { alertname: TrubaRemovalStuck, eval_time: 39m }
+      - alertname: TrubaRemovalStuck
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { job: truba, member: b, severity: warning }
+            exp_annotations:
+              summary: The removal of b does not end
+              runbook: docs/runbook.md#removing-a-member
+  - interval: 1m
+    input_series:
+      - series: truba_disk_free_bytes{job="truba",instance="a"}
+        values: 2200000000x9 2000000000x6
+    alert_rule_test:
+      - { alertname: TrubaDiskLow, eval_time: 14m }
+      - alertname: TrubaDiskLow
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { job: truba, instance: a, severity: warning }
+            exp_annotations:
+              summary: a has less than 2 GiB of free disk space
+              runbook: docs/runbook.md#the-disk-is-full
+  - interval: 1m
+    input_series:
+      - series: truba_checkpoint_failed{job="truba",instance="a"}
+        values: 0x9 1x11
+    alert_rule_test:
+      - { alertname: TrubaCheckpointFailing, eval_time: 19m }
+      - alertname: TrubaCheckpointFailing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { job: truba, instance: a, severity: warning }
+            exp_annotations:
+              summary: a cannot write checkpoints, so its log grows
+              runbook: docs/runbook.md#the-disk-is-full
+  - interval: 1m
+    input_series:
+      - series: truba_memory_fill_ratio{job="truba",instance="a"}
+        values: 0.79x9 0.81x6
+    alert_rule_test:
+      - { alertname: TrubaMemoryHigh, eval_time: 14m }
+      - alertname: TrubaMemoryHigh
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { job: truba, instance: a, severity: warning }
+            exp_annotations:
+              summary: The data of a is above 80 % of its memory limit
+              runbook: docs/runbook.md#memory-is-full
+  - interval: 1m
+    input_series:
+      - series: truba_memory_full{job="truba",instance="a"}
+        values: 0x9 1x2
+    alert_rule_test:
+      - { alertname: TrubaMemoryFull, eval_time: 10m }
+      - alertname: TrubaMemoryFull
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: { job: truba, severity: critical }
+            exp_annotations:
+              summary: truba refuses new data with MEMORYFULL
+              runbook: docs/runbook.md#memory-is-full
+  - interval: 1m
+    input_series:
+      - series: truba_feature_level_max{job="truba",instance="a"}
+        values: 2x9 2x1441
+      - series: truba_feature_level{job="truba",instance="a"}
+        values: 2x9 1x1441
+    alert_rule_test:
+      - { alertname: TrubaUpgradeUnfinished, eval_time: 1449m }
+      - alertname: TrubaUpgradeUnfinished
+        eval_time: 1450m
+        exp_alerts:
+          - exp_labels: { job: truba, severity: warning }
+            exp_annotations:
+              summary: The upgrade of truba is not finished
+              runbook: docs/runbook.md#an-upgrade-is-stuck
+  - interval: 1m
+    input_series:
+      # A backup at minute 1, and a restart after ten minutes.
+      - series: truba_backup_completed_timestamp_seconds{job="truba",instance="a"}
+        values: 60x9 0x2300
+    alert_rule_test:
+      - { alertname: TrubaBackupOld, eval_time: 2220m }
+      - alertname: TrubaBackupOld
+        eval_time: 2223m
+        exp_alerts:
+          - exp_labels: { job: truba, severity: warning }
+            exp_annotations:
+              summary: truba has had no backup for 36 hours
+              runbook: docs/runbook.md#the-last-backup-is-old
+  - interval: 1m
+    input_series:
+      - series: truba_handler_up{job="truba",instance="a",name="emails"}
+        values: 1x9 0x6
+    alert_rule_test:
+      - { alertname: TrubaHandlerDown, eval_time: 14m }
+      - alertname: TrubaHandlerDown
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { job: truba, instance: a, name: emails, severity: warning }
+            exp_annotations:
+              summary: a cannot deliver to the handler of emails
+              runbook: docs/runbook.md#a-handler-is-down
+  - interval: 1m
+    input_series:
+      - series: truba_sessions_overdue_seconds{job="truba",instance="a",kind="checkout"}
+        values: 10x9 301x6
+    alert_rule_test:
+      - { alertname: TrubaSessionsOverdue, eval_time: 14m }
+      - alertname: TrubaSessionsOverdue
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { job: truba, kind: checkout, severity: warning }
+            exp_annotations:
+              summary: Nobody takes the due sessions of checkout
+              runbook: docs/runbook.md#a-handler-is-down
+  - interval: 1m
+    input_series:
+      - series: truba_tasks{job="truba",instance="a",state="dead"}
+        values: 0x9 1x16
+      - series: truba_tasks{job="truba",instance="a",state="waiting"}
+        values: 5x9 5x16
+    alert_rule_test:
+      - { alertname: TrubaDeadTasks, eval_time: 24m }
+      - alertname: TrubaDeadTasks
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: { job: truba, severity: warning }
+            exp_annotations:
+              summary: truba has dead tasks
+              runbook: docs/runbook.md#tasks-or-sessions-are-dead
+  - interval: 1m
+    input_series:
+      - series: truba_sessions{job="truba",instance="a",state="dead"}
+        values: 0x9 1x16
+    alert_rule_test:
+      - { alertname: TrubaDeadSessions, eval_time: 24m }
+      - alertname: TrubaDeadSessions
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: { job: truba, severity: warning }
+            exp_annotations:
+              summary: truba has dead sessions
+              runbook: docs/runbook.md#tasks-or-sessions-are-dead
