@@ -221,6 +221,7 @@ export class Cluster implements ClusterPort, HostWorld {
     });
     host.doubtful = false;
     this.documents?.opened(host);
+    this.#guard(() => this.#promises.opened(node));
     this.#guard(() => this.ranTask(host));
   }
 

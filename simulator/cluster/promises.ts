@@ -30,6 +30,20 @@ export class Promises {
       this.#asked(partition, message);
   }
 
+  /** A replica that starts knows the vote that it gave in its term. Throws Violation. */
+  opened(node: Node): void {
+    for (const [partition, group] of node.groups.entries()) {
+      if (group?.started !== true) continue;
+      const { id, term, vote } = group.raft;
+      const given = this.#votes.get(`${partition} ${id} ${term}`) ?? vote;
+      if (given !== vote)
+        throw new Violation(
+          partition,
+          `Persistent State (thesis 3.8): replica ${id} voted for replica ${given} in term ${term}, and starts with vote ${vote}`,
+        );
+    }
+  }
+
   /** If a round's number came again, a late answer would confirm a later read. */
   #asked(partition: number, { term, context }: Message): void {
     const key = `${partition} ${term}`;
