@@ -80,13 +80,14 @@ const steps = {
   "cluster-stalls": () => clusterRounds("pause,full"),
   "cluster-cuts": () => clusterRounds("cut-from,cut-to"),
   deploy: () => ({
-    title: "The files of deploy/, and the commands of the runbook",
+    title: "The files of deploy/, the runbook's commands, and the refusals of recover",
     args: [
       ...source,
       "--test",
       "--test-concurrency=1",
       "--test-reporter=spec",
       "test/processes/long/deploy-files.test.ts",
+      "test/processes/long/recover.test.ts",
       "test/processes/long/runbook.test.ts",
     ],
     limitMinutes: 30,
