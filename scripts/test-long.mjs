@@ -34,6 +34,14 @@ const handovers = (by) => ({
   summary: /^skipped: |^\d+ rounds by |^without an owner/,
 });
 
+/** @param {string[]} flags */
+const replacements = (flags) => ({
+  title: `Three machines replaced in turn under load, ${rounds(10)} rounds ${flags.join(" ")}`,
+  args: [...source, "scripts/replace-rounds.ts", "--rounds", rounds(10), ...flags],
+  limitMinutes: 30,
+  summary: /^All held/,
+});
+
 /** @param {string} faults */
 const clusterRounds = (faults) => ({
   title: `Three nodes under load: ${faults}, ${rounds(20)} rounds`,
@@ -144,6 +152,22 @@ const steps = {
     args: [...source, "scripts/upgrade-rounds.ts"],
     limitMinutes: 20,
     summary: /^skipped: |: All held/,
+  }),
+  replace: () => replacements([]),
+  "replace-kill": () => replacements(["--kill"]),
+  members: () => ({
+    title: `Simulation of bootstraps, wipes, removals and recoveries, ${rounds(1_000)} seeds from ${seed}`,
+    args: [
+      ...source,
+      "simulator/main.ts",
+      "--members",
+      "--seed",
+      String(seed),
+      "--seeds",
+      rounds(1_000),
+    ],
+    limitMinutes: 240,
+    summary: /^(violation|again): |^\d+ seeds in /,
   }),
   lifecycle: () => ({
     title: `Simulation of backups, restores and upgrades, ${rounds(300)} seeds from ${seed}`,

@@ -50,9 +50,13 @@ const steps = {
       limitMinutes: 10,
     })),
   simulate: () =>
-    ["1", "51"].map((seed) => ({
-      title: `Cluster simulation, 50 seeds from ${seed}`,
-      args: [...simulation, "simulator/main.ts", "--seed", seed, "--seeds", "50"],
+    [
+      ["--seed", "1", "--seeds", "50"],
+      ["--seed", "51", "--seeds", "50"],
+      ["--members", "--seeds", "10"],
+    ].map((flags) => ({
+      title: `Cluster simulation ${flags.join(" ")}`,
+      args: [...simulation, "simulator/main.ts", ...flags],
       limitMinutes: 10,
     })),
   postgres: (words) => [
