@@ -56,7 +56,8 @@ export class Operator {
     await this.until("a write is acknowledged", () => load.acknowledged.length > 0);
     await this.until("the first node runs", () => first.node !== undefined);
     load.clusterId = must(first.node).identity.clusterId;
-    if (isShared && hosts.length > 2 && chance(random, 0.3)) await this.#wipe(first, hosts);
+    if (!isShared) await this.settle();
+    if (hosts.length > 2 && chance(random, 0.4)) await this.#wipe(first, hosts);
     await this.settle();
   }
 

@@ -2,7 +2,7 @@
  * An empty node that waits for its cluster. It answers other nodes, so that nodes with one shared
  * `--join` list can find out that there is no cluster yet. A node founds the cluster only if:
  *
- *     1. it advertises the first of at least two addresses, so no other node can found one;
+ *     1. it advertises the first address, so no other node can found one;
  *     2. all others have just answered that they are empty and have the same list. Silence never
  *        counts: a node that is down may hold the data;
  *     3. no member of a cluster has called it.
@@ -14,7 +14,7 @@ import { addressText } from "../client/addresses.ts";
 import type { ClusterOptions } from "./cluster-parts.ts";
 import { checkSecret } from "./hello-check.ts";
 import { Link, answerHello } from "./link.ts";
-import { type PeerHello, PeerRefusal } from "./messages.ts";
+import { type PeerHello, PeerRefusal, helloStart } from "./messages.ts";
 
 /** The text of `NO BUSY`, on which nodes of every version ask again. */
 const emptyAnswer = /^empty (\S+) (\S+)$/;
@@ -42,7 +42,12 @@ export class Bootstrap {
     this.#listener = await this.#options.port?.listen((connection) => {
       const link = new Link(connection, this.#environment.clock, "hello");
       connection.bind(link);
-      answerHello(link, (hello) => Promise.reject(this.#answer(hello)));
+      const greeted = (line: string): void => {
+        if (line.startsWith(helloStart))
+          answerHello(link, (hello) => Promise.reject(this.#answer(hello)));
+        else link.say("-LOADING the node is empty, and is waiting for the nodes of --join", true);
+      };
+      link.line.then(greeted, () => {});
     });
   }
 
@@ -54,7 +59,7 @@ export class Bootstrap {
   /** `refusals`: the answers of one round over the other addresses. */
   mayFound(refusals: readonly PeerRefusal[]): boolean {
     const list = this.#list;
-    if (this.#wasCalled || list.length < 2 || list[0] !== this.#own) return false;
+    if (this.#wasCalled || list[0] !== this.#own) return false;
     // Two addresses of the list may lead to one node.
     const empty = new Set([this.#own]);
     for (const { message } of refusals) {

@@ -76,7 +76,7 @@ export interface ClusterView {
   readonly removedSources: readonly string[];
   /** All members in the order of joining, this node and dead ones included. */
   nodes(): readonly KnownNode[];
-  /** Nodes that are up and hold a partition, its leader first; at most the replication factor. */
+  /** Running nodes that hold a partition and stay, its leader first; at most the factor. */
   holders(partition: number): readonly KnownNode[];
   /**
    * Waits until `count` nodes, this one included, hold every write that this node has answered, or

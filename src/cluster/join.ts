@@ -43,6 +43,10 @@ export async function findCluster(
   options: Options,
   name: string | undefined,
 ): Promise<Welcome | Founding> {
+  if (otherAddresses(options).length === 0) {
+    const text = `--join names only this node; name a member, or all nodes of a new cluster; a single node needs no --join`;
+    throw new TrubaError("BADCONFIG", text);
+  }
   const bootstrap = new Bootstrap(environment, options);
   const told = new Set<string>();
   await bootstrap.listen();

@@ -8,7 +8,7 @@ import { type Roster, isLeaving, levelOf, memberOf, votersDue } from "./roster.t
 type Candidate = Pick<KnownNode, "node" | "name" | "isUp">;
 
 /**
- * Returns the member's node id. Throws TrubaError BADVALUE for an unknown name, NOTSUPPORTED before
+ * Returns the member's node id. Throws TrubaError NOMEMBER for an unknown name, NOTSUPPORTED before
  * feature level 2, and BADCHANGE for a removal that would lose data, the majority or voters.
  */
 export function checkRemoval(
@@ -21,7 +21,7 @@ export function checkRemoval(
   const member = named.find(({ node }) => isLeaving(roster, node)) ?? named[0];
   if (member === undefined) {
     const names = members.map((each) => each.name).join(", ");
-    throw new TrubaError("BADVALUE", `name is ${shown(name)}; the members are ${names}`);
+    throw new TrubaError("NOMEMBER", `name is ${shown(name)}; the members are ${names}`);
   }
   if (isLeaving(roster, member.node)) return member.node;
   if (levelOf(roster) === firstLevel) {

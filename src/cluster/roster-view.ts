@@ -105,7 +105,7 @@ export class RosterView implements ClusterView {
   holders(partition: number): KnownNode[] {
     const leader = this.#parts.seats.leaderOf(partition)?.node;
     const rank = ({ node, votes }: KnownNode): number => (node === leader ? 0 : votes ? 1 : 2);
-    const up = this.nodes().filter(({ isUp }) => isUp);
+    const up = this.nodes().filter(({ isUp, removal }) => isUp && removal === undefined);
     return up.sort((a, b) => rank(a) - rank(b)).slice(0, this.replicationFactor);
   }
 

@@ -1,5 +1,4 @@
 /** The members of the cluster as RESP and HTTP list and remove them. */
-import { TrubaError } from "../base/errors.ts";
 import type { KnownNode, Removal } from "../cluster/cluster-view.ts";
 import { listedNode } from "../node/key-place.ts";
 import type { ClusterMemberStatus } from "../protocol/heartbeat.ts";
@@ -28,12 +27,7 @@ export async function beginRemoval(
   { node, logger }: ServerContext,
   removal: Removal,
 ): Promise<number> {
-  const { cluster } = node;
-  const id = await cluster.removeMember(removal).catch((error: unknown) => {
-    const isBadName = error instanceof TrubaError && error.code === "BADVALUE";
-    if (!isBadName || cluster.database !== undefined) throw error;
-    throw new TrubaError("NOMEMBER", error.message);
-  });
+  const id = await node.cluster.removeMember(removal);
   logger.info({ member: removal.name, id }, "the removal of a member has begun");
   return id;
 }

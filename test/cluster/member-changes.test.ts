@@ -114,6 +114,26 @@ suite("cluster: one configuration for all nodes", () => {
     assert.match(must(a.refusal), /wants the secret/);
   });
 
+  test("a list that names only the node itself is refused", async () => {
+    const world = new World(1);
+    const a = world.launch(0, [0, 0]);
+    await world.until(() => !a.isRunning);
+    assert.match(must(a.refusal), /--join names only this node/);
+  });
+
+  test("a waiting node answers clients with LOADING", async () => {
+    const world = new World(1);
+    const { address } = world.launch(0, [0, 1]);
+    await world.pass(100);
+    const connection = await world.result(world.network.host("client").connect(address));
+    let answer = "";
+    const data = (chunk: Uint8Array) => void (answer += Buffer.from(chunk).toString());
+    connection.bind({ data, drained() {}, ended() {}, closed() {} });
+    connection.writeText("PING\r\n");
+    await world.until(() => answer.endsWith("\r\n"));
+    assert.match(answer, /^-LOADING .*--join/);
+  });
+
   test("a node that a member has called founds no cluster, though all listed nodes are empty", async () => {
     const { world, hosts } = await clusterOf(3);
     const d = world.launch(3, [0, 1, 2]);

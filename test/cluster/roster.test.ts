@@ -202,7 +202,7 @@ suite("cluster: the check of a removal", () => {
   });
 
   test("refuses an unknown name, and a cluster at feature level 1", () => {
-    assert.throws(() => check(rosterOf(2), "x"), { code: "BADVALUE", message: /"x".*n1, n2/ });
+    assert.throws(() => check(rosterOf(2), "x"), { code: "NOMEMBER", message: /"x".*n1, n2/ });
     assert.throws(() => check(rosterOf(4, { level: 1 }), "n1"), { code: "NOTSUPPORTED" });
   });
 
