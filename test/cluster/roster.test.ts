@@ -172,12 +172,12 @@ suite("cluster: the next roster", () => {
   });
 });
 
-suite("cluster: the check of a removal", () => {
-  function check(roster: Roster, name: string, { down = [0], force = false } = {}): number {
-    const members = roster.members.map((each) => ({ ...each, isUp: !down.includes(each.node) }));
-    return checkRemoval(roster, members, { name, force });
-  }
+function check(roster: Roster, name: string, { down = [0], force = false } = {}): number {
+  const members = roster.members.map((each) => ({ ...each, isUp: !down.includes(each.node) }));
+  return checkRemoval(roster, members, { name, force });
+}
 
+suite("cluster: the check of a removal", () => {
   test("accepts a running or a dead member while the voters stay as many", () => {
     assert.equal(check(rosterOf(4), "n2"), 2);
     assert.equal(check(rosterOf(4), "n2", { down: [2, 3] }), 2);
@@ -213,12 +213,12 @@ suite("cluster: the check of a removal", () => {
   });
 });
 
-suite("cluster: the addresses to dial", () => {
-  const hostsOf = (facts: NodeFacts, statuses: Parameters<typeof dialTargets>[1]) =>
-    dialTargets({ roster: rosterOf(3), facts }, statuses, [factsOf(1).address, factsOf(7).address])
-      .map(({ node, address }) => `${node}@${address.host}`)
-      .join(" ");
+const hostsOf = (facts: NodeFacts, statuses: Parameters<typeof dialTargets>[1]) =>
+  dialTargets({ roster: rosterOf(3), facts }, statuses, [factsOf(1).address, factsOf(7).address])
+    .map(({ node, address }) => `${node}@${address.host}`)
+    .join(" ");
 
+suite("cluster: the addresses to dial", () => {
   test("without a link: the members and the other addresses of --join", () =>
     assert.equal(hostsOf(factsOf(1), []), "2@h2 3@h3 0@h7"));
 
