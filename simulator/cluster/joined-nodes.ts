@@ -131,6 +131,10 @@ export class JoinedNodes {
     const known = this.#configurations.get(partition);
     if (group === undefined || group.raft.configurationIndex <= (known?.index ?? -1)) return;
     const { configuration, configurationIndex: index } = group.raft;
+    const { voters } = configuration;
+    // The one exception, a sole voter that is being removed, does not occur in these runs.
+    if (voters.length > 0 && voters.length % 2 === 0)
+      throw new Violation(partition, `the voters are even in number: ${voters.join(" ")}`);
     const text = JSON.stringify(configuration);
     const changedAt = text === known?.text ? known.changedAt : index;
     this.#configurations.set(partition, { text, index, changedAt });
