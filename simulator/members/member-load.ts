@@ -36,7 +36,7 @@ export class MemberLoad {
   }
 
   start(): void {
-    this.#world.time.after(Math.ceil(drawInterval(this.#random, 60)), () => {
+    this.#world.time.after(Math.ceil(drawInterval(this.#random, 100)), () => {
       const running = this.#world.hosts.filter(({ node }) => node !== undefined);
       if (!this.isPaused && running.length > 0) {
         const { node, clock } = pick(this.#random, running);
