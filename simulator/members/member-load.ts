@@ -51,6 +51,10 @@ export class MemberLoad {
     });
   }
 
+  patchAt({ node, clock }: MemberHost): void {
+    if (node !== undefined) clock?.soon(() => this.#patch(node));
+  }
+
   /** The majority is lost: only the writes that one of these nodes has applied must be kept. */
   keepHeldBy(survivors: readonly Node[]): void {
     this.acknowledged = this.acknowledged.filter(({ partition, position }) =>

@@ -214,12 +214,18 @@ export class Operator {
   }
 
   async #takeDown(host: MemberHost): Promise<void> {
-    const { random, outages } = this.#parts;
+    const { world, random, outages, load } = this.#parts;
     outages.targets.delete(host);
-    if (chance(random, 0.5)) host.stop();
-    else host.end(chance(random, 0.5) ? "kill" : "powerLoss");
+    if (chance(random, 0.5)) {
+      // Its last change of the document is held up for a moment.
+      if (chance(random, 0.5))
+        for (const other of this.members) outages.partition(host, other, 300);
+      load.patchAt(host);
+      await world.pass(20);
+      host.stop();
+    } else host.end(chance(random, 0.5) ? "kill" : "powerLoss");
     await this.until(`${host.name} has stopped`, () => !host.isRunning);
-    if (!host.hasHandedOver) this.#parts.load.keepFinalChanges();
+    if (!host.hasHandedOver) load.keepFinalChanges();
   }
 
   #requireRefusal({ name, refusal, files }: MemberHost, reason: RegExp): void {

@@ -34,23 +34,26 @@ export class Outages {
     });
   }
 
+  partition({ name }: MemberHost, other: MemberHost, durationMs: number): void {
+    const { network, time } = this.#world;
+    network.partition(name, other.name);
+    time.after(durationMs, () => network.heal(name, other.name));
+  }
+
   #strike(): void {
     const { network, time, trace } = this.#world;
     const random = this.#random;
     const host = pick(random, [...this.targets]);
-    const { name: other } = pick(random, this.#world.hosts);
+    const other = pick(random, this.#world.hosts);
     const { name, clock } = host;
     const durationMs = randomBelow(random, outageMaxMs);
     const kind = pick(random, ["end", "end", "pause", "partition", "cut"] as const);
-    trace.say("fault", -1, `${kind} of ${name} (${other}) for ${durationMs} ms`);
+    trace.say("fault", -1, `${kind} of ${name} (${other.name}) for ${durationMs} ms`);
     if (kind === "end") this.interrupt(host, durationMs);
-    else if (kind === "cut") network.cut(name, other);
+    else if (kind === "cut") network.cut(name, other.name);
     else if (kind === "pause") {
       clock?.pause();
       time.after(durationMs, () => clock?.resume());
-    } else if (other !== name) {
-      network.partition(name, other);
-      time.after(durationMs, () => network.heal(name, other));
-    }
+    } else if (other !== host) this.partition(host, other, durationMs);
   }
 }

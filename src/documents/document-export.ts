@@ -18,7 +18,7 @@ export interface ExportedDocument {
 
 /** Exports one document at a time, by name. Throws TrubaError DOCUMENTDAMAGED or STOPPED. */
 export async function* exportDocuments(
-  documents: Documents,
+  documents: Pick<Documents, "stored">,
   files: FileSystem,
 ): AsyncGenerator<ExportedDocument, void, void> {
   for (const document of documents.stored.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {

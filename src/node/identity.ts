@@ -162,7 +162,7 @@ export function interruptedRestore(
 /** Throws TrubaError DATADAMAGED. */
 export function mustNotBeRestoring(files: FileSystem, directory: string): void {
   if (interruptedRestore(files, directory) === undefined) return;
-  const text = `the restore into ${directory} was interrupted; run "truba restore" again`;
+  const text = `the restore into ${directory} was interrupted; run "truba restore" or "truba recover" again`;
   throw new TrubaError("DATADAMAGED", text);
 }
 

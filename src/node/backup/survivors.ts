@@ -72,8 +72,7 @@ async function soundDocuments(
     // One at a time, because an export ends at the first damaged document.
     const one: Pick<Documents, "stored"> = { stored: [document] };
     try {
-      for await (const each of exportDocuments(one as Documents, folder.files))
-        documents.push(each);
+      for await (const each of exportDocuments(one, folder.files)) documents.push(each);
     } catch (error) {
       warnings.push(`document ${document.name} of ${path} is not used: ${damageOf(error)}`);
     }

@@ -168,7 +168,10 @@ suite("a restored node", () => {
     }
     assert.deepEqual(
       [...outcomes],
-      ['the restore into /data was interrupted; run "truba restore" again', "whole"],
+      [
+        'the restore into /data was interrupted; run "truba restore" or "truba recover" again',
+        "whole",
+      ],
     );
   });
 });
