@@ -57,7 +57,11 @@ async function play(operator: Operator, parts: OperatorParts): Promise<void> {
   load.isPaused = true;
   for (const host of operator.members) await load.require(host);
   for (const host of operator.members) await load.requireDocument(host);
-  const impatient = world.hosts.find(({ warnings }) => warnings.join().includes("no longer waits"));
+  const warning = (text: string) =>
+    world.hosts.find(({ warnings }) => warnings.join().includes(text));
+  const [diverged, impatient] = [warning("DIVERGED"), warning("no longer waits")];
+  if (diverged !== undefined)
+    throw new Violation(-1, `Documents: ${diverged.name} has diverged, so an Id was used twice`);
   if (faultEveryMs === 0 && impatient !== undefined)
     throw new Violation(-1, `Documents: ${impatient.name} became ready without catching up`);
   const states = (): string[] =>

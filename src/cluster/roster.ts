@@ -45,6 +45,8 @@ export interface Roster {
   readonly removed?: readonly RemovedMember[];
   /** Set while a new cluster refuses writes: it waits for this many nodes, and for its voters. */
   readonly expected?: number | undefined;
+  /** The cluster was made from a backup, whose documents have authors that no roster lists. */
+  readonly wasRestored?: true | undefined;
 }
 
 export interface RemovedMember {

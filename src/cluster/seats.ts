@@ -54,14 +54,15 @@ export class Seats {
   }
 
   get roster(): Roster {
-    const { membership, partitions, replicationFactor, expected } = this.#node.identity;
+    const { membership, partitions, replicationFactor } = this.#node.identity;
     if (membership !== undefined) return membership.roster;
     const factor = replicationFactor.named ?? 0;
     // A node without other members upgrades by itself. But a crash may have come between the commit
     // of its first roster and the write of `node.json`.
     const logged = must(this.#node.partitions[0]).stack.members;
     const level = logged.version > 0 ? levelOf(readRoster(logged.text)) : this.#node.build.maxLevel;
-    return { ...loneRoster(this.facts, { partitions, factor, level }), expected };
+    const { expected, wasRestored } = this.#node.identity;
+    return { ...loneRoster(this.facts, { partitions, factor, level }), expected, wasRestored };
   }
 
   /** The replica that is here, unless it is coming or going. */

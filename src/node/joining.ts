@@ -75,10 +75,13 @@ function joining(welcome: Welcome, options: JoinOptions): Partial<StoredIdentity
   return { clusterId, clusterName, partitions, ...factor, membership };
 }
 
-/** Until the cluster has added it, a node gives up a source that another member has used. */
+/** Until a roster lists it, a node gives up a source that another node may have used. */
 function withOwnSource(random: Random, identity: StoredIdentity): StoredIdentity {
   const roster = identity.membership?.roster;
-  if (roster === undefined || memberOf(roster, identity.nodeId) !== undefined) return identity;
-  if (!isSourceTaken(roster, sourceOf(identity))) return identity;
+  if (roster !== undefined && memberOf(roster, identity.nodeId) !== undefined) return identity;
+  // The nodes of a restored cluster may have the names of the old one's.
+  const mayBeOld = (roster ?? identity).wasRestored === true && identity.source === undefined;
+  const isTaken = roster !== undefined && isSourceTaken(roster, sourceOf(identity));
+  if (!mayBeOld && !isTaken) return identity;
   return { ...identity, source: freshSource(random, identity.name) };
 }

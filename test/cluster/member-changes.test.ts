@@ -220,6 +220,9 @@ suite("cluster: a wiped node", () => {
     c.start();
     await world.until(() => hosts.every(({ isReady }) => isReady));
     assert.equal(await world.get(a), "first");
+    // Their names are those of the old documents' authors.
+    for (const { name, node } of hosts)
+      assert.match(must(node).documents.source, RegExp(`^${name}~`));
   });
 
   test("that founds a second cluster stops for good when the first calls, and deletes nothing", async () => {
