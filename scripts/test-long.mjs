@@ -34,6 +34,26 @@ const handovers = (by) => ({
   summary: /^skipped: |^\d+ rounds by |^without an owner/,
 });
 
+/**
+ * @param {string} title
+ * @param {string[]} flags
+ * @param {{ seeds: number, limitMinutes: number }} size
+ */
+const simulation = (title, flags, { seeds, limitMinutes }) => ({
+  title: `${title}, ${rounds(seeds)} seeds from ${seed}`,
+  args: [
+    ...source,
+    "simulator/main.ts",
+    ...flags,
+    "--seed",
+    String(seed),
+    "--seeds",
+    rounds(seeds),
+  ],
+  limitMinutes,
+  summary: /^(violation|again): |^\d+ seeds in /,
+});
+
 /** @param {string[]} flags */
 const replacements = (flags) => ({
   title: `Three machines replaced in turn under load, ${rounds(10)} rounds ${flags.join(" ")}`,
@@ -107,40 +127,11 @@ const steps = {
   containers: () => handovers("containers"),
   pm2: () => handovers("pm2"),
   "pm2-serve": () => handovers("pm2-serve"),
-  simulate: () => ({
-    title: `Cluster simulation, ${rounds(1_000)} seeds from ${seed}`,
-    args: [...source, "simulator/main.ts", "--seed", String(seed), "--seeds", rounds(1_000)],
-    limitMinutes: 240,
-    summary: /^(violation|again): |^\d+ seeds in /,
-  }),
-  "simulate-attempts": () => ({
-    title: `Simulation of attempts, ${rounds(300)} seeds from ${seed}`,
-    args: [
-      ...source,
-      "simulator/main.ts",
-      "--attempts",
-      "--seed",
-      String(seed),
-      "--seeds",
-      rounds(300),
-    ],
-    limitMinutes: 60,
-    summary: /^(violation|again): |^\d+ seeds in /,
-  }),
-  "simulate-handlers": () => ({
-    title: `Simulation with handlers, ${rounds(300)} seeds from ${seed}`,
-    args: [
-      ...source,
-      "simulator/main.ts",
-      "--handlers",
-      "--seed",
-      String(seed),
-      "--seeds",
-      rounds(300),
-    ],
-    limitMinutes: 60,
-    summary: /^(violation|again): |^\d+ seeds in /,
-  }),
+  simulate: () => simulation("Cluster simulation", [], { seeds: 1_000, limitMinutes: 240 }),
+  "simulate-attempts": () =>
+    simulation("Simulation of attempts", ["--attempts"], { seeds: 300, limitMinutes: 60 }),
+  "simulate-handlers": () =>
+    simulation("Simulation with handlers", ["--handlers"], { seeds: 300, limitMinutes: 60 }),
   postgres: () => ({
     title: `Three nodes on PostgreSQL, ${rounds(20)} kills each of a node and of the database`,
     args: [...source, "scripts/postgres-rounds.ts", "--rounds", rounds(20)],
@@ -155,48 +146,18 @@ const steps = {
   }),
   replace: () => replacements([]),
   "replace-kill": () => replacements(["--kill"]),
-  members: () => ({
-    title: `Simulation of bootstraps, wipes, removals and recoveries, ${rounds(1_000)} seeds from ${seed}`,
-    args: [
-      ...source,
-      "simulator/main.ts",
-      "--members",
-      "--seed",
-      String(seed),
-      "--seeds",
-      rounds(1_000),
-    ],
-    limitMinutes: 240,
-    summary: /^(violation|again): |^\d+ seeds in /,
-  }),
-  lifecycle: () => ({
-    title: `Simulation of backups, restores and upgrades, ${rounds(300)} seeds from ${seed}`,
-    args: [
-      ...source,
-      "simulator/main.ts",
-      "--lifecycle",
-      "--seed",
-      String(seed),
-      "--seeds",
-      rounds(300),
-    ],
-    limitMinutes: 120,
-    summary: /^(violation|again): |^\d+ seeds in /,
-  }),
-  store: () => ({
-    title: `Simulation on a database, ${rounds(1_000)} seeds from ${seed}`,
-    args: [
-      ...source,
-      "simulator/main.ts",
-      "--store",
-      "--seed",
-      String(seed),
-      "--seeds",
-      rounds(1_000),
-    ],
-    limitMinutes: 240,
-    summary: /^(violation|again): |^\d+ seeds in /,
-  }),
+  members: () =>
+    simulation("Simulation of bootstraps, wipes, removals and recoveries", ["--members"], {
+      seeds: 1_000,
+      limitMinutes: 240,
+    }),
+  lifecycle: () =>
+    simulation("Simulation of backups, restores and upgrades", ["--lifecycle"], {
+      seeds: 300,
+      limitMinutes: 120,
+    }),
+  store: () =>
+    simulation("Simulation on a database", ["--store"], { seeds: 1_000, limitMinutes: 240 }),
   power: () => ({
     title: `Power loss, ${rounds(3_000)} seeds from ${seed}`,
     args: [

@@ -100,7 +100,7 @@ function ask(flags: NodeFlags): Promise<Answer> {
       arrived: () => {
         if (replies.length >= commands.length) end(false);
       },
-      // An empty node that waits for its cluster answers, but not in RESP.
+      // Another program may have the port now.
       closed: (reason) => end(!reason.includes("RESP")),
     }).then((made) => {
       socket = made;
