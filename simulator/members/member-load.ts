@@ -62,6 +62,19 @@ export class MemberLoad {
     );
   }
 
+  /** The text of the document at these nodes; empty if they do not answer at once. */
+  async documentAt(survivors: readonly Node[]): Promise<string> {
+    const reads = survivors.map(({ documents }) => documents.read(document));
+    const read = await this.#world.outcome(Promise.all(reads), 100);
+    return read?.status === "fulfilled" ? read.value.map(({ text }) => text).join() : "";
+  }
+
+  /** The majority is lost: the changes in the survivors' documents must be kept, final or not. */
+  keepChangesIn(text: string): void {
+    for (const key of this.#changes.keys())
+      if (!text.includes(`"${key}"`)) this.#changes.delete(key);
+  }
+
   /** A disk is lost without an orderly stop: only final changes of the document must be kept. */
   keepFinalChanges(): void {
     for (const [key, isFinal] of this.#changes) if (!isFinal) this.#changes.delete(key);

@@ -190,11 +190,13 @@ export class Operator {
     const others = members.filter((host) => host !== main && chance(random, 0.3));
     const survivors = [main, ...others.slice(0, Math.max(0, (members.length >> 1) - 1))];
     await this.until("the survivors run", () => survivors.every(({ isReady }) => isReady));
-    load.keepHeldBy(survivors.map(({ node }) => must(node)));
+    const nodes = survivors.map(({ node }) => must(node));
+    const held = await load.documentAt(nodes);
+    load.keepHeldBy(nodes);
     outages.targets.clear();
     for (const host of members) host.end(chance(random, 0.5) ? "kill" : "powerLoss");
     for (const host of members) if (!survivors.includes(host)) host.wipe();
-    load.keepFinalChanges();
+    load.keepChangesIn(held);
     // An old node that is started by mistake must neither join nor stop the new cluster.
     const straggler = members.length > 2 ? survivors[1] : undefined;
     await recoverOnto(world, survivors);

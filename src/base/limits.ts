@@ -461,6 +461,8 @@ export const limits = {
   leadershipTransferMaxMs: 1_000,
   /** A stopping node waits this long for another member to receive its document changes. */
   documentHandOverMaxMs: 2_000,
+  /** A stopping member refuses requests this long, so that its clients move before it closes. */
+  stopLingerMs: 300,
   /** Longest pause between two attempts to reach a node. */
   peerRedialMaxMs: 5_000,
   /** Default `--dead-after`: silence after which a node's leases and sessions return. */

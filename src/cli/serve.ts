@@ -6,6 +6,7 @@
  *     2   configuration refused, by this node or by its cluster
  *     70  emergency stop: writes can no longer be made durable, or a bug was found
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
 import { meantPath } from "../base/given-path.ts";
@@ -322,6 +323,13 @@ async function stopInOrder(
     await finishWork(running);
     waitFor("another member to receive the documents");
     await node.peers.own.handOverDocuments();
+    if (
+      node.store === undefined &&
+      node.cluster.nodes().some(({ isSelf, isUp }) => isUp && !isSelf)
+    ) {
+      waitFor("clients to move to another node");
+      await sleep(limits.stopLingerMs);
+    }
     links.stop();
     await port.close();
     // HTTP stops accepting too; its last answers finish while the node drains.

@@ -4,7 +4,7 @@
  * only when another one is ready.
  */
 import { assert, must } from "../base/assert.ts";
-import type { Clock, Timer } from "../base/clock.ts";
+import { type Clock, type Timer, delay } from "../base/clock.ts";
 import type { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Address, Network } from "../base/network.ts";
@@ -152,11 +152,11 @@ export class Failover {
   }
 
   #refused(code: string): void {
-    if (nodeTroubles.has(code)) void this.#move();
+    if (nodeTroubles.has(code)) void this.#move(code === "SHUTTINGDOWN");
   }
 
   /** Goes to another node of the cluster, if one is ready. */
-  async #move(): Promise<void> {
+  async #move(isStopping = false): Promise<void> {
     const { clock } = this.#options;
     const from = this.#link;
     if (from === undefined || clock.monotonicMs() < this.#staysUntilMs) return;
@@ -165,6 +165,7 @@ export class Failover {
       if (this.#link !== from) break;
       if (from.spellings.includes(address)) continue;
       const link = await this.#open(address).catch(() => undefined);
+      if (isStopping) await this.#awaitAnswers(from);
       const isReady = link?.isOpen === true && link.heartbeat?.ready === true;
       if (isReady && this.#refusal(link) === undefined && this.#link === from) {
         const reason = "the node cannot serve, and another one can";
@@ -174,6 +175,13 @@ export class Failover {
       } else void link?.close();
     }
     this.#staysUntilMs = clock.monotonicMs() + limits.clientRetryMaxMs;
+  }
+
+  /** A stopping node answers at once. A document change that is cut off could not be repeated. */
+  async #awaitAnswers(link: RespLink): Promise<void> {
+    const { clock } = this.#options;
+    const endMs = clock.monotonicMs() + limits.stopLingerMs;
+    while (link.inFlight > 0 && clock.monotonicMs() < endMs) await delay(clock, 1);
   }
 
   async #open(address: string): Promise<RespLink> {

@@ -11,7 +11,7 @@ import { RespReplyDecoder } from "../protocol/resp-reply-decoder.ts";
 import { addressText } from "./addresses.ts";
 import type { LogTime } from "./log-time.ts";
 import { RequestBuffer } from "./request-buffer.ts";
-import { badAnswer, responseIn } from "./resp-responses.ts";
+import { badAnswer, responseIn, textIn } from "./resp-responses.ts";
 
 /** Waits for the reply of one request. */
 export interface ReplySink {
@@ -75,6 +75,8 @@ export class RespLink {
   #answered = 0;
   #sendingSoon = false;
   #open = true;
+  /** The node has announced that it stops, and has done none of the unanswered requests. */
+  #isClosing = false;
   /** Heartbeats asked for since the last byte came. */
   #silentBeats = 0;
   #watch: Timer | undefined;
@@ -275,8 +277,9 @@ export class RespLink {
         return;
       }
       const { value } = decoder;
-      if (value instanceof RespPush) this.#owner.push?.(value.items);
-      else this.#answer(value);
+      if (!(value instanceof RespPush)) this.#answer(value);
+      else if (textIn(value.items[0]) === "truba.closing") this.#isClosing = true;
+      else this.#owner.push?.(value.items);
     }
     // The sinks of this chunk are done with: room for the next ones.
     if (this.#answered === this.#sinks.length) this.#sinks = [];
@@ -350,7 +353,10 @@ export class RespLink {
     const sinks = this.#sinks.slice(this.#answered);
     this.#sinks = [];
     this.#answered = 0;
-    for (const sink of sinks) sink.lost?.();
+    for (const sink of sinks) {
+      if (this.#isClosing) sink.refuse?.(new TrubaError("SHUTTINGDOWN", "the node has stopped"));
+      sink.lost?.();
+    }
   }
 }
 

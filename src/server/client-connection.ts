@@ -258,6 +258,9 @@ export abstract class ClientConnection implements Reader, ListedClient {
     this.#answered(this);
   }
 
+  /** The drained node is about to close this connection, and does none of its further requests. */
+  announceClose(): void {}
+
   /** Sends the buffered answers. */
   flush(): void {
     this.#marked = false;

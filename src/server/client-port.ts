@@ -109,7 +109,10 @@ export class ClientPort {
   async stop(): Promise<void> {
     this.#context.isStopping = true;
     this.#flush();
-    for (const socket of this.#sockets) socket.connection.end();
+    for (const { client, connection } of this.#sockets) {
+      if (this.#context.node.condition === "draining") client?.announceClose();
+      connection.end();
+    }
     const { clock } = this.#context;
     const deadline = clock.monotonicMs() + lastAnswersMs;
     while (this.#sockets.size > 0 && clock.monotonicMs() < deadline) await delay(clock, 5);

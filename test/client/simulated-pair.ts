@@ -24,6 +24,7 @@ export async function simulatedPair(seed: number, setup: PairOptions = {}) {
   const db = new Truba(channel, { clock, random }, options);
   return {
     server,
+    port,
     db,
     clock,
     network,

@@ -137,7 +137,7 @@ const notices: ControlCommand = {
   arity: 1,
   usage: "",
   arguments: [],
-  help: "Pushes news of the tasks and sessions that this connection holds: `>2 truba.notice notice`, of type cancelled, removed or signalled. RESP3 only.",
+  help: "Pushes news of the tasks and sessions that this connection holds: `>2 truba.notice notice`, of type cancelled, removed or signalled. A stopping node pushes `>1 truba.closing` last if no unanswered request was done. RESP3 only.",
   keys: [0, 0, 0],
   control(_call, client) {
     client.getsNotices = true;

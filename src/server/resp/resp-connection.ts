@@ -157,6 +157,14 @@ export class RespConnection extends ClientConnection implements RespClient {
     });
   }
 
+  /** Tells the library that it may send its unanswered requests to another node. */
+  override announceClose(): void {
+    if (!this.getsNotices || !this.reply.resp3 || this.queue.length > 0) return;
+    this.reply.push(1);
+    this.reply.bulkText("truba.closing");
+    this.flush();
+  }
+
   dispatch(call: Call): void {
     this.#runner.dispatch(call);
   }
