@@ -152,11 +152,11 @@ export class Failover {
   }
 
   #refused(code: string): void {
-    if (nodeTroubles.has(code)) void this.#move(code === "SHUTTINGDOWN");
+    if (nodeTroubles.has(code)) void this.#move();
   }
 
   /** Goes to another node of the cluster, if one is ready. */
-  async #move(isStopping = false): Promise<void> {
+  async #move(): Promise<void> {
     const { clock } = this.#options;
     const from = this.#link;
     if (from === undefined || clock.monotonicMs() < this.#staysUntilMs) return;
@@ -165,7 +165,7 @@ export class Failover {
       if (this.#link !== from) break;
       if (from.spellings.includes(address)) continue;
       const link = await this.#open(address).catch(() => undefined);
-      if (isStopping) await this.#awaitAnswers(from);
+      if (link?.heartbeat?.ready === true) await this.#awaitAnswers(from);
       const isReady = link?.isOpen === true && link.heartbeat?.ready === true;
       if (isReady && this.#refusal(link) === undefined && this.#link === from) {
         const reason = "the node cannot serve, and another one can";
@@ -177,7 +177,7 @@ export class Failover {
     this.#staysUntilMs = clock.monotonicMs() + limits.clientRetryMaxMs;
   }
 
-  /** A stopping node answers at once. A document change that is cut off could not be repeated. */
+  /** A document change that the move cuts off could not be repeated. */
   async #awaitAnswers(link: RespLink): Promise<void> {
     const { clock } = this.#options;
     const endMs = clock.monotonicMs() + limits.stopLingerMs;
