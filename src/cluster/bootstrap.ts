@@ -19,6 +19,8 @@ import { type PeerHello, PeerRefusal, helloStart } from "./messages.ts";
 /** The text of `NO BUSY`, on which nodes of every version ask again. */
 const emptyAnswer = /^empty (\S+) (\S+)$/;
 
+const waitingText = "the node is empty, and is waiting for the nodes of --join";
+
 export class Bootstrap {
   /** Times that this node has told the first address that it is empty. */
   answersToFounder = 0;
@@ -45,7 +47,8 @@ export class Bootstrap {
       const greeted = (line: string): void => {
         if (line.startsWith(helloStart))
           answerHello(link, (hello) => Promise.reject(this.#answer(hello)));
-        else link.say("-LOADING the node is empty, and is waiting for the nodes of --join", true);
+        // A client of the line protocol would read an error of RESP as a value.
+        else link.say(`${line.startsWith("*") ? "-LOADING" : "Error:"} ${waitingText}`, true);
       };
       link.line.then(greeted, () => {});
     });

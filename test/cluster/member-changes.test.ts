@@ -121,18 +121,22 @@ suite("cluster: one configuration for all nodes", () => {
     assert.match(must(a.refusal), /--join names only this node/);
   });
 
-  test("a waiting node answers clients with LOADING", async () => {
-    const world = new World(1);
-    const { address } = world.launch(0, [0, 1]);
-    await world.pass(100);
-    const connection = await world.result(world.network.host("client").connect(address));
-    let answer = "";
-    const data = (chunk: Uint8Array) => void (answer += Buffer.from(chunk).toString());
-    connection.bind({ data, drained() {}, ended() {}, closed() {} });
-    connection.writeText("PING\r\n");
-    await world.until(() => answer.endsWith("\r\n"));
-    assert.match(answer, /^-LOADING .*--join/);
-  });
+  for (const [protocol, request, refusal] of [
+    ["RESP", "*1\r\n$4\r\nPING\r\n", /^-LOADING .*--join/],
+    ["the line protocol", "GET key\n", /^Error: .*--join/],
+  ] as const)
+    test(`a waiting node refuses a client of ${protocol} in that protocol`, async () => {
+      const world = new World(1);
+      const { address } = world.launch(0, [0, 1]);
+      await world.pass(100);
+      const connection = await world.result(world.network.host("client").connect(address));
+      let answer = "";
+      const data = (chunk: Uint8Array) => void (answer += Buffer.from(chunk).toString());
+      connection.bind({ data, drained() {}, ended() {}, closed() {} });
+      connection.writeText(request);
+      await world.until(() => answer.endsWith("\r\n"));
+      assert.match(answer, refusal);
+    });
 
   test("a node that a member has called founds no cluster, though all listed nodes are empty", async () => {
     const { world, hosts } = await clusterOf(3);
