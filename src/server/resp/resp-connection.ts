@@ -159,6 +159,8 @@ export class RespConnection extends ClientConnection implements RespClient {
 
   /** Tells the library that it may send its unanswered requests to another node. */
   override announceClose(): void {
+    // A refusal may be settled and still wait for its flush.
+    this.flush();
     if (!this.getsNotices || !this.reply.resp3 || this.queue.length > 0) return;
     this.reply.push(1);
     this.reply.bulkText("truba.closing");
