@@ -443,7 +443,7 @@ export const limits = {
   backupSilenceMaxMs: 600_000,
 
   // Cluster
-  /** Partitions of a cluster, fixed at bootstrap. */
+  /** Partitions of a cluster. Only a restore changes their count. */
   partitionsMaxCount: 1_024,
   /** Highest replication factor. */
   replicationFactorMax: 7,

@@ -36,6 +36,7 @@ export function addBackupCommands(program: Command): void {
     .option("--log-schema <NAME>", "an empty or missing schema; without it, truba")
     .option("--log-password-file <FILE>", "file with the password")
     .option("--config <FILE>", "configuration file; without it, truba.yaml if that exists")
+    .option("--partitions <N>", "split into more partitions: a multiple of the backup's count")
     .option("--without-documents", "leave the documents out", false)
     .option("--bump <N>", "operation numbers to skip, so that no id is reused (default: 2^36)")
     .action(async (file, options) => {

@@ -16,14 +16,18 @@ import {
 } from "../node/identity.ts";
 import { PostgresImport, notEmpty, storedClusterId } from "../postgres/postgres-import.ts";
 import type { PostgresOptions } from "../postgres/primary.ts";
-import { summaryText, temporaryDirectory, withProgress } from "./backup-progress.ts";
+import { counted, summaryText, temporaryDirectory, withProgress } from "./backup-progress.ts";
 import { CommandFailure, badUsage } from "./command-failure.ts";
 import { processConfiguration } from "./configuration.ts";
 import { cellText, jsonLine } from "./output.ts";
 import { pathArgument } from "./path-argument.ts";
 import { systemEnvironment } from "./system-environment.ts";
 
-type RestoreFlags = { readonly withoutDocuments: boolean; readonly bump?: string };
+type RestoreFlags = {
+  readonly withoutDocuments: boolean;
+  readonly bump?: string;
+  readonly partitions?: string;
+};
 
 /** What a restore writes, with the mark of an unfinished one last. */
 const restoredNames = ["partitions", "documents", "wal", "node.json.tmp", restoringName];
@@ -55,6 +59,8 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
   if (values === undefined) return;
   const { withoutDocuments } = flags;
   const bump = bumpOf(flags.bump);
+  // Only the flag: a configuration file of the old cluster must not change or refuse a restore.
+  const partitions = flags.partitions === undefined ? undefined : values.partitions;
   const directory = values.data;
   const environment = systemEnvironment();
   const text = await withProgress("Restore", async (onProgress) => {
@@ -68,10 +74,12 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
     const store = postgres && new PostgresImport(postgres, environment.clock);
     // From the commit on the database may hold the restore, and the directory has its documents.
     store?.onCommit(() => target.keep());
-    const options = { chunks, onProgress, directory, store, bump, withoutDocuments };
+    const options = { chunks, onProgress, directory, store, bump, partitions, withoutDocuments };
     const summary = await restoreBackup(environment, options).finally(() => store?.close());
     const documents = withoutDocuments ? 0 : summary.documents;
-    return `restored ${summaryText({ ...summary, documents })}`;
+    const isSplit = partitions !== undefined && partitions !== summary.partitions;
+    const split = isSplit ? `; split into ${counted(partitions, "partition")}` : "";
+    return `restored ${summaryText({ ...summary, documents })}${split}`;
   });
   const log = postgres === undefined ? "" : ` --log ${postgres.address.text}`;
   const schema = postgres === undefined ? "" : ` --log-schema ${postgres.schema}`;

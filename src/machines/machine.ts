@@ -1,6 +1,7 @@
 /** A deterministic state machine. It sees only its tables and the batch's time and seed. */
 import type { OperationReader } from "./operation.ts";
 import type { Outcome } from "./outcome.ts";
+import type { TableSlots } from "./row-slots.ts";
 
 /**
  * The state's place in the log. Each partition has one object, updated for every operation. Between
@@ -22,6 +23,8 @@ export interface Machine {
   readonly codes: readonly number[];
   /** `operation` is positioned at its body. Must not throw: a failure is an outcome. */
   apply(operation: OperationReader, moment: Moment): Outcome;
+  /** The slots of the rows of all its tables. */
+  rowSlots(): TableSlots[];
   /** Rebuilds derived state after a checkpoint was loaded. */
   loaded(): void;
 }

@@ -22,6 +22,7 @@ import {
 } from "./outcome.ts";
 import { QueueMachine } from "./queues/queues.ts";
 import { RecordMachine } from "./records/records.ts";
+import type { TableSlots } from "./row-slots.ts";
 import { ScheduleMachine } from "./schedules/schedules.ts";
 import { SessionMachine } from "./sessions/sessions.ts";
 import { sortedEntryBytes } from "./sorted-rows.ts";
@@ -151,6 +152,11 @@ export class MachineStack {
     this.queues.releaseAll(moment);
     this.sessions.releaseAll(moment);
     this.sessions.forgetNodes();
+  }
+
+  /** For a restore into more partitions: the slots of the rows of every table. */
+  rowSlots(): TableSlots[] {
+    return [this.once, ...this.#machines].flatMap((owner) => owner.rowSlots());
   }
 
   #applyNew(operation: OperationReader, moment: Moment): Outcome {

@@ -200,7 +200,7 @@ function foundIn(group: WalGroup, damaged: boolean): FoundReplica | undefined {
 }
 
 /** All files of a directory and of those in it. The names are gone for good when this returns. */
-async function removeFiles(files: FileSystem, directory: string): Promise<void> {
+export async function removeFiles(files: FileSystem, directory: string): Promise<void> {
   assert(directory.includes("/partitions/"), "only the files of a partition are removed");
   if (!files.existsSync(directory)) return;
   for (const name of files.listSync(directory)) {

@@ -7,6 +7,7 @@ import { releasedOutcomesMaxBytes } from "../machines/once/released-outcomes.ts"
 import { MachineStack } from "../machines/stack.ts";
 import type { CheckpointStore } from "../state/checkpoint-store.ts";
 import { State } from "../state/state.ts";
+import type { Table } from "../state/table.ts";
 import { AbsentLog } from "./absent-log.ts";
 import { Apply, type OwnBatches } from "./apply.ts";
 import { Checkpointer } from "./checkpointer.ts";
@@ -18,6 +19,11 @@ import { Writers } from "./writers.ts";
 const numberMax = 2 ** 47;
 
 const noWaiters: OwnBatches = { waitingOf: () => undefined, passedOver() {}, poppedElsewhere() {} };
+
+export interface TableRows {
+  readonly table: Table;
+  readonly addresses: readonly number[];
+}
 
 export class OfflinePartition {
   readonly id: number;
@@ -71,6 +77,22 @@ export class OfflinePartition {
     this.stack.detach(moment);
     this.#writers.restore("");
     this.#digest.noted = { number: 0, digest: 0 };
+  }
+
+  /** Begins with some rows of a detached partition, and goes on from its position and numbers. */
+  async inherit(parent: OfflinePartition, tables: readonly TableRows[]): Promise<void> {
+    for (const { table, addresses } of tables) {
+      for (const address of addresses) {
+        const [key, body] = [table.keyStart(address), table.bodyStart(address)];
+        const source = table.slab.buffer(address);
+        const bodyBytes = table.bodyEnd(address) - body;
+        this.state.load(table.id, source, key, body - key, body, bodyBytes, false);
+      }
+    }
+    Object.assign(this.moment, parent.moment);
+    this.stack.releasedOnce.restoreHorizon(parent.stack.releasedOnce.horizon);
+    this.stack.loaded();
+    await this.state.touchAll(this.#environment.clock);
   }
 
   /** Adds the changed rows to the checkpoint. The state may not be changed afterwards. */

@@ -11,6 +11,7 @@ import type { Table } from "../../state/table.ts";
 import type { Machine } from "../machine.ts";
 import { type Operation, type OperationReader, operationCodes } from "../operation.ts";
 import { type Outcome, done } from "../outcome.ts";
+import { type TableSlots, inAllPartitions } from "../row-slots.ts";
 
 const tableId = 31;
 const key = Buffer.of(0);
@@ -38,6 +39,10 @@ export class LevelMachine implements Machine {
     table.put(address);
     this.#current = level;
     return done;
+  }
+
+  rowSlots(): TableSlots[] {
+    return [inAllPartitions(this.#table)];
   }
 
   /** Throws as {@link apply} does. */

@@ -9,6 +9,7 @@ import type { Table } from "../../state/table.ts";
 import type { Machine } from "../machine.ts";
 import { type Operation, type OperationReader, operationCodes } from "../operation.ts";
 import type { Outcome } from "../outcome.ts";
+import type { TableSlots } from "../row-slots.ts";
 
 const tableId = 30;
 const key = Buffer.of(0);
@@ -44,6 +45,10 @@ export class RosterMachine implements Machine {
   }
 
   loaded(): void {}
+
+  rowSlots(): TableSlots[] {
+    return [{ table: this.#table, slotOf: () => 0 }];
+  }
 
   clear(): void {
     this.#table.remove(key, 0, key.length);

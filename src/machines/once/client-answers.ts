@@ -15,6 +15,7 @@ import { must } from "../../base/assert.ts";
 import { OrderedMap } from "../../state/ordered-map.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
+import { type TableSlots, inAllPartitions } from "../row-slots.ts";
 import type { KeptAnswer } from "./kept-answers.ts";
 import type { RequestIdReader } from "./request-id.ts";
 import { memoryOf } from "./row-memory.ts";
@@ -68,6 +69,10 @@ export class ClientAnswers {
     return (
       memoryOf(this.#clients) + memoryOf(this.#answers) + this.#clients.count * clientBesideBytes
     );
+  }
+
+  rowSlots(): TableSlots[] {
+    return [this.#clients, this.#answers].map(inAllPartitions);
   }
 
   loaded(): void {

@@ -15,6 +15,7 @@ import type { State } from "../../state/state.ts";
 import type { Moment } from "../machine.ts";
 import type { OperationReader } from "../operation.ts";
 import { type ErrorOutcome, type Outcome, errorOutcome } from "../outcome.ts";
+import { type TableSlots, inAllPartitions } from "../row-slots.ts";
 import { decodeAnswer, encodeAnswer } from "./answer-codec.ts";
 import { ClientAnswers } from "./client-answers.ts";
 import { type KeptAnswer, KeptAnswers } from "./kept-answers.ts";
@@ -39,6 +40,15 @@ export class Once {
   loaded(): void {
     this.#kept.loaded();
     this.#clients.loaded();
+  }
+
+  /** An answer does not record the slot of its request. */
+  rowSlots(): TableSlots[] {
+    return [
+      inAllPartitions(this.#kept.table),
+      ...this.#clients.rowSlots(),
+      ...this.#released.rowSlots(),
+    ];
   }
 
   /** Rows: answers and clients. */

@@ -22,6 +22,7 @@ import type { Moment } from "../machine.ts";
 import type { OperationReader } from "../operation.ts";
 import { decodeOutcome, encodeOutcome } from "../outcome-codec.ts";
 import { type ErrorOutcome, type Outcome, errorOutcome } from "../outcome.ts";
+import { type TableSlots, inAllPartitions } from "../row-slots.ts";
 import { operationChecksum } from "./operation-checksum.ts";
 import { spellingsOf } from "./request-id.ts";
 
@@ -73,6 +74,10 @@ export class ReleasedOutcomes {
     this.#table.each((address) => addresses.push(address));
     addresses.sort((a, b) => this.#number(a) - this.#number(b));
     for (const address of addresses) this.#enter(address);
+  }
+
+  rowSlots(): TableSlots[] {
+    return [inAllPartitions(this.#table)];
   }
 
   get count(): number {

@@ -18,6 +18,7 @@ import type { QueueEvent } from "../../protocol/requests.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
 import { NumberSet } from "../number-set.ts";
+import { type SlotByNumber, type TableSlots, slotsByKey } from "../row-slots.ts";
 import { SortedRows } from "../sorted-rows.ts";
 
 const tableId = 15;
@@ -70,6 +71,10 @@ export class EventRows {
 
   loaded(): void {
     this.#table.each((address) => this.#index(address, "add"));
+  }
+
+  slots(ofQueue: SlotByNumber): TableSlots {
+    return slotsByKey(this.#table, ofQueue);
   }
 
   /** The number of the queue's last event, kept or not; 0 = it had none. */

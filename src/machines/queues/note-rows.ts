@@ -7,6 +7,7 @@
 import type { TaskFailure } from "../../protocol/requests.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
+import { type SlotByNumber, type TableSlots, slotsByKey } from "../row-slots.ts";
 
 const tableId = 13;
 const keyBytes = 8;
@@ -31,6 +32,10 @@ export class NoteRows {
     const buffer = table.slab.buffer(address);
     const text = buffer.toString("utf8", table.bodyStart(address), table.bodyEnd(address));
     return JSON.parse(text) as TaskNotes;
+  }
+
+  slots(ofTask: SlotByNumber): TableSlots {
+    return slotsByKey(this.#table, ofTask);
   }
 
   bytesOf(number: number): number {

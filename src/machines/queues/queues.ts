@@ -15,6 +15,7 @@ import type { MachineContext } from "../notices.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";
 import type { Holder, Owner, Release } from "../owner.ts";
 import type { Outcome } from "../outcome.ts";
+import type { TableSlots } from "../row-slots.ts";
 import { waiting } from "./delivery-row.ts";
 import { sortedEntryBytes } from "../sorted-rows.ts";
 import { giveBack, holderGone, leaseEnded, notHandled } from "./give-back.ts";
@@ -23,6 +24,7 @@ import { cancelTask, moveTask } from "./move.ts";
 import { pushTask, readBytes } from "./push.ts";
 import { alterQueue, createQueue, deleteQueue, pauseQueue } from "./queue-admin.ts";
 import { QueueReader, type QueueReadVerb } from "./queue-read.ts";
+import { queueRowSlots } from "./queue-slots.ts";
 import { type QueueTotals, QueueTables } from "./queue-tables.ts";
 import { settleTasks } from "./settle.ts";
 import { dropGone, purgeTasks, reviveTasks } from "./sweep.ts";
@@ -157,6 +159,10 @@ export class QueueMachine implements TimedMachine, Holder {
 
   loaded(): void {
     this.#tables.loaded();
+  }
+
+  rowSlots(): TableSlots[] {
+    return queueRowSlots(this.#tables);
   }
 
   nextDue(): number {

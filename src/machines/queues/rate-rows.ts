@@ -9,6 +9,7 @@ import { must } from "../../base/assert.ts";
 import { OrderedMap } from "../../state/ordered-map.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
+import type { SlotByNumber, TableSlots } from "../row-slots.ts";
 
 const tableId = 14;
 const keyBytes = 8;
@@ -40,6 +41,10 @@ export class RateRows {
 
   loaded(): void {
     this.#table.each((address) => this.#index(address, 1));
+  }
+
+  slots(ofQueue: SlotByNumber): TableSlots {
+    return { table: this.#table, slotOf: (address) => ofQueue(this.#table.f64(address, 0)) };
   }
 
   usedBy(queue: number): number {

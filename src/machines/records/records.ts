@@ -10,12 +10,14 @@
  * A record is gone from the first batch whose log time has reached its expiry. The leader proposes
  * a `due` operation at that time.
  */
+import { slotOf } from "../../placement/slots.ts";
 import type { State } from "../../state/state.ts";
 import { OrderedMap } from "../../state/ordered-map.ts";
 import type { Table } from "../../state/table.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
 import type { Outcome, RecordOutcome, RecordStatus, ValueOutcome } from "../outcome.ts";
+import type { TableSlots } from "../row-slots.ts";
 import { incremented } from "./counter.ts";
 import {
   flagNx,
@@ -97,6 +99,10 @@ export class RecordMachine implements TimedMachine {
 
   loaded(): void {
     this.#table.each((address) => this.#trackExpiry(address, true));
+  }
+
+  rowSlots(): TableSlots[] {
+    return [{ table: this.#table, slotOf: (address) => slotOf(this.key(address)) }];
   }
 
   nextDue(): number {

@@ -1,7 +1,9 @@
 /** The schedules of a partition, by key and by the wall time of their next step. */
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
+import type { TableSlots } from "../row-slots.ts";
 import { SortedRows } from "../sorted-rows.ts";
+import { scheduleSlot } from "./schedule-operation.ts";
 import { type Schedule, decodeSchedule, encodeSchedule, finished, keyOf } from "./schedule-row.ts";
 
 const tableId = 24;
@@ -25,6 +27,10 @@ export class ScheduleTable {
 
   loaded(): void {
     this.#table.each((address) => this.#index("add", address));
+  }
+
+  slots(): TableSlots {
+    return { table: this.#table, slotOf: (address) => scheduleSlot(this.#at(address)) };
   }
 
   get count(): number {

@@ -14,6 +14,7 @@ import { type ErrorOutcome, type Outcome, done, errorOutcome } from "../outcome.
 import { detached } from "../owner.ts";
 import { queueOperation } from "../queues/queue-operation.ts";
 import type { QueueMachine } from "../queues/queues.ts";
+import type { TableSlots } from "../row-slots.ts";
 import type { SessionMachine } from "../sessions/sessions.ts";
 import {
   type Definition,
@@ -68,6 +69,10 @@ export class ScheduleMachine implements Machine {
 
   loaded(): void {
     this.table.loaded();
+  }
+
+  rowSlots(): TableSlots[] {
+    return [this.table.slots()];
   }
 
   #create(definition: Definition, moment: Moment): Outcome {

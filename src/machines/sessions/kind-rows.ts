@@ -23,6 +23,7 @@ import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
 import type { OperationReader, OperationWriter } from "../operation.ts";
 import type { Outcome } from "../outcome.ts";
+import { type TableSlots, inAllPartitions } from "../row-slots.ts";
 import type { KindSettings } from "./kinds.ts";
 import { numberTaken, tooManyKinds } from "./session-refusals.ts";
 
@@ -96,6 +97,10 @@ export class KindRows {
 
   loaded(): void {
     this.#table.each((address) => this.#enter(this.#read(address)));
+  }
+
+  slots(): TableSlots {
+    return inAllPartitions(this.#table);
   }
 
   /** A kind that sessions have: it is there. */

@@ -12,6 +12,7 @@
 import { must } from "../../base/assert.ts";
 import type { WaitingSignal } from "../../protocol/requests.ts";
 import type { State } from "../../state/state.ts";
+import type { SlotByNumber, TableSlots } from "../row-slots.ts";
 import { SessionRecords } from "./session-records.ts";
 
 const tableId = 20;
@@ -38,6 +39,10 @@ export class SessionNotes {
 
   constructor(state: State) {
     this.#rows = new SessionRecords(state, tableId);
+  }
+
+  slots(ofSession: SlotByNumber): TableSlots {
+    return this.#rows.slots(ofSession);
   }
 
   text(session: number, note: TextNote): string | undefined {

@@ -7,6 +7,7 @@
 import { assert, must } from "../../base/assert.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
+import { type SlotByNumber, type TableSlots, slotsByKey } from "../row-slots.ts";
 
 const recordsTableId = 8;
 const keyBytes = 12;
@@ -23,6 +24,10 @@ export class SessionRecords {
   /** Records of all sessions. */
   get count(): number {
     return this.#table.count;
+  }
+
+  slots(ofSession: SlotByNumber): TableSlots {
+    return slotsByKey(this.#table, ofSession);
   }
 
   put(session: number, place: number, record: Buffer): void {

@@ -14,10 +14,12 @@
  * It is 0 for a dead session.
  */
 import { must } from "../../base/assert.ts";
+import { slotOf } from "../../placement/slots.ts";
 import type { SessionState } from "../../protocol/requests.ts";
 import type { State } from "../../state/state.ts";
 import type { ChangeHook, Table } from "../../state/table.ts";
 import { type Owner, detached, isDetached, ownerBytes } from "../owner.ts";
+import type { TableSlots } from "../row-slots.ts";
 
 const tableId = 7;
 const keyBytes = 8;
@@ -76,6 +78,15 @@ export class SessionRows {
     const start = this.#body(address) + tagStart;
     const end = start + must(this.#buffer(address)[start - 1]);
     return tag.compare(this.#buffer(address), start, end) === 0;
+  }
+
+  slots(): TableSlots {
+    const slotOfRow = (address: number): number => {
+      const start = this.#body(address) + tagStart;
+      const buffer = this.#buffer(address);
+      return slotOf(buffer, start, start + must(buffer[start - 1]));
+    };
+    return { table: this.#table, slotOf: slotOfRow };
   }
 
   number(address: number): number {

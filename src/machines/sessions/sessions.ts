@@ -19,6 +19,7 @@ import type { MachineContext } from "../notices.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";
 import { type Outcome, type SessionOutcome, done } from "../outcome.ts";
 import { type Holder, type Owner, type Release, detached, readOwner } from "../owner.ts";
+import type { RowSlot, TableSlots } from "../row-slots.ts";
 import type { SortedRows } from "../sorted-rows.ts";
 import { KindRows, decodeKinds } from "./kind-rows.ts";
 import type { KindSettings } from "./kinds.ts";
@@ -162,6 +163,14 @@ export class SessionMachine implements TimedMachine, Holder {
   loaded(): void {
     this.#kinds.loaded();
     this.#index.loaded();
+  }
+
+  rowSlots(): TableSlots[] {
+    const { kinds, rows, records, notes } = this.#tables;
+    const sessions = rows.slots();
+    const ofSession = (number: number): RowSlot =>
+      sessions.slotOf(must(rows.find(number) || undefined, "a row has no session"));
+    return [kinds.slots(), sessions, records.slots(ofSession), notes.slots(ofSession)];
   }
 
   nextDue(): number {

@@ -12,6 +12,7 @@ import { randomHex, randomSafeInteger } from "../../base/random.ts";
 import type { StoreImport } from "../../log/log-store.ts";
 import { encodeToken } from "../../log/log-token.ts";
 import { tokenOfMark } from "../../log/store-token.ts";
+import type { OfflinePartition } from "../../partition/offline-partition.ts";
 import { DiskReplicas } from "../disk-replicas.ts";
 import { type StoredIdentity, beginRestore, finishRestore, randomName } from "../identity.ts";
 import { firstReplicationFactor } from "../replication-factor.ts";
@@ -20,6 +21,7 @@ import { upload } from "../store/store-transfer.ts";
 import type { BackupHeader } from "./backup-format.ts";
 import type { BackupSummary } from "./backup-reader.ts";
 import { openOfflineWal } from "./offline-wal.ts";
+import { type PartitionCounts, checkCounts, parentDirectory, splitPartition } from "./split.ts";
 import { type BackupInput, unpackBackup } from "./unpacking.ts";
 
 /** More operations than a partition does in a week at 100,000 a second. */
@@ -32,12 +34,15 @@ export interface RestoreOptions extends BackupInput {
   readonly store?: StoreImport | undefined;
   /** See `OfflinePartition.detach`. Default {@link defaultBump}. */
   readonly bump?: number | undefined;
+  /** A whole multiple of the backup's count of partitions. Default: that count. */
+  readonly partitions?: number | undefined;
   readonly withoutDocuments?: boolean | undefined;
 }
 
 /**
- * Rejects as `unpackBackup` and `StoreImport` do. The caller then removes the directory's contents,
- * except after UNKNOWNOUTCOME: the store may hold the restore.
+ * Rejects with TrubaError BADVALUE for `bump` or `partitions`, and as `unpackBackup` and
+ * `StoreImport` do. The caller then removes the directory's contents, except after UNKNOWNOUTCOME:
+ * the store may hold the restore.
  */
 export async function restoreBackup(
   environment: Environment,
@@ -51,16 +56,30 @@ export async function restoreBackup(
       ? encodeToken({ ...soleReplica.bootstrap, term, configurationIndex: 0 })
       : tokenOfMark(randomSafeInteger(random));
   let made: StoredIdentity | undefined;
+  let counts: PartitionCounts = { from: 1, to: 1 };
+  // Like a peer's checkpoint, it lies beyond the end of the node's empty log.
+  const write = (partition: OfflinePartition): Promise<void> =>
+    partition.write({ term, token: token.toString("hex"), installed: 1 });
   const summary = await unpackBackup(environment, {
     ...options,
     begin(header) {
-      made = { ...newIdentity(environment, header), ...(store && { log: "store" }) };
+      counts = { from: header.partitions, to: options.partitions ?? header.partitions };
+      checkCounts(counts);
+      const settings = { ...header, partitions: counts.to };
+      made = { ...newIdentity(environment, settings), ...(store && { log: "store" }) };
       beginRestore(files, directory, made);
     },
+    directoryOf: (parent) => parentDirectory(directory, parent, counts),
     async partition(partition) {
       partition.detach(bump);
-      // Like a peer's checkpoint, it lies beyond the end of the node's empty log.
-      await partition.write({ term, token: token.toString("hex"), installed: 1 });
+      if (counts.to === counts.from) await write(partition);
+      else
+        await splitPartition(environment, partition, {
+          directory,
+          counts,
+          isKept: () => true,
+          write,
+        });
     },
   });
   const identity = must(made);

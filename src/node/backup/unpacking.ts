@@ -22,6 +22,8 @@ export interface Unpacking extends BackupInput {
   readonly withoutDocuments?: boolean | undefined;
   /** Called before anything is written. */
   begin(header: BackupHeader): void;
+  /** Where a partition is unpacked; `undefined` skips it. Default: its place in `directory`. */
+  directoryOf?(partition: number): string | undefined;
   /** Gets each partition, loaded and with the right digest. It may write or remove its files. */
   partition(partition: OfflinePartition): Promise<void>;
 }
@@ -83,8 +85,11 @@ async function arrivingPartition(
     partitions,
     manifest,
   }: { partition: number; partitions: number; manifest: Buffer },
-): Promise<Arrival> {
-  const directory = partitionDirectory(unpacking.directory, id);
+): Promise<Arrival | undefined> {
+  const directory = unpacking.directoryOf
+    ? unpacking.directoryOf(id)
+    : partitionDirectory(unpacking.directory, id);
+  if (directory === undefined) return undefined;
   const { store } = await CheckpointStore.open({ ...environment, directory, partition: id });
   const receiver = store.receive();
   await receiver.begin(manifest);

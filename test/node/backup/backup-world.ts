@@ -69,7 +69,8 @@ export async function restored(
   const world = new RequestsWorld({ partitions: undefined, ...setup });
   const { clock, files } = world;
   files.makeDirectorySync("data");
-  const options = { chunks: [backup], directory: "data", bump, withoutDocuments };
+  const { partitions } = setup;
+  const options = { chunks: [backup], directory: "data", bump, partitions, withoutDocuments };
   await restoreBackup(environmentOf({ clock, files }), options);
   await world.start();
   return world;

@@ -1,0 +1,30 @@
+/** The slots of the rows of queues: each row has the slot of its queue's name. */
+import { must } from "../../base/assert.ts";
+import { slotOfAscii } from "../../placement/slots.ts";
+import { type RowSlot, type TableSlots, slotsByKey } from "../row-slots.ts";
+import type { QueueTables } from "./queue-tables.ts";
+
+export function queueRowSlots(tables: QueueTables): TableSlots[] {
+  const { queues, tasks } = tables;
+  const slots = new Map(
+    tables.names.map((name) => [must(tables.named(name)).number, slotOfAscii(name)]),
+  );
+  const ofQueue = (number: number): RowSlot => slots.get(number) ?? "none";
+  const ofTask = (number: number): RowSlot => {
+    const task = tasks.find(number);
+    return task === 0 ? "none" : ofQueue(tasks.queueOf(task));
+  };
+  return [
+    // The last queue number is inherited, like the operation number.
+    {
+      table: queues.table,
+      slotOf: (address) => (queues.isQueue(address) ? ofQueue(queues.numberOf(address)) : "all"),
+    },
+    { table: tasks.table, slotOf: (address) => ofQueue(tasks.queueOf(address)) },
+    slotsByKey(tables.deliveries.table, ofTask),
+    tables.notes.slots(ofTask),
+    slotsByKey(tables.dedup.table, ofQueue),
+    tables.rates.slots(ofQueue),
+    tables.events.slots(ofQueue),
+  ];
+}

@@ -1,0 +1,31 @@
+/**
+ * Which slot a row belongs to, for a restore into more partitions. Rows that one operation may
+ * touch together must have the same slot: a queue, its dead-letter queue and its schedules do.
+ */
+import type { Table } from "../state/table.ts";
+
+/**
+ * `all`: the row describes its partition, so each new partition gets a copy. `none`: its queue is
+ * deleted, so any one partition may hold it until it is removed.
+ */
+export type RowSlot = number | "all" | "none";
+
+export interface TableSlots {
+  readonly table: Table;
+  readonly slotOf: (address: number) => RowSlot;
+}
+
+/** The slot of the queue, task or session that has this number. */
+export type SlotByNumber = (number: number) => RowSlot;
+
+export function inAllPartitions(table: Table): TableSlots {
+  return { table, slotOf: () => "all" };
+}
+
+/** For a table whose keys begin with the f64 number of a queue, task or session. */
+export function slotsByKey(table: Table, slotOf: SlotByNumber): TableSlots {
+  return {
+    table,
+    slotOf: (address) => slotOf(table.slab.buffer(address).readDoubleLE(table.keyStart(address))),
+  };
+}

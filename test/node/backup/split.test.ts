@@ -1,0 +1,277 @@
+/** A restore into more partitions, compared with a plain restore of the same backup. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { must } from "../../../src/base/assert.ts";
+import { MemoryFileSystem } from "../../../src/base/memory-file-system.ts";
+import { randomBelow, randomHex } from "../../../src/base/random.ts";
+import { SeededRandom } from "../../../src/base/seeded-random.ts";
+import { detached } from "../../../src/machines/owner.ts";
+import { restoreBackup } from "../../../src/node/backup/restore.ts";
+import { childrenOf } from "../../../src/node/backup/split.ts";
+import type { Partition } from "../../../src/partition/partition.ts";
+import { partitionOfSlot, slotRange } from "../../../src/placement/slots.ts";
+import type { RequestOf, ResponseOf, Verb } from "../../../src/protocol/requests.ts";
+import { BaseReplica } from "../../machines/base-replica.ts";
+import { RequestsWorld, codeOf } from "../requests-world.ts";
+import { bytesOf, environmentOf, filledWorld, restored } from "./backup-world.ts";
+
+const tableIds = Array.from({ length: 255 }, (_, at) => at + 1);
+/** Request ids of three forms, kinds, and the feature level. */
+const copiedTables = [2, 9, 10, 11, 12, 31];
+/** The outcomes of version 0.3.0, and the roster, which a restore clears. */
+const emptyTables = [2, 30];
+const queueCounter = "3 00 ";
+
+/** Data of every kind under random names, and the requests that wrote it. */
+class Sample {
+  readonly keys: string[] = [];
+  readonly queues: string[] = [];
+  readonly sessions: string[] = [];
+  readonly repeats: { send(to: RequestsWorld): Promise<unknown>; answer: unknown }[] = [];
+  readonly #world: RequestsWorld;
+  readonly #random: SeededRandom;
+
+  constructor(world: RequestsWorld, seed: number) {
+    this.#world = world;
+    this.#random = new SeededRandom(seed);
+  }
+
+  async fill(): Promise<void> {
+    for (let round = 0; round < 10; round++) {
+      await this.#records();
+      await this.#queue(round % 5 === 4);
+      await this.#session();
+    }
+  }
+
+  #name(): string {
+    return randomHex(this.#random, 4);
+  }
+
+  /** With a request id: the library's, or any other. */
+  async #write<V extends Verb>(verb: V, request: RequestOf<V>): Promise<ResponseOf<V>> {
+    const count = this.repeats.length + 1;
+    const requestId = count % 2 === 0 ? `id-${count}` : `~0123456789abcdef~${count}~${count - 1}`;
+    const send = ({ node }: RequestsWorld) =>
+      node.requests.call(verb, request, { owner: detached, requestId });
+    const answer = await send(this.#world);
+    this.repeats.push({ send, answer });
+    return answer;
+  }
+
+  async #records(): Promise<void> {
+    const uuid = `${this.#name()}-5FBF-4228-A657-5A091C4E497F`;
+    const long = this.#name().repeat(40);
+    for (const key of [this.#name(), uuid, `{${this.#name()}}${uuid}`, long, `{é}${long}`]) {
+      const expiry = randomBelow(this.#random, 2) === 0 ? {} : { expiryMs: 60_000 };
+      await this.#write("record.set", { key, value: Buffer.from(this.#name()), ...expiry });
+      this.keys.push(key);
+    }
+  }
+
+  async #queue(isDeleted: boolean): Promise<void> {
+    const queue = this.#name();
+    const [deadLetter, other] = [`{${queue}}.dead`, `{${queue}}.other`];
+    const policies = { deadLetter, keepMs: 60_000, rate: 100, ratePeriodMs: 60_000 };
+    await this.#write("queue.create", { queue, ...policies });
+    await this.#write("queue.create", { queue: other });
+    let task = 0;
+    for (let i = 0; i < 8; i++) {
+      const extra = [{}, { group: "g" }, { dedup: `d${i}` }, { delayMs: 30_000 }][i % 4];
+      ({ task } = await this.#write("queue.push", { queue, payload: Buffer.of(i), ...extra }));
+    }
+    await this.#write("queue.move", { queue, task, to: other });
+    const { tasks } = await this.#world.call("queue.pop", { queue, count: 4 });
+    const leases = (at: number) => [{ task: must(tasks[at]).task, lease: must(tasks[at]).lease }];
+    await this.#write("queue.nack", { queue, leases: leases(0), dead: true, reason: "poison" });
+    await this.#write("queue.nack", { queue, leases: leases(1), reason: "busy" });
+    await this.#write("queue.ack", { queue, leases: leases(2), result: Buffer.from("done") });
+    this.queues.push(deadLetter, other);
+    if (isDeleted) await this.#write("queue.delete", { queue });
+    else {
+      await this.#write("schedule.create", { schedule: "nightly", queue, cron: "0 3 1 1 *" });
+      this.queues.push(queue);
+    }
+  }
+
+  async #session(): Promise<void> {
+    const tag = randomBelow(this.#random, 2) === 0 ? {} : { tag: `ü{${this.#name()}` };
+    const data = Buffer.from(this.#name());
+    const { session, epoch } = await this.#write("session.new", { kind: "job", data, ...tag });
+    await this.#write("session.store", { session, epoch, afterMs: 0, reason: "later" });
+    await this.#write("session.signal", { session, data });
+    const schedule = this.#name();
+    await this.#write("schedule.create", { schedule, kind: "other", cron: "0 3 1 1 *" });
+    const fired = await this.#write("schedule.run", { schedule, kind: "other" });
+    this.sessions.push(session, must(fired.session ?? undefined));
+  }
+
+  /** All that clients can read. */
+  async contents(world: RequestsWorld): Promise<unknown[]> {
+    const all: unknown[] = [await world.call("session.kinds", {})];
+    const { schedules } = await world.call("schedule.list", {});
+    assert.equal(schedules.length, 18);
+    for (const { schedule, queue, kind } of schedules) {
+      const target = queue === null ? { kind: must(kind ?? undefined) } : { queue };
+      all.push(await world.call("schedule.get", { schedule, ...target }));
+    }
+    all.push(await world.call("queue.list", {}));
+    const { sessions } = await world.call("session.list", {});
+    all.push(sessions.map(({ session }) => session).toSorted());
+    for (const key of this.keys) all.push(await world.call("record.get", { key }));
+    for (const session of this.sessions) all.push(await world.call("session.get", { session }));
+    for (const queue of this.queues) {
+      // The others keep no events.
+      if (!queue.startsWith("{")) all.push(await world.call("queue.events", { queue, after: 0 }));
+      for (const state of ["waiting", "delayed", "dead"] as const)
+        all.push(await world.call("queue.peek", { queue, state }));
+    }
+    return all;
+  }
+
+  /** Works all queues and sessions off. Returns what happened, without new numbers. */
+  async work(world: RequestsWorld): Promise<unknown[]> {
+    const all: unknown[] = [];
+    for (const queue of this.queues.toReversed()) {
+      all.push(await world.call("queue.revive", { queue }));
+      const push = { queue, payload: Buffer.of(9), dedup: "d2" };
+      all.push((await world.call("queue.push", push)).duplicate);
+      const { tasks } = await world.call("queue.pop", { queue, count: 99 });
+      all.push(tasks.map(({ payload, deliveries }) => [payload, deliveries]));
+    }
+    const taken: string[] = [];
+    while (taken.length < this.sessions.length) {
+      const { sessions } = await world.call("session.take", { kinds: ["job", "other"] });
+      taken.push(must(sessions[0]).session);
+    }
+    return [...all, taken.toSorted()];
+  }
+}
+
+/** "table key body", in hexadecimal. */
+function rowsOf({ state }: Partition): string[] {
+  const rows: string[] = [];
+  for (const table of tableIds.flatMap((id) => state.table(id) ?? [])) {
+    table.each((at) => {
+      const buffer = table.slab.buffer(at);
+      const key = buffer.toString("hex", table.keyStart(at), table.bodyStart(at));
+      const body = buffer.toString("hex", table.bodyStart(at), table.bodyEnd(at));
+      rows.push(`${table.id} ${key} ${body}`);
+    });
+  }
+  return rows.toSorted();
+}
+
+const tableOf = (row: string): number => Number.parseInt(row, 10);
+const isCopied = (row: string): boolean =>
+  copiedTables.includes(tableOf(row)) || row.startsWith(queueCounter);
+
+suite("a restore into more partitions", () => {
+  test("knows the slots of every table", () => {
+    const { state, stack } = new BaseReplica(1);
+    const classified = stack.rowSlots().map(({ table }) => table.id);
+    assert.deepEqual(
+      classified.toSorted((a, b) => a - b),
+      tableIds.filter((id) => state.table(id) !== undefined),
+    );
+  });
+
+  test("gives the slots of each partition to its children, and to no other", () => {
+    for (let from = 1; from <= 64; from++) {
+      for (let to = from; to <= 1_024; to += from) {
+        for (let parent = 0; parent < from; parent++) {
+          const { first, last } = slotRange(parent, from);
+          const children = childrenOf(parent, { from, to });
+          assert.equal(partitionOfSlot(first, to), children[0]);
+          assert.equal(partitionOfSlot(last, to), children.at(-1));
+        }
+      }
+    }
+  });
+
+  for (const [seed, from, to] of [
+    [1, 1, 5],
+    [2, 3, 6],
+    [3, 4, 16],
+  ] as const) {
+    test(`${from} to ${to}, seed ${seed}: keeps each row once, and serves as before`, async () => {
+      await using world = await RequestsWorld.open({ partitions: from });
+      const sample = new Sample(world, seed);
+      await sample.fill();
+      const backup = await bytesOf(world.node.backups.stream());
+      // Without configured kinds, the start of a node changes no row.
+      await using plain = await restored(backup, { kinds: undefined });
+      await using split = await restored(backup, { kinds: undefined, partitions: to });
+      assert.equal(split.node.identity.partitions, to);
+
+      const filled = new Set(plain.node.partitions.flatMap(rowsOf).map(tableOf));
+      const { state } = must(plain.node.partitions[0]);
+      const unfilled = tableIds.filter((id) => state.table(id) !== undefined && !filled.has(id));
+      assert.deepEqual(unfilled, emptyTables, "the sample must have rows of every table");
+      for (const parent of plain.node.partitions) {
+        const rows = rowsOf(parent);
+        const children = childrenOf(parent.id, { from, to }).map((id) =>
+          rowsOf(must(split.node.partitions[id])),
+        );
+        const data = children.flat().filter((row) => !isCopied(row));
+        assert.deepEqual(
+          data.toSorted(),
+          rows.filter((row) => !isCopied(row)),
+        );
+        for (const child of children)
+          assert.deepEqual(child.filter(isCopied), rows.filter(isCopied));
+      }
+
+      assert.deepEqual(await sample.contents(split), await sample.contents(plain));
+      for (const { send, answer } of sample.repeats) assert.deepEqual(await send(split), answer);
+      await split.die();
+      await split.start();
+      assert.deepEqual(await sample.work(split), await sample.work(plain));
+    });
+  }
+
+  test("gives out no id, version or queue number of the parent again", async () => {
+    await using world = await filledWorld({ partitions: 1 });
+    const { number } = must(world.node.partitions[0]);
+    const backup = await bytesOf(world.node.backups.stream());
+    await using split = await restored(backup, { partitions: 4, bump: 1 });
+    for (let i = 0; i < 20; i++) {
+      const queue = `new-${i}`;
+      await split.call("queue.create", { queue });
+      assert.ok((await split.push(queue, "x", detached)).task > number);
+      assert.equal((await split.call("queue.count", { queue })).waiting, 1);
+    }
+    assert.equal((await split.call("queue.count", { queue: "q" })).waiting, 2);
+    assert.equal((await split.node.documents.read("other")).text, '{"c":3}');
+  });
+
+  test("keeps a group atomic only if its keys share a tag", async () => {
+    await using world = await filledWorld({ partitions: 1 });
+    const backup = await bytesOf(world.node.backups.stream());
+    await using split = await restored(backup, { partitions: 2 });
+    const set = (key: string) =>
+      ({ verb: "record.set", request: { key, value: Buffer.of(1) } }) as const;
+    const group = (...keys: string[]) =>
+      codeOf(split.node.requests.atomic(keys.map(set), { owner: detached }));
+    assert.deepEqual([await group("a", "b"), await group("{t}a", "{t}b")], ["CROSSSLOT", "done"]);
+  });
+
+  test("refuses any other count before it writes", async () => {
+    await using world = await filledWorld({ partitions: 4 });
+    const chunks = [await bytesOf(world.node.backups.stream())];
+    const files = new MemoryFileSystem();
+    files.makeDirectorySync("data");
+    const restore = (partitions: number) =>
+      restoreBackup(environmentOf({ files }), { chunks, directory: "data", partitions });
+    const advice = "it must be a multiple of 4 up to 1024, such as 4, 8, 12";
+    await assert.rejects(restore(2), {
+      code: "BADVALUE",
+      message: `partitions is 2; the backup has 4, and partitions cannot be merged: ${advice}`,
+    });
+    for (const count of [6, 1_028])
+      await assert.rejects(restore(count), {
+        message: `partitions is ${count}; the backup has 4: ${advice}`,
+      });
+    assert.deepEqual(files.listSync("data"), []);
+  });
+});
