@@ -467,6 +467,10 @@ export const limits = {
   peerRedialMaxMs: 5_000,
   /** Default `--dead-after`: silence after which a node's leases and sessions return. */
   deadAfterMs: 10_000,
+  /** Default `--rebuild-after`: silence after which a node's replicas are rebuilt on others. */
+  rebuildAfterMs: 300_000,
+  /** Default `--rebalance-after`: how long all nodes must be up before replicas are evened out. */
+  rebalanceAfterMs: 60_000,
   /** A leader whose sync takes longer hands the lead over. */
   leaderSyncMaxMs: 500,
   /** Segments of the log that a leader keeps while it sends a checkpoint. */

@@ -9,9 +9,9 @@ import type {
   ExportedCheckpoint,
   ReceivedCheckpoint,
 } from "../state/checkpoint-transfer.ts";
-import type { MemoryReport } from "./cluster-view.ts";
+import type { MemoryReport, Placement } from "./cluster-view.ts";
 import type { Credentials } from "./hello-check.ts";
-import type { LostReplica, Roster } from "./roster.ts";
+import type { PartitionReplica, Roster } from "./roster.ts";
 
 export interface ClusterOptions extends Credentials {
   /** Of Truba. */
@@ -20,6 +20,10 @@ export interface ClusterOptions extends Credentials {
   readonly join: readonly Address[];
   /** After so long a silence, the leases and sessions of a node's clients return. */
   readonly deadAfterMs: number;
+  /** Spread: after so long a silence, a node's replicas are rebuilt. Default in the limits. */
+  readonly rebuildAfterMs?: number | undefined;
+  /** Spread: replicas are evened out once all nodes have been up so long. Default in the limits. */
+  readonly rebalanceAfterMs?: number | undefined;
   /** Dials other nodes: plain, or by TLS. */
   readonly network: Network;
   /** Absent while the address is unknown: the node then replaces no member and founds nothing. */
@@ -67,7 +71,9 @@ export interface ClusterNode {
     readonly expected?: number | undefined;
     readonly wasRestored?: true | undefined;
     readonly replicationFactor: { readonly named: number | undefined; set(count: number): void };
+    readonly placement: Placement | undefined;
     readonly membership: ClusterMembership | undefined;
+    storePlacement(placement: Placement): void;
     storeMembership(membership: ClusterMembership): void;
     storeFormerCluster(former: FormerCluster): void;
   };
@@ -78,7 +84,7 @@ export interface ClusterNode {
   readonly wal: { readonly busy: boolean; readonly flushes: number; readonly liveSegments: number };
   readonly partitions: readonly Partition[];
   readonly groups: readonly (RaftGroup | undefined)[];
-  readonly retired: readonly LostReplica[];
+  readonly retired: readonly PartitionReplica[];
   exportCheckpoint(partition: number): Promise<ExportedCheckpoint>;
   receiveCheckpoint(partition: number): CheckpointReceiver;
   installCheckpoint(partition: number, it: ReceivedCheckpoint, message: Message): Promise<boolean>;

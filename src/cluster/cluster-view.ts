@@ -1,6 +1,10 @@
 /** A node's view of the nodes sharing its log, on any engine: from memory, without a quorum. */
 import type { Build } from "../base/feature-level.ts";
 import type { Address } from "../base/network.ts";
+import type { PartitionTotals } from "./partition-totals.ts";
+
+/** `full`: every member holds every partition. `spread`: only as many as the factor needs. */
+export type Placement = "full" | "spread";
 
 export interface MemoryBudget {
   readonly limitBytes: number;
@@ -27,7 +31,7 @@ export interface KnownNode extends Build {
   readonly isUp: boolean;
   /** `leader`: it leads a partition. */
   readonly role: "leader" | "follower";
-  /** Whether it counts towards a majority. */
+  /** Whether it counts towards a majority; in a spread cluster, of at least one partition. */
   readonly votes: boolean;
   /** The highest term of its replicas, as it last said. */
   readonly term: number;
@@ -37,6 +41,41 @@ export interface KnownNode extends Build {
   readonly source: string;
   /** Set while the member is being removed: the step that its removal waits for, as a phrase. */
   readonly removal?: string | undefined;
+}
+
+export interface ReplicaPlace {
+  readonly node: number;
+  readonly name: string;
+  /** A leader also votes. */
+  readonly role: "leader" | "voter" | "learner";
+  readonly isUp: boolean;
+  /** `arriving`: it has not caught up yet. `draining`: it goes once the others can do without it. */
+  readonly move: "arriving" | "draining" | undefined;
+  /** While it is arriving: how much of the partition it has, in whole percent. */
+  readonly percent: number | undefined;
+  /** Of its last applied entry, as last reported. */
+  readonly position: number;
+  /** Its memory, as last reported; in a full cluster, that of this node's replica. */
+  readonly bytes: number;
+}
+
+export interface PartitionPlace {
+  readonly partition: number;
+  /** The highest term that this node knows of. */
+  readonly term: number;
+  /** The number of replicas that it has once all moves are done. */
+  readonly wanted: number;
+  /** The leader first, if one is reachable; then voters, then learners. */
+  readonly replicas: readonly ReplicaPlace[];
+  /** From the local replica, or else the leader's last status; `undefined` without either. */
+  readonly totals: PartitionTotals | undefined;
+}
+
+export interface Replication {
+  readonly count: number;
+  readonly timeoutMs: number;
+  /** The partitions that were written; absent: all. */
+  readonly partitions?: readonly number[] | undefined;
 }
 
 /** A node's connection to the database that holds its log. */
@@ -70,6 +109,9 @@ export interface ClusterView {
   /** The feature level that the cluster has agreed on. Partitions may not have applied it yet. */
   readonly level: number;
   readonly replicationFactor: number;
+  readonly placement: Placement;
+  /** Changes when replicas or leaders change. Only its equality has a meaning. */
+  readonly placementVersion: number;
   /** Nodes that surely hold a write when it is acknowledged; at most the replication factor. */
   readonly replicas: number;
   /** The document sources of removed members, in the order of their removal. */
@@ -78,11 +120,18 @@ export interface ClusterView {
   nodes(): readonly KnownNode[];
   /** Running nodes that hold a partition and stay, its leader first; at most the factor. */
   holders(partition: number): readonly KnownNode[];
+  /** By partition. On PostgreSQL each lists only this node's cache. */
+  places(): readonly PartitionPlace[];
   /**
-   * Waits until `count` nodes, this one included, hold every write that this node has answered, or
-   * until the time is over. Resolves with their number.
+   * Waits until `count` replicas of each partition hold every write that this node has answered, or
+   * until the time is over. Resolves with the least such number of any partition. Never rejects.
    */
-  replicated(wanted: { readonly count: number; readonly timeoutMs: number }): Promise<number>;
+  replicated(wanted: Replication): Promise<number>;
+  /**
+   * Resolves when the placement is durable; replicas move afterwards. Rejects with TrubaError
+   * NOTSUPPORTED before feature level 2, BADVALUE on PostgreSQL, or with the error of a write.
+   */
+  setPlacement(placement: Placement): Promise<void>;
   /** Resolves when the factor is durable. Rejects with a TrubaError. */
   setReplicationFactor(factor: number): Promise<void>;
   /**

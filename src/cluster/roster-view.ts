@@ -1,15 +1,33 @@
 /** The cluster of Truba's own nodes as the surfaces show it; a node alone is its only member. */
 import { must } from "../base/assert.ts";
-import { buildOf } from "../base/feature-level.ts";
+import { TrubaError, systemErrorCode } from "../base/errors.ts";
+import { buildOf, firstLevel } from "../base/feature-level.ts";
 import type { Address } from "../base/network.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
-import type { ClusterView, KnownNode, Removal, Upgrade } from "./cluster-view.ts";
+import type {
+  ClusterView,
+  KnownNode,
+  PartitionPlace,
+  Placement,
+  Removal,
+  Replication,
+  Upgrade,
+} from "./cluster-view.ts";
 import { sectionKinds } from "./frames.ts";
 import type { MemberChanges } from "./member-changes.ts";
 import { readRoster } from "./messages.ts";
+import { bytesOf, totalsOf } from "./partition-totals.ts";
 import type { Peers } from "./peers.ts";
 import { checkRemoval } from "./removal-check.ts";
-import { type NodeFacts, type Roster, factorOf, isRemoved, levelOf, memberOf } from "./roster.ts";
+import {
+  type NodeFacts,
+  type Roster,
+  factorOf,
+  isRemoved,
+  levelOf,
+  memberOf,
+  replicasDue,
+} from "./roster.ts";
 import type { Seats } from "./seats.ts";
 import { type Statuses, lagOf } from "./statuses.ts";
 import { checkUpgrade } from "./upgrade-check.ts";
@@ -35,6 +53,14 @@ export class RosterView implements ClusterView {
 
   get replicationFactor(): number {
     return factorOf(this.#parts.seats.roster);
+  }
+
+  get placement(): Placement {
+    return this.#parts.seats.roster.placement ?? "full";
+  }
+
+  get placementVersion(): number {
+    return this.#parts.seats.roster.version + this.term;
   }
 
   get removedSources(): readonly string[] {
@@ -109,7 +135,31 @@ export class RosterView implements ClusterView {
     return up.sort((a, b) => rank(a) - rank(b)).slice(0, this.replicationFactor);
   }
 
-  async replicated(wanted: { count: number; timeoutMs: number }): Promise<number> {
+  places(): PartitionPlace[] {
+    const { node: own, seats, statuses } = this.#parts;
+    return own.partitions.map((local, partition) => {
+      const raft = seats.group(partition)?.raft;
+      const replicas = seats.roster.members.map(({ node, name, replicas: ids }) => {
+        const isSelf = node === seats.facts.node;
+        const id = must(ids[partition]);
+        const votes = raft?.configuration.voters.includes(id) === true;
+        return {
+          node,
+          name,
+          role: raft?.leader === id ? "leader" : votes ? "voter" : "learner",
+          isUp: isSelf || statuses.isUp(node),
+          move: undefined,
+          percent: undefined,
+          position: isSelf ? local.position : (statuses.last(node)?.applied[partition] ?? 0),
+          bytes: bytesOf(local),
+        } as const;
+      });
+      const wanted = replicasDue(seats.roster);
+      return { partition, term: raft?.term ?? 0, wanted, replicas, totals: totalsOf(local) };
+    });
+  }
+
+  async replicated(wanted: Replication): Promise<number> {
     const { peers, statuses } = this.#parts;
     const { applied } = this;
     peers.broadcast(sectionKinds.awaited, JSON.stringify(applied));
@@ -123,6 +173,23 @@ export class RosterView implements ClusterView {
       return;
     }
     await this.#change(() => ({ factor }));
+  }
+
+  async setPlacement(placement: Placement): Promise<void> {
+    const { node, seats } = this.#parts;
+    const changeOf = (roster: Roster): Partial<Roster> | undefined => {
+      if ((roster.placement ?? "full") === placement) return undefined;
+      if (levelOf(roster) > firstLevel) return { placement };
+      const text = `spread placement needs feature level 2; upgrade all nodes, then run "truba upgrade finish"`;
+      throw new TrubaError("NOTSUPPORTED", text);
+    };
+    if (!seats.isAlone) return this.#change(changeOf);
+    try {
+      if (changeOf(seats.roster) !== undefined) node.identity.storePlacement(placement);
+    } catch (error) {
+      if (systemErrorCode(error) !== "ENOSPC") throw error;
+      throw new TrubaError("DISKFULL", "no room to write node.json", { cause: error });
+    }
   }
 
   async agreeOnLevel(upgrade: Upgrade): Promise<void> {

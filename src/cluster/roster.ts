@@ -1,6 +1,6 @@
 /**
- * A cluster's members, and the ids of their replicas. Every member has a replica of every
- * partition.
+ * A cluster's members, and the ids of their replicas. Unless the cluster has been spread, every
+ * member has a replica of every partition.
  *
  * A roster is committed in the first partition before any node acts on it. So of two rosters the
  * one with the higher version holds, whether it came by the log, from a peer or from `node.json`.
@@ -11,6 +11,7 @@ import { limits } from "../base/limits.ts";
 import type { Address } from "../base/network.ts";
 import { addressText } from "../client/addresses.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
+import type { Placement } from "./cluster-view.ts";
 
 /** A node's description of itself. */
 export interface NodeFacts extends Partial<Build> {
@@ -24,7 +25,10 @@ export interface NodeFacts extends Partial<Build> {
 }
 
 export interface Member extends NodeFacts {
-  /** By partition. An id belongs to one node for ever; a lost replica returns under a new one. */
+  /**
+   * By partition; 0 = none. An id belongs to one node for ever; a lost replica returns under a new
+   * one.
+   */
   readonly replicas: readonly ReplicaId[];
 }
 
@@ -47,6 +51,12 @@ export interface Roster {
   readonly expected?: number | undefined;
   /** The cluster was made from a backup, whose documents have authors that no roster lists. */
   readonly wasRestored?: true | undefined;
+  /** Absent: the cluster has never been spread. Needs feature level 2, as do the next two. */
+  readonly placement?: Placement | undefined;
+  /** Replicas that go once their partition can do without them; at most one for each. */
+  readonly draining?: readonly PartitionReplica[] | undefined;
+  /** By partition: the replica that is to lead; 0 = any. Absent: one node leads all. */
+  readonly leaders?: readonly ReplicaId[] | undefined;
 }
 
 export interface RemovedMember {
@@ -55,7 +65,7 @@ export interface RemovedMember {
   readonly source: string;
 }
 
-export interface LostReplica {
+export interface PartitionReplica {
   readonly partition: number;
   readonly replica: ReplicaId;
 }
@@ -63,7 +73,7 @@ export interface LostReplica {
 /** The part of a node's status that the roster follows. */
 export interface Claim {
   readonly facts: NodeFacts;
-  readonly lost: readonly LostReplica[];
+  readonly lost: readonly PartitionReplica[];
 }
 
 export const noAddress: Address = { host: "", port: 0 };
@@ -109,6 +119,12 @@ export function votersWanted(roster: Roster): number {
 /** The voters of each partition once all changes are done: the members may be too few. */
 export function votersDue(roster: Roster): number {
   return Math.min(votersWanted(roster), (stayingMembers(roster).length - 1) | 1);
+}
+
+/** The replicas of each partition once all moves are done. */
+export function replicasDue(roster: Roster): number {
+  const { length } = stayingMembers(roster);
+  return roster.placement === "spread" ? Math.min(votersWanted(roster), length) : length;
 }
 
 export function sourceOf({ source, name }: Pick<NodeFacts, "source" | "name">): string {

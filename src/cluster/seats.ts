@@ -4,6 +4,7 @@
  */
 import { must } from "../base/assert.ts";
 import { type TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
+import { firstLevel } from "../base/feature-level.ts";
 import type { Logger } from "../base/logger.ts";
 import type { RaftGroup } from "../log/raft-group.ts";
 import { growths } from "../machines/growth.ts";
@@ -12,7 +13,7 @@ import type { ReplicaId } from "../raft/vocabulary.ts";
 import type { ClusterNode, ClusterParts } from "./cluster-parts.ts";
 import { readRoster } from "./messages.ts";
 import {
-  type LostReplica,
+  type PartitionReplica,
   type Member,
   type NodeFacts,
   type Roster,
@@ -27,7 +28,7 @@ export class Seats {
   /** It has addresses from when the node listens. */
   facts: NodeFacts;
   /** Replicas that were here and have lost entries or votes: they never take part again. */
-  readonly lost: LostReplica[];
+  readonly lost: PartitionReplica[];
   readonly #parts: ClusterParts;
   readonly #node: ClusterNode;
   readonly #logger: Logger;
@@ -62,7 +63,9 @@ export class Seats {
     const logged = must(this.#node.partitions[0]).stack.members;
     const level = logged.version > 0 ? levelOf(readRoster(logged.text)) : this.#node.build.maxLevel;
     const { expected, wasRestored } = this.#node.identity;
-    return { ...loneRoster(this.facts, { partitions, factor, level }), expected, wasRestored };
+    const isSpread = this.#node.identity.placement === "spread" && level > firstLevel;
+    const lone = loneRoster(this.facts, { partitions, factor, level });
+    return { ...lone, expected, wasRestored, placement: isSpread ? "spread" : undefined };
   }
 
   /** The replica that is here, unless it is coming or going. */
@@ -109,7 +112,7 @@ export class Seats {
   }
 
   /** The replica has less than it has promised, as in a folder that came back from a backup. */
-  retire(copy: LostReplica, why: TrubaError): void {
+  retire(copy: PartitionReplica, why: TrubaError): void {
     this.#logger.error({ ...copy, reason: why.message }, "a copy is retired");
     this.lost.push(copy);
     this.#change(copy.partition, this.#node.removeReplica(copy.partition));

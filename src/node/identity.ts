@@ -18,6 +18,8 @@ import { bareText } from "../base/given-text.ts";
 import { limits } from "../base/limits.ts";
 import { type Random, randomHex, randomSafeInteger } from "../base/random.ts";
 import type { ClusterMembership, FormerCluster } from "../cluster/cluster-parts.ts";
+import type { Placement } from "../cluster/cluster-view.ts";
+import { type StoredPlacement, acceptPlacement } from "./placement-choice.ts";
 import {
   firstReplicationFactor,
   laterReplicationFactor,
@@ -44,7 +46,8 @@ interface IdentityFacts {
 
 /** The whole line of `node.json`. */
 export type StoredIdentity = IdentityFacts &
-  StoredReplicationFactor & {
+  StoredReplicationFactor &
+  StoredPlacement & {
     readonly membership?: ClusterMembership;
     /** The log is not in this directory. */
     readonly log?: "store";
@@ -56,6 +59,10 @@ export type StoredIdentity = IdentityFacts &
 
 export interface Identity extends IdentityFacts {
   readonly replicationFactor: ReplicationFactor;
+  /** Counts only while the node is alone: see {@link StoredPlacement}. */
+  readonly placement: Placement | undefined;
+  /** Durable on return; throws the system's error. */
+  storePlacement(placement: Placement): void;
   /** `undefined` while the node is alone. */
   readonly membership: ClusterMembership | undefined;
   /** Durable on return; throws the system's error. */
@@ -70,6 +77,7 @@ export interface BootstrapOptions {
   readonly name?: string | undefined;
   readonly partitions?: number | undefined;
   readonly replicationFactor?: number | undefined;
+  readonly placement?: Placement | undefined;
 }
 
 export const identityDefaults = { clusterName: "Truba", partitions: 4 } as const;
@@ -88,11 +96,14 @@ export function readOrMakeIdentity(
   const { files, random } = environment;
   const path = `${directory}/node.json`;
   if (files.existsSync(path)) {
-    const { isRestored, ...stored } = readIdentity(files, path);
+    const { isRestored, ...found } = readIdentity(files, path);
+    const roster = found.membership?.roster;
+    const chosen = roster === undefined ? found.placement : (roster.placement ?? "full");
+    const stored = { ...found, ...acceptPlacement(found, { chosen, option: options.placement }) };
     const identity = isRestored ? { ...stored, name: options.name ?? stored.name } : stored;
     checkUnchanged(identity, options);
     const option = options.replicationFactor;
-    const named = identity.membership?.roster.factor;
+    const named = roster?.factor;
     if (named === undefined) return { ...identity, ...laterReplicationFactor(identity, option) };
     return { ...identity, ...memberReplicationFactor(identity, { named, option }) };
   }
@@ -106,6 +117,7 @@ export function readOrMakeIdentity(
     name: options.name ?? begun?.name ?? randomName(random),
     partitions: options.partitions ?? identityDefaults.partitions,
     ...firstReplicationFactor(options.replicationFactor),
+    ...acceptPlacement({}, { chosen: undefined, option: options.placement }),
     ...joined,
   };
   // In one step, because a log may already be there that only this file explains.
@@ -198,6 +210,10 @@ export function confirmIdentity(
     expected,
     wasRestored,
     replicationFactor,
+    get placement() {
+      return current.placement;
+    },
+    storePlacement: (placement) => write({ placement }),
     get membership() {
       return current.membership;
     },

@@ -17,6 +17,7 @@ import {
   isSame,
   readOrMakeIdentity,
 } from "./identity.ts";
+import { acceptPlacement } from "./placement-choice.ts";
 import { firstReplicationFactor, memberReplicationFactor } from "./replication-factor.ts";
 
 interface JoinOptions extends BootstrapOptions {
@@ -71,8 +72,10 @@ function joining(welcome: Welcome, options: JoinOptions): Partial<StoredIdentity
     named: roster.factor,
     option: options.replicationFactor,
   });
+  const chosen = roster.placement ?? "full";
+  const placement = acceptPlacement({}, { chosen, option: options.placement });
   const membership = { roster, isReplaceable: true };
-  return { clusterId, clusterName, partitions, ...factor, membership };
+  return { clusterId, clusterName, partitions, ...factor, ...placement, membership };
 }
 
 /** Until a roster lists it, a node gives up a source that another node may have used. */

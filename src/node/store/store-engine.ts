@@ -75,6 +75,7 @@ export class StoreEngine {
       ...shared,
       deadAfterMs,
       level: () => Math.max(opened.level, ...replicas().partitions.map(({ level }) => level)),
+      partitions: () => replicas().partitions,
       facts: () => this.#facts(),
       database: () => this.#database(),
     });

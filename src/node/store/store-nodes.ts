@@ -3,9 +3,17 @@ import type { Clock } from "../../base/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { type Build, buildOf } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
-import type { ClusterView, DatabaseState, KnownNode, Upgrade } from "../../cluster/cluster-view.ts";
+import type {
+  ClusterView,
+  DatabaseState,
+  KnownNode,
+  PartitionPlace,
+  Upgrade,
+} from "../../cluster/cluster-view.ts";
+import { bytesOf, totalsOf } from "../../cluster/partition-totals.ts";
 import { checkUpgrade } from "../../cluster/upgrade-check.ts";
 import type { LogStore, NodeRow } from "../../log/log-store.ts";
+import type { Partition } from "../../partition/partition.ts";
 import type { NodeWatch } from "../../partition/silence.ts";
 
 /** The content of a row, as JSON. */
@@ -23,6 +31,7 @@ interface StoreNodesParts {
   readonly node: number;
   readonly deadAfterMs: number;
   level(): number;
+  partitions(): readonly Partition[];
   facts(): StoreNodeFacts;
   database(): DatabaseState;
   onFatal(error: Error): void;
@@ -40,6 +49,8 @@ export class StoreNodes implements ClusterView, NodeWatch {
   /** The replicas that count are the database's. */
   readonly replicationFactor = 1;
   readonly replicas = 1;
+  readonly placement = "full";
+  readonly placementVersion = 0;
   readonly removedSources = [];
   readonly deadAfterLooks: number;
   readonly #parts: StoreNodesParts;
@@ -106,6 +117,22 @@ export class StoreNodes implements ClusterView, NodeWatch {
 
   holders(): readonly KnownNode[] {
     return this.nodes().filter(({ isSelf }) => isSelf);
+  }
+
+  places(): readonly PartitionPlace[] {
+    const self = { node: this.#parts.node, name: this.#parts.facts().name, isUp: true };
+    return this.#parts.partitions().map((local) => {
+      const { id: partition, position, log } = local;
+      const role = local.ledTerm > 0 ? "leader" : "learner";
+      const held = { position, bytes: bytesOf(local), move: undefined, percent: undefined };
+      const replicas = [{ ...self, ...held, role }] as const;
+      return { partition, term: log.status().term, wanted: 1, replicas, totals: totalsOf(local) };
+    });
+  }
+
+  setPlacement(): Promise<void> {
+    const text = `the log is in ${this.#parts.store.name}: every instance holds all partitions`;
+    return Promise.reject(new TrubaError("BADVALUE", text));
   }
 
   replicated(): Promise<number> {

@@ -38,6 +38,10 @@ export async function openStore(
 ): Promise<OpenedStore> {
   const { dataDirectory: path } = options;
   const { store } = log;
+  if (options.placement === "spread") {
+    const text = `placement is spread, but the log is in ${store.name}, where every instance holds all partitions; leave the option out`;
+    throw new TrubaError("BADCONFIG", text);
+  }
   const isUsed = isConfirmed(environment.files, path);
   const known = isUsed ? readOrMakeIdentity(environment, path, options) : undefined;
   if (known !== undefined && known.log !== "store") {
