@@ -18,6 +18,8 @@ export function clusterOptions(
     version,
     join: values.join ?? [],
     deadAfterMs: values.deadAfter,
+    rebuildAfterMs: values.rebuildAfter,
+    rebalanceAfterMs: values.rebalanceAfter,
     network: credentials.network,
     port: ownPort(values, credentials.loaded.tls),
     // Read at each dial, because a reload may change it.

@@ -318,7 +318,7 @@ function loadPostgres(layers: Layers, files: NamedFiles): PostgresOptions | unde
   const { log, logSchema: schema } = layers.all();
   const address = readPostgresAddress(log);
   if ("problem" in address) return undefined;
-  for (const name of ["join", "replicationFactor"] as const) {
+  for (const name of ["join", "replicationFactor", "placement"] as const) {
     const source = layers.sources.get(name);
     const text = `${keyOf(name)} is for the own log; in PostgreSQL the database connects the nodes and keeps the copies`;
     if (source !== undefined) layers.problems.push({ source, text });

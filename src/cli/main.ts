@@ -73,7 +73,7 @@ withReachFlags(where).action(async (key, options) => {
 const set = program
   .command("set")
   .description("change a setting of a running node; it stays so after a restart")
-  .argument("<SETTING>", "replication-factor")
+  .argument("<SETTING>", "replication-factor or placement")
   .argument("<VALUE>", "its new value")
   .option("-a, --address <HOST:PORT>", "the node's client port", "127.0.0.1:8765");
 withReachFlags(set).action(async (setting, value, options) => {

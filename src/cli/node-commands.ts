@@ -44,20 +44,26 @@ export function placeText(reply: RespReply): string {
 }
 
 /** All that can be changed while a node runs. */
-const changeable = ["replication-factor"] as const;
+const changeable = ["replication-factor", "placement"] as const;
 
 /** Changes a setting from now on, and for later starts. */
 export async function runSet(setting: string, value: string, options: NodeFlags): Promise<void> {
   if (!changeable.some((name) => name === setting)) {
-    const text = `${shown(setting)} cannot be changed while a node runs; only ${changeable.join(", ")} can`;
+    const text = `${shown(setting)} cannot be changed while a node runs; only ${changeable.join(" and ")} can`;
     throw badUsage(text);
   }
   const commands = [["PING"], ["CONFIG", "SET", setting, value], ["TRUBA.NODES"]];
   const replies = await askNode(options, commands);
   // Version 0.3.0 does not know the last one.
   const refusal = replies.slice(0, -1).find((reply) => reply instanceof RespError);
+  // Earlier versions refuse an unknown setting as one that is read at the start.
+  if (setting === "placement" && refusal?.text.startsWith("the configuration is read") === true)
+    throw new CommandFailure(
+      `the node at ${options.address} runs a version without this setting; upgrade it first`,
+    );
   if (refusal !== undefined) throw failureOf(refusal, options);
   process.stdout.write(`${setting} is ${value} now\n`);
+  if (setting !== "replication-factor") return;
   const members = replies.at(-1);
   const warning = factorWarning(Number(value), Array.isArray(members) ? members.length : 1);
   if (warning !== undefined) process.stderr.write(`truba: warning: ${warning}\n`);

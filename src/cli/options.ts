@@ -107,6 +107,20 @@ const table = {
     default: String(limits.deadAfterMs / 1_000),
     help: "silence after which a node is taken for dead, and its leases and sessions return",
   },
+  rebuildAfter: {
+    ...duration({ minMs: 1_000, maxMs: 7 * unitsMs.d, plain: "s" }),
+    argument: "SECONDS",
+    default: String(limits.rebuildAfterMs / 1_000),
+    help: "with placement spread: silence after which a node's replicas are rebuilt on other nodes",
+    advanced: true,
+  },
+  rebalanceAfter: {
+    ...duration({ minMs: 1_000, maxMs: 365 * unitsMs.d, plain: "s" }),
+    argument: "SECONDS",
+    default: String(limits.rebalanceAfterMs / 1_000),
+    help: "with placement spread: how long all nodes must be up before replicas move to even them out",
+    advanced: true,
+  },
   peerTokenFile: {
     ...path(),
     argument: "FILE",
@@ -142,6 +156,11 @@ const table = {
     ...whole({ min: 1, max: limits.replicationFactorMax }),
     argument: "N",
     help: "members that vote; with 1, no failure of that member is tolerated; without it as many as nodes have joined, at most 3",
+  },
+  placement: {
+    ...choice(["full", "spread"]),
+    argument: "MODE",
+    help: "of a new cluster: full keeps all data on every member, spread keeps each partition on its voters only; without it full",
   },
   partitions: {
     ...whole({ min: 1, max: limits.partitionsMaxCount }),

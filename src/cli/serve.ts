@@ -94,6 +94,7 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
       dataDirectory: values.data,
       partitions: chosen("partitions"),
       replicationFactor: chosen("replicationFactor"),
+      placement: values.placement,
       clusterName: chosen("clusterName"),
       name: chosen("name"),
       walSegmentBytes: chosen("walSegmentBytes"),

@@ -43,6 +43,8 @@ export interface Heartbeat {
   readonly ready?: boolean;
   /** The feature level that this node has applied. Version 0.4.0 does not send it. */
   readonly level?: number;
+  /** Only in a spread cluster. It changes whenever replicas or leaders do. */
+  readonly placement?: number;
   readonly warning?: string;
 }
 

@@ -25,5 +25,6 @@ export function heartbeatOf({ node, advertised }: ServerContext, own = advertise
     clusterId: node.identity.clusterId,
     ready: unready(node) === undefined,
     level: node.requests.level,
+    ...(node.cluster.placement === "spread" ? { placement: node.cluster.placementVersion } : {}),
   };
 }

@@ -19,6 +19,8 @@ suite("configuration", () => {
       advertise: undefined,
       join: undefined,
       deadAfter: 10_000,
+      rebuildAfter: 300_000,
+      rebalanceAfter: 60_000,
       peerTokenFile: undefined,
       insecure: false,
       tlsCert: undefined,
@@ -26,6 +28,7 @@ suite("configuration", () => {
       tlsClientCa: undefined,
       httpOrigins: undefined,
       replicationFactor: undefined,
+      placement: undefined,
       partitions: 4,
       clusterName: "Truba",
       name: undefined,
@@ -75,6 +78,22 @@ suite("configuration", () => {
       '--log-level: log-level is "loud"; it must be one of debug, info, warn, error, silent',
       "--lissten: is not an option; did you mean --listen?",
     ]);
+  });
+
+  test("the options of placement come from every source, and refuse bad values", () => {
+    const { values } = load({
+      file: "placement: spread\n",
+      environment: { TRUBA_REBUILD_AFTER: "10m" },
+      flags: { rebalanceAfter: "5" },
+    });
+    const { placement, rebuildAfter, rebalanceAfter } = values ?? {};
+    assert.deepEqual([placement, rebuildAfter, rebalanceAfter], ["spread", 600_000, 5_000]);
+    assert.deepEqual(problems({ flags: { placement: "sparse" } }), [
+      '--placement: placement is "sparse"; it must be one of full, spread',
+    ]);
+    assert.match(problems({ flags: { rebuildAfter: "0" } }).join(), /rebuild-after is "0"/);
+    const flags = { placement: "spread", log: "postgres://app@db/shop" };
+    assert.match(problems({ flags }).join(), /placement is for the own log/);
   });
 
   test("a wrong value is a problem even if a higher source covers it", () => {

@@ -1,9 +1,10 @@
 /**
  * CONFIG: the Redis settings that apply here, with their effective values, and the replication
- * factor, which can change at run time.
+ * factor and the placement, which can change at run time.
  */
 import { limits } from "../../base/limits.ts";
 import { errorOutcome } from "../../machines/outcome.ts";
+import { readPlacement } from "../../node/placement-choice.ts";
 import { readReplicationFactor } from "../../node/replication-factor.ts";
 import { CopiedCall, isWord, textOf } from "../call.ts";
 import { type ControlCommand, runCommand } from "../command.ts";
@@ -14,8 +15,6 @@ import type { WriteReply } from "../resp/resp-client.ts";
 import { type ServerContext, zeroCounters } from "../server-context.ts";
 import { container } from "../subcommands.ts";
 
-const changeable = "replication-factor";
-
 function settingsOf(context: ServerContext): readonly (readonly [name: string, value: string])[] {
   return [
     ["appendfsync", "always"],
@@ -25,9 +24,10 @@ function settingsOf(context: ServerContext): readonly (readonly [name: string, v
     ["maxclients", String(context.connectionsMaxCount)],
     ["maxmemory", String(context.node.memory.budget?.limitBytes ?? 0)],
     ["maxmemory-policy", "noeviction"],
+    ["placement", context.node.cluster.placement],
     ["port", String(context.advertised.port)],
     ["proto-max-bulk-len", String(limits.valueMaxBytes)],
-    [changeable, String(context.node.cluster.replicationFactor)],
+    ["replication-factor", String(context.node.cluster.replicationFactor)],
     ["save", ""],
     ["slowlog-log-slower-than", "-1"],
     ["slowlog-max-len", "0"],
@@ -48,6 +48,18 @@ async function setReplicationFactor(text: string, context: ServerContext): Promi
   warnOfFactor(context);
   return (reply) => reply.ok();
 }
+
+async function setPlacement(text: string, { node, logger }: ServerContext): Promise<WriteReply> {
+  const placement = readPlacement(text);
+  await node.cluster.setPlacement(placement);
+  logger.info({ placement }, "changed");
+  return (reply) => reply.ok();
+}
+
+const setters: ReadonlyMap<string, typeof setPlacement> = new Map([
+  ["replication-factor", setReplicationFactor],
+  ["placement", setPlacement],
+]);
 
 const immediate = container(
   {
@@ -77,7 +89,7 @@ const immediate = container(
       role: "admin",
       arity: -4,
       usage: "parameter value [parameter value ...]",
-      help: "Changes replication-factor, from now on and for later starts. With 1 a single member votes, and HEARTBEAT warns of that. All other settings are read when the node starts.",
+      help: "Changes replication-factor or placement (full or spread), from now on and for later starts. With a factor of 1 a single member votes, and HEARTBEAT warns of that. All other settings are read when the node starts.",
       run: (_call, client) => client.writeError(refused),
     },
     {
@@ -98,15 +110,16 @@ const immediate = container(
   ],
 );
 
-/** A new replication factor goes through the log, so its answer comes later than the others. */
+/** A changed setting goes through the log, so its answer comes later than the others. */
 export const configCommand: ControlCommand = {
   ...immediate,
   kind: "control",
   flags: [...immediate.flags, "no_multi"],
   control(given, client) {
     const call = new CopiedCall(given);
-    if (call.count !== 4 || !isWord(call, 1, "SET") || textOf(call, 2).toLowerCase() !== changeable)
-      client.answer(() => runCommand(immediate, call, client));
-    else client.answerInTurn(() => setReplicationFactor(textOf(call, 3), client.context));
+    const isChange = call.count === 4 && isWord(call, 1, "SET");
+    const set = isChange ? setters.get(textOf(call, 2).toLowerCase()) : undefined;
+    if (set === undefined) client.answer(() => runCommand(immediate, call, client));
+    else client.answerInTurn(() => set(textOf(call, 3), client.context));
   },
 };

@@ -25,6 +25,10 @@ export const heartbeatSchema = object({
   clusterId: clusterIdSchema,
   ready: flag("whether this node takes writes"),
   level: count({ description: "the feature level that this node has applied", example: 2 }),
+  placement: count({
+    description: "only in a spread cluster; changes whenever replicas or leaders do",
+    example: 7,
+  }).optional(),
 });
 
 export const placeSchema = object({
