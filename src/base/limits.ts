@@ -457,6 +457,16 @@ export const limits = {
   peerOutputMaxBytes: 16_777_216,
   /** Silence after which the link to a node ends, and the node counts as down. */
   peerSilenceMaxMs: 3_000,
+  /** The messages between a gateway and a host travel in pieces of at most this size. */
+  forwardPieceBytes: 1_048_576,
+  /** Unanswered writes that a gateway sends to the host of one partition; further ones gather. */
+  forwardWindowBytes: 4_194_304,
+  /** The same for queries that do not wait. It bounds the answers that a host buffers. */
+  forwardQueriesMaxCount: 128,
+  /** Pause before a gateway asks a node again that has refused a route, or was not reached. */
+  forwardRetryMs: 100,
+  /** Forwarded requests wait this long for a host, and then get NOQUORUM. */
+  hostlessMaxMs: 3_000,
   /** Longest wait of a stopping node for the transfer of its leadership. */
   leadershipTransferMaxMs: 1_000,
   /** A stopping node waits this long for another member to receive its document changes. */

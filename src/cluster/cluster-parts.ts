@@ -11,6 +11,7 @@ import type {
 } from "../state/checkpoint-transfer.ts";
 import type { MemoryReport, Placement } from "./cluster-view.ts";
 import type { Credentials } from "./hello-check.ts";
+import type { Link } from "./link.ts";
 import type { PartitionReplica, Roster } from "./roster.ts";
 
 export interface ClusterOptions extends Credentials {
@@ -101,6 +102,8 @@ export interface ClusterParts {
   expects(nodes: number | undefined): void;
   /** A new replica begins here, empty. `order`: the node's place in the order of joining. */
   addReplica(partition: number, seat: { replica: ReplicaId; order: number }): Promise<void>;
+  /** A gateway has connected; `run` is the run of its node. */
+  hosts(link: Link, run: number): void;
   /** See `LogClock.bound`. */
   boundClock(wallMs: number): void;
   /** A leader has told its log time. */

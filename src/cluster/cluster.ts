@@ -21,6 +21,7 @@ import { type Message, messageTypes } from "../raft/vocabulary.ts";
 import { Checkpoints } from "./checkpoints.ts";
 import type { ClusterNode, ClusterOptions, ClusterParts } from "./cluster-parts.ts";
 import { dialTargets } from "./dial-targets.ts";
+import { Directory } from "./directory.ts";
 import { sectionKinds } from "./frames.ts";
 import { isFatal, isWildcard, refusedAt } from "./join.ts";
 import { LeaderDuties } from "./leader-duties.ts";
@@ -34,9 +35,9 @@ import {
   readStatus,
 } from "./messages.ts";
 import { OwnMembership } from "./own-membership.ts";
-import { Peers } from "./peers.ts";
+import { Peers, type Purpose } from "./peers.ts";
 import { RosterView } from "./roster-view.ts";
-import { type Member, isRemoved, memberOf, nextRoster, noAddress, votersDue } from "./roster.ts";
+import { isRemoved, memberOf, nextRoster, noAddress, votersDue } from "./roster.ts";
 import { Seats } from "./seats.ts";
 import { StatusReporter } from "./status-reporter.ts";
 import { Statuses } from "./statuses.ts";
@@ -47,6 +48,7 @@ const confirmMaxMs = 2_000;
 
 export class Cluster implements PeerSender, NodeWatch {
   readonly view: RosterView;
+  readonly directory: Directory;
   readonly own: OwnMembership;
   readonly checkpoints: Checkpoints;
   readonly deadAfterLooks: number;
@@ -82,6 +84,7 @@ export class Cluster implements PeerSender, NodeWatch {
     this.isJoinable = options.version !== "";
     this.#seats = seats;
     this.#statuses = statuses;
+    this.directory = new Directory(seats, statuses);
     this.deadAfterLooks = Math.ceil(deadAfterMs / 1_000);
     this.checkpoints = new Checkpoints(environment, node);
     this.#duties = new LeaderDuties(environment, { node, seats, statuses, deadAfterMs });
@@ -98,6 +101,7 @@ export class Cluster implements PeerSender, NodeWatch {
       down: (other, byPeer) => this.#down(other, byPeer),
       section: (from, kind, partition, body) => this.#section(from, kind, partition, body),
       checkpoint: (link) => void this.checkpoints.receive(link),
+      forward: (link, run) => parts.hosts(link, run),
       refused: (refusal, address) => this.#refused(refusal, address),
     });
     this.view = new RosterView({ node, seats, statuses, changes, peers: this.#peers });
@@ -187,13 +191,20 @@ export class Cluster implements PeerSender, NodeWatch {
     return !this.#seats.isAlone && condition !== "diskfull" && wal.liveSegments <= max;
   }
 
+  /** A connection of its own to a member. Rejects with the reason why there is none. */
+  async dial(node: number | undefined, purpose: Purpose): Promise<Link> {
+    const member = memberOf(this.#seats.roster, node ?? 0);
+    if (member === undefined) throw new Error("the roster does not name the node");
+    return (await this.#peers.dial(this.view.factsOf(member), purpose)).link;
+  }
+
   // PeerSender
 
   send(partition: number, messages: readonly Message[]): void {
     for (const message of messages) {
       const member = this.#seats.holderOf(partition, message.to);
       if (message.type === messageTypes.snapshot)
-        void this.checkpoints.send(partition, message, () => this.#dialApart(member));
+        void this.checkpoints.send(partition, message, () => this.dial(member?.node, "checkpoint"));
       else if (member !== undefined) this.#peers.linkTo(member.node)?.gather(partition, message);
     }
   }
@@ -210,6 +221,10 @@ export class Cluster implements PeerSender, NodeWatch {
 
   hasStopped(node: number): boolean {
     return this.#statuses.last(node)?.stops === true;
+  }
+
+  hasReplica(node: number, partition: number): boolean {
+    return this.directory.hasReplica(node, partition);
   }
 
   get #isSettled(): boolean {
@@ -287,11 +302,6 @@ export class Cluster implements PeerSender, NodeWatch {
   #boundClock(): void {
     const unheard = this.#seats.group(0)?.raft.isAlone === true ? Infinity : -Infinity;
     this.#parts.boundClock((this.#statuses.medianWallMs ?? unheard) + limits.logTimeJumpMs);
-  }
-
-  async #dialApart(member: Member | undefined): Promise<Link> {
-    if (member === undefined) throw new Error("the roster does not name the copy");
-    return (await this.#peers.dial(this.view.factsOf(member), "checkpoint")).link;
   }
 
   #up(node: number): void {

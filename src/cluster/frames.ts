@@ -27,6 +27,9 @@ export const sectionKinds = {
   piece: 9,
   end: 10,
   taken: 11,
+  /** Forwarded requests and their answers; pieces precede the last part: node/routing/. */
+  forward: 12,
+  forwardPiece: 13,
 } as const;
 
 /** `body` is a view into the frame. */

@@ -15,7 +15,7 @@ import { type Claim, type NodeFacts, type Roster, noAddress } from "./roster.ts"
 export const helloStart = "PEER 1 ";
 
 export interface PeerHello {
-  /** `ask`: only for the welcome, before a join. `link`, or `checkpoint`: frames follow. */
+  /** `ask`: only for the welcome, before a join. After any other, frames follow. */
   readonly purpose: string;
   readonly version: string;
   /** The cluster's feature level as the dialer knows it. Version 0.4.0 sends neither level. */

@@ -30,6 +30,8 @@ export interface PeerEvents {
   section(node: number, kind: number, partition: number, body: Buffer): void;
   /** A connection for a checkpoint has come. */
   checkpoint(link: Link): void;
+  /** A gateway has connected; `run` is the run of its node. */
+  forward(link: Link, run: number): void;
   refused(refusal: PeerRefusal, address: Address): void;
 }
 
@@ -38,6 +40,8 @@ export interface Target {
   readonly node: number;
   readonly address: Address;
 }
+
+export type Purpose = "link" | "checkpoint" | "forward";
 
 interface Peer {
   readonly link: Link;
@@ -100,7 +104,7 @@ export class Peers {
   }
 
   /** A connection of its own. Rejects as {@link dial} does. */
-  dial({ node: to, address }: Target, purpose: "link" | "checkpoint"): ReturnType<typeof dial> {
+  dial({ node: to, address }: Target, purpose: Purpose): ReturnType<typeof dial> {
     const { node: from, run, clusterId: cluster, clusterName, roster } = this.#events.welcome();
     const { secret = "" } = this.#credentials;
     const version = helloVersion(this.#events.build, levelOf(roster));
@@ -163,6 +167,7 @@ export class Peers {
     link.say(`OK ${JSON.stringify(this.#events.welcome())}`, purpose === "ask");
     if (purpose === "link") this.#install(from, { link, run, dialer: from });
     else if (purpose === "checkpoint") this.#events.checkpoint(link);
+    else if (purpose === "forward") this.#events.forward(link, run);
   }
 
   #install(node: number, peer: Peer): void {

@@ -23,6 +23,7 @@ const addingNothing = [
   codes.stopped,
   codes.forget,
   codes.ended,
+  codes.writerLeft,
   codes.digestSaid,
   codes.levelSet,
   codes.recordDelete,

@@ -1,4 +1,4 @@
-/** Notices for the holders on this node. They are not part of the state: other replicas differ. */
+/** Notices for holders. They are not part of the state: each replica passes them to its clients. */
 import type { Notice } from "../protocol/notice.ts";
 import type { Owner } from "./owner.ts";
 
@@ -10,12 +10,12 @@ export interface MachineContext {
 }
 
 export class Notices {
-  /** The run of this node; 0 = no holder is connected to this replica. */
-  run = 0;
+  /** Whether holders may be connected to this replica, directly or through a gateway. */
+  isWanted = false;
   /** Of the operations applied so far. The partition empties it, and a failed group cuts it. */
   readonly pending: { readonly owner: Owner; readonly notice: Notice }[] = [];
 
   add(owner: Owner, notice: Notice): void {
-    if (this.run !== 0 && owner.run === this.run) this.pending.push({ owner, notice });
+    if (this.isWanted) this.pending.push({ owner, notice });
   }
 }

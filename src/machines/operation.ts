@@ -74,11 +74,41 @@ export const operationCodes = {
   sessionRemove: 132,
   sessionSignalOfKind: 133,
   sessionCreateKind: 134,
+  writerLeft: 135,
 } as const;
 
 /** The feature level that an operation needs. The codes from 128 on belong to level 2. */
 export function levelOfCode(code: number): number {
   return code < 128 ? 1 : 2;
+}
+
+export function levelOfOperation({ code, level }: Operation): number {
+  return level ?? levelOfCode(code);
+}
+
+/** Writes a whole group. Returns the feature level that it needs, and whether it only reads. */
+export function writeGroup(
+  writer: OperationWriter,
+  group: OperationGroup,
+  requestId: Buffer | undefined,
+): { level: number; onlyReads: boolean } {
+  let level = 1;
+  let onlyReads = true;
+  writer.beginGroup(group.count, requestId);
+  for (const operation of group.operations()) {
+    const { code } = operation;
+    level = Math.max(level, levelOfOperation(operation));
+    onlyReads &&= code === operationCodes.recordGet || code === operationCodes.recordCheck;
+    writer.write(operation, undefined);
+  }
+  writer.endGroup();
+  return { level, onlyReads };
+}
+
+/** The request id in an operation's bytes. */
+export function requestIdIn(operation: Buffer): Buffer | undefined {
+  const bytes = operation.readUInt8(5);
+  return bytes === 0 ? undefined : operation.subarray(6, 6 + bytes);
 }
 
 /** An operation as a surface has made it of a request: where it goes and how it writes itself. */

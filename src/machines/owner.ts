@@ -45,6 +45,8 @@ export interface Holder {
   heldBy(owner: Owner): number;
   /** How many rows the owners of a node hold. */
   heldOn(node: number): number;
+  /** Nodes whose owners hold rows. */
+  holdingNodes(): number[];
   /** Gives back up to `maxRows` of an owner's rows, lowest numbers first; returns how many. */
   release(owner: Owner, release: Release): number;
   /** As {@link release}, for all owners of a node but those of `run`. */
@@ -107,6 +109,11 @@ export class Holdings {
     let count = 0;
     for (const { all } of this.#nodes.get(node)?.values() ?? []) count += all.size;
     return count;
+  }
+
+  /** The nodes whose owners hold numbers. */
+  get nodes(): number[] {
+    return [...this.#nodes.keys()].filter((node) => this.countOn(node) > 0);
   }
 
   /** The numbers held by a node's runs other than `run`; ascending, at most `maxCount`. */

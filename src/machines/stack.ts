@@ -11,7 +11,7 @@ import { Notices } from "./notices.ts";
 import { Once } from "./once/once.ts";
 import { ReleasedOutcomes } from "./once/released-outcomes.ts";
 import { OperationReader, levelOfCode, operationCodes } from "./operation.ts";
-import { type Holder, type Owner, type Release, noRun, readOwner } from "./owner.ts";
+import { type Holder, type Owner, type Release, detached, noRun, readOwner } from "./owner.ts";
 import {
   type AbortedOutcome,
   type GroupOutcome,
@@ -138,6 +138,12 @@ export class MachineStack {
   /** How many rows the owners of a node hold. */
   heldOn(node: number): number {
     return this.#holders.reduce((sum, holder) => sum + holder.heldOn(node), 0);
+  }
+
+  /** Nodes whose clients hold rows, in ascending order. */
+  holdingNodes(): number[] {
+    const nodes = new Set(this.#holders.flatMap((holder) => holder.holdingNodes()));
+    return [...nodes].filter((node) => node !== detached.node).sort((a, b) => a - b);
   }
 
   /** Gives back the work held by the clients of a dead node, in all its runs. */

@@ -24,7 +24,6 @@ import type { PipelineLoad } from "../partition/gather.ts";
 import { LogClock } from "../partition/log-clock.ts";
 import type { Partition } from "../partition/partition.ts";
 import { RequestIdRoom } from "../partition/request-id-room.ts";
-import { partitionOfSlot } from "../placement/slots.ts";
 import type { Message } from "../raft/vocabulary.ts";
 import type {
   CheckpointReceiver,
@@ -42,6 +41,9 @@ import { openDocuments } from "./node-documents.ts";
 import { type NodeOptions, type OpenedDirectory, openDirectory, ownBuild } from "./node-start.ts";
 import { type ReplicaPlan, type RetiredReplica, memberReplica } from "./replication.ts";
 import { Requests } from "./requests.ts";
+import type { RoutedNode } from "./routing/route-parts.ts";
+import type { Route } from "./routing/route.ts";
+import { Routing } from "./routing/routing.ts";
 import { StoreEngine } from "./store/store-engine.ts";
 import { type TurningNode, Turns } from "./turns.ts";
 
@@ -56,6 +58,8 @@ export class Node {
   readonly run: number;
   /** Does requests, for every surface. */
   readonly requests: Requests;
+  /** The ways of requests to partitions, here or on other nodes. */
+  readonly routing: Routing;
   readonly load: PipelineLoad = { bytes: 0, operations: 0, committed: 0 };
   /** Replicas that are gone from here for good: new ones, under other ids, must replace them. */
   readonly retired: readonly RetiredReplica[];
@@ -100,6 +104,7 @@ export class Node {
       for (const partition of this.partitions) partition.refusal = refusal;
       this.#refuseDocuments();
       this.requests.room.serve();
+      this.routing.hosting.tick();
     });
     this.memory = this.#makeMemoryLimit(clock, options.memory);
     const idRoom = new RequestIdRoom(clock, options.requestIdsBytes);
@@ -128,6 +133,7 @@ export class Node {
       wal,
       disk,
       hasEnded: () => this.#ended,
+      hasSetKinds: (partition) => must(this.routes[partition]).hasBegun,
       logClock,
       shared: {
         clock,
@@ -141,9 +147,8 @@ export class Node {
         watch: this.store?.nodes ?? this.peers,
         idRoom,
         wake,
-        onNotice: (owner, notice) => this.requests.owners.tell(owner, notice),
-        onCutOff: (partition, isDone) =>
-          clock.soon(() => this.requests.owners.cutOff(partition, isDone)),
+        onNotice: (partition, owner, notice) => this.routing.notice(partition, owner, notice),
+        onCutOff: (partition, isDone) => this.#cutOff(partition, isDone),
       },
     });
     this.#turns = new Turns({
@@ -159,12 +164,13 @@ export class Node {
     });
     const replicas = this.#replicas;
     this.#rounds = new CheckpointRounds({ replicas, wal, clock, logger, wake, guest });
-    const { run, identity, load } = this;
+    this.routing = this.#makeRouting(clock, options);
+    const { run, identity, load, routes } = this;
     const pipelineMaxBytes = this.memory.bufferBytes(limits.pipelineMaxBytes, 1 / 64);
     const shared = { clock, random, load, idRoom, identity, run, pipelineMaxBytes };
     const isAlone = (): boolean => !this.#replicated;
     const replicaCount = (): number => this.cluster.replicas;
-    this.requests = new Requests({ ...shared, replicas, isAlone, replicaCount });
+    this.requests = new Requests({ ...shared, replicas, routes, isAlone, replicaCount });
   }
 
   /**
@@ -218,6 +224,21 @@ export class Node {
     return this.#replicas.partitions;
   }
 
+  /** The replicas that are on this node. */
+  get replicas(): Partition[] {
+    return this.partitions.filter(({ isAbsent }) => !isAbsent);
+  }
+
+  /** By partition. */
+  get routes(): readonly Route[] {
+    return this.routing.routes;
+  }
+
+  /** The route to the partition that owns a slot. */
+  routeOf(slot: number): Route {
+    return this.requests.routeOf(slot);
+  }
+
   /** The replicas for membership and transport, by partition; `undefined` where there is none. */
   get groups(): readonly (RaftGroup | undefined)[] {
     return this.#replicas.groups;
@@ -230,8 +251,7 @@ export class Node {
 
   /** The partition that owns a slot. */
   partitionOf(slot: number): Partition {
-    const { partitions } = this.#replicas;
-    return must(partitions[partitionOfSlot(slot, partitions.length)]);
+    return this.routeOf(slot).mustBeLocal();
   }
 
   /** A surface has taken a connection's input: a turn may run within this call. */
@@ -274,7 +294,7 @@ export class Node {
     const endMs = clock.monotonicMs() + graceMs;
     // One wait in any case, for the pops that are in the log already.
     do await delay(clock, limits.finishWorkCheckMs);
-    while (this.#failure === undefined && owners.holdAny && clock.monotonicMs() < endMs);
+    while (this.#failure === undefined && clock.monotonicMs() < endMs && (await owners.holdAny()));
   }
 
   /** Refuses new operations, waits for those in flight, and gives back the work that is held. */
@@ -285,7 +305,8 @@ export class Node {
     for (const partition of this.partitions) partition.waiters.refuseAll(outcome);
     const isIdle = (): boolean => {
       this.requests.owners.giveBackAll();
-      return this.partitions.every(({ idle }) => idle) && this.#documents?.idle !== false;
+      const { routes, hosting } = this.routing;
+      return routes.every(({ idle }) => idle) && hosting.isIdle && this.#documents?.idle !== false;
     };
     // Without a majority nothing is committed any more: `stop` gives it up.
     const endMs = clock.monotonicMs() + (this.#replicated ? limits.peerSilenceMaxMs : Infinity);
@@ -301,6 +322,7 @@ export class Node {
   /** Makes all durable and releases the directory. Undrained operations are answered. */
   async stop(): Promise<void> {
     this.peers.stop();
+    this.routing.stop();
     this.#turns.end();
     for (const partition of this.partitions) partition.stop();
     this.#condition.stop();
@@ -374,6 +396,7 @@ export class Node {
 
   /** Removes a replica's log and state for good. Throws TrubaError BADCHANGE when there is none. */
   removeReplica(partition: number): Promise<void> {
+    if (this.peers.directory.forwards) this.routes[partition]?.useHost();
     return this.#changed(this.#replicas.remove(partition));
   }
 
@@ -389,6 +412,7 @@ export class Node {
     this.store?.fail(error);
     this.#environment.clock.soon(() => this.peers.stop());
     for (const partition of this.partitions) partition.fail();
+    this.routing.stop();
     this.#documents?.fail(error);
     // A state that may be wrong must not become a checkpoint.
     void this.#rounds.stop();
@@ -425,12 +449,39 @@ export class Node {
       },
       expects: (nodes) => this.#condition.setExpectedNodes(nodes),
       addReplica: (partition, seat) => this.addReplica(partition, memberReplica(seat)),
+      hosts: (link, run) => this.routing.hosting.accept(link, run),
       boundClock: (wallMs) => logClock.bound(wallMs),
       heardTime: (logMs) => {
         logClock.reach(logMs);
         for (const partition of this.partitions) partition.heardTime(logMs);
       },
     });
+  }
+
+  #makeRouting(clock: Environment["clock"], options: NodeOptions): Routing {
+    const { run, load, partitions, peers } = this;
+    const node: RoutedNode = {
+      clock,
+      run,
+      load,
+      partitions,
+      node: this.identity.nodeId,
+      directory: peers.directory,
+      kinds: options.kinds,
+      deadAfterMs: options.cluster?.deadAfterMs ?? limits.deadAfterMs,
+      isAlone: () => !this.#replicated,
+      level: () => this.cluster.level,
+      wake: () => this.#turns.schedule.wake(),
+      notice: (owner, notice) => this.requests.owners.tell(owner, notice),
+      cutOff: (partition) => this.#cutOff(partition, false),
+    };
+    return new Routing(node, (host) => peers.dial(host, "forward"));
+  }
+
+  /** See `PartitionParts.onCutOff`. A replica that has moved away has lost only its writer. */
+  #cutOff(partition: number, isDone: boolean): void {
+    if (isDone && this.routes[partition]?.local === undefined) return;
+    this.#environment.clock.soon(() => this.requests.owners.cutOff(partition, isDone));
   }
 
   #makeMemoryLimit(clock: Environment["clock"], options: NodeOptions["memory"]): MemoryLimit {
@@ -480,6 +531,7 @@ export class Node {
     const { membership, expected } = this.identity;
     this.#condition.setExpectedNodes(membership ? membership.roster.expected : expected);
     this.#refuseDocuments();
+    this.routing.tick(0);
     // Before the first turn, and so before the first checkpoint.
     await this.#directory.disk.removeLeftovers();
     this.#turns.begin(this.#replicated && this.store === undefined);
@@ -533,10 +585,12 @@ export class Node {
       isDiskFull: () => node.#condition.diskFull || node.wal.statistics.waits,
       fail: (error) => node.fail(error),
       secondPassed: () => node.memory.tick(),
+      tickPassed: () => node.routing.tick(limits.raftTickMs),
       turnEnded: () => {
         for (const listener of node.#turnEnded) listener();
         node.memory.turnEnded();
         node.requests.room.serve();
+        node.routing.flush();
         node.peers.turnEnded();
         node.#rounds.maybeRun();
       },

@@ -1,9 +1,11 @@
 /** This node's connections as owners of leases and sessions, and the partitions holding these. */
 import { assert, must } from "../base/assert.ts";
+import { limits } from "../base/limits.ts";
 import { type Owner, isDetached, noRun } from "../machines/owner.ts";
+import type { OutcomeSink } from "../partition/answer.ts";
 import { closed, disconnected, restarted, stopped } from "../partition/own-operations.ts";
-import type { Partition } from "../partition/partition.ts";
 import type { Notice } from "../protocol/notice.ts";
+import type { Route } from "./routing/route.ts";
 
 /** An owner's connection. */
 export interface OwnerListener {
@@ -16,22 +18,36 @@ export class Owners {
   /** The node is about to stop, so no holder is at fault when its connection ends. */
   isStopping = false;
   readonly #self: Omit<Owner, "connection">;
-  readonly #partitions: readonly Partition[];
+  readonly #routes: readonly Route[];
   #connections = 0;
   /** Connection → partitions on which it may hold something. */
   readonly #held = new Map<number, Set<number>>();
+  /** Partitions on which any connection of this run may hold something. */
+  readonly #everHeld = new Set<number>();
   /** By connection. */
   readonly #listeners = new Map<number, OwnerListener>();
 
-  /** The items of `partitions` may be replaced. */
-  constructor(self: Omit<Owner, "connection">, partitions: readonly Partition[]) {
+  /** A gateway cannot count what is left, so it goes on while the slices are full. */
+  readonly #givenBack: OutcomeSink = {
+    settle: (partition, outcome) => {
+      const isFull = outcome.kind === "count" && outcome.count >= limits.sweepMaxRows;
+      if (isFull) this.#everHeld.add(partition);
+    },
+  };
+
+  constructor(self: Omit<Owner, "connection">, routes: readonly Route[]) {
     this.#self = self;
-    this.#partitions = partitions;
+    this.#routes = routes;
   }
 
-  /** Whether a connection of this node holds a task or a session. */
-  get holdAny(): boolean {
-    return this.#partitions.some(({ stack }) => stack.heldOn(this.#self.node) > 0);
+  /** Whether a connection of this node holds a task or a session that it could still settle. */
+  async holdAny(): Promise<boolean> {
+    const counts = [...this.#everHeld].map((id) =>
+      must(this.#routes[id])
+        .query("held", this.#self.node, { isLocal: true })
+        .catch(() => 0),
+    );
+    return (await Promise.all(counts)).some((count) => count > 0);
   }
 
   open(listener?: OwnerListener): Owner {
@@ -42,6 +58,7 @@ export class Owners {
 
   mayHold(owner: Owner, partition: number): void {
     if (isDetached(owner)) return;
+    this.#everHeld.add(partition);
     const held = this.#held.get(owner.connection);
     if (held === undefined) this.#held.set(owner.connection, new Set([partition]));
     else held.add(partition);
@@ -50,9 +67,9 @@ export class Owners {
   /** All that the owner holds goes back; it may take more. `isOrderly`: it goes back uncounted. */
   giveBack(owner: Owner, isOrderly = false): void {
     for (const id of this.#held.get(owner.connection) ?? []) {
-      const partition = must(this.#partitions[id]);
-      const isUncounted = (isOrderly || this.isStopping) && partition.level >= 2;
-      partition.propose(isUncounted ? closed(owner) : disconnected(owner));
+      const route = must(this.#routes[id]);
+      const isUncounted = (isOrderly || this.isStopping) && route.level >= 2;
+      route.propose(isUncounted ? closed(owner) : disconnected(owner));
     }
   }
 
@@ -69,11 +86,13 @@ export class Owners {
    */
   giveBackAll(): void {
     const { node } = this.#self;
-    for (const partition of this.#partitions) {
-      if (!partition.idle || !partition.serves || partition.stack.heldOn(node) === 0) continue;
-      const operation = partition.level >= 2 ? stopped(node) : restarted(node, noRun);
-      partition.open().write(operation, undefined);
-      partition.enqueue(undefined, 0);
+    for (const route of this.#routes) {
+      const { id, local } = route;
+      if (!route.idle) continue;
+      if (local ? !local.serves || local.stack.heldOn(node) === 0 : !this.#everHeld.delete(id))
+        continue;
+      route.open().write(route.level >= 2 ? stopped(node) : restarted(node, noRun), undefined);
+      route.enqueue(this.#givenBack, id);
     }
   }
 
@@ -83,10 +102,10 @@ export class Owners {
 
   /** See `PartitionParts.onCutOff`. */
   cutOff(partition: number, isDone: boolean): void {
-    const { stack } = must(this.#partitions[partition]);
+    const stack = must(this.#routes[partition]).local?.stack;
     for (const [connection, listener] of this.#listeners) {
       if (this.#held.get(connection)?.has(partition) !== true) continue;
-      if (isDone || stack.heldBy({ ...this.#self, connection }) > 0) listener.cutOff();
+      if (isDone || stack?.heldBy({ ...this.#self, connection }) !== 0) listener.cutOff();
     }
   }
 }

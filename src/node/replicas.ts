@@ -40,7 +40,7 @@ export class ReplicaDamage extends Error {
 /** The parts that all partitions of a node share. */
 export type SharedParts = Omit<
   PartitionParts,
-  "id" | "log" | "store" | "logClock" | "releasedMaxBytes"
+  "id" | "log" | "store" | "logClock" | "releasedMaxBytes" | "waiters"
 >;
 
 interface ReplicasParts {
@@ -54,6 +54,8 @@ interface ReplicasParts {
   readonly shared: SharedParts;
   readonly logClock: LogClock;
   readonly hasEnded: () => boolean;
+  /** This run of the node has set its kinds in the partition, by whatever way. */
+  readonly hasSetKinds: (partition: number) => boolean;
 }
 
 export class Replicas {
@@ -65,6 +67,8 @@ export class Replicas {
   readonly #parts: ReplicasParts;
   /** Partitions whose replica is coming, going, or getting another state, and when that is over. */
   readonly #changing = new Map<number, Promise<unknown>>();
+  /** Setting the kinds again, when a replica arrives, would reopen those that were closed since. */
+  readonly #withoutKinds = new Set<number>();
   #loading = Promise.resolve();
 
   constructor(parts: ReplicasParts) {
@@ -203,6 +207,7 @@ export class Replicas {
       await this.#durable(() => wal.group(id).reset !== reset);
     }
     if (checkpoint !== undefined) await disk.store(id).adopt(checkpoint);
+    if (this.#parts.hasSetKinds(id)) this.#withoutKinds.add(id);
     plans[id] = plan;
     this.#open(id);
     const partition = this.#make(id);
@@ -267,11 +272,22 @@ export class Replicas {
     const log = this.#logs[id] ?? this.#parts.storeLogs?.[id] ?? new AbsentLog();
     const { logClock } = this;
     const releasedMaxBytes = Math.floor(releasedOutcomesMaxBytes / plans.length);
-    return { ...shared, logClock, id, log, store: disk.store(id), releasedMaxBytes };
+    const kinds = this.#withoutKinds.has(id) ? undefined : shared.kinds;
+    const { waiters } = this.partitions[id] ?? {};
+    return {
+      ...shared,
+      logClock,
+      id,
+      log,
+      store: disk.store(id),
+      releasedMaxBytes,
+      kinds,
+      waiters,
+    };
   }
 
   async #load(partition: Partition): Promise<void> {
-    if (partition.log instanceof AbsentLog) return;
+    if (partition.isAbsent) return;
     try {
       await partition.load();
     } catch (error) {

@@ -16,6 +16,12 @@ export function kindOf(verb: Verb): "write" | "admin" | "take" | "read" {
   return verbs[verb].kind;
 }
 
+export function isRead(
+  asked: AnyRequest,
+): asked is Extract<AnyRequest, { verb: VerbOf<string, "read"> }> {
+  return kindOf(asked.verb) === "read";
+}
+
 /**
  * `tag`: for a session opened without one. Throws TrubaError for a bad request, and for any read
  * but that of one record.

@@ -1,22 +1,30 @@
-/** Answers read requests from the current local state, and finds a request's slot. */
+/**
+ * Answers read requests, and finds a request's slot. A read is planned once, as a generator of
+ * queries; the plan runs on local replicas without a wait, or over the routes.
+ */
 import { must } from "../base/assert.ts";
-import { TrubaError } from "../base/errors.ts";
+import { TrubaError, errorTable } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { detached } from "../machines/owner.ts";
 import { recordKey } from "../machines/records/record-request.ts";
-import { readSchedules, slotOfScheduleRead } from "../machines/schedules/schedule-read.ts";
+import { mergeSchedules, slotOfScheduleRead } from "../machines/schedules/schedule-read.ts";
 import { checkedTag, sessionSlot } from "../machines/sessions/session-id.ts";
-import type { Partition } from "../partition/partition.ts";
 import { partitionOfSlot, slotOf } from "../placement/slots.ts";
-import type {
-  AnyRequest,
-  QueueStats,
-  RequestOf,
-  ResponseOf,
-  SessionInfo,
-  VerbOf,
-} from "../protocol/requests.ts";
-import { isRequestOf, kindOf, operationOf } from "./request-operation.ts";
+import type { AnyRequest, RequestOf, ResponseOf, SessionInfo } from "../protocol/requests.ts";
+import { isRead, isRequestOf, operationOf } from "./request-operation.ts";
+import { type AnswerOf, type InputOf, runQuery } from "./routing/queries.ts";
+import type { QueryOptions, Route } from "./routing/route.ts";
+
+type Name = "request" | "sessions";
+
+/** One query, and the partitions that are to answer it. */
+interface Step {
+  readonly routes: readonly Route[];
+  readonly name: Name;
+  readonly input: InputOf<Name>;
+}
+
+type Plan<Result> = Generator<Step, Result, unknown[]>;
 
 /** The slot that a request touches. Throws TrubaError for a bad request. */
 export function slotOfRequest(asked: AnyRequest): number | "all" {
@@ -29,99 +37,86 @@ export function slotOfRequest(asked: AnyRequest): number | "all" {
   return "queue" in request ? queueSlot(request.queue) : "all";
 }
 
-/** Throws TrubaError if the item is missing or the request is bad. */
-export function readOf(asked: AnyRequest, partitions: readonly Partition[]): object {
-  if (!isRead(asked)) throw new TrubaError("NOTSUPPORTED", `${asked.verb} does not only read`);
-  if (isRequestOf("schedule.", asked)) {
-    const tables = partitions.map(({ stack }) => stack.schedules.table);
-    return readSchedules(asked, tables);
-  }
-  const { verb, request } = asked;
-  if (verb === "record.get") return readRecord(request, partitions);
-  if (verb === "queue.list") return listQueues(request, partitions);
-  if (verb === "session.list") return listSessions(request, partitions);
-  // Without a key it reads rows that every partition has.
-  const slot = slotOfRequest(asked);
-  const { stack } = at(partitions, slot === "all" ? 0 : slot);
-  if (isRequestOf("session.", asked)) return stack.sessions.read(asked.verb, asked.request);
-  return stack.queues.read(asked.verb, asked.request);
-}
-
-function isRead(asked: AnyRequest): asked is Extract<AnyRequest, { verb: VerbOf<string, "read"> }> {
-  return kindOf(asked.verb) === "read";
-}
-
-function queueSlot(queue: string): number {
+export function queueSlot(queue: string): number {
   return slotOf(Buffer.from(queue, "latin1"));
 }
 
-function at(partitions: readonly Partition[], slot: number): Partition {
-  return must(partitions[partitionOfSlot(slot, partitions.length)]);
+/** Reads the local replicas. Throws TrubaError if the item is missing or the request is bad. */
+export function readRequest(asked: AnyRequest, routes: readonly Route[]): object {
+  const plan = planOf(asked, routes);
+  let next = plan.next([]);
+  while (next.done !== true) {
+    const step = next.value;
+    next = plan.next(step.routes.map((route) => runQuery(route.mustBeLocal(), step)));
+  }
+  return next.value;
 }
 
-function readRecord(
-  { key }: RequestOf<"record.get">,
-  partitions: readonly Partition[],
-): ResponseOf<"record.get"> {
-  const parsed = recordKey(key);
-  const { records } = at(partitions, parsed.slot).stack;
-  const address = records.find(parsed.buffer, 0, parsed.bytes);
-  if (address === 0) return { version: 0, value: null };
-  const value = records
-    .buffer(address)
-    .subarray(records.valueStart(address), records.valueEnd(address));
-  return { version: records.version(address), value: Buffer.from(value) };
+/** As {@link readRequest}, wherever the partitions are. One that does not answer fails the read. */
+export async function queryRequest(
+  asked: AnyRequest,
+  routes: readonly Route[],
+  options: QueryOptions,
+): Promise<object> {
+  const plan = planOf(asked, routes);
+  let next = plan.next([]);
+  while (next.done !== true) {
+    const { routes: asking, name, input } = next.value;
+    next = plan.next(await Promise.all(asking.map((route) => route.query(name, input, options))));
+  }
+  return next.value;
 }
 
-/** Each partition gives its first ones; the first of all are the answer. */
-function listQueues(
-  request: RequestOf<"queue.list">,
-  partitions: readonly Partition[],
-): ResponseOf<"queue.list"> {
-  const queues: QueueStats[] = [];
-  for (const { stack } of partitions)
-    queues.push(...stack.queues.read("queue.list", request).queues);
-  queues.sort((a, b) => (a.queue < b.queue ? -1 : 1));
-  return { queues: queues.slice(0, request.count ?? 100) };
+/** Whether a response or an error says that there is no such record, queue, task or session. */
+export function isMiss(result: unknown): boolean {
+  if (result instanceof TrubaError) return errorTable[result.code].status === 404;
+  return typeof result === "object" && result !== null && Reflect.get(result, "value") === null;
+}
+
+function* planOf(asked: AnyRequest, routes: readonly Route[]): Plan<object> {
+  if (asked.verb === "session.list") return yield* listSessions(asked.request, routes);
+  const slot = slotOfRequest(asked);
+  const step = { routes, name: "request", input: asked } as const;
+  if (asked.verb === "queue.list") {
+    const pages = (yield step) as ResponseOf<"queue.list">[];
+    const queues = pages.flatMap((page) => page.queues);
+    queues.sort((a, b) => (a.queue < b.queue ? -1 : 1));
+    return { queues: queues.slice(0, asked.request.count ?? 100) };
+  }
+  if (asked.verb === "schedule.list") {
+    const pages = (yield step) as ResponseOf<"schedule.list">[];
+    const schedules = pages.flatMap((page) => page.schedules);
+    return { schedules: mergeSchedules(asked.request, schedules) };
+  }
+  // Without a key it reads rows that every partition has.
+  const [response] = yield { ...step, routes: [at(routes, slot === "all" ? 0 : slot)] };
+  return response as object;
 }
 
 /** One partition after the other: `after` says where it stopped. */
-function listSessions(
+function* listSessions(
   request: RequestOf<"session.list">,
-  partitions: readonly Partition[],
-): ResponseOf<"session.list"> {
+  routes: readonly Route[],
+): Plan<ResponseOf<"session.list">> {
   const { after, ...filter } = request;
   const count = Math.min(request.count ?? 100, limits.listMaxCount);
-  const first = after === undefined ? 0 : partitionOfSlot(sessionSlot(after), partitions.length);
+  const first = after === undefined ? 0 : at(routes, sessionSlot(after)).id;
+  const only = filter.tag === undefined ? undefined : at(routes, slotOf(checkedTag(filter.tag)));
   const sessions: SessionInfo[] = [];
-  const only =
-    filter.tag === undefined ? undefined : at(partitions, slotOf(checkedTag(filter.tag)));
-  for (const partition of partitions.slice(first)) {
-    if (only !== undefined && partition !== only) continue;
+  let usedBytes = 0;
+  for (const route of routes.slice(first)) {
+    if (only !== undefined && route !== only) continue;
     const left = count - sessions.length;
-    if (left <= 0 && sessions.length > 0) break;
-    const from = partition.id === first && after !== undefined ? { after } : {};
-    sessions.push(
-      ...partition.stack.sessions.read("session.list", { ...filter, ...from, count: left })
-        .sessions,
-    );
+    if ((left <= 0 && sessions.length > 0) || usedBytes > limits.takeMaxBytes) break;
+    const from = route.id === first && after !== undefined ? { after } : {};
+    const input = { request: { ...filter, ...from, count: left }, usedBytes };
+    const [page] = (yield { routes: [route], name: "sessions", input }) as [AnswerOf<"sessions">];
+    sessions.push(...page.sessions);
+    ({ usedBytes } = page);
   }
-  return { sessions: request.steps === true ? withRecords(sessions, partitions) : sessions };
+  return { sessions };
 }
 
-/** The first sessions whose records fit one answer; at least one. */
-function withRecords(
-  listed: readonly SessionInfo[],
-  partitions: readonly Partition[],
-): SessionInfo[] {
-  const recordOverheadBytes = 16;
-  const sessions: SessionInfo[] = [];
-  let total = 0;
-  for (const { session, bytes, recordsCount } of listed) {
-    total += bytes + recordsCount * recordOverheadBytes;
-    if (total > limits.takeMaxBytes && sessions.length > 0) break;
-    const { stack } = at(partitions, sessionSlot(session));
-    sessions.push(stack.sessions.read("session.get", { session }));
-  }
-  return sessions;
+function at(routes: readonly Route[], slot: number): Route {
+  return must(routes[partitionOfSlot(slot, routes.length)]);
 }

@@ -5,12 +5,11 @@
  */
 import { offAbort, onAbort } from "../base/abort.ts";
 import { must } from "../base/assert.ts";
-import { checksum } from "../base/checksum.ts";
 import type { Clock } from "../base/clock.ts";
-import { TrubaError, errorTable } from "../base/errors.ts";
+import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { type Random, randomHex } from "../base/random.ts";
-import { badRequestId, plainRequestId } from "../machines/once/request-id.ts";
+import { plainRequestId } from "../machines/once/request-id.ts";
 import type { Operation } from "../machines/operation.ts";
 import type { Outcome } from "../machines/outcome.ts";
 import type { Owner } from "../machines/owner.ts";
@@ -19,14 +18,16 @@ import type { LogClock } from "../partition/log-clock.ts";
 import type { PipelineLoad } from "../partition/gather.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { RequestIdRoom } from "../partition/request-id-room.ts";
+import type { WorkSource } from "../partition/work-view.ts";
 import { partitionOfSlot, slotOf } from "../placement/slots.ts";
-import { tagOfKey, tagOfRecordKey } from "../placement/tags.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
 import { Everywhere } from "./everywhere.ts";
 import { kindOf, operationOf, responseOf } from "./request-operation.ts";
-import { readOf, slotOfRequest } from "./request-read.ts";
+import { isMiss, queryRequest, readRequest, slotOfRequest } from "./request-read.ts";
+import { requestIdOf, tagOfId, tagOfRequest } from "./request-tags.ts";
 import { type OwnerListener, Owners } from "./owners.ts";
 import { Room } from "./room.ts";
+import type { Route } from "./routing/route.ts";
 import { Sweep } from "./sweep.ts";
 import { Takes } from "./takes.ts";
 import { Watches } from "./watches.ts";
@@ -45,6 +46,7 @@ export interface RequestContext {
 export interface RequestedNode {
   /** Partitions by number; objects may be replaced, so they are asked for each time. */
   readonly replicas: { readonly partitions: readonly Partition[]; readonly logClock: LogClock };
+  readonly routes: readonly Route[];
   readonly clock: Clock;
   readonly random: Random;
   readonly identity: { readonly nodeId: number };
@@ -69,16 +71,13 @@ export class Requests {
 
   constructor(node: RequestedNode) {
     this.#node = node;
-    this.owners = new Owners(
-      { node: node.identity.nodeId, run: node.run },
-      node.replicas.partitions,
-    );
+    this.owners = new Owners({ node: node.identity.nodeId, run: node.run }, node.routes);
     const refuses = (): boolean => node.replicas.partitions[0]?.admitsOwn === false;
     this.room = new Room(node.load, refuses, node.pipelineMaxBytes);
-    this.watches = new Watches(node.clock, () => node.replicas.partitions);
+    this.watches = new Watches(node.clock, (slot) => this.routeOf(slot));
     this.takes = new Takes({
       clock: node.clock,
-      partitions: () => node.replicas.partitions,
+      routes: node.routes,
       submit: (operation, sink, tag) => this.#submit(operation, sink, tag, undefined),
       holds: (owner, partition) => this.owners.mayHold(owner, partition),
     });
@@ -90,7 +89,7 @@ export class Requests {
 
   /** The feature level that every partition has applied here. */
   get level(): number {
-    return Math.min(...this.#node.replicas.partitions.map(({ level }) => level));
+    return Math.min(...this.#node.routes.map(({ level }) => level));
   }
 
   /** Log time: by it leases and expiries are measured, and clients are told it. */
@@ -120,7 +119,7 @@ export class Requests {
 
   /** The owner may hold something on this slot from now on. */
   mayHold(owner: Owner, slot: number): void {
-    this.owners.mayHold(owner, partitionOfSlot(slot, this.#node.replicas.partitions.length));
+    this.owners.mayHold(owner, this.routeOf(slot).id);
   }
 
   /** Does one request. Rejects with TrubaError, or with the signal's reason. */
@@ -141,13 +140,18 @@ export class Requests {
     const { signal } = context;
     signal?.throwIfAborted();
     const isLocal = context.consistency === "local" && !("waitMs" in request);
-    const found = isLocal ? this.find(verb, request) : undefined;
-    if (found !== undefined) return found;
-    await this.barrier(this.slot(verb, request));
     const asked = { verb, request } as AnyRequest;
+    const { routes } = this.#node;
+    if (isLocal)
+      try {
+        const response = await queryRequest(asked, routes, { isLocal, signal });
+        if (!isMiss(response)) return response;
+      } catch (error) {
+        if (!isMiss(error)) throw error;
+      }
     if (asked.verb === "queue.task") return this.watches.task(asked.request, signal);
     if (asked.verb === "queue.events") return this.watches.events(asked.request, signal);
-    return this.read(verb, request);
+    return queryRequest(asked, routes, { signal });
   }
 
   #callWrite(verb: Verb, request: RequestOf<Verb>, context: RequestContext): Promise<object> {
@@ -259,16 +263,13 @@ export class Requests {
     const operation = this.operation(verb, request, context);
     const requestId = requestIdOf(context);
     if (asked.verb === "session.closekind" || asked.verb === "session.createkind") {
-      const everywhere = new Everywhere(this.#node.replicas.partitions.length, sink, tag);
-      for (const partition of this.#node.replicas.partitions)
-        partition.submit(operation, everywhere, 0, requestId);
+      const everywhere = new Everywhere(this.#node.routes.length, sink, tag);
+      for (const route of this.#node.routes) route.submit(operation, everywhere, 0, requestId);
       return undefined;
     }
     if (asked.verb === "queue.purge" || asked.verb === "queue.revive") {
-      const partition = this.#partitionOf(operation.slot);
-      const submit = (next: Operation, to: OutcomeSink, id: Buffer | undefined): void =>
-        this.#submit(next, to, 0, id);
-      new Sweep({ asked, partition, submit, sink, tag }).begin(operation, requestId);
+      const route = this.routeOf(operation.slot);
+      new Sweep({ asked, route, sink, tag }).begin(operation, requestId);
       return undefined;
     }
     if (asked.verb === "session.new" && asked.request.detached !== true)
@@ -291,31 +292,43 @@ export class Requests {
     return responseOf(verb, outcome);
   }
 
+  /** Whether {@link barrier}, {@link read} and {@link find} may be used now for this scope. */
+  isLocal(slot: number | "all"): boolean {
+    if (slot !== "all") return this.routeOf(slot).local !== undefined;
+    return this.#node.routes.every(({ local }) => local !== undefined);
+  }
+
   /**
    * Resolves when the local state has every write acknowledged before the call; `undefined`: it has
    * already. Rejects with TrubaError NOTLEADER, NOQUORUM or STOPPED.
    */
   barrier(slot: number | "all"): Promise<void> | undefined {
     if (this.isAlone) return undefined;
-    if (slot !== "all") return this.#partitionOf(slot).barrier();
-    const barriers = this.#node.replicas.partitions.map((partition) => partition.barrier());
-    return Promise.all(barriers).then(() => {});
+    if (slot !== "all") return this.routeOf(slot).barrier();
+    return Promise.all(this.#node.routes.map((route) => route.barrier())).then(() => {});
   }
 
   /** Reads the state as it is here now. Throws TrubaError. */
   read(verb: Verb, request: RequestOf<Verb>): object {
-    return readOf({ verb, request } as AnyRequest, this.#node.replicas.partitions);
+    return readRequest({ verb, request } as AnyRequest, this.#node.routes);
   }
 
   /** As {@link read}, but `undefined` if this replica lacks the record, queue, task or session. */
   find(verb: Verb, request: RequestOf<Verb>): object | undefined {
     try {
       const response = this.read(verb, request);
-      return "value" in response && response.value === null ? undefined : response;
+      return isMiss(response) ? undefined : response;
     } catch (error) {
-      if (error instanceof TrubaError && errorTable[error.code].status === 404) return undefined;
+      if (isMiss(error)) return undefined;
       throw error;
     }
+  }
+
+  /** Rejects with TrubaError NOQUEUE or NOKIND if the source of a subscription is missing. */
+  checkSubscription(source: WorkSource): Promise<void> {
+    const slot = "queue" in source ? this.slot("queue.pop", source) : "all";
+    const routes = slot === "all" ? this.#node.routes : [this.routeOf(slot)];
+    return Promise.all(routes.map((route) => route.query("source", source))).then(() => {});
   }
 
   /** The slot that a request touches. Throws TrubaError for a bad request. */
@@ -329,7 +342,7 @@ export class Requests {
     tag: number,
     requestId: Buffer | undefined,
   ): void {
-    this.#partitionOf(operation.slot).submit(operation, sink, tag, requestId);
+    this.routeOf(operation.slot).submit(operation, sink, tag, requestId);
   }
 
   #groupOperation(
@@ -351,9 +364,9 @@ export class Requests {
     return this.operation(asked.verb, asked.request, context);
   }
 
-  #onePartition(operations: readonly Operation[]): Partition {
-    const partition = this.#partitionOf(must(operations[0]).slot);
-    const other = operations.findIndex(({ slot }) => this.#partitionOf(slot) !== partition);
+  #onePartition(operations: readonly Operation[]): Route {
+    const partition = this.routeOf(must(operations[0]).slot);
+    const other = operations.findIndex(({ slot }) => this.routeOf(slot) !== partition);
     if (other < 0) return partition;
     throw new TrubaError(
       "CROSSSLOT",
@@ -361,9 +374,9 @@ export class Requests {
     );
   }
 
-  #partitionOf(slot: number): Partition {
-    const partitions = this.#node.replicas.partitions;
-    return must(partitions[partitionOfSlot(slot, partitions.length)]);
+  routeOf(slot: number): Route {
+    const { routes } = this.#node;
+    return must(routes[partitionOfSlot(slot, routes.length)]);
   }
 
   /** Of a session without one: from the request id, so that a repeat goes to the same partition. */
@@ -373,26 +386,9 @@ export class Requests {
     // Version 0.3.0 took it as it was spelled.
     const released = plain === requestId ? undefined : tagOfId(requestId);
     if (released === undefined) return tagOfId(plain);
-    const { releasedOnce } = this.#partitionOf(slotOf(Buffer.from(released, "latin1"))).stack;
-    return releasedOnce.has(requestId) ? released : tagOfId(plain);
+    const { local } = this.routeOf(slotOf(Buffer.from(released, "latin1")));
+    return local?.serves === true && local.stack.releasedOnce.has(requestId)
+      ? released
+      : tagOfId(plain);
   }
-}
-
-function tagOfId(requestId: string): string {
-  return checksum(Buffer.from(requestId, "utf8")).toString(16).padStart(8, "0");
-}
-
-function requestIdOf({ requestId }: RequestContext): Buffer | undefined {
-  if (requestId === undefined) return undefined;
-  const bytes = Buffer.from(requestId, "utf8");
-  const bad = badRequestId(bytes);
-  if (bad !== undefined) throw new TrubaError("BADVALUE", bad);
-  return bytes;
-}
-
-/** The tag that a request's key has, or a tag of the same slot. */
-function tagOfRequest({ request }: AnyRequest): string | undefined {
-  if ("queue" in request) return tagOfKey(request.queue);
-  if ("session" in request) return tagOfKey(request.session);
-  return "key" in request ? tagOfRecordKey(request.key) : undefined;
 }

@@ -11,14 +11,13 @@ import type { Operation } from "../machines/operation.ts";
 import { type Outcome, errorOutcome } from "../machines/outcome.ts";
 import { purgeOperation, reviveOperation } from "../machines/queues/queue-operation.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
-import type { Partition } from "../partition/partition.ts";
 import { limits } from "../base/limits.ts";
 import type { AnyRequest } from "../protocol/requests.ts";
+import type { Route } from "./routing/route.ts";
 
 interface SweepParts {
   readonly asked: Extract<AnyRequest, { verb: "queue.purge" | "queue.revive" }>;
-  readonly partition: Partition;
-  submit(operation: Operation, sink: OutcomeSink, requestId: Buffer | undefined): void;
+  readonly route: Route;
   readonly sink: OutcomeSink;
   readonly tag: number;
 }
@@ -41,7 +40,7 @@ export class Sweep implements OutcomeSink {
   }
 
   settle(_tag: number, outcome: Outcome): void {
-    const { sink, tag, partition, asked } = this.#parts;
+    const { sink, tag, route, asked } = this.#parts;
     if (outcome.kind !== "count") {
       sink.settle(tag, this.#upTo === 0 ? outcome : this.#interrupted(outcome));
       return;
@@ -51,7 +50,8 @@ export class Sweep implements OutcomeSink {
       sink.settle(tag, { kind: "count", count: this.#count });
       return;
     }
-    if (this.#upTo === 0) this.#upTo = outcome.number ?? partition.number;
+    // A host adds the number to its answer.
+    if (this.#upTo === 0) this.#upTo = outcome.number ?? route.number;
     const next =
       asked.verb === "queue.purge"
         ? purgeOperation(asked.request, this.#upTo)
@@ -76,7 +76,7 @@ export class Sweep implements OutcomeSink {
    * Seals the entry after the operation, so that many sweeps do not form one long piece of work.
    */
   #submit(operation: Operation, requestId: Buffer | undefined): void {
-    this.#parts.submit(operation, this, requestId);
-    this.#parts.partition.seal();
+    this.#parts.route.submit(operation, this, 0, requestId);
+    this.#parts.route.seal();
   }
 }

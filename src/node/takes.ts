@@ -9,12 +9,11 @@ import { type Outcome, errorOf } from "../machines/outcome.ts";
 import { type Owner, detached } from "../machines/owner.ts";
 import { popOperation } from "../machines/queues/queue-operation.ts";
 import { giveBackOperation } from "../machines/sessions/session-operation.ts";
-import { AbsentLog } from "../partition/absent-log.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
-import type { Partition } from "../partition/partition.ts";
 import { partitionOfSlot } from "../placement/slots.ts";
 import type { DeliveredSession, DeliveredTask, RequestOf } from "../protocol/requests.ts";
 import { operationOf } from "./request-operation.ts";
+import type { Route } from "./routing/route.ts";
 import { CreditWaiter, WaitingTake, type WaitingParts } from "./waiting.ts";
 
 /** Receives a subscription's items. */
@@ -32,7 +31,7 @@ export interface TakeSubscription {
 
 interface TakesParts {
   readonly clock: Clock;
-  readonly partitions: () => readonly Partition[];
+  readonly routes: readonly Route[];
   submit(operation: Operation, sink: OutcomeSink, tag: number): void;
   /** The owner may hold something of the partition from now on. */
   holds(owner: Owner, partition: number): void;
@@ -51,14 +50,14 @@ export class Takes {
   /** Pops and takes that wait, on all partitions; one of sessions counts on each. */
   get waiting(): number {
     let count = 0;
-    for (const { waiters } of this.#parts.partitions()) count += waiters.count;
+    for (const { waiters } of this.#parts.routes) count += waiters.count;
     return count;
   }
 
   /** The node is about to stop. Subscriptions stay open, since their end would end their leases. */
   pause(): void {
     this.#isPaused = true;
-    for (const { waiters } of this.#parts.partitions()) waiters.isPaused = true;
+    for (const { waiters } of this.#parts.routes) waiters.isPaused = true;
   }
 
   /** Returns how to give up waiting. Throws TrubaError for a bad request. */
@@ -68,24 +67,19 @@ export class Takes {
     sink: OutcomeSink,
     tag: number,
   ): (() => void) | undefined {
-    const { partition, operation, asked } = this.#queue(request, owner);
+    const { route, operation, asked } = this.#queue(request, owner);
     this.#mustNotBePaused();
     const waitMs = checkedWait(request.waitMs);
-    this.#parts.holds(owner, partition.id);
+    this.#parts.holds(owner, route.id);
     // A missing queue is an error, which the log decides; `default` is made by its first push.
     const { queue } = request;
-    if (waitMs === 0 || (queue !== "default" && !partition.stack.queues.has(queue))) {
+    if (waitMs === 0 || isMissing(route, queue)) {
       this.#parts.submit(asked, sink, tag);
       return undefined;
     }
     return this.#wait(
-      {
-        partitions: [partition],
-        source: { queue },
-        operation,
-        giveBack: this.#nack(queue),
-      },
-      { count: request.count ?? 1, waitMs, none: { kind: "tasks", tasks: [] } },
+      { routes: [route], source: { queue }, operation, giveBack: this.#nack(queue) },
+      { count: request.count ?? 1, waitMs },
       { sink, tag },
     );
   }
@@ -103,7 +97,6 @@ export class Takes {
       {
         count: request.count ?? 1,
         waitMs: checkedWait(request.waitMs),
-        none: { kind: "sessions", sessions: [] },
       },
       { sink, tag },
     );
@@ -125,17 +118,15 @@ export class Takes {
   ): TakeSubscription {
     const { queue, leaseMs } = request;
     const pop = leaseMs === undefined ? { queue } : { queue, leaseMs };
-    const { partition, operation } = this.#queue(pop, owner);
-    if (!partition.stack.queues.has(queue) && queue !== "default")
+    const { route, operation } = this.#queue(pop, owner);
+    if (isMissing(route, queue))
       throw new TrubaError("NOQUEUE", `there is no queue ${JSON.stringify(queue)}`);
-    this.#parts.holds(owner, partition.id);
-    // The partition's object may be replaced while the subscription lasts.
-    const present = (): Partition => must(this.#parts.partitions()[partition.id]);
+    this.#parts.holds(owner, route.id);
     const parts: WaitingParts = {
-      partitions: [partition],
+      routes: [route],
       source: { queue },
-      operation: (count, startable) => operation(count, present().level < 2 ? count : startable),
-      mayPrefetch: () => present().level < 2 || present().stack.queues.mayPrefetchNext(queue),
+      operation: (count, startable) => operation(count, route.level < 2 ? count : startable),
+      mayPrefetch: () => route.level < 2 || route.waiters.work.mayPrefetchNext(queue),
       giveBack: this.#nack(queue),
     };
     return this.#subscribe(parts, request, {
@@ -153,8 +144,7 @@ export class Takes {
     sink: ItemsSink<DeliveredSession>,
   ): TakeSubscription {
     // A subscription would leave out for good a replica that is still loading.
-    for (const partition of this.#parts.partitions())
-      if (!(partition.log instanceof AbsentLog)) partition.mustTake();
+    for (const { local } of this.#parts.routes) if (local?.isAbsent === false) local.mustTake();
     return this.#subscribe(this.#sessions({ kinds: request.kinds }, owner), request, {
       items: (outcome) => {
         if (outcome.kind === "sessions") sink.items(outcome.sessions);
@@ -167,32 +157,31 @@ export class Takes {
   #queue(
     request: RequestOf<"queue.pop">,
     owner: Owner,
-  ): { partition: Partition; operation: WaitingParts["operation"]; asked: Operation } {
+  ): { route: Route; operation: WaitingParts["operation"]; asked: Operation } {
     const operation = (count: number, startable: number): Operation =>
       popOperation({ ...request, count }, owner, startable);
     const asked = operationOf({ verb: "queue.pop", request }, { owner, tag: "" });
-    const partitions = this.#parts.partitions();
-    const partition = partitions[partitionOfSlot(asked.slot, partitions.length)] as Partition;
-    return { partition, operation, asked };
+    const { routes } = this.#parts;
+    return { route: must(routes[partitionOfSlot(asked.slot, routes.length)]), operation, asked };
   }
 
   #sessions(request: RequestOf<"session.take">, owner: Owner): WaitingParts {
     const operation = (count: number): Operation =>
       operationOf({ verb: "session.take", request: { ...request, count } }, { owner, tag: "" });
     operation(request.count ?? 1);
-    const all = this.#parts.partitions();
-    const partitions = all.filter((partition) => partition.serves);
-    const first = partitions[0] ?? must(all[0]);
-    first.mustTake();
+    const all = this.#parts.routes;
+    const routes = all.filter(({ local }) => local?.serves !== false);
+    (routes[0] ?? must(all[0])).mustTake();
     // An unknown kind is an error, not something to wait for.
-    for (const kind of request.kinds) first.stack.sessions.mustHaveKind(kind);
-    for (const { id } of partitions) this.#parts.holds(owner, id);
-    return { partitions, source: { kinds: request.kinds }, operation, giveBack: this.giveBack };
+    const stack = routes.find(({ local }) => local !== undefined)?.local?.stack;
+    for (const kind of request.kinds) stack?.sessions.mustHaveKind(kind);
+    for (const { id } of routes) this.#parts.holds(owner, id);
+    return { routes, source: { kinds: request.kinds }, operation, giveBack: this.giveBack };
   }
 
   #wait(
     parts: WaitingParts,
-    wait: { count: number; waitMs: number; none: Outcome },
+    wait: { count: number; waitMs: number },
     answer: { sink: OutcomeSink; tag: number },
   ): () => void {
     this.#mustHaveRoom();
@@ -263,6 +252,11 @@ export class Takes {
     for (const session of outcome.sessions)
       this.#parts.submit(giveBackOperation(session), nobody, 0);
   };
+}
+
+/** Whether the local replica lacks the queue. For a forwarded partition, the first hint tells. */
+function isMissing({ local }: Route, queue: string): boolean {
+  return queue !== "default" && local?.stack.queues.has(queue) === false;
 }
 
 function checkedWait(waitMs = 0): number {

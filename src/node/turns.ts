@@ -27,6 +27,7 @@ export interface TurningNode {
   /** Outcomes have been settled. */
   turnEnded(): void;
   secondPassed(): void;
+  tickPassed(): void;
 }
 
 /**
@@ -230,6 +231,7 @@ export class Turns {
     const timer = this.#clock.after(limits.raftTickMs, () => {
       if (this.#node.hasEnded()) return;
       this.#logs.tick();
+      this.#node.tickPassed();
       if (this.#holdsBatches) this.wake();
       this.#mayHold = false;
       this.#everyTick();

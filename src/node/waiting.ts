@@ -6,14 +6,16 @@
  * Items that arrive after their waiter has left are given back at once.
  */
 import type { Clock, Timer } from "../base/clock.ts";
+import { limits } from "../base/limits.ts";
 import type { Operation } from "../machines/operation.ts";
-import type { ErrorOutcome, Outcome } from "../machines/outcome.ts";
-import type { Partition } from "../partition/partition.ts";
-import type { WorkSource, Waiter } from "../partition/waiters.ts";
+import { type ErrorOutcome, type Outcome, errorOutcome } from "../machines/outcome.ts";
+import { type Waiter, nothingOf } from "../partition/waiters.ts";
+import type { WorkSource } from "../partition/work-view.ts";
+import type { Route } from "./routing/route.ts";
 
 /** Where a waiter waits, and the operations made on its behalf. */
 export interface WaitingParts {
-  readonly partitions: readonly Partition[];
+  readonly routes: readonly Route[];
   readonly source: WorkSource;
   /** The pop or take of so many, of which the consumer can start `startable` at once. */
   operation(count: number, startable: number): Operation;
@@ -30,11 +32,11 @@ export function itemsCount(outcome: Outcome): number {
 }
 
 /** The partition with the oldest due session first: in a fixed order, a backlog starves others. */
-function oldestFirst({ partitions, source }: WaitingParts): readonly Partition[] {
-  if (!("kinds" in source)) return partitions;
-  const dueMs = ({ waiters }: Partition): number =>
-    Math.min(waiters.nextStored(source.kinds), Number.MAX_SAFE_INTEGER);
-  return partitions.toSorted((a, b) => dueMs(a) - dueMs(b));
+function oldestFirst({ routes, source }: WaitingParts): readonly Route[] {
+  if (!("kinds" in source)) return routes;
+  const dueMs = ({ waiters }: Route): number =>
+    Math.min(waiters.work.nextStored(source.kinds), Number.MAX_SAFE_INTEGER);
+  return routes.toSorted((a, b) => dueMs(a) - dueMs(b));
 }
 
 function enterLines(parts: WaitingParts, waiter: Waiter): void {
@@ -43,21 +45,25 @@ function enterLines(parts: WaitingParts, waiter: Waiter): void {
 
 /** The waiter wants more than it did. A partition sets no alarm for a waiter that wants nothing. */
 function noteQueues(parts: WaitingParts): void {
-  for (const { waiters } of parts.partitions) waiters.note(parts.source);
+  for (const { waiters } of parts.routes) waiters.note(parts.source);
 }
 
 function leaveLines(parts: WaitingParts, waiter: Waiter): void {
-  for (const { waiters } of parts.partitions) waiters.leave(parts.source, waiter);
+  for (const { waiters } of parts.routes) waiters.leave(parts.source, waiter);
 }
 
-/** Waits for the first available items, up to `count`. After `waitMs` the answer is empty. */
+/**
+ * Waits for the first available items, up to `count`. After `waitMs` the answer is empty, but only
+ * once every partition has been looked at: a forwarded one may not have sent its first hint yet.
+ */
 export class WaitingTake implements Waiter {
   readonly #parts: WaitingParts;
   readonly #count: number;
   readonly #answer: (outcome: Outcome) => void;
-  readonly #none: Outcome;
   #timer: Timer | undefined;
   #asked = false;
+  /** The wait has timed out, and goes on for a partition whose work is unknown. */
+  #isOverdue = false;
   /** The wait has timed out; a pending request still counts. */
   #late = false;
   #over = false;
@@ -69,17 +75,17 @@ export class WaitingTake implements Waiter {
       clock: Clock;
       count: number;
       waitMs: number;
-      none: Outcome;
       answer: (outcome: Outcome) => void;
     },
   ) {
     this.#parts = parts;
     this.#count = wait.count;
     this.#answer = wait.answer;
-    this.#none = wait.none;
     this.#timer = wait.clock.after(wait.waitMs, () => {
-      this.#late = true;
-      if (!this.#asked) this.#finish(this.#none);
+      this.#isOverdue = true;
+      this.informed();
+      if (this.#late) return;
+      this.#timer = wait.clock.after(limits.hostlessMaxMs, () => this.#timeOut());
     });
     try {
       enterLines(parts, this);
@@ -125,6 +131,24 @@ export class WaitingTake implements Waiter {
   refused(outcome: ErrorOutcome): void {
     // A pending request gets its own outcome.
     if (!this.#over && !this.#asked) this.#finish(outcome);
+  }
+
+  informed(): void {
+    if (this.#isOverdue && this.#unknown === undefined) this.#timeOut();
+  }
+
+  get #unknown(): Route | undefined {
+    const { routes, source } = this.#parts;
+    return routes.find(({ waiters }) => waiters.isForwarded && !waiters.isInformed(source));
+  }
+
+  #timeOut(): void {
+    this.#late = true;
+    if (this.#asked || this.#over) return;
+    const unknown = this.#unknown;
+    if (unknown === undefined) return this.#finish(nothingOf(this.#parts.source));
+    const text = `partition ${unknown.id} may have work, but no majority of its replicas answers`;
+    this.#finish(errorOutcome("NOQUORUM", text, limits.notLeaderRetryAfterMs));
   }
 
   #finish(outcome: Outcome): void {

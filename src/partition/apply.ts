@@ -112,10 +112,10 @@ export class Apply {
 
   #operation(reader: OperationReader, header: BatchHeader): Outcome {
     const { code } = reader;
+    if (code === operationCodes.ended || code === operationCodes.writerLeft)
+      return this.#end(reader);
     if (code !== operationCodes.digest && code !== operationCodes.digestSaid)
-      return code === operationCodes.ended
-        ? this.#end(reader)
-        : this.#stack.apply(reader, this.#moment, header.format === 1);
+      return this.#stack.apply(reader, this.#moment, header.format === 1);
     const number = ++this.#moment.number;
     const { node, replicas } = this.#writerOf(header);
     if (code === operationCodes.digestSaid) this.#digest.applySaid(reader, { node, replicas });
@@ -133,6 +133,7 @@ export class Apply {
     this.#moment.number++;
     const node = reader.f64();
     const hasEnded = this.#writers.end({ node, number: reader.f64(), sequence: reader.f64() });
-    return hasEnded ? this.#stack.releaseNode(node, this.#moment) : { kind: "count", count: 0 };
+    const isDead = hasEnded && reader.code === operationCodes.ended;
+    return isDead ? this.#stack.releaseNode(node, this.#moment) : { kind: "count", count: 0 };
   }
 }

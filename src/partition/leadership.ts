@@ -64,9 +64,9 @@ export class Leadership implements OutcomeSink {
   }
 
   /** Called every second. Returns the nodes that are to be taken for dead. */
-  look(living: Iterable<Writer>): Silent[] {
+  look(living: readonly Silent[]): Silent[] {
     this.#wall.look();
-    return this.#parts.silence?.look(living) ?? [];
+    return this.#parts.silence?.look(living, this.#parts.stack.holdingNodes()) ?? [];
   }
 
   /** Proposes nothing any more. */

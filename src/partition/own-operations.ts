@@ -17,10 +17,12 @@ export interface OwnOperation {
   readonly code: number;
   /** How many rows it will change, as far as is known now; without it, few. */
   readonly rows?: (stack: MachineStack) => number;
-  encode(writer: OperationWriter): void;
+  readonly encode: (writer: OperationWriter) => void;
 }
 
 export class OwnOperations implements OutcomeSink {
+  /** An operation has got an error since this was last cleared. */
+  hasFailed = false;
   #waiting: OwnOperation[] = [];
   readonly #proposed = new Map<number, OwnOperation>();
   #nextTag = 1;
@@ -31,6 +33,10 @@ export class OwnOperations implements OutcomeSink {
   /** Whether all that has to be done first is done. */
   get begun(): boolean {
     return this.#first.size === 0;
+  }
+
+  get isPending(): boolean {
+    return this.#waiting.length > 0 || this.#proposed.size > 0;
   }
 
   add(operation: OwnOperation): void {
@@ -46,8 +52,11 @@ export class OwnOperations implements OutcomeSink {
     this.#first = new Set(operations);
   }
 
-  /** Proposes all queued operations. Each entry changes about as many rows as one operation may. */
-  propose(partition: Proposing, stack: MachineStack): void {
+  /**
+   * Proposes all queued operations. Each entry changes about as many rows as one operation may;
+   * without a local `stack`, that cannot be judged.
+   */
+  propose(partition: Proposing, stack?: MachineStack): void {
     if (this.#waiting.length === 0) return;
     let rows = 0;
     for (const operation of this.#waiting.splice(0)) {
@@ -55,7 +64,7 @@ export class OwnOperations implements OutcomeSink {
       this.#proposed.set(tag, operation);
       partition.open().write(operation, undefined);
       partition.enqueue(this, tag);
-      rows += Math.min(operation.rows?.(stack) ?? 0, limits.sweepMaxRows);
+      rows += Math.min((stack && operation.rows?.(stack)) ?? 0, limits.sweepMaxRows);
       if (rows < limits.sweepMaxRows) continue;
       partition.seal();
       rows = 0;
@@ -68,6 +77,7 @@ export class OwnOperations implements OutcomeSink {
     this.#proposed.delete(tag);
     const isDone =
       outcome.kind === "count" ? outcome.count < limits.sweepMaxRows : outcome.kind !== "error";
+    this.hasFailed ||= outcome.kind === "error";
     if (isDone) this.#first.delete(operation);
     else this.#waiting.push(operation);
   }
@@ -118,6 +128,14 @@ export function ended({ node, number, sequence }: Silent): OwnOperation {
       writer.f64(sequence);
     },
   };
+}
+
+/**
+ * The replica of a running node has moved away. Its writer ends, and its clients keep their work.
+ * Feature level 2. Body: as in {@link ended}.
+ */
+export function writerLeft(writer: Silent): OwnOperation {
+  return { code: operationCodes.writerLeft, encode: ended(writer).encode };
 }
 
 /** This replica's digest in a dispute. Body: f64 number of the operation, f64 digest. */

@@ -26,8 +26,9 @@ import {
   type Operation,
   type OperationGroup,
   type OperationWriter,
-  levelOfCode,
-  operationCodes,
+  levelOfOperation,
+  requestIdIn,
+  writeGroup,
 } from "../machines/operation.ts";
 import { type ErrorOutcome, type Outcome, errorOf, errorOutcome } from "../machines/outcome.ts";
 import type { KindSettings } from "../machines/sessions/kinds.ts";
@@ -55,8 +56,9 @@ import {
   digestSaid,
   ended,
   restarted,
+  writerLeft,
 } from "./own-operations.ts";
-import type { Proposing, WriteRefusal } from "./proposing.ts";
+import type { EncodedOperation, Proposing, WriteRefusal } from "./proposing.ts";
 import type { RequestIdRoom } from "./request-id-room.ts";
 import { type NodeWatch, Silence } from "./silence.ts";
 import { Waiters } from "./waiters.ts";
@@ -86,8 +88,10 @@ export interface PartitionParts {
   readonly targetLevel?: () => number;
   /** This node is declared dead (`isDone`), or soon will be: clients lose leases and sessions. */
   readonly onCutOff?: (partition: number, isDone: boolean) => void;
-  /** News for a holder on this node, told after the answers of the same entry. */
-  readonly onNotice?: (owner: Owner, notice: Notice) => void;
+  /** News for a holder on any node, told after the answers of the same entry. */
+  readonly onNotice?: (partition: number, owner: Owner, notice: Notice) => void;
+  /** Those of an earlier replica of the partition on this node, or of its absence. */
+  readonly waiters?: Waiters | undefined;
   /** Asks for a turn of the node: something was gathered. */
   readonly wake: () => void;
 }
@@ -108,6 +112,8 @@ export class Partition implements Proposing {
   readonly id: number;
   readonly log: SharedLog;
   readonly state: State;
+  /** This node has no replica of the partition. */
+  readonly isAbsent: boolean;
   readonly stack: MachineStack;
   readonly checkpointer: Checkpointer;
   /** Pops, takes and subscriptions that wait here. */
@@ -118,8 +124,6 @@ export class Partition implements Proposing {
   hasNews = true;
   #refusal: WriteRefusal | undefined;
   readonly #parts: PartitionParts;
-  /** This node has no replica of the partition. */
-  readonly #isAbsent: boolean;
   readonly #moment: Moment = { timestamp: 0, position: 0, number: 0, seed: 0 };
   readonly #writers = new Writers();
   /** {@link Writers.changes}, as far as this has looked. */
@@ -162,10 +166,10 @@ export class Partition implements Proposing {
     this.id = parts.id;
     this.log = parts.log;
     this.#parts = parts;
-    this.#isAbsent = parts.log instanceof AbsentLog;
+    this.isAbsent = parts.log instanceof AbsentLog;
     this.state = new State(parts.random.u32());
     this.stack = new MachineStack(this.state, this.#moment, parts);
-    this.stack.notices.run = parts.run;
+    this.stack.notices.isWanted = true;
     const { clock, logClock, log } = parts;
     const followed = new LogTime(clock);
     this.#followed = followed;
@@ -180,16 +184,15 @@ export class Partition implements Proposing {
       this.#outbox = new Outbox(parts);
       this.#barriers = new Barriers();
       this.#own = new OwnOperations();
-      this.waiters = new Waiters(clock, this, this.stack);
     } else {
       this.#gather = before.#gather;
       this.#outbox = before.#outbox;
       this.#barriers = before.#barriers;
       this.#own = before.#own;
       this.#hasBegun = before.#hasBegun;
-      this.waiters = before.waiters;
-      this.waiters.standAt(this, this.stack);
     }
+    this.waiters = before?.waiters ?? parts.waiters ?? new Waiters(clock, this, this.stack);
+    this.waiters.standAt(this, this.stack);
     this.#digest = new DigestCheck(parts.node, (own, text) => {
       parts.logger.error({ partition: parts.id }, `copies differ: ${text}`);
       this.propose(digestSaid(own));
@@ -365,7 +368,7 @@ export class Partition implements Proposing {
    */
   async barrier(): Promise<void> {
     if (this.#stopped) throw errorOf(stopped);
-    if (this.#isAbsent) throw errorOf(this.#noReplica());
+    if (this.isAbsent) throw errorOf(this.#noReplica());
     await this.#barriers.wait(await this.log.barrier());
   }
 
@@ -378,12 +381,18 @@ export class Partition implements Proposing {
   /** The entry point for every surface: the outcome goes to `sink`, a refusal at once. */
   submit(operation: Operation, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
     const growth = this.#refusal === undefined ? growths.data : growthOfOperation(operation);
-    const refusal = this.admit(growth, requestId) ?? this.#whyUnsupported(operation);
-    if (refusal !== undefined) {
-      sink.settle(tag, refusal);
-      return;
-    }
+    const refusal =
+      this.admit(growth, requestId) ?? this.#whyUnsupported(levelOfOperation(operation));
+    if (refusal !== undefined) return sink.settle(tag, refusal);
     this.open().write(operation, requestId);
+    this.enqueue(sink, tag);
+  }
+
+  /** As {@link submit}, for a forwarded operation or group. */
+  submitEncoded({ bytes, growth, level }: EncodedOperation, sink: OutcomeSink, tag: number): void {
+    const refusal = this.admit(growth, requestIdIn(bytes)) ?? this.#whyUnsupported(level);
+    if (refusal !== undefined) return sink.settle(tag, refusal);
+    this.open().bytesOf(bytes);
     this.enqueue(sink, tag);
   }
 
@@ -401,20 +410,10 @@ export class Partition implements Proposing {
     const growth = this.#refusal === undefined ? growths.data : growthOfGroup(group.operations());
     let refusal = this.admit(growth, requestId);
     if (this.level < maxLevel)
-      for (const operation of group.operations()) refusal ??= this.#whyUnsupported(operation);
-    if (refusal !== undefined) {
-      sink.settle(tag, refusal);
-      return;
-    }
-    const writer = this.open();
-    writer.beginGroup(group.count, requestId);
-    let onlyReads = true;
-    for (const operation of group.operations()) {
-      const { code } = operation;
-      onlyReads &&= code === operationCodes.recordGet || code === operationCodes.recordCheck;
-      writer.write(operation, undefined);
-    }
-    writer.endGroup();
+      for (const operation of group.operations())
+        refusal ??= this.#whyUnsupported(levelOfOperation(operation));
+    if (refusal !== undefined) return sink.settle(tag, refusal);
+    const { onlyReads } = writeGroup(this.open(), group, requestId);
     this.enqueue(onlyReads ? readingSink(sink) : sink, tag);
   }
 
@@ -477,19 +476,21 @@ export class Partition implements Proposing {
     // One look may fall into an ordinary election.
     if (this.#leaderlessLooks === Math.max(2, Math.ceil((watch?.deadAfterLooks ?? Infinity) / 2)))
       onCutOff?.(this.id, false);
-    for (const silent of this.#leadership?.look(this.#writers.living) ?? [])
-      this.propose(ended(silent));
-    if (this.#leadership !== undefined && this.mayPropose)
-      for (const operation of this.#levelChanges()) this.propose(operation);
+    if (this.#leadership === undefined) return;
+    const { writers } = this;
+    for (const silent of this.#leadership.look(writers)) this.propose(ended(silent));
+    if (!this.mayPropose) return;
+    for (const operation of this.#levelChanges()) this.propose(operation);
+    // Writers are the quorum of a dispute about the digest, so a former replica must not count.
+    for (const writer of writers)
+      if (this.level >= 2 && watch?.hasReplica?.(writer.node, this.id) === false)
+        this.propose(writerLeft(writer));
   }
 
   /** Proposes nothing any more, and leads no more. */
   stop(): void {
-    this.#stopped = true;
-    this.#parts.logClock.unwatch(this.#onTimeChange);
-    this.#leadership?.end();
+    this.#halt();
     this.waiters.refuseAll(stopped);
-    this.#barriers.rejectAll(errorOf(stopped));
   }
 
   /** The node has stopped: gathered operations get STOPPED, those in the log UNKNOWNOUTCOME. */
@@ -522,7 +523,8 @@ export class Partition implements Proposing {
 
   /** This replica goes: answers all that is in hand, applies and writes nothing any more. */
   retire(why: string): void {
-    this.stop();
+    if (this.waiters.isForwarded) this.#halt();
+    else this.stop();
     this.freeze();
     this.#parts.idRoom.note(this.id, 0);
     this.#gather.refuse(errorOutcome("NOTLEADER", why, limits.notLeaderRetryAfterMs));
@@ -542,6 +544,13 @@ export class Partition implements Proposing {
     throw errorOf(must(this.#whyNotTaken(), "a partition that serves nobody says why"));
   }
 
+  #halt(): void {
+    this.#stopped = true;
+    this.#parts.logClock.unwatch(this.#onTimeChange);
+    this.#leadership?.end();
+    this.#barriers.rejectAll(errorOf(stopped));
+  }
+
   #isOwn({ format, writer }: BatchHeader): boolean {
     return format > 2 && writer > 0 && writer === this.#outbox.writer;
   }
@@ -551,7 +560,7 @@ export class Partition implements Proposing {
     const { idRoom, onNotice } = this.#parts;
     const { pending } = this.stack.notices;
     if (pending.length > 0)
-      for (const { owner, notice } of pending.splice(0)) onNotice?.(owner, notice);
+      for (const { owner, notice } of pending.splice(0)) onNotice?.(this.id, owner, notice);
     idRoom.note(this.id, this.stack.once.bytes);
     this.#barriers.applied(this.#moment.position);
     if (this.#leadership === undefined && this.#apply.stampMs > 0)
@@ -620,9 +629,7 @@ export class Partition implements Proposing {
   }
 
   /** Until the partition has applied a level, its log may be read by versions without it. */
-  #whyUnsupported(operation: Operation): ErrorOutcome | undefined {
-    if (this.level === maxLevel) return undefined;
-    const needed = operation.level ?? levelOfCode(operation.code);
+  #whyUnsupported(needed: number): ErrorOutcome | undefined {
     if (needed <= this.level) return undefined;
     const text = `the request needs feature level ${needed}, and the cluster is at level ${this.level}; upgrade all nodes, then run "truba upgrade finish"`;
     return errorOutcome("NOTSUPPORTED", text);
@@ -635,7 +642,7 @@ export class Partition implements Proposing {
 
   #whyNotTaken(): ErrorOutcome | undefined {
     if (this.#stopped) return stopped;
-    if (this.#isAbsent) return this.#noReplica();
+    if (this.isAbsent) return this.#noReplica();
     if (this.#isLeaderless) return this.#noLeader();
     if (!this.serves)
       return errorOutcome(

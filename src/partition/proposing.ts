@@ -22,6 +22,14 @@ export interface Proposing {
   wake(): void;
 }
 
+/** An operation or a group that another node has encoded, with what its admission needs. */
+export interface EncodedOperation {
+  readonly bytes: Buffer;
+  readonly growth: Growth;
+  /** The feature level that it needs. */
+  readonly level: number;
+}
+
 /** Why a partition takes no operations, as its node says. */
 export interface WriteRefusal {
   readonly outcome: ErrorOutcome;

@@ -8,19 +8,21 @@
  * those of proposed but unapplied pops count as gone.
  *
  * All waiters come in by {@link Waiters.enter}. Every replica proposes for its own waiters; a
- * waiter that loses the race gets nothing and keeps waiting (fair-share.ts).
+ * waiter that loses the race gets nothing and keeps waiting (fair-share.ts). A node without a
+ * replica does the same through its route, and knows of the work by hints.
  */
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Operation } from "../machines/operation.ts";
-import { type ErrorOutcome, type Outcome, errorOutcome } from "../machines/outcome.ts";
+import type { ErrorOutcome, Outcome } from "../machines/outcome.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { OutcomeSink } from "./answer.ts";
 import { FairShare } from "./fair-share.ts";
 import { LogAlarm } from "./log-alarm.ts";
 import type { Proposing } from "./proposing.ts";
 import { Watchers } from "./watchers.ts";
+import { type WorkSource, type WorkView, hostLost, keyOf, localWork } from "./work-view.ts";
 
 export interface Waiter {
   /** How many items it would take now; with 0 it stays in the wait queue. */
@@ -33,10 +35,15 @@ export interface Waiter {
   settled(count: number, outcome: Outcome): boolean;
   /** It waits in vain: nobody will ask on its behalf any more. */
   refused(outcome: ErrorOutcome): void;
+  /** The work of its source has become known, and the waiter has had its turn. */
+  informed?(): void;
 }
 
-/** The queue, or kinds of sessions, that a waiter takes from. */
-export type WorkSource = { readonly queue: string } | { readonly kinds: readonly string[] };
+/** Where pops go, and what is known of the work there. */
+interface WorkPlace {
+  readonly partition: Proposing;
+  readonly work: WorkView;
+}
 
 interface WaitQueue {
   readonly source: WorkSource;
@@ -44,6 +51,8 @@ interface WaitQueue {
   readonly waiters: Set<Waiter>;
   /** Asked for and not settled. */
   claimed: number;
+  /** Its waiters have been served since the work became known. */
+  isInformed: boolean;
 }
 
 interface Asked {
@@ -57,8 +66,10 @@ export class Waiters implements OutcomeSink {
   readonly watchers = new Watchers();
   /** The node is about to stop: waiters stay, and get nothing more. */
   isPaused = false;
-  #stack: MachineStack;
-  #partition: Proposing;
+  /** Called, while an operation is applied, if a local queue may have more ready tasks. */
+  onReady: ((queue: string) => void) | undefined;
+  #local: WorkPlace;
+  #forwarded: WorkPlace | undefined;
   /** Rings when sessions are due that somebody waits for. */
   readonly #due: LogAlarm;
   readonly #share: FairShare;
@@ -70,8 +81,7 @@ export class Waiters implements OutcomeSink {
   #count = 0;
 
   constructor(clock: Clock, partition: Proposing, stack: MachineStack) {
-    this.#stack = stack;
-    this.#partition = partition;
+    this.#local = { partition, work: localWork(stack) };
     const ring = (): void => {
       if (this.#partition.mayPropose) this.serve();
     };
@@ -82,15 +92,40 @@ export class Waiters implements OutcomeSink {
 
   /** The state was replaced; the waiters keep waiting. */
   standAt(partition: Proposing, stack: MachineStack): void {
-    this.#partition = partition;
-    this.#stack = stack;
+    this.#local = { partition, work: localWork(stack) };
     for (const waitQueue of this.#waitQueues.values()) this.#noted.add(waitQueue);
     this.watchers.standAt(stack.queues);
     stack.queues.onReady = (queue) => {
+      this.onReady?.(queue);
       if (this.#waitQueues.size === 0) return;
-      const waitQueue = this.#waitQueues.get(queueKey(queue));
+      const waitQueue = this.#waitQueues.get(keyOf({ queue }));
       if (waitQueue !== undefined) this.#noted.add(waitQueue);
     };
+  }
+
+  /** Pops go to a host from now on; with `undefined`, to the local replica again. */
+  forwardTo(place: WorkPlace | undefined): void {
+    this.#forwarded = place;
+    this.watchers.wakeAll();
+    this.noteAll();
+  }
+
+  get isForwarded(): boolean {
+    return this.#forwarded !== undefined;
+  }
+
+  get work(): WorkView {
+    return (this.#forwarded ?? this.#local).work;
+  }
+
+  /** Whether anybody waits for this source. */
+  isAwaited(source: WorkSource): boolean {
+    return this.#waitQueues.has(keyOf(source));
+  }
+
+  /** Whether the waiters of this source have been offered the work that there is. */
+  isInformed(source: WorkSource): boolean {
+    return this.#waitQueues.get(keyOf(source))?.isInformed !== false;
   }
 
   /** Whether anybody waits. */
@@ -112,7 +147,7 @@ export class Waiters implements OutcomeSink {
     const key = keyOf(source);
     let waitQueue = this.#waitQueues.get(key);
     if (waitQueue === undefined) {
-      waitQueue = { source, waiters: new Set(), claimed: 0 };
+      waitQueue = { source, waiters: new Set(), claimed: 0, isInformed: !this.isForwarded };
       this.#waitQueues.set(key, waitQueue);
     }
     if (!waitQueue.waiters.has(waiter)) this.#count++;
@@ -126,11 +161,6 @@ export class Waiters implements OutcomeSink {
     if (waitQueue !== undefined) this.#serve(waitQueue, this.#partition.time.now());
     this.#setDue();
     this.#partition.wake();
-  }
-
-  /** Log time at which the first stored session of these kinds is due; Infinity if none. */
-  nextStored(kinds: readonly string[]): number {
-    return this.#stack.sessions.nextStored(kinds);
   }
 
   /** Removes a waiter. Requests already made for it are still settled. */
@@ -149,6 +179,15 @@ export class Waiters implements OutcomeSink {
     this.#partition.wake();
   }
 
+  /** All that was known of the work is void. */
+  noteAll(): void {
+    for (const waitQueue of this.#waitQueues.values()) {
+      waitQueue.isInformed = false;
+      this.#noted.add(waitQueue);
+    }
+    this.#partition.wake();
+  }
+
   /** Proposes pops and takes for ready items. Called when all committed entries are applied. */
   serve(): void {
     if (this.watchers.isStale) this.watchers.wakeAll();
@@ -156,17 +195,22 @@ export class Waiters implements OutcomeSink {
     const noted = [...this.#noted];
     this.#noted.clear();
     for (const waitQueue of noted) {
-      if (this.#isGone(waitQueue)) this.#refuse(waitQueue);
-      else this.#serve(waitQueue, nowMs);
+      const missing = this.work.missing(waitQueue.source);
+      if (missing === undefined) this.#serve(waitQueue, nowMs);
+      else {
+        this.#waitQueues.delete(keyOf(waitQueue.source));
+        this.#refuseWaiters(waitQueue, missing);
+      }
     }
     for (const waitQueue of this.#waitQueues.values())
       if ("kinds" in waitQueue.source) this.#serve(waitQueue, nowMs);
+    for (const waitQueue of noted) if (!waitQueue.isInformed) this.#maybeInform(waitQueue);
     this.#setDue();
   }
 
   /** A pop of another node got `count` tasks. */
   poppedElsewhere(queue: string, count: number): void {
-    this.#share.poppedElsewhere(queue, { count, ready: this.#stack.queues.readyCount(queue) });
+    this.#share.poppedElsewhere(queue, { count, ready: this.#local.work.readyCount(queue) });
   }
 
   /** Log time has jumped: the alarm was set by a clock that knows nothing of it. */
@@ -191,7 +235,9 @@ export class Waiters implements OutcomeSink {
     waitQueue.claimed -= count;
     if ("queue" in waitQueue.source && outcome.kind === "tasks" && outcome.tasks.length > 0)
       this.#share.won(waitQueue.source.queue);
-    if (!waiter.settled(count, outcome)) this.#remove(waitQueue, waiter);
+    // What a lost pop has got returns when its lease ends.
+    const settled = outcome === hostLost ? nothingOf(waitQueue.source) : outcome;
+    if (!waiter.settled(count, settled)) this.#remove(waitQueue, waiter);
     const key = keyOf(waitQueue.source);
     if (this.#waitQueues.get(key) === waitQueue) {
       this.#noted.add(waitQueue);
@@ -199,19 +245,14 @@ export class Waiters implements OutcomeSink {
     }
   }
 
-  /** Its queue was deleted. `default` would make itself. */
-  #isGone({ source }: WaitQueue): boolean {
-    return "queue" in source && source.queue !== "default" && !this.#stack.queues.has(source.queue);
+  get #partition(): Proposing {
+    return (this.#forwarded ?? this.#local).partition;
   }
 
-  #refuse(waitQueue: WaitQueue): void {
-    const { source } = waitQueue;
-    const name = "queue" in source ? source.queue : "";
-    this.#waitQueues.delete(keyOf(source));
-    this.#refuseWaiters(
-      waitQueue,
-      errorOutcome("NOQUEUE", `queue ${JSON.stringify(name)} was deleted`),
-    );
+  #maybeInform(waitQueue: WaitQueue): void {
+    if (waitQueue.waiters.size === 0 || !this.work.isKnown(waitQueue.source)) return;
+    waitQueue.isInformed = true;
+    for (const waiter of waitQueue.waiters) waiter.informed?.();
   }
 
   #refuseWaiters(waitQueue: WaitQueue, outcome: ErrorOutcome): void {
@@ -242,7 +283,7 @@ export class Waiters implements OutcomeSink {
     for (const waitQueue of this.#waitQueues.values()) {
       if (!("kinds" in waitQueue.source) || waitQueue.claimed > 0) continue;
       if (![...waitQueue.waiters].some((waiter) => waiter.wanted() > 0)) continue;
-      next = Math.min(next, this.#stack.sessions.nextStored(waitQueue.source.kinds));
+      next = Math.min(next, this.work.nextStored(waitQueue.source.kinds));
     }
     return next;
   }
@@ -272,19 +313,16 @@ export class Waiters implements OutcomeSink {
   #available(waitQueue: WaitQueue, nowMs: number): number {
     const { source } = waitQueue;
     if ("queue" in source) {
-      const ready = this.#stack.queues.readyCount(source.queue) - waitQueue.claimed;
+      const ready = this.work.readyCount(source.queue) - waitQueue.claimed;
       return ready > 0 && this.#share.passes(source.queue) ? 0 : ready;
     }
     // How many sessions are due is not counted: one take at a time, as large as its waiter wants.
     if (waitQueue.claimed > 0) return 0;
-    return this.#stack.sessions.nextStored(source.kinds) <= nowMs ? 1_024 : 0;
+    return this.work.nextStored(source.kinds) <= nowMs ? 1_024 : 0;
   }
 }
 
-function queueKey(queue: string): string {
-  return `queue ${queue}`;
-}
-
-function keyOf(source: WorkSource): string {
-  return "queue" in source ? queueKey(source.queue) : `kinds ${source.kinds.join(",")}`;
+/** The outcome of a pop or take that finds no work. */
+export function nothingOf(source: WorkSource): Outcome {
+  return "queue" in source ? { kind: "tasks", tasks: [] } : { kind: "sessions", sessions: [] };
 }

@@ -212,6 +212,10 @@ export class QueueMachine implements TimedMachine, Holder {
     return this.#tables.holdings.countOf(owner);
   }
 
+  holdingNodes(): number[] {
+    return this.#tables.holdings.nodes;
+  }
+
   heldOn(node: number): number {
     return this.#tables.holdings.countOn(node);
   }

@@ -2,7 +2,6 @@
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
-import { partitionOfSlot } from "../../placement/slots.ts";
 import { parseInt64 } from "../../protocol/int64.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
 import type { ScheduleInfo } from "../../protocol/schedule-verbs.ts";
@@ -23,15 +22,11 @@ export function slotOfScheduleRead(asked: ScheduleRead): number | "all" {
   return asked.verb === "schedule.list" ? "all" : scheduleSlot(checkedName(asked.request));
 }
 
-/** `tables`: of all partitions, in order. Throws TrubaError NOSCHEDULE, or for a bad request. */
-export function readSchedules(
-  asked: ScheduleRead,
-  tables: readonly ScheduleTable[],
-): ResponseOf<ReadVerb> {
+/** Throws TrubaError NOSCHEDULE, or for a bad request. */
+export function readSchedules(asked: ScheduleRead, table: ScheduleTable): ResponseOf<ReadVerb> {
   checkRequest(asked);
-  if (asked.verb === "schedule.list") return { schedules: list(asked.request, tables) };
+  if (asked.verb === "schedule.list") return { schedules: list(asked.request, table) };
   const name = checkedName(asked.request);
-  const table = must(tables[partitionOfSlot(scheduleSlot(name), tables.length)]);
   const found = table.get(keyOf(name));
   if (found === undefined) throw errorOf(noSchedule(keyOf(name)));
   return {
@@ -43,27 +38,35 @@ export function readSchedules(
   };
 }
 
-function list(
+/** One page of `schedule.list` from the pages of all partitions. */
+export function mergeSchedules(
   request: RequestOf<"schedule.list">,
-  tables: readonly ScheduleTable[],
+  schedules: readonly ScheduleInfo[],
 ): ScheduleInfo[] {
-  const { queue = null, kind = null, after = "", count = 100 } = request;
+  const byKey = new Map(schedules.map((info) => [keyOf(info).toString(), info]));
+  return firstKeys([...byKey.keys()], request).map((key) => must(byKey.get(key)));
+}
+
+function list(request: RequestOf<"schedule.list">, table: ScheduleTable): ScheduleInfo[] {
+  const { queue = null, kind = null, after = "" } = request;
   if (queue !== null && kind !== null)
     throw new TrubaError("BADVALUE", "a list takes at most one of queue and kind");
   const target = (queue ?? kind) === null ? "" : keyOf({ schedule: "", queue, kind }).toString();
-  const found: { key: string; name: string; table: ScheduleTable }[] = [];
-  for (const table of tables)
-    table.eachKey((key) => {
-      const name = key.slice(0, key.indexOf(" "));
-      if (name > after && key.endsWith(target)) found.push({ key, name, table });
-    });
-  found.sort((a, b) => (a.key < b.key ? -1 : 1));
-  // Targets may share a name. A page has all schedules of its last name, or `after` would skip
-  // some.
-  const last = found[count - 1]?.name;
-  return found
-    .filter(({ name }, index) => index < count || name === last)
-    .map(({ key, table }) => infoOf(must(table.get(Buffer.from(key)))));
+  const keys: string[] = [];
+  table.eachKey((key) => {
+    if (nameIn(key) > after && key.endsWith(target)) keys.push(key);
+  });
+  return firstKeys(keys, request).map((key) => infoOf(must(table.get(Buffer.from(key)))));
+}
+
+/** Targets may share a name. A page has all of its last name, or `after` would skip some. */
+function firstKeys(keys: string[], { count = 100 }: RequestOf<"schedule.list">): string[] {
+  const last = keys.sort()[count - 1];
+  return keys.filter((key, index) => index < count || (last && nameIn(key) === nameIn(last)));
+}
+
+function nameIn(key: string): string {
+  return key.slice(0, key.indexOf(" "));
 }
 
 function infoOf(row: Schedule): ScheduleInfo {

@@ -192,6 +192,10 @@ export class SessionMachine implements TimedMachine, Holder {
     return this.#index.holdings.countOf(owner);
   }
 
+  holdingNodes(): number[] {
+    return this.#index.holdings.nodes;
+  }
+
   heldOn(node: number): number {
     return this.#index.holdings.countOn(node);
   }

@@ -1,0 +1,30 @@
+/** The request id of a write, and the tags that decide where a new session goes. */
+import { checksum } from "../base/checksum.ts";
+import { TrubaError } from "../base/errors.ts";
+import { badRequestId } from "../machines/once/request-id.ts";
+import { tagOfKey, tagOfRecordKey } from "../placement/tags.ts";
+import type { AnyRequest } from "../protocol/requests.ts";
+
+export function tagOfId(requestId: string): string {
+  return checksum(Buffer.from(requestId, "utf8")).toString(16).padStart(8, "0");
+}
+
+/** Throws TrubaError BADVALUE. */
+export function requestIdOf({
+  requestId,
+}: {
+  readonly requestId?: string | undefined;
+}): Buffer | undefined {
+  if (requestId === undefined) return undefined;
+  const bytes = Buffer.from(requestId, "utf8");
+  const bad = badRequestId(bytes);
+  if (bad !== undefined) throw new TrubaError("BADVALUE", bad);
+  return bytes;
+}
+
+/** The tag that a request's key has, or a tag of the same slot. */
+export function tagOfRequest({ request }: AnyRequest): string | undefined {
+  if ("queue" in request) return tagOfKey(request.queue);
+  if ("session" in request) return tagOfKey(request.session);
+  return "key" in request ? tagOfRecordKey(request.key) : undefined;
+}

@@ -1,0 +1,145 @@
+/**
+ * A gateway's side of one forwarded partition: its host, and the requests on their way there.
+ *
+ *     no host ──► opening ──► open ──► leaving ──► no host
+ *
+ * Only an open host gets requests, and it is left only when it has answered every write. So the
+ * writes of a gateway take effect in their order, whichever hosts they pass. The exception is a
+ * broken link: its writes get UNKNOWNOUTCOME, and are never sent again.
+ */
+import { limits } from "../../base/limits.ts";
+import type { OperationReader } from "../../machines/operation.ts";
+import { type ErrorOutcome, errorOf } from "../../machines/outcome.ts";
+import type { Owner } from "../../machines/owner.ts";
+import type { PipelineLoad } from "../../partition/gather.ts";
+import { type WorkSource, hostLost } from "../../partition/work-view.ts";
+import type { Notice } from "../../protocol/notice.ts";
+import { type ForwardLink, messageKinds, nextId, readOutcome } from "./forward-link.ts";
+import { ForwardedQueries, RouteChanged } from "./forwarded-queries.ts";
+import { ForwardedWrites } from "./forwarded-writes.ts";
+import { type Hint, Hints } from "./hints.ts";
+import { malformed, readValue } from "./value-codec.ts";
+
+export interface ForwarderParts {
+  readonly id: number;
+  readonly load: PipelineLoad;
+  /** The link to a node, if it is up; otherwise the node is dialed. */
+  linkTo(node: number): ForwardLink | undefined;
+  hinted(source: WorkSource): void;
+  notice(owner: Owner, notice: Notice): void;
+}
+
+interface Host {
+  readonly node: number;
+  readonly link: ForwardLink;
+  /** Tells this opening's messages from those of an earlier one on the same link. */
+  readonly opening: number;
+  state: "opening" | "open" | "leaving";
+}
+
+export class Forwarder {
+  readonly writes: ForwardedWrites;
+  readonly queries: ForwardedQueries;
+  readonly hints: Hints;
+  readonly #parts: ForwarderParts;
+  #host: Host | undefined;
+  #opening = 0;
+  /** By node: the time until a host that has refused the partition is asked again. */
+  readonly #pausedMs = new Map<number, number>();
+
+  constructor(parts: ForwarderParts) {
+    this.#parts = parts;
+    this.writes = new ForwardedWrites(parts.id, parts.load);
+    this.queries = new ForwardedQueries(parts.id);
+    this.hints = new Hints(parts.id);
+  }
+
+  /** The link to the host, while that accepts requests. */
+  get link(): ForwardLink | undefined {
+    return this.#host?.state === "open" ? this.#host.link : undefined;
+  }
+
+  get hasHost(): boolean {
+    return this.#host !== undefined;
+  }
+
+  pass(passedMs: number): void {
+    for (const [node, leftMs] of this.#pausedMs) {
+      if (leftMs > passedMs) this.#pausedMs.set(node, leftMs - passedMs);
+      else this.#pausedMs.delete(node);
+    }
+  }
+
+  /**
+   * Moves towards the best of `hosts`. A host that works is left only for the leader, which saves
+   * a hop, or when it is not among `hosts` any more.
+   */
+  choose(leader: number | undefined, hosts: () => readonly number[]): void {
+    const host = this.#host;
+    if (host !== undefined && host.node === leader && host.state !== "leaving") return;
+    const others = hosts();
+    const candidates = leader === undefined ? others : [leader, ...others];
+    const best = candidates.find((node) => !this.#pausedMs.has(node) && this.#parts.linkTo(node));
+    if (best === undefined) return;
+    if (
+      host !== undefined &&
+      host.node !== best &&
+      (best === leader || !others.includes(host.node))
+    )
+      this.leave();
+    const link = this.#parts.linkTo(best);
+    if (this.#host !== undefined || link === undefined) return;
+    const opening = (this.#opening = nextId(this.#opening));
+    this.#host = { node: best, link, opening, state: "opening" };
+    link.begin(messageKinds.open, this.#parts.id, opening).u32(this.writes.lastId);
+  }
+
+  /** Sends nothing more. The host is given up as soon as it has answered every write. */
+  leave(): void {
+    const host = this.#host;
+    if (host === undefined) return;
+    host.state = "leaving";
+    this.hints.reset(undefined);
+    if (this.writes.isInFlight) return;
+    host.link.begin(messageKinds.close, this.#parts.id, host.opening);
+    this.#host = undefined;
+    this.queries.failSent(new RouteChanged());
+  }
+
+  linkClosed(link: ForwardLink): void {
+    if (this.#host?.link !== link) return;
+    this.#host = undefined;
+    this.hints.reset(undefined);
+    this.writes.failSent(hostLost);
+    this.queries.failSent(new RouteChanged());
+  }
+
+  /** Reads one message of a host. Throws TrubaError DATADAMAGED. */
+  receive(link: ForwardLink, kind: number, id: number, body: OperationReader): void {
+    const host = this.#host?.link === link ? this.#host : undefined;
+    if (kind === messageKinds.outcome) {
+      this.writes.settle(id, readOutcome(body));
+      if (host?.state === "leaving") this.leave();
+    } else if (kind === messageKinds.opened) {
+      if (host?.opening === id && host.state === "opening") host.state = "open";
+    } else if (kind === messageKinds.closed) {
+      const acceptedId = body.u32();
+      if (host?.opening !== id) return;
+      this.#pausedMs.set(host.node, limits.forwardRetryMs);
+      this.writes.recall(acceptedId);
+      this.leave();
+    } else this.#receiveValue(kind, id, readValue(body));
+  }
+
+  #receiveValue(kind: number, id: number, value: unknown): void {
+    if (kind === messageKinds.answer) this.queries.answer(id, value);
+    else if (kind === messageKinds.failure) this.queries.fail(id, errorOf(value as ErrorOutcome));
+    else if (kind === messageKinds.hint) {
+      const source = this.hints.note(id, value as Hint);
+      if (source !== undefined) this.#parts.hinted(source);
+    } else if (kind === messageKinds.notice) {
+      const { owner, notice } = value as { owner: Owner; notice: Notice };
+      this.#parts.notice(owner, notice);
+    } else throw malformed(`the kind ${kind}`);
+  }
+}

@@ -1,0 +1,236 @@
+/**
+ * A host's side of one gateway's route to one partition: it admits writes into the local batch,
+ * answers queries, and sends hints about the work that the gateway waits for.
+ *
+ * There is one hop at most. Once the local replica serves no more, this and every later request is
+ * ignored, and the gateway is told which write was the last accepted one.
+ */
+import { TrubaError } from "../../base/errors.ts";
+import type { Growth } from "../../machines/growth.ts";
+import { OperationReader, operationCodes } from "../../machines/operation.ts";
+import { type Outcome, outcomeOf } from "../../machines/outcome.ts";
+import { nameText, readName } from "../../machines/queues/queue-admin.ts";
+import type { OutcomeSink } from "../../partition/answer.ts";
+import type { Partition } from "../../partition/partition.ts";
+import { type WorkSource, missingIn } from "../../partition/work-view.ts";
+import { type ForwardLink, messageKinds, writeOutcome } from "./forward-link.ts";
+import { RouteChanged } from "./forwarded-queries.ts";
+import type { Hint } from "./hints.ts";
+import type { QueryCall } from "./queries.ts";
+import type { Route } from "./route.ts";
+import { writeValue } from "./value-codec.ts";
+
+interface Interest {
+  readonly id: number;
+  readonly source: WorkSource;
+  /** Hints begin behind a barrier, so the first one shows all that was acknowledged before. */
+  state: "new" | "barrier" | "hinted";
+  /** The last hint, as text: an equal one is not sent again. */
+  sent: string;
+}
+
+export class HostedRoute implements OutcomeSink {
+  readonly route: Route;
+  readonly #link: ForwardLink;
+  readonly #opening: number;
+  readonly #mark: (hosted: HostedRoute) => void;
+  readonly #queries = new Map<number, AbortController>();
+  readonly #interests = new Map<number, Interest>();
+  readonly #byQueue = new Map<string, Interest>();
+  readonly #ofKinds = new Set<Interest>();
+  /** Interests that get a hint with the next {@link flush}. */
+  readonly #changed = new Set<Interest>();
+  #acceptedId: number;
+  #isOpen = true;
+  /** The replica as of the last {@link flush}. */
+  #seen: { partition: Partition | undefined; position: number } = {
+    partition: undefined,
+    position: 0,
+  };
+
+  /** `lastId`: of the gateway's last write on an earlier route. `mark` asks for a flush. */
+  constructor(
+    route: Route,
+    link: ForwardLink,
+    parts: { opening: number; lastId: number; mark: (hosted: HostedRoute) => void },
+  ) {
+    this.route = route;
+    this.#link = link;
+    this.#opening = parts.opening;
+    this.#acceptedId = parts.lastId;
+    this.#mark = parts.mark;
+    if (this.replica() !== undefined) link.begin(messageKinds.opened, route.id, parts.opening);
+  }
+
+  get watchesKinds(): boolean {
+    return this.#ofKinds.size > 0;
+  }
+
+  /** The replica, while it serves this route. Otherwise the route is closed for good. */
+  replica(): Partition | undefined {
+    if (!this.#isOpen) return undefined;
+    const { local } = this.route;
+    const code = local?.refusal?.outcome.code;
+    if (local?.serves === true && code !== "SHUTTINGDOWN" && code !== "STOPPED") return local;
+    this.#close();
+    return undefined;
+  }
+
+  /** The gateway has left. */
+  end(): void {
+    this.#isOpen = false;
+    for (const query of this.#queries.values()) query.abort(new RouteChanged());
+    for (const id of this.#interests.keys()) this.unwatch(id);
+  }
+
+  write(
+    id: number,
+    write: { bytes: Buffer; growth: Growth; level: number; endsBatch: boolean },
+  ): void {
+    const partition = this.replica();
+    if (partition === undefined) return;
+    this.#acceptedId = id;
+    partition.submitEncoded(write, this.#sinkOf(write.bytes), id);
+    if (write.endsBatch) partition.seal();
+  }
+
+  settle(id: number, outcome: Outcome): void {
+    // A sweep needs the number of its first operation (node/sweep.ts).
+    const writer = this.#link.begin(messageKinds.outcome, this.route.id, id);
+    writeOutcome(
+      writer,
+      outcome.kind === "count" ? { number: this.route.number, ...outcome } : outcome,
+    );
+  }
+
+  query(id: number, call: QueryCall): void {
+    if (this.replica() === undefined) return;
+    const cancelled = call.waitMs > 0 ? new AbortController() : undefined;
+    if (cancelled !== undefined) this.#queries.set(id, cancelled);
+    const finish = (kind: number, value: unknown): void => {
+      this.#queries.delete(id);
+      if (cancelled?.signal.aborted !== true) this.send(kind, id, value);
+    };
+    void this.route.answer(call, cancelled?.signal).then(
+      (answer) => finish(messageKinds.answer, answer),
+      (error: unknown) => {
+        // The gateway asks another host, once it has learned that this one has closed the route.
+        if (cancelled?.signal.aborted === true) this.#queries.delete(id);
+        else if (error instanceof RouteChanged) this.#close();
+        else if (this.replica() !== undefined) finish(messageKinds.failure, outcomeOf(error));
+      },
+    );
+  }
+
+  cancel(id: number): void {
+    this.#queries.get(id)?.abort(new RouteChanged());
+  }
+
+  watch(id: number, source: WorkSource): void {
+    if (this.replica() === undefined) return;
+    const interest: Interest = { id, source, state: "new", sent: "" };
+    this.#interests.set(id, interest);
+    if ("queue" in source) this.#byQueue.set(source.queue, interest);
+    else this.#ofKinds.add(interest);
+    this.#takeBarrier(interest);
+  }
+
+  unwatch(id: number): void {
+    const interest = this.#interests.get(id);
+    if (interest === undefined) return;
+    this.#interests.delete(id);
+    this.#changed.delete(interest);
+    if ("queue" in interest.source) this.#byQueue.delete(interest.source.queue);
+    else this.#ofKinds.delete(interest);
+  }
+
+  /** The queue may have more ready tasks, or was deleted. Called while an operation is applied. */
+  queueChanged(queue: string): void {
+    const interest = this.#byQueue.get(queue);
+    if (interest !== undefined) this.#change(interest);
+  }
+
+  /** Repeats the barriers that found no leader. */
+  tick(): void {
+    if (this.replica() === undefined) return;
+    if (this.#seen.partition !== this.route.local) this.#mark(this);
+    for (const interest of this.#interests.values())
+      if (interest.state === "new") this.#takeBarrier(interest);
+  }
+
+  /** Sends the hints. They follow the outcomes of this turn, so they include its pops. */
+  flush(): void {
+    const partition = this.replica();
+    if (partition === undefined) return;
+    const { position } = partition;
+    if (partition !== this.#seen.partition)
+      for (const interest of this.#interests.values()) this.#changed.add(interest);
+    else if (position !== this.#seen.position)
+      for (const interest of this.#ofKinds) this.#changed.add(interest);
+    this.#seen = { partition, position };
+    for (const interest of this.#changed)
+      if (interest.state === "hinted") this.#hint(interest, partition);
+    this.#changed.clear();
+  }
+
+  send(kind: number, id: number, value: unknown): void {
+    if (this.#isOpen) writeValue(this.#link.begin(kind, this.route.id, id), value);
+  }
+
+  #close(): void {
+    if (!this.#isOpen) return;
+    this.end();
+    this.#link.begin(messageKinds.closed, this.route.id, this.#opening).u32(this.#acceptedId);
+  }
+
+  /** After a pop the gateway needs the new count, and local waiters may owe it a turn. */
+  #sinkOf(bytes: Buffer): OutcomeSink {
+    if (bytes[4] !== operationCodes.queuePop) return this;
+    const reader = new OperationReader();
+    reader.open(bytes, 0);
+    const queue = nameText(readName(reader));
+    return {
+      settle: (id, outcome) => {
+        this.settle(id, outcome);
+        this.queueChanged(queue);
+        if (outcome.kind === "tasks" && this.route.local !== undefined)
+          this.route.waiters.poppedElsewhere(queue, outcome.tasks.length);
+      },
+    };
+  }
+
+  #takeBarrier(interest: Interest): void {
+    interest.state = "barrier";
+    void this.replica()
+      ?.barrier()
+      .then(
+        () => {
+          interest.state = "hinted";
+          if (this.#interests.has(interest.id)) this.#change(interest);
+        },
+        (error: unknown) => {
+          if (!(error instanceof TrubaError)) throw error;
+          interest.state = "new";
+        },
+      );
+  }
+
+  #change(interest: Interest): void {
+    this.#changed.add(interest);
+    this.#mark(this);
+  }
+
+  #hint(interest: Interest, { stack }: Partition): void {
+    const { source } = interest;
+    const missing = missingIn(stack, source);
+    const hint: Hint = {
+      missing,
+      ready: "queue" in source ? stack.queues.readyCount(source.queue) : 0,
+      mayPrefetch: "queue" in source && stack.queues.mayPrefetchNext(source.queue),
+      dueMs: "kinds" in source && !missing ? stack.sessions.nextStored(source.kinds) : Infinity,
+    };
+    const text = `${missing?.code} ${hint.ready} ${hint.mayPrefetch} ${hint.dueMs}`;
+    if (text !== interest.sent) this.send(messageKinds.hint, interest.id, hint);
+    interest.sent = text;
+  }
+}

@@ -1,0 +1,145 @@
+/** This node as a host: the links of its gateways, and their routes to the local replicas. */
+import type { Link } from "../../cluster/link.ts";
+import { type Growth, growths } from "../../machines/growth.ts";
+import { type OperationReader, operationCodes } from "../../machines/operation.ts";
+import type { Owner } from "../../machines/owner.ts";
+import type { WorkSource } from "../../partition/work-view.ts";
+import type { Notice } from "../../protocol/notice.ts";
+import { ForwardLink, messageKinds } from "./forward-link.ts";
+import { HostedRoute } from "./hosted-route.ts";
+import type { QueryCall } from "./queries.ts";
+import type { Route } from "./route.ts";
+import { malformed, readValue } from "./value-codec.ts";
+
+interface Gateway {
+  readonly run: number;
+  readonly link: ForwardLink;
+  /** By partition, from `open` until the gateway's `close`. */
+  readonly routes: Map<number, HostedRoute>;
+}
+
+export class Hosting {
+  readonly #routes: readonly Route[];
+  readonly #wake: () => void;
+  /** In the order in which they get their messages. */
+  readonly #gateways = new Set<Gateway>();
+  readonly #marked = new Set<HostedRoute>();
+  readonly #watchingKinds = new Set<HostedRoute>();
+  /** The gateway whose pop or take came first in this turn. */
+  #favoured: Gateway | undefined;
+
+  constructor(routes: readonly Route[], wake: () => void) {
+    this.#routes = routes;
+    this.#wake = wake;
+  }
+
+  /** No gateway has a route here, so none has a write on its way. */
+  get isIdle(): boolean {
+    return [...this.#gateways].every(({ routes }) => routes.size === 0);
+  }
+
+  accept(link: Link, run: number): void {
+    const gateway: Gateway = {
+      run,
+      routes: new Map(),
+      link: new ForwardLink(link, {
+        message: (kind, partition, id, body) => this.#receive(gateway, kind, partition, id, body),
+        closed: () => {
+          this.#gateways.delete(gateway);
+          for (const partition of gateway.routes.keys()) this.#end(gateway, partition);
+        },
+        wake: this.#wake,
+      }),
+    };
+    this.#gateways.add(gateway);
+    gateway.link.open();
+  }
+
+  /** Passes a notice to the gateway of its holder, if that gateway's route leads here. */
+  notice(partition: number, owner: Owner, notice: Notice): void {
+    for (const { run, routes } of this.#gateways)
+      if (run === owner.run) routes.get(partition)?.send(messageKinds.notice, 0, { owner, notice });
+  }
+
+  tick(): void {
+    for (const { routes } of this.#gateways) for (const hosted of routes.values()) hosted.tick();
+  }
+
+  flush(): void {
+    if (this.#gateways.size === 0) return;
+    for (const hosted of this.#watchingKinds) hosted.flush();
+    for (const hosted of this.#marked) hosted.flush();
+    this.#marked.clear();
+    for (const { link } of this.#gateways) link.flush();
+    // The first gateway to hear of a task usually wins it, so a winner goes to the end.
+    if (this.#favoured !== undefined && this.#gateways.delete(this.#favoured))
+      this.#gateways.add(this.#favoured);
+    this.#favoured = undefined;
+  }
+
+  stop(): void {
+    for (const { link } of this.#gateways) link.close("this node stops");
+  }
+
+  #receive(
+    gateway: Gateway,
+    kind: number,
+    partition: number,
+    id: number,
+    body: OperationReader,
+  ): void {
+    const hosted = gateway.routes.get(partition);
+    if (kind === messageKinds.write) {
+      const write = readWrite(body);
+      if (isTake(write.bytes)) this.#favoured ??= gateway;
+      hosted?.write(id, write);
+    } else if (kind === messageKinds.open) this.#open(gateway, partition, id, body.u32());
+    else if (kind === messageKinds.close) this.#end(gateway, partition);
+    else if (kind === messageKinds.cancel) hosted?.cancel(id);
+    else if (kind === messageKinds.query) {
+      const call = readValue(body) as QueryCall;
+      hosted?.query(id, call);
+    } else if (kind === messageKinds.watch || kind === messageKinds.unwatch) {
+      const source = kind === messageKinds.watch ? (readValue(body) as WorkSource) : undefined;
+      if (source === undefined) hosted?.unwatch(id);
+      else hosted?.watch(id, source);
+      if (hosted?.watchesKinds === true) this.#watchingKinds.add(hosted);
+      else if (hosted !== undefined) this.#watchingKinds.delete(hosted);
+    } else throw malformed(`the kind ${kind}`);
+  }
+
+  #open(gateway: Gateway, partition: number, opening: number, lastId: number): void {
+    const route = this.#routes[partition];
+    if (route === undefined) throw malformed(`the partition ${partition}`);
+    this.#end(gateway, partition);
+    const mark = (hosted: HostedRoute): void => {
+      this.#marked.add(hosted);
+      this.#wake();
+    };
+    gateway.routes.set(partition, new HostedRoute(route, gateway.link, { opening, lastId, mark }));
+    route.waiters.onReady = (queue) => {
+      for (const { routes } of this.#gateways) routes.get(partition)?.queueChanged(queue);
+    };
+  }
+
+  #end({ routes }: Gateway, partition: number): void {
+    const hosted = routes.get(partition);
+    if (hosted === undefined) return;
+    hosted.end();
+    routes.delete(partition);
+    this.#watchingKinds.delete(hosted);
+  }
+}
+
+function readWrite(body: OperationReader): Parameters<HostedRoute["write"]>[1] {
+  const growth = Math.min(body.u8(), growths.data) as Growth;
+  const level = body.u8();
+  const endsBatch = body.u8() === 1;
+  const start = body.skip(4 + body.buffer.readUInt32LE(body.at));
+  if (body.at > body.buffer.length) throw malformed("an operation that is cut short");
+  return { bytes: body.buffer.subarray(start, body.at), growth, level, endsBatch };
+}
+
+function isTake(operation: Buffer): boolean {
+  return operation[4] === operationCodes.queuePop || operation[4] === operationCodes.sessionTake;
+}

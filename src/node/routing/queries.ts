@@ -1,0 +1,136 @@
+/**
+ * The table of queries: all that a node may read from a replica, its own or a host's. Inputs and
+ * answers are plain data (value-codec.ts). An answer is bounded, and is a copy of the state.
+ */
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import { errorOf } from "../../machines/outcome.ts";
+import { recordKey } from "../../machines/records/record-request.ts";
+import { readSchedules } from "../../machines/schedules/schedule-read.ts";
+import type { Partition } from "../../partition/partition.ts";
+import { type WorkSource, missingIn } from "../../partition/work-view.ts";
+import {
+  type AnyRequest,
+  type RequestOf,
+  type ResponseOf,
+  type SessionInfo,
+  isPending,
+} from "../../protocol/requests.ts";
+import { isRead, isRequestOf } from "../request-operation.ts";
+import type { WaitingRead } from "./waiting-reads.ts";
+
+/** Reads until there is an answer, for as long as the caller of the query waits. */
+export type Until = <Answer>(wait: WaitingRead<Answer>) => Promise<Answer>;
+
+type Page = ResponseOf<"queue.events">;
+
+const recordOverheadBytes = 16;
+
+export const queries = {
+  /** A read request, as far as this partition answers it. */
+  request(partition: Partition, asked: AnyRequest): object {
+    const { stack } = partition;
+    if (!isRead(asked)) throw new TrubaError("NOTSUPPORTED", `${asked.verb} does not only read`);
+    if (asked.verb === "record.get") return readRecord(partition, asked.request);
+    if (isRequestOf("schedule.", asked)) return readSchedules(asked, stack.schedules.table);
+    if (isRequestOf("session.", asked)) return stack.sessions.read(asked.verb, asked.request);
+    return stack.queues.read(asked.verb, asked.request);
+  },
+
+  /** A page of sessions. With their steps, it ends where an answer of `usedBytes` would be full. */
+  sessions(
+    { stack }: Partition,
+    input: { request: RequestOf<"session.list">; usedBytes: number },
+  ): { sessions: readonly SessionInfo[]; usedBytes: number } {
+    const listed = stack.sessions.read("session.list", input.request).sessions;
+    let { usedBytes } = input;
+    if (input.request.steps !== true) return { sessions: listed, usedBytes };
+    const sessions: SessionInfo[] = [];
+    for (const { session, bytes, recordsCount } of listed) {
+      const isFirst = sessions.length === 0 && input.usedBytes === 0;
+      usedBytes += 1 + bytes + recordsCount * recordOverheadBytes;
+      if (usedBytes > limits.takeMaxBytes && !isFirst) break;
+      sessions.push(stack.sessions.read("session.get", { session }));
+    }
+    return { sessions, usedBytes };
+  },
+
+  /** Waits for the end of a task. */
+  task(
+    _: Partition,
+    request: RequestOf<"queue.task">,
+    until: Until,
+  ): Promise<ResponseOf<"queue.task">> {
+    return until({
+      ...request,
+      read: ({ stack }) => stack.queues.read("queue.task", request),
+      isAnswer: ({ state }) => !isPending(state),
+    });
+  },
+
+  /** Waits for events. Their numbers begin anew in a queue that is created again: see `number`. */
+  events(
+    _: Partition,
+    input: { request: RequestOf<"queue.events">; number?: number | undefined },
+    until: Until,
+  ): Promise<{ page: Page; number: number }> {
+    let { request, number } = input;
+    const { queue } = request;
+    return until({
+      queue,
+      read({ stack }) {
+        number ??= stack.queues.numberOf(queue);
+        if (stack.queues.numberOf(queue) !== number)
+          throw new TrubaError("NOQUEUE", `queue ${JSON.stringify(queue)} was deleted`);
+        const page = stack.queues.read("queue.events", request);
+        request = { ...request, after: page.last };
+        return { page, number };
+      },
+      isAnswer: ({ page }) => hasNews(page),
+    });
+  },
+
+  /** Throws TrubaError NOQUEUE or NOKIND if nobody could take from this source. */
+  source({ stack }: Partition, source: WorkSource): void {
+    const missing = missingIn(stack, source);
+    if (missing !== undefined) throw errorOf(missing);
+  },
+
+  /** How many tasks and sessions the clients of a node hold. */
+  held: ({ stack }: Partition, node: number): number => stack.heldOn(node),
+};
+
+export type QueryName = keyof typeof queries;
+export type InputOf<Name extends QueryName> = Parameters<(typeof queries)[Name]>[1];
+export type AnswerOf<Name extends QueryName> = Awaited<ReturnType<(typeof queries)[Name]>>;
+
+/** A query as it travels. */
+export interface QueryCall {
+  readonly name: QueryName;
+  readonly input: unknown;
+  /** It takes no barrier. */
+  readonly isLocal: boolean;
+  /** How long a query that waits may do so. */
+  readonly waitMs: number;
+}
+
+/** Runs a row of the table. `until` is absent where the caller cannot wait. */
+export function runQuery(
+  partition: Partition,
+  { name, input }: Pick<QueryCall, "name" | "input">,
+  until?: Until,
+): unknown {
+  if (!Object.hasOwn(queries, name))
+    throw new TrubaError("NOTSUPPORTED", `this node's version does not know the query ${name}`);
+  return Reflect.apply(queries[name], undefined, [partition, input, until]);
+}
+
+export function hasNews({ events, missed }: Page): boolean {
+  return events.length > 0 || missed > 0;
+}
+
+function readRecord({ stack }: Partition, { key }: RequestOf<"record.get">): object {
+  const { buffer, bytes } = recordKey(key);
+  const { version, value } = stack.records.view(stack.records.find(buffer, 0, bytes));
+  return { version, value: value === undefined ? null : Buffer.from(value) };
+}

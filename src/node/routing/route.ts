@@ -1,0 +1,380 @@
+/**
+ * The way of this node's requests to one partition: to the local replica while that serves, and
+ * otherwise to a host (forwarder.ts). It lasts as long as the node.
+ *
+ * A route changes only when every write on the old way is answered; new ones gather meanwhile.
+ * Waiters and owners stay with the node, so a change ends no wait and no lease.
+ */
+import { must } from "../../base/assert.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { firstLevel } from "../../base/feature-level.ts";
+import { limits } from "../../base/limits.ts";
+import { type Growth, growthOfGroup, growthOfOperation, growths } from "../../machines/growth.ts";
+import {
+  type Operation,
+  type OperationGroup,
+  OperationWriter,
+  levelOfOperation,
+  writeGroup,
+} from "../../machines/operation.ts";
+import { type ErrorOutcome, type Outcome, errorOf, errorOutcome } from "../../machines/outcome.ts";
+import { kindsOperation } from "../../machines/sessions/session-operation.ts";
+import { type OutcomeSink, readingSink } from "../../partition/answer.ts";
+import type { TimeLine } from "../../partition/log-alarm.ts";
+import { type OwnOperation, OwnOperations, restarted } from "../../partition/own-operations.ts";
+import type { Partition } from "../../partition/partition.ts";
+import type { Proposing } from "../../partition/proposing.ts";
+import type { Waiters } from "../../partition/waiters.ts";
+import type { ForwardLink } from "./forward-link.ts";
+import { RouteChanged } from "./forwarded-queries.ts";
+import { Forwarder } from "./forwarder.ts";
+import {
+  type AnswerOf,
+  type InputOf,
+  type QueryCall,
+  type QueryName,
+  runQuery,
+} from "./queries.ts";
+import type { ForwardingCounters, RoutedNode } from "./route-parts.ts";
+import type { WaitingReads } from "./waiting-reads.ts";
+
+export interface QueryOptions {
+  /** No barrier: the replica may lack recent writes. */
+  readonly isLocal?: boolean | undefined;
+  readonly waitMs?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The parts that all routes of a node share. */
+export interface RouteParts {
+  readonly node: RoutedNode;
+  readonly counters: ForwardingCounters;
+  readonly waitingReads: WaitingReads;
+  /** Encodes forwarded operations. */
+  readonly writer: OperationWriter;
+  linkTo(node: number): ForwardLink | undefined;
+  /** Has {@link Route.flush} called at the end of the next turn. */
+  mark(route: Route): void;
+}
+
+export class Route implements Proposing {
+  readonly id: number;
+  readonly forwarder: Forwarder;
+  readonly #parts: RouteParts;
+  readonly #own = new OwnOperations();
+  #isLocal = true;
+  /** The local replica is left, and may still answer writes. */
+  #awaitsLocal = false;
+  /** The local replica, if any, came after the start. */
+  #wasAbsent = false;
+  #hasBegun = false;
+  /** The link on which queries and interests go, as {@link flush} saw it last. */
+  #link: ForwardLink | undefined;
+  #hostlessMs = 0;
+  #leaderlessMs = 0;
+
+  constructor(id: number, parts: RouteParts) {
+    const { node } = parts;
+    this.id = id;
+    this.#parts = parts;
+    this.forwarder = new Forwarder({
+      id,
+      load: node.load,
+      linkTo: (host) => parts.linkTo(host),
+      hinted: (source) => this.waiters.note(source),
+      notice: (owner, notice) => node.notice(owner, notice),
+    });
+  }
+
+  /** The local replica, while requests go to it. Ask again after every wait. */
+  get local(): Partition | undefined {
+    return this.#isLocal ? this.#partition : undefined;
+  }
+
+  /** Whether the replica behind the route can ever change. */
+  get mayForward(): boolean {
+    return this.#parts.node.directory.forwards;
+  }
+
+  get waiters(): Waiters {
+    return this.#partition.waiters;
+  }
+
+  /** Of the last operation that the local replica has applied, also while that is being left. */
+  get number(): number {
+    return this.#partition.number;
+  }
+
+  /** The feature level that requests may rely on. */
+  get level(): number {
+    return this.local?.level ?? this.#parts.node.level();
+  }
+
+  /** This run of the node has released the work of earlier runs, and has set its kinds. */
+  get hasBegun(): boolean {
+    return this.#hasBegun && this.#own.begun;
+  }
+
+  /** Whether every write was answered. */
+  get idle(): boolean {
+    return this.#partition.idle && this.forwarder.writes.isIdle;
+  }
+
+  /** As `Partition.admit`. A host may still refuse the write, for its disk or its memory. */
+  admit(growth?: Growth, requestId?: Buffer): ErrorOutcome | undefined {
+    if (this.#isLocal) return this.#partition.admit(growth, requestId);
+    return this.#stopping ?? (this.#isHostless ? this.#noHost() : undefined);
+  }
+
+  /** The entry point for every surface: the outcome goes to `sink`, a refusal at once. */
+  submit(operation: Operation, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
+    if (this.#isLocal) return this.#partition.submit(operation, sink, tag, requestId);
+    const refusal = this.admit();
+    if (refusal !== undefined) return sink.settle(tag, refusal);
+    this.#parts.writer.write(operation, requestId);
+    this.#forward(growthOfOperation(operation), levelOfOperation(operation), sink, tag);
+  }
+
+  /** As {@link submit}: the outcome is `group`, `aborted` or `error`. */
+  submitGroup(group: OperationGroup, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
+    if (this.#isLocal) return this.#partition.submitGroup(group, sink, tag, requestId);
+    const refusal = this.admit();
+    if (refusal !== undefined) return sink.settle(tag, refusal);
+    const growth = growthOfGroup(group.operations());
+    const { onlyReads, level } = writeGroup(this.#parts.writer, group, requestId);
+    this.#forward(growth, level, onlyReads ? readingSink(sink) : sink, tag);
+  }
+
+  /** As {@link submit}, for rare operations. Rejects with a TrubaError if it is refused. */
+  async execute(operation: Operation): Promise<Outcome> {
+    const outcome = await new Promise<Outcome>((resolve) => {
+      this.submit(operation, { settle: (_tag, settled) => resolve(settled) }, 0);
+    });
+    if (outcome.kind === "error") throw errorOf(outcome);
+    return outcome;
+  }
+
+  /** Queues one of the node's own operations, which is retried until it is done. */
+  propose(operation: OwnOperation): void {
+    this.#own.add(operation);
+    this.wake();
+  }
+
+  /** Throws TrubaError NOTLEADER unless the route is local. */
+  mustBeLocal(): Partition {
+    if (this.#isLocal) return this.#partition;
+    const text = `partition ${this.id} is not served by a replica on this node`;
+    throw new TrubaError("NOTLEADER", text, { retryAfterMs: limits.notLeaderRetryAfterMs });
+  }
+
+  /** As `Partition.barrier`, for synchronous reads of the local replica. */
+  async barrier(): Promise<void> {
+    await this.mustBeLocal().barrier();
+  }
+
+  /** Runs a row of queries.ts at a replica. Rejects with a TrubaError, or the signal's reason. */
+  query<Name extends QueryName>(
+    name: Name,
+    input: InputOf<Name>,
+    options?: QueryOptions,
+  ): Promise<AnswerOf<Name>>;
+  async query(name: QueryName, input: unknown, options: QueryOptions = {}): Promise<unknown> {
+    const { isLocal = false, signal } = options;
+    const { clock } = this.#parts.node;
+    const endMs = clock.monotonicMs() + (options.waitMs ?? 0);
+    for (;;) {
+      signal?.throwIfAborted();
+      const call = { name, input, isLocal, waitMs: Math.max(0, endMs - clock.monotonicMs()) };
+      try {
+        return await (this.#isLocal ? this.answer(call, signal) : this.#ask(call, signal));
+      } catch (error) {
+        if (!(error instanceof RouteChanged)) throw error;
+      }
+    }
+  }
+
+  /** As {@link query}, at the local replica only. Rejects with {@link RouteChanged} without one. */
+  async answer(call: QueryCall, signal: AbortSignal | undefined): Promise<unknown> {
+    const { node, waitingReads } = this.#parts;
+    const replica = (): Partition => {
+      if (this.#isLocal) return this.#partition;
+      throw new RouteChanged();
+    };
+    try {
+      if (!call.isLocal && !node.isAlone()) await replica().barrier();
+      const within = { replica, waitMs: call.waitMs, signal };
+      return await runQuery(replica(), call, (wait) => waitingReads.until(wait, within));
+    } catch (error) {
+      throw error instanceof TrubaError && !this.#isLocal ? new RouteChanged() : error;
+    }
+  }
+
+  // Proposing: for the node's own operations and those of its waiters, which are always admitted.
+
+  mustTake(): void {
+    if (this.#isLocal) this.#partition.mustTake();
+    else if (this.#stopping !== undefined) throw errorOf(this.#stopping);
+  }
+
+  get mayPropose(): boolean {
+    if (this.#isLocal) return this.#partition.mayPropose;
+    return this.forwarder.link !== undefined && this.#stopping === undefined;
+  }
+
+  get time(): TimeLine {
+    return this.#partition.time;
+  }
+
+  open(): OperationWriter {
+    return this.#isLocal ? this.#partition.open() : this.#parts.writer;
+  }
+
+  enqueue(sink: OutcomeSink, tag: number): void {
+    if (this.#isLocal) this.#partition.enqueue(sink, tag);
+    else this.#forward(growths.none, firstLevel, sink, tag);
+  }
+
+  seal(): void {
+    if (this.#isLocal) this.#partition.seal();
+    else this.forwarder.writes.endBatch();
+  }
+
+  wake(): void {
+    this.#parts.mark(this);
+  }
+
+  // For `Routing`.
+
+  tick(passedMs: number): void {
+    const { directory, deadAfterMs } = this.#parts.node;
+    this.steer();
+    if (this.#own.hasFailed) this.wake();
+    this.#own.hasFailed = false;
+    if (this.#isLocal) return;
+    this.forwarder.pass(passedMs);
+    this.#hostlessMs = this.#link === undefined ? this.#hostlessMs + passedMs : 0;
+    if (this.#isHostless) this.refuse(this.#noHost());
+    const beforeMs = this.#leaderlessMs;
+    this.#leaderlessMs = directory.leaderOf(this.id) === undefined ? beforeMs + passedMs : 0;
+    // An ordinary election is over within two seconds.
+    const cutOffMs = Math.max(2_000, deadAfterMs / 2);
+    if (beforeMs < cutOffMs && this.#leaderlessMs >= cutOffMs) this.#parts.node.cutOff(this.id);
+  }
+
+  /** Takes the next step towards the way that requests should go. */
+  steer(): void {
+    const { directory, node } = this.#parts.node;
+    const { forwarder } = this;
+    if (!directory.forwards) return;
+    this.#hasBegun ||= this.#isLocal && this.#partition.serves;
+    this.#wasAbsent ||= this.#partition.isAbsent;
+    if (this.#prefersLocal) {
+      forwarder.leave();
+      if (!this.#isLocal && !forwarder.hasHost) this.#useLocal();
+      return;
+    }
+    this.useHost();
+    this.#awaitsLocal &&= !this.#partition.idle;
+    if (this.#awaitsLocal) return;
+    const leader = directory.leaderOf(this.id);
+    forwarder.choose(leader === node ? undefined : leader, () => directory.hostsOf(this.id));
+  }
+
+  /** Requests go to the local replica no more. */
+  useHost(): void {
+    const { node, run, kinds } = this.#parts.node;
+    if (!this.#isLocal) return;
+    this.#isLocal = false;
+    this.#awaitsLocal = true;
+    this.#parts.counters.switches++;
+    this.waiters.forwardTo({ partition: this, work: this.forwarder.hints });
+    if (this.#hasBegun) return;
+    this.#hasBegun = true;
+    this.#own.begin([restarted(node, run), ...(kinds ? [kindsOperation(kinds, node)] : [])]);
+    // Ahead of the writes of clients, which may need the kinds.
+    this.#own.propose(this);
+  }
+
+  /** Sends what has gathered. Returns whether there is more to do after the next turn. */
+  flush(): boolean {
+    const { forwarder } = this;
+    if (!this.#isLocal && forwarder.link === undefined) this.steer();
+    // A host refuses at once while it has no leader, so the next attempt waits for a tick.
+    const mayRetry = this.#isLocal || !this.#own.hasFailed;
+    if (this.mayPropose && mayRetry) this.#own.propose(this, this.local?.stack);
+    if (this.#isLocal) return this.#own.isPending;
+    const link = this.hasBegun ? forwarder.link : undefined;
+    if (link !== this.#link) {
+      this.#link = link;
+      forwarder.hints.reset(link);
+      this.waiters.noteAll();
+    }
+    if (link !== undefined) {
+      this.#hostlessMs = 0;
+      this.waiters.serve();
+      forwarder.queries.send(link);
+    }
+    if (forwarder.link !== undefined) forwarder.writes.send(forwarder.link);
+    return this.#awaitsLocal;
+  }
+
+  /** Answers the forwarded requests that have not left this node. */
+  refuse(outcome: ErrorOutcome): void {
+    this.forwarder.writes.drain(({ sink, tag }) => sink.settle(tag, outcome));
+    this.forwarder.queries.failUnsent(errorOf(outcome));
+  }
+
+  get #partition(): Partition {
+    return must(this.#parts.node.partitions[this.id]);
+  }
+
+  /** Without any host, a replica that was loaded from disk still serves local reads. */
+  get #prefersLocal(): boolean {
+    const { directory } = this.#parts.node;
+    const { isAbsent, serves } = this.#partition;
+    if (isAbsent || !directory.keeps(this.id)) return false;
+    return serves || (!this.#wasAbsent && directory.hostsOf(this.id).length === 0);
+  }
+
+  #useLocal(): void {
+    const partition = this.#partition;
+    this.#isLocal = true;
+    this.#link = undefined;
+    this.#hostlessMs = this.#leaderlessMs = 0;
+    this.#parts.counters.switches++;
+    this.forwarder.writes.drain((write) => partition.submitEncoded(write, write.sink, write.tag));
+    this.forwarder.queries.failUnsent(new RouteChanged());
+    this.waiters.forwardTo(undefined);
+    this.wake();
+  }
+
+  #forward(growth: Growth, level: number, sink: OutcomeSink, tag: number): void {
+    const { writer, counters } = this.#parts;
+    counters.writes++;
+    this.forwarder.writes.add({ bytes: writer.take(), growth, level, sink, tag, endsBatch: false });
+    this.wake();
+  }
+
+  #ask(call: QueryCall, signal: AbortSignal | undefined): Promise<unknown> {
+    if (this.#stopping?.code === "STOPPED") throw errorOf(this.#stopping);
+    if (this.#isHostless) throw errorOf(this.#noHost());
+    this.#parts.counters.queries++;
+    this.wake();
+    return this.forwarder.queries.ask(call, signal);
+  }
+
+  /** The node's other refusals are about its disk and memory, which a forwarded write spares. */
+  get #stopping(): ErrorOutcome | undefined {
+    const outcome = this.#partition.refusal?.outcome;
+    return outcome?.code === "SHUTTINGDOWN" || outcome?.code === "STOPPED" ? outcome : undefined;
+  }
+
+  get #isHostless(): boolean {
+    return this.#hostlessMs >= limits.hostlessMaxMs;
+  }
+
+  #noHost(): ErrorOutcome {
+    const text = `no replica of partition ${this.id} can serve this node; nothing was done`;
+    return errorOutcome("NOQUORUM", text, limits.notLeaderRetryAfterMs);
+  }
+}
