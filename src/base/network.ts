@@ -2,7 +2,8 @@
 export interface Network {
   /** `port` 0 picks a free port. Throws the system's error (EADDRINUSE, EACCES, …). */
   listen(address: Address, accept: (connection: Connection) => void): Promise<Listener>;
-  connect(address: Address): Promise<Connection>;
+  /** `signal` may give up an attempt that has not connected yet, which then rejects. */
+  connect(address: Address, signal?: AbortSignal): Promise<Connection>;
 }
 
 export interface Address {

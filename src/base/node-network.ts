@@ -34,11 +34,14 @@ export class NodeNetwork implements Network {
     });
   }
 
-  connect(address: Address): Promise<Connection> {
+  connect(address: Address, signal?: AbortSignal): Promise<Connection> {
     return new Promise((resolve, reject) => {
       const socket = new Socket({ allowHalfOpen: true });
+      const giveUp = (): void => void socket.destroy(signal?.reason as Error);
+      signal?.addEventListener("abort", giveUp);
       socket.once("error", reject);
       socket.connect({ host: address.host, port: address.port }, () => {
+        signal?.removeEventListener("abort", giveUp);
         // As an option of `connect` it is ignored, and a small write may wait 40 ms.
         socket.setNoDelay(true);
         socket.setKeepAlive(true, limits.tcpKeepAliveMs);

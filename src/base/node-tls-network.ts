@@ -29,7 +29,7 @@ export class NodeTlsNetwork implements Network {
   }
 
   /** Waits for the handshake. Rejects with a system error, or OpenSSL's for a bad certificate. */
-  connect({ host, port }: Address): Promise<Connection> {
+  connect({ host, port }: Address, signal?: AbortSignal): Promise<Connection> {
     const { authorities, certificate, key } = this.trust;
     // SNI takes only names (RFC 6066 §3). An IP address is still checked against the certificate.
     const serverName = this.trust.serverName ?? (isIP(host) === 0 ? host : undefined);
@@ -46,8 +46,11 @@ export class NodeTlsNetwork implements Network {
     return new Promise((resolve, reject) => {
       const socket = connect(options);
       socket.setNoDelay(true);
+      const giveUp = (): void => void socket.destroy(signal?.reason as Error);
+      signal?.addEventListener("abort", giveUp);
       socket.once("error", reject);
       socket.once("secureConnect", () => {
+        signal?.removeEventListener("abort", giveUp);
         socket.off("error", reject);
         resolve(new NodeConnection(socket));
       });

@@ -66,6 +66,13 @@ export interface Subscription {
 export type WatchSink = SubscriptionSink<DocumentEvent>;
 export type Watching = Pick<Subscription, "close">;
 
+/** The tasks of one queue that a client holds. */
+export interface QueueLeases {
+  readonly queue: string;
+  /** None is held, and every settlement is answered. */
+  readonly isIdle: boolean;
+}
+
 export interface Channel {
   /** The network is unreliable, as in a browser: answers get lost in ordinary use. */
   readonly comesAndGoes?: boolean;
@@ -105,9 +112,10 @@ export interface Channel {
   watch(document: string, sink: WatchSink): Watching;
   /**
    * Calls `listener` when a connection is lost and its tasks and sessions, unless detached, have
-   * gone back. Absent in a channel without connections.
+   * gone back. Absent in a channel without connections. A channel with several connections reports
+   * the loss of the one that owns `leases`, or without them of the one that owns the sessions.
    */
-  onLoss?(listener: () => void): void;
+  onLoss?(listener: () => void, leases?: QueueLeases): void;
   /** Calls `listener` with news of the tasks and sessions that are held, unless detached. */
   onNotice?(listener: (notice: Notice) => void): void;
   /** Estimated log time, ms since 1970; leases end by it. A reading from the node may lower it. */

@@ -15,7 +15,7 @@ import { Backoff } from "./backoff.ts";
 import { connectionLost } from "./channel.ts";
 import { KnownNodes, nodeTroubles } from "./known-nodes.ts";
 import { LogTime } from "./log-time.ts";
-import { type LinkOwner, type Patience, RespLink } from "./resp-link.ts";
+import { type LinkOptions, type LinkOwner, type Patience, RespLink } from "./resp-link.ts";
 
 export interface FailoverOptions {
   readonly network: Network;
@@ -44,7 +44,9 @@ export interface FailoverEvents {
   unreachable(error: TrubaError, isForeign: boolean): void;
   /** The link has a new heartbeat. */
   beat?(link: RespLink): void;
-  push?(items: readonly RespReply[]): void;
+  push?(link: RespLink, items: readonly RespReply[]): void;
+  /** Replies have arrived. */
+  answered?(): void;
 }
 
 const usualPatience: Patience = {
@@ -57,6 +59,8 @@ export class Failover {
   readonly time: LogTime;
   /** For the connections to come. */
   token: string | undefined;
+  /** The addresses in the last heartbeat that may get requests and the token. */
+  trusted: ReadonlySet<string> = new Set();
   readonly #options: FailoverOptions;
   readonly #events: FailoverEvents;
   readonly #known: KnownNodes;
@@ -91,14 +95,20 @@ export class Failover {
     const { patience = usualPatience } = this.#options;
     const owner: LinkOwner = {
       lost: (reason) => link.lose(reason),
-      refused: (code) => this.#refused(code),
+      refused: (code) => link.owner.refused(code),
     };
-    const beside = await this.#dial(link.address, owner, { ...patience, beatMs: Infinity });
+    const own = { owner, patience: { ...patience, beatMs: Infinity } };
     // A proxy may have chosen another node.
-    const refusal = this.#refusal(beside);
-    if (refusal === undefined) return beside;
-    void beside.close();
-    throw refusal;
+    return this.#checked(await this.#dial(link.address, own));
+  }
+
+  /**
+   * A connection to a {@link trusted} address. It does not set {@link time}, which would then jump
+   * between the clocks of several nodes. The caller closes it.
+   */
+  async openOther(address: string, owner: LinkOwner, signal: AbortSignal): Promise<RespLink> {
+    const time = new LogTime(this.#options.clock);
+    return this.#checked(await this.#dial(parseAddress(address), { owner, time, signal }));
   }
 
   /** Resolves when the connection is over. */
@@ -135,6 +145,13 @@ export class Failover {
     const again = (): void => void this.#connect(round + 1);
     this.#nextRound = this.#options.clock.after(this.#backoff.delayMs(round), again);
     this.#events.unreachable(must(foreign ?? failure), foreign !== undefined);
+  }
+
+  #checked(link: RespLink): RespLink {
+    const refusal = this.#refusal(link);
+    if (refusal === undefined) return link;
+    void link.close();
+    throw refusal;
   }
 
   #refusal({ address, heartbeat, heartbeatError }: RespLink): TrubaError | undefined {
@@ -187,7 +204,8 @@ export class Failover {
   async #open(address: string): Promise<RespLink> {
     let link: RespLink | undefined;
     const owner: LinkOwner = {
-      push: (items) => this.#events.push?.(items),
+      push: (items) => link && this.#events.push?.(link, items),
+      answered: () => this.#events.answered?.(),
       refused: (code) => this.#refused(code),
       beat: () => {
         if (link === undefined || link !== this.#link) return;
@@ -200,14 +218,14 @@ export class Failover {
         void this.#connect(1);
       },
     };
-    link = await this.#dial(parseAddress(address), owner, this.#options.patience);
+    link = await this.#dial(parseAddress(address), { owner });
     return link;
   }
 
-  #dial(address: Address, owner: LinkOwner, patience = usualPatience): Promise<RespLink> {
-    const { network, clock, name } = this.#options;
+  #dial(address: Address, own: Partial<LinkOptions> & { owner: LinkOwner }): Promise<RespLink> {
+    const { network, clock, name, patience = usualPatience } = this.#options;
     const { time, token } = this;
-    return RespLink.open({ network, clock, time, token, name, address, owner, patience });
+    return RespLink.open({ network, clock, time, token, name, address, patience, ...own });
   }
 
   #adopt(link: RespLink): void {
@@ -225,7 +243,8 @@ export class Failover {
   #learn({ heartbeat, spellings }: RespLink): void {
     if (heartbeat === undefined) return;
     const listed = heartbeat.nodes.map(({ address }) => address).filter(isAddress);
-    this.#known.learn({ clusterId: heartbeat.clusterId, listed, reached: spellings });
+    const { clusterId } = heartbeat;
+    this.trusted = new Set(this.#known.learn({ clusterId, listed, reached: spellings }));
     // An idle worker gets no refusal from a node that is cut off.
     if (heartbeat.ready === false) void this.#move();
   }

@@ -45,24 +45,25 @@ export class KnownNodes {
     return this.#hasSeveralNodes && this.#clusterId !== undefined;
   }
 
-  /** Takes the list of the node in use. `reached` are the spellings of its address. */
+  /** Takes the list of the node at the `reached` address. Gives its trusted part. */
   learn(list: {
     clusterId: string | undefined;
     listed: readonly string[];
     reached: readonly string[];
-  }): void {
+  }): readonly string[] {
     const { clusterId, listed, reached } = list;
     if (clusterId !== this.#clusterId) this.#learned = [];
     this.#clusterId = clusterId;
     this.#hasSeveralNodes ||= listed.length > 1;
     const own = listed.find((address) => reached.includes(address));
-    if (!this.#discovers || own === undefined) return;
+    if (!this.#discovers || own === undefined) return [];
     // The loopback of another machine is not ours.
     const usable = listed.filter(
       (address) => !wildcard.test(address) && (loopback.test(own) || !loopback.test(address)),
     );
     const all = new Set([...usable.toReversed(), ...this.#learned]);
     this.#learned = [...all].slice(0, learnedMaxCount);
+    return usable;
   }
 
   isGiven(address: string): boolean {
@@ -109,7 +110,7 @@ export class KnownNodes {
     }
   }
 
-  /** All addresses, in the order in which to try them. */
+  /** In the order in which to try them. */
   candidates(): readonly string[] {
     const all = new Set([...this.#given, ...this.#learned]);
     for (const address of this.#failed) if (!all.delete(address)) this.#failed.delete(address);

@@ -1,7 +1,8 @@
 /**
  * The channel over TCP: RESP on one pipelined connection at a time. After a loss it tries the next
  * address, with back-off. Requests in flight get UNKNOWNOUTCOME. Unsent requests wait for the next
- * connection, or get NOCONNECTION if no address answers.
+ * connection, or get NOCONNECTION if no address answers. In a spread cluster, `Router` adds
+ * connections to the leaders of partitions.
  */
 import { afterSilence, type Timer } from "../base/clock.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -22,11 +23,13 @@ import type {
   ResponseOf,
   Verb,
 } from "../protocol/requests.ts";
+import type { RespReply } from "../protocol/resp-reply.ts";
 import {
   type CallOptions,
   type Channel,
   channelClosed,
   connectionLost,
+  type QueueLeases,
   type SessionDemand,
   type SubscriptionSink,
   type TaskDemand,
@@ -34,11 +37,27 @@ import {
   type WatchSink,
 } from "./channel.ts";
 import { Failover, type FailoverOptions } from "./failover.ts";
+import { giveBack, giveBackSessions, giveBackTasks } from "./give-back.ts";
+import { LeaderLinks } from "./leader-links.ts";
+import {
+  anySession,
+  placeOfGroup,
+  placeOfRequest,
+  type RequestPlace,
+  slotOfName,
+} from "./request-place.ts";
 import { groupExchange, RespCall, type RespExchange, type Unsent } from "./resp-call.ts";
 import { documentAnswerIn } from "./resp-documents.ts";
+import type { RespLink } from "./resp-link.ts";
 import { secondsText, writeRequest } from "./resp-requests.ts";
 import { responseIn, textIn } from "./resp-responses.ts";
-import { firstItems, RespSubscription, type RespSubscriptionParts } from "./resp-subscription.ts";
+import {
+  firstItems,
+  type RespSubscription,
+  type RespSubscriptionParts,
+  RespSubscriptions,
+} from "./resp-subscription.ts";
+import { Router } from "./router.ts";
 
 export interface RespChannelOptions extends FailoverOptions {
   /** How long a request may take. Default: as long as its connection lasts. */
@@ -48,11 +67,11 @@ export interface RespChannelOptions extends FailoverOptions {
 export class RespChannel implements Channel {
   readonly #options: RespChannelOptions;
   readonly #failover: Failover;
-  readonly #subscriptions = new Set<RespSubscription>();
-  /** Of the present connection, by the node's ids. */
-  readonly #byId = new Map<number, RespSubscription>();
+  readonly #leaders: LeaderLinks;
+  readonly #router: Router;
+  readonly #subscriptions = new RespSubscriptions();
   readonly #unsent: Unsent[] = [];
-  #lossListeners: (() => void)[] = [];
+  readonly #lossListeners: { listener: () => void; leases: QueueLeases | undefined }[] = [];
   readonly #noticeListeners: ((notice: Notice) => void)[] = [];
   #level = 1;
   #closed = false;
@@ -63,26 +82,42 @@ export class RespChannel implements Channel {
 
   constructor(options: RespChannelOptions) {
     this.#options = options;
+    const ofEveryLink = {
+      push: (link: RespLink, items: readonly RespReply[]) => this.#pushed(link, items),
+      answered: () => this.#router.advanceSoon(),
+    };
     this.#failover = new Failover(options, {
+      ...ofEveryLink,
       connected: (link) => {
         const level = link.heartbeat?.level;
         this.#unreachable = undefined;
         this.#level = level ?? 1;
         // A node that reports no level has no notices either.
         if (level !== undefined) void link.ask(["SUBSCRIPTION.NOTICES"]);
+        this.#leaders.follow(link);
         for (const unsent of this.#unsent.splice(0)) unsent.send(link);
       },
-      lost: (_link, reason) => this.#lose(reason),
+      lost: (link, reason) => this.#lose(link, reason, true),
       unreachable: (error) => {
         this.#unreachable = error;
         this.#refuseUnsent(error);
       },
-      beat: ({ heartbeat }) => (this.#level = heartbeat?.level ?? 1),
-      push: ([kind, id, ...content]) => {
-        if (typeof id === "number") this.#byId.get(id)?.pushed(textIn(kind), content);
-        else if (id instanceof Map && textIn(kind) === "truba.notice")
-          for (const listener of this.#noticeListeners) listener(responseIn(id) as Notice);
+      beat: (link) => {
+        this.#level = link.heartbeat?.level ?? 1;
+        this.#leaders.follow(link);
       },
+    });
+    this.#leaders = new LeaderLinks(this.#failover, options, {
+      ...ofEveryLink,
+      changed: () => this.#router.changed(),
+      connected: (link) => void link.ask(["SUBSCRIPTION.NOTICES"]),
+      lost: (link, reason) => this.#lose(link, reason, false),
+    });
+    this.#router = new Router({
+      clock: options.clock,
+      leaders: this.#leaders,
+      first: () => this.#failover.link,
+      leasedQueues: () => this.#leasedQueues(),
     });
   }
 
@@ -97,11 +132,12 @@ export class RespChannel implements Channel {
   ): Promise<ResponseOf<V>> {
     const asked = { verb, request } as AnyRequest;
     if (isBlocking(asked)) return this.#wait(asked, options) as Promise<ResponseOf<V>>;
-    return this.#ask(options, {
+    const exchange: RespExchange = {
       write: ({ out }) => writeRequest(out, asked, options.requestId),
       read: responseIn,
-      abandoned: (response) => this.#giveBack(asked, response),
-    });
+      abandoned: (response) => giveBack(this, asked, response),
+    };
+    return this.#ask(options, exchange, this.#router.isActive ? placeOfRequest(asked) : undefined);
   }
 
   document<V extends DocumentVerb>(
@@ -122,29 +158,30 @@ export class RespChannel implements Channel {
 
   atomic(requests: readonly AnyRequest[], options: CallOptions = {}): Promise<readonly unknown[]> {
     if (requests.length === 0) return Promise.resolve([]);
-    return this.#ask(options, groupExchange(requests, options.requestId));
+    const place = this.#router.isActive ? placeOfGroup(requests) : undefined;
+    return this.#ask(options, groupExchange(requests, options.requestId), place);
   }
 
   tasks(demand: TaskDemand, sink: SubscriptionSink<DeliveredTask>): RespSubscription {
     const { queue, leaseMs, credit, ahead } = demand;
     const lease = leaseMs === undefined ? [] : ["LEASE", secondsText(leaseMs)];
-    const tooLate = (tasks: readonly DeliveredTask[]): void => this.#giveBackTasks(queue, tasks);
+    const tooLate = (tasks: readonly DeliveredTask[]): void => giveBackTasks(this, queue, tasks);
     const words = ["QUEUE.SUBSCRIBE", queue, ...lease];
-    return this.#subscribe({ words, credit, ahead, sink, tooLate });
+    return this.#subscribe({ words, queue, credit, ahead, sink, tooLate });
   }
 
   sessions(demand: SessionDemand, sink: SubscriptionSink<DeliveredSession>): RespSubscription {
     const words = ["SESSION.SUBSCRIBE", demand.kinds.join(",")];
-    const tooLate = (late: readonly DeliveredSession[]): void => this.#giveBackSessions(late);
-    return this.#subscribe({ words, credit: demand.credit, sink, tooLate });
+    const tooLate = (late: readonly DeliveredSession[]): void => giveBackSessions(this, late);
+    return this.#subscribe({ words, credit: demand.credit, sink, tooLate }, anySession);
   }
 
   watch(document: string, sink: WatchSink): Watching {
     return this.#subscribe({ words: ["DOC.WATCH", document], sink });
   }
 
-  onLoss(listener: () => void): void {
-    this.#lossListeners.push(listener);
+  onLoss(listener: () => void, leases?: QueueLeases): void {
+    this.#lossListeners.push({ listener, leases });
   }
 
   onNotice(listener: (notice: Notice) => void): void {
@@ -166,7 +203,9 @@ export class RespChannel implements Channel {
   /** Resolves when connected. Rejects with CLOSED, or the last error once all addresses failed. */
   ready(untilMs?: number): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#later({ endMs: this.#endMs(untilMs), send: () => resolve(), refuse: reject });
+      // A worker that began before the placement table came would stay on the first connection.
+      const send = (): void => resolve(this.#leaders.fetched);
+      this.#later({ endMs: this.#endMs(untilMs), send, refuse: reject });
     });
   }
 
@@ -177,16 +216,20 @@ export class RespChannel implements Channel {
     this.#refuseUnsent(channelClosed());
     // It tells an orderly end from a crash.
     void this.#failover.link?.ask(["QUIT"]);
-    const over = this.#failover.close();
-    this.#endSubscriptions(channelClosed());
+    const over = Promise.all([this.#failover.close(), this.#leaders.close()]);
+    this.#subscriptions.end(channelClosed());
     await over;
   }
 
-  #ask<Answer>({ signal, untilMs }: CallOptions, exchange: RespExchange): Promise<Answer> {
+  #ask<Answer>(
+    { signal, untilMs }: CallOptions,
+    exchange: RespExchange,
+    place?: RequestPlace,
+  ): Promise<Answer> {
     const call = new RespCall(exchange, this.#endMs(untilMs), signal);
     try {
       signal?.throwIfAborted();
-      this.#later(call);
+      this.#later(call, place);
     } catch (error) {
       call.refuse(error as Error);
     }
@@ -215,37 +258,45 @@ export class RespChannel implements Channel {
     }
     const page = await this.call(verb, now as typeof request, { signal, untilMs });
     if (page.events.length > 0 || page.missed > 0) return page;
-    const words = ["QUEUE.WATCH", request.queue, "AFTER", String(page.last)];
-    const [next] = await firstItems((sink) => this.#subscribe({ words, credit: 1, sink }), wait);
+    const { queue } = request;
+    const watch = { words: ["QUEUE.WATCH", queue, "AFTER", String(page.last)], queue, credit: 1 };
+    const [next] = await firstItems((sink) => this.#subscribe({ ...watch, sink }), wait);
     return next ?? page;
   }
 
-  #subscribe(parts: RespSubscriptionParts): RespSubscription {
-    const subscription = new RespSubscription(parts, {
-      opened: (id) => this.#byId.set(id, subscription),
-      over: (id) => {
-        this.#subscriptions.delete(subscription);
-        if (id !== undefined && this.#byId.get(id) === subscription) this.#byId.delete(id);
-      },
-    });
-    this.#subscriptions.add(subscription);
-    this.#later(subscription);
+  #subscribe(parts: RespSubscriptionParts, place?: RequestPlace): RespSubscription {
+    const subscription = this.#subscriptions.add(parts);
+    const { queue } = parts;
+    this.#later(
+      subscription,
+      queue === undefined ? place : { slot: slotOfName(queue), way: "holder" },
+    );
     return subscription;
   }
 
-  /** Sends at once, or when there is a connection. */
-  #later(unsent: Unsent): void {
+  /** Sends at once, or when there is a connection. Without a place it is not routed. */
+  #later(unsent: Unsent, place?: RequestPlace): void {
     const { link } = this.#failover;
     const { clientPendingMaxCount: maxCount, clientPendingMaxBytes: maxBytes } = limits;
-    const count = link?.inFlight ?? this.#unsent.length;
+    const count = this.#pendingCount();
+    let bytes = link?.unsentBytes ?? 0;
+    if (this.#router.isActive) for (const other of this.#leaders.links) bytes += other.unsentBytes;
     this.#startTimer();
     if (this.#closed) unsent.refuse(channelClosed());
-    else if (count >= maxCount || (link?.unsentBytes ?? 0) >= maxBytes) {
+    else if (count >= maxCount || bytes >= maxBytes) {
       const text = `the client has ${count} requests without an answer; the limit is ${maxCount}, or ${maxBytes} bytes that have not left`;
       const retryAfterMs = limits.overloadedRetryAfterMs;
       unsent.refuse(new TrubaError("OVERLOADED", text, { retryAfterMs }));
-    } else if (link === undefined) this.#unsent.push(unsent);
+    } else if (place !== undefined && this.#router.isActive) this.#router.send(unsent, place);
+    else if (link === undefined) this.#unsent.push(unsent);
     else unsent.send(link);
+  }
+
+  #pendingCount(): number {
+    let count = this.#failover.link?.inFlight ?? this.#unsent.length;
+    if (!this.#router.isActive) return count;
+    for (const other of this.#leaders.links) count += other.inFlight;
+    return count + this.#router.waitingCount;
   }
 
   /** The deadline of a new request: its own, or else the default timeout. */
@@ -259,58 +310,43 @@ export class RespChannel implements Channel {
     // After a stall of the process, received replies are read first.
     this.#timer = afterSilence(clock, Math.min(1_000, Math.max(5, timeoutMs / 10)), () => {
       this.#timer = undefined;
-      const { link } = this.#failover;
       const nowMs = clock.monotonicMs();
       const text = `no answer within ${timeoutMs} ms`;
-      link?.refuseOverdue(nowMs, () => new TrubaError("UNKNOWNOUTCOME", text));
+      const notSent = (): TrubaError => this.#unreachable ?? new TrubaError("NOCONNECTION", text);
+      for (const link of [this.#failover.link, ...this.#leaders.links])
+        link?.refuseOverdue(nowMs, () => new TrubaError("UNKNOWNOUTCOME", text));
       for (const one of this.#unsent.splice(0)) {
         if ((one.endMs ?? Infinity) > nowMs) this.#unsent.push(one);
-        else one.refuse(this.#unreachable ?? new TrubaError("NOCONNECTION", text));
+        else one.refuse(notSent());
       }
-      if (this.#unsent.length > 0 || (link?.inFlight ?? 0) > 0) this.#startTimer();
+      this.#router.refuse(notSent, nowMs);
+      if (this.#pendingCount() > 0) this.#startTimer();
     });
   }
 
-  #lose(reason: string): void {
-    // Report the loss of held work before any unknown outcome.
-    for (const listener of this.#lossListeners) listener();
-    this.#endSubscriptions(connectionLost(reason));
+  #pushed(link: RespLink, [kind, id, ...content]: readonly RespReply[]): void {
+    if (typeof id === "number") this.#subscriptions.find(link, id)?.pushed(textIn(kind), content);
+    else if (id instanceof Map && textIn(kind) === "truba.notice")
+      for (const listener of this.#noticeListeners) listener(responseIn(id) as Notice);
   }
 
-  #endSubscriptions(error: TrubaError): void {
-    this.#byId.clear();
-    for (const subscription of this.#subscriptions) subscription.refuse(error);
+  *#leasedQueues(): Iterable<string> {
+    for (const { leases } of this.#lossListeners) if (leases?.isIdle === false) yield leases.queue;
+    yield* this.#subscriptions.queues();
+  }
+
+  #lose(link: RespLink, reason: string, isFirst: boolean): void {
+    const router = this.#router;
+    router.changed();
+    // Report the loss of held work before any unknown outcome.
+    for (const { listener, leases } of this.#lossListeners)
+      if (leases && router.isActive ? router.holderOf(leases.queue) === link : isFirst) listener();
+    this.#subscriptions.end(connectionLost(reason), link);
   }
 
   #refuseUnsent(error: TrubaError): void {
     for (const unsent of this.#unsent.splice(0)) unsent.refuse(error);
-  }
-
-  /** Returns the items of a take whose caller has gone. */
-  #giveBack(asked: AnyRequest, response: object): void {
-    if (asked.verb === "queue.pop")
-      this.#giveBackTasks(asked.request.queue, (response as ResponseOf<"queue.pop">).tasks);
-    if (asked.verb === "session.take")
-      this.#giveBackSessions((response as ResponseOf<"session.take">).sessions);
-  }
-
-  #giveBackTasks(queue: string, tasks: readonly DeliveredTask[]): void {
-    if (tasks.length === 0 || this.#closed) return;
-    const leases = tasks.map(({ task, lease }) => ({ task, lease }));
-    // If it cannot be told, the lease ends by itself.
-    this.call("queue.nack", { queue, leases, uncounted: true }).catch(() => {});
-  }
-
-  #giveBackSessions(sessions: readonly DeliveredSession[]): void {
-    if (this.#closed) return;
-    for (const { session, epoch } of sessions) {
-      const told =
-        this.#level < 2
-          ? this.call("session.store", { session, epoch, afterMs: 0 })
-          : this.call("session.turn", { session, epoch, next: "release" });
-      // If it cannot be told, its silence tells it.
-      told.catch(() => {});
-    }
+    this.#router.refuse(() => error);
   }
 }
 

@@ -2,6 +2,7 @@
  * One connection to a node, with replies in request order. It does the handshake, tracks the node's
  * time and detects silence. Its owner handles a lost connection.
  */
+import { offAbort, onAbort } from "../base/abort.ts";
 import { afterSilence, type Clock, type Timer } from "../base/clock.ts";
 import { errorText, systemErrorCode, TrubaError } from "../base/errors.ts";
 import type { Address, Connection, Network } from "../base/network.ts";
@@ -29,6 +30,8 @@ export interface LinkOwner {
   push?(items: readonly RespReply[]): void;
   /** A request was answered with an error of this code. */
   refused(code: string): void;
+  /** Replies have arrived, and their sinks have been told. */
+  answered?(): void;
   /** {@link RespLink.heartbeat} is new. */
   beat?(): void;
   /** Called once, before the sinks of requests in flight; not after {@link RespLink.close}. */
@@ -55,6 +58,8 @@ export interface LinkOptions {
   readonly token: string | undefined;
   readonly name: string | undefined;
   readonly owner: LinkOwner;
+  /** Gives up connecting and greeting. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 export class RespLink {
@@ -66,9 +71,11 @@ export class RespLink {
   heartbeatError: TrubaError | undefined;
   /** Where the next request is written; then {@link RespLink.expect}. */
   readonly out = new RequestBuffer();
+  readonly owner: LinkOwner;
+  /** Requests so far, answered or not. */
+  askedCount = 0;
   readonly #clock: Clock;
   readonly #connection: Connection;
-  readonly #owner: LinkOwner;
   readonly #decoder = new RespReplyDecoder();
   /** Sinks in the order of their requests; those before `#answered` have had their reply. */
   #sinks: ReplySink[] = [];
@@ -92,7 +99,7 @@ export class RespLink {
     this.spellings = [options.address, connection.remote].map(addressText);
     this.#clock = options.clock;
     this.#time = options.time;
-    this.#owner = options.owner;
+    this.owner = options.owner;
     this.#connection = connection;
     connection.bind({
       data: (chunk) => this.#take(chunk),
@@ -110,16 +117,24 @@ export class RespLink {
    * WRONGPASS, MAXCONNECTIONS, …).
    */
   static async open(options: LinkOptions): Promise<RespLink> {
-    const { clock, address, patience } = options;
+    const { clock, address, patience, signal } = options;
+    // A socket that is still connecting would keep the process alive for minutes.
+    const attempt = new AbortController();
     let timer: Timer | undefined;
     let link: RespLink | undefined;
+    let giveUp = (): void => {};
     const tooLate = new Promise<never>((_, reject) => {
+      giveUp = () => {
+        link?.destroy();
+        reject(noConnection(address, "the client is closed"));
+      };
       timer = afterSilence(clock, patience.connectMs, () => {
         void link?.close();
         reject(noConnection(address, `no answer within ${patience.connectMs} ms`));
       });
     });
-    const connected = options.network.connect(address).then(
+    onAbort(signal, giveUp);
+    const connected = options.network.connect(address, attempt.signal).then(
       (connection) => {
         link = new RespLink(options, connection);
         return link.#greet(options).then(() => link as RespLink);
@@ -133,6 +148,7 @@ export class RespLink {
     try {
       return await Promise.race([connected, tooLate]);
     } catch (error) {
+      attempt.abort();
       void link?.close();
       // A connection that comes later is closed; its greeting then fails unheard.
       connected.then(
@@ -142,6 +158,7 @@ export class RespLink {
       throw error;
     } finally {
       timer?.cancel();
+      offAbort(signal, giveUp);
     }
   }
 
@@ -169,6 +186,7 @@ export class RespLink {
   /** Awaits the reply to the request just written. Requests of one turn are sent together. */
   expect(sink: ReplySink): void {
     this.#sinks.push(sink);
+    this.askedCount++;
     if (this.#sendingSoon) return;
     this.#sendingSoon = true;
     this.#clock.soon(() => this.#send());
@@ -196,7 +214,7 @@ export class RespLink {
   lose(reason: string): void {
     if (!this.#open) return;
     this.#open = false;
-    this.#owner.lost(reason);
+    this.owner.lost(reason);
     this.destroy();
   }
 
@@ -279,12 +297,13 @@ export class RespLink {
       const { value } = decoder;
       if (!(value instanceof RespPush)) this.#answer(value);
       else if (textIn(value.items[0]) === "truba.closing") this.#isClosing = true;
-      else this.#owner.push?.(value.items);
+      else this.owner.push?.(value.items);
     }
     // The sinks of this chunk are done with: room for the next ones.
     if (this.#answered === this.#sinks.length) this.#sinks = [];
     else this.#sinks.splice(0, this.#answered);
     this.#answered = 0;
+    this.owner.answered?.();
   }
 
   #answer(value: RespReply): void {
@@ -298,7 +317,7 @@ export class RespLink {
     }
     this.#answered++;
     sink.reply(value);
-    if (value instanceof RespError) this.#owner.refused(value.code);
+    if (value instanceof RespError) this.owner.refused(value.code);
   }
 
   /** Asks for a heartbeat now and then, and finds out when the node is silent. */
@@ -339,7 +358,7 @@ export class RespLink {
       this.heartbeatError = error as TrubaError;
       return undefined;
     }
-    this.#owner.beat?.();
+    this.owner.beat?.();
     return this.heartbeat;
   }
 

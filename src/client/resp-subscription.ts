@@ -12,6 +12,8 @@ import { badAnswer, codeOf, errorIn, itemsIn, textIn } from "./resp-responses.ts
 export interface RespSubscriptionParts {
   /** The command that opens it, without the credit. */
   readonly words: readonly string[];
+  /** Of a subscription to tasks or events. */
+  readonly queue?: string;
   /** Absent for a document, which needs none. */
   readonly credit?: number;
   readonly ahead?: number | undefined;
@@ -22,7 +24,7 @@ export interface RespSubscriptionParts {
 
 /** Keeps subscriptions by the id that their pushes name. */
 interface SubscriptionRegistry {
-  opened(id: number): void;
+  opened(link: RespLink, id: number): void;
   over(id: number | undefined): void;
 }
 
@@ -45,13 +47,22 @@ export class RespSubscription implements Subscription, Unsent {
     this.#ahead = parts.ahead;
   }
 
+  /** `undefined` until it is sent. */
+  get link(): RespLink | undefined {
+    return this.#link;
+  }
+
+  get queue(): string | undefined {
+    return this.#parts.queue;
+  }
+
   /** Subscribes over a connection. The channel reports the loss of that connection. */
   send(link: RespLink): void {
     if (this.#state !== "open") return;
     const { words, credit } = this.#parts;
     this.#link = link;
     link.write(credit === undefined ? words : [...words, "CREDIT", ...this.#takeCredit()]);
-    link.expect({ reply: (value) => this.#opened(value) });
+    link.expect({ reply: (value) => this.#opened(link, value) });
   }
 
   credit(count: number, ahead = this.#ahead): void {
@@ -95,13 +106,13 @@ export class RespSubscription implements Subscription, Unsent {
     else this.#parts.tooLate?.(items);
   }
 
-  #opened(value: RespReply): void {
+  #opened(link: RespLink, value: RespReply): void {
     if (this.#state === "over") return;
     if (value instanceof RespError) this.refuse(errorIn(value));
     else if (typeof value !== "number") this.refuse(badAnswer("a subscription's id", value));
     else {
       this.#id = value;
-      this.#registry.opened(value);
+      this.#registry.opened(link, value);
       this.#tell();
     }
   }
@@ -134,6 +145,43 @@ export class RespSubscription implements Subscription, Unsent {
     this.#state = "over";
     this.#registry.over(this.#id);
     this.#drained?.();
+  }
+}
+
+/** The subscriptions of a channel. Each connection numbers its own. */
+export class RespSubscriptions {
+  readonly #all = new Set<RespSubscription>();
+  readonly #byId = new WeakMap<RespLink, Map<number, RespSubscription>>();
+
+  add(parts: RespSubscriptionParts): RespSubscription {
+    let ofLink: Map<number, RespSubscription> | undefined;
+    const subscription = new RespSubscription(parts, {
+      opened: (link, id) => {
+        ofLink = this.#byId.get(link) ?? new Map();
+        this.#byId.set(link, ofLink.set(id, subscription));
+      },
+      over: (id) => {
+        this.#all.delete(subscription);
+        if (id !== undefined && ofLink?.get(id) === subscription) ofLink.delete(id);
+      },
+    });
+    this.#all.add(subscription);
+    return subscription;
+  }
+
+  find(link: RespLink, id: number): RespSubscription | undefined {
+    return this.#byId.get(link)?.get(id);
+  }
+
+  /** Of the subscriptions that have been sent. */
+  *queues(): Iterable<string> {
+    for (const { link, queue } of this.#all)
+      if (link !== undefined && queue !== undefined) yield queue;
+  }
+
+  /** Ends those of one connection, or all. */
+  end(error: TrubaError, link?: RespLink): void {
+    for (const one of this.#all) if (link === undefined || one.link === link) one.refuse(error);
   }
 }
 

@@ -58,6 +58,8 @@ export interface TrubaOptions {
   readonly opentelemetry?: OpenTelemetry;
 }
 
+const lostText = "the connection through which it was held is lost, and it has gone back";
+
 export const trubaNames: NamesOf<TrubaOptions> = { timeout: true, opentelemetry: true };
 
 export function clientTimeoutMs({ timeout = limits.clientTimeoutMs }: TrubaOptions): number {
@@ -94,7 +96,7 @@ export class Truba implements AsyncDisposable {
       opentelemetry === undefined ? new Caller(parts) : new TracedCaller(parts, opentelemetry);
     this.#running = new HeldSet(world.hold);
     this.#sessionKeeper = new SessionKeeper(this.#caller);
-    channel.onLoss?.(() => this.#lose());
+    channel.onLoss?.(() => this.#sessionKeeper.loseConnected(new TrubaError("FENCED", lostText)));
     channel.onNotice?.((notice) => {
       if (notice.type === "cancelled") this.#leaseKeepers.get(notice.queue)?.cancelled(notice);
       else this.#sessionKeeper.noticed(notice);
@@ -259,18 +261,12 @@ export class Truba implements AsyncDisposable {
   }
 
   #leaseKeeper(queueName: string): LeaseKeeper {
-    let keeper = this.#leaseKeepers.get(queueName);
-    if (keeper === undefined) {
-      keeper = new LeaseKeeper(this.#caller, queueName);
-      this.#leaseKeepers.set(queueName, keeper);
-    }
+    const known = this.#leaseKeepers.get(queueName);
+    if (known !== undefined) return known;
+    const keeper = new LeaseKeeper(this.#caller, queueName);
+    this.#leaseKeepers.set(queueName, keeper);
+    const lose = (): void => keeper.loseAll(new TrubaError("LEASELOST", lostText));
+    this.#caller.channel.onLoss?.(lose, keeper);
     return keeper;
-  }
-
-  #lose(): void {
-    const text = "the connection through which it was held is lost, and it has gone back";
-    for (const keeper of this.#leaseKeepers.values())
-      keeper.loseAll(new TrubaError("LEASELOST", text));
-    this.#sessionKeeper.loseConnected(new TrubaError("FENCED", text));
   }
 }

@@ -13,6 +13,7 @@ import { infoCommand } from "./commands/info.ts";
 import { keyspaceCommands } from "./commands/keyspace.ts";
 import { memberCommands } from "./commands/members.ts";
 import { nodeCommands } from "./commands/nodes.ts";
+import { placementCommand } from "./commands/placement.ts";
 import { recordReads } from "./commands/record-reads.ts";
 import { manyKeyWrites, recordWrites, setCommand } from "./commands/record-writes.ts";
 import { reloadCommand } from "./commands/reload.ts";
@@ -48,6 +49,7 @@ export function commandTable(): readonly Command[] {
     configCommand,
     ...serverCommands,
     ...nodeCommands,
+    placementCommand,
     ...memberCommands,
     backupCommand,
     finishUpgradeCommand,

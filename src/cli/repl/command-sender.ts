@@ -1,16 +1,19 @@
 /**
  * Sends typed commands through the library's failover, with a person's patience. Commands have a
  * connection of their own, so that a pop that waits holds up neither heartbeats nor Tab. A write is
- * sent again under the same request id, so it is done once (P3).
+ * sent again under the same request id, so it is done once (P3). In a spread cluster, commands about
+ * a record or a queue go to the leader of its partition.
  */
 import type { TrubaError } from "../../base/errors.ts";
 import { pause } from "../../client/backoff.ts";
 import { Failover, type FailoverOptions } from "../../client/failover.ts";
+import { LeaderLinks } from "../../client/leader-links.ts";
 import { RequestIds } from "../../client/request-ids.ts";
 import type { Patience, RespLink } from "../../client/resp-link.ts";
 import { replicasWaitMs } from "../../protocol/heartbeat.ts";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import type { ClusterNews } from "./cluster-news.ts";
+import { slotOfCommand } from "./command-slot.ts";
 import { fieldsOf } from "./reply-fields.ts";
 import type { TypedRequest } from "./typed-line.ts";
 
@@ -65,8 +68,16 @@ export class CommandSender {
   readonly #options: SenderOptions;
   readonly #failover: Failover;
   readonly #ids: RequestIds;
-  /** The connection for commands; tasks and sessions that they take go back when it ends. */
+  readonly #leaders: LeaderLinks;
+  /**
+   * The connections for commands, by the connection that watches their node. Tasks and sessions go
+   * back when the one that took them ends, so a new leader does not end any.
+   */
+  readonly #lines = new Map<RespLink, RespLink>();
+  /** Of the last command. */
   #line: RespLink | undefined;
+  /** Ends the pause of a command that waits for a connection. */
+  #wake: (() => void) | undefined;
   /** Every known node was tried in vain since the last connection. */
   #triedAll = false;
   /** In the last such round a node of another cluster answered. */
@@ -84,12 +95,16 @@ export class CommandSender {
         this.#triedAll = false;
         this.#foreign = undefined;
         news.connected(link);
+        this.#leaders.follow(link);
         settle(link.heartbeatError);
       },
-      beat: (link) => news.beat(link),
+      beat: (link) => {
+        news.beat(link);
+        this.#leaders.follow(link);
+      },
       lost: (link) => {
         news.lost(link);
-        this.#hangUp();
+        this.#hangUp(link);
       },
       unreachable: (error, isForeign) => {
         this.#foreign = isForeign ? error.message : undefined;
@@ -97,12 +112,18 @@ export class CommandSender {
         settle(error);
       },
     });
+    this.#leaders = new LeaderLinks(this.#failover, options, {
+      changed: () => this.#wake?.(),
+      lost: (link) => this.#hangUp(link),
+    });
   }
 
   /** Does a command on any node that answers, one at a time. Rejects with {@link Unanswered}. */
   async call(command: SentCommand, signal: AbortSignal): Promise<RespReply> {
     const id = command.takesRequestId ? ["REQUEST", this.#ids.next()] : [];
-    const hangUp = (): void => this.#hangUp();
+    const hangUp = (): void => {
+      for (const link of this.#lines.keys()) this.#hangUp(link);
+    };
     signal.addEventListener("abort", hangUp);
     try {
       return await this.#repeat({ ...command, words: [...command.words, ...id] }, signal);
@@ -134,12 +155,15 @@ export class CommandSender {
   async authenticate(token: string, signal: AbortSignal): Promise<RespReply> {
     const command = { words: ["AUTH", token], writes: false, takesRequestId: false };
     const reply = await this.call({ ...command, onlyOnce: false }, signal);
-    if (!(reply instanceof RespError)) this.#failover.token = token;
+    if (reply instanceof RespError) return reply;
+    this.#failover.token = token;
+    for (const line of this.#lines.values()) if (line !== this.#line) void line.ask(command.words);
     return reply;
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.#line?.close(), this.#failover.close()]);
+    const lines = Array.from(this.#lines.values(), (line) => line.close());
+    await Promise.all([...lines, this.#failover.close(), this.#leaders.close()]);
   }
 
   async #repeat({ words, writes, onlyOnce }: SentCommand, signal: AbortSignal): Promise<RespReply> {
@@ -149,10 +173,12 @@ export class CommandSender {
     let losses = 0;
     let refusals = 0;
     const isLate = (maxMs: number): boolean => clock.monotonicMs() - sinceMs >= maxMs;
+    const slot = slotOfCommand(words);
     while (!signal.aborted) {
-      const { link } = this.#failover;
+      const link = await this.#linkFor(slot);
       const line = link && (await this.#openLine(link));
       if (signal.aborted) break;
+      this.#line = line;
       const reply = await line?.ask(words);
       if (link === undefined) {
         if (this.#triedAll && isLate(wasSent ? patience.outcomeMs : patience.unreachableMs)) break;
@@ -163,7 +189,10 @@ export class CommandSender {
       } else if (reply instanceof RespError) {
         const { code } = reply;
         if (refusals++ === 0) sinceMs = clock.monotonicMs();
-        const passes = passingCodes.has(code) || (openCodes.has(code) && !onlyOnce);
+        const passes =
+          passingCodes.has(code) ||
+          (openCodes.has(code) && !onlyOnce) ||
+          (code === "NOQUORUM" && (await this.#hasOtherWay(link, slot)));
         if (!passes || isLate(patience.unreachableMs)) return wasSent ? afterSent(reply) : reply;
         wasSent ||= writes && openCodes.has(code);
         if (leavingCodes.has(code)) link.lose("the node is stopping");
@@ -173,15 +202,38 @@ export class CommandSender {
     throw new Unanswered(signal.aborted ? "interrupted" : "unreachable", wasSent, this.#foreign);
   }
 
-  async #openLine(link: RespLink): Promise<RespLink | undefined> {
-    this.#line ??= await this.#failover.openBeside(link).catch(() => undefined);
-    if (this.#failover.link !== link || this.#line?.isOpen === false) this.#hangUp();
-    return this.#line;
+  /** `undefined` while no node is connected. */
+  async #linkFor(slot: number | undefined): Promise<RespLink | undefined> {
+    const leaders = this.#leaders;
+    if (slot !== undefined) await leaders.fetched;
+    if (slot === undefined || leaders.partitions === 0) return this.#failover.link;
+    const partition = leaders.partitionOf(slot);
+    for (;;) {
+      const link = leaders.best(partition);
+      if (link !== undefined || !leaders.isAwaited) return link;
+      await new Promise<void>((resolve) => (this.#wake = resolve));
+    }
   }
 
-  #hangUp(): void {
-    this.#line?.destroy();
-    this.#line = undefined;
+  /** Whether the table has led to a node that is no longer the best for this slot. */
+  async #hasOtherWay(link: RespLink, slot: number | undefined): Promise<boolean> {
+    if (slot === undefined || this.#leaders.partitions === 0) return false;
+    await this.#failover.link?.askTime();
+    return (await this.#linkFor(slot)) !== link;
+  }
+
+  async #openLine(link: RespLink): Promise<RespLink | undefined> {
+    const line =
+      this.#lines.get(link) ?? (await this.#failover.openBeside(link).catch(() => undefined));
+    if (line !== undefined) this.#lines.set(link, line);
+    else if (link !== this.#failover.link) link.lose("it accepts no second connection");
+    if (!link.isOpen || line?.isOpen === false) this.#hangUp(link);
+    return this.#lines.get(link);
+  }
+
+  #hangUp(link: RespLink): void {
+    this.#lines.get(link)?.destroy();
+    this.#lines.delete(link);
   }
 }
 
