@@ -22,14 +22,14 @@ const require = requireOf(import.meta.url);`;
 const node = { platform: "node", target: "node20.19", minifySyntax: true, external: ["pg"] };
 
 /**
- * Evaluates the summary of the verbs and the table of errors now, so that browsers load neither the
- * help of verbs nor the meanings of errors.
+ * Evaluates three tables now, so that browsers load neither the help of verbs, the meanings of
+ * errors, nor the comments on limits.
  * @type {import("esbuild").Plugin}
  */
 const withoutHelp = {
   name: "without-help",
   setup(build) {
-    build.onLoad({ filter: /(verb-summary|error-table)\.ts$/ }, async ({ path: file }) => {
+    build.onLoad({ filter: /(verb-summary|error-table|limits)\.ts$/ }, async ({ path: file }) => {
       const made = await build.esbuild.build({
         entryPoints: [file],
         bundle: true,
