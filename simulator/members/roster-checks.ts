@@ -64,7 +64,8 @@ export class RosterChecks {
       if (version >= (this.#removedAt.get(member.node) ?? Infinity))
         throw new Violation(-1, `Members: the removed ${member.name} is back in roster ${version}`);
       fix(`source ${sourceOf(member)}`, member.node);
-      for (const replica of member.replicas) fix(`replica ${replica}`, member.node);
+      for (const [partition, replica] of member.replicas.entries())
+        if (replica > 0) fix(`replica ${replica} of partition ${partition}`, member.node);
     }
   }
 }

@@ -9,7 +9,7 @@ import { delay } from "../base/clock.ts";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
 import { decodeMessage } from "../raft/message-codec.ts";
-import type { Message } from "../raft/vocabulary.ts";
+import type { Message, ReplicaId } from "../raft/vocabulary.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
 import { sectionKinds } from "./frames.ts";
 import type { Link } from "./link.ts";
@@ -29,8 +29,8 @@ export class Checkpoints {
   installed = 0;
   readonly #environment: Environment;
   readonly #node: ClusterNode;
-  /** By partition and receiving replica. */
-  readonly #sending = new Set<string>();
+  /** By partition and receiving replica: the share that has been sent, from 0 to 1. */
+  readonly #sending = new Map<string, number>();
   readonly #receiving = new Set<number>();
   readonly #links = new Set<Link>();
 
@@ -43,12 +43,17 @@ export class Checkpoints {
     return this.#sending.size > 0;
   }
 
+  /** `undefined` unless a checkpoint is on its way to the replica. */
+  sentShare(partition: number, replica: ReplicaId): number | undefined {
+    return this.#sending.get(keyOf(partition, replica));
+  }
+
   /** Sends the checkpoint that `message` announces, and tells Raft the end. Never rejects. */
   async send(partition: number, message: Message, dial: () => Promise<Link>): Promise<void> {
     const { clock, logger } = this.#environment;
-    const key = `${partition} ${message.to}`;
+    const key = keyOf(partition, message.to);
     if (this.#sending.has(key)) return;
-    this.#sending.add(key);
+    this.#sending.set(key, 0);
     let hasArrived = true;
     try {
       const link = await dial();
@@ -99,12 +104,17 @@ export class Checkpoints {
     link.flush();
     await taken();
     const exported = await this.#node.exportCheckpoint(partition);
+    const totalBytes = exported.files.reduce((sum, { bytes }) => sum + bytes, 0);
+    let sentBytes = 0;
     try {
       await hand(sectionKinds.manifest, exported.manifest);
       for (const { name, bytes } of exported.files) {
         await hand(sectionKinds.file, name);
-        for (let at = 0; at < bytes; at += pieceBytes)
+        for (let at = 0; at < bytes; at += pieceBytes) {
           await hand(sectionKinds.piece, await exported.read(name, at, pieceBytes));
+          sentBytes += Math.min(pieceBytes, bytes - at);
+          this.#sending.set(keyOf(partition, message.to), sentBytes / totalBytes);
+        }
       }
     } finally {
       exported.release();
@@ -140,6 +150,10 @@ export class Checkpoints {
       this.#receiving.delete(partition);
     }
   }
+}
+
+function keyOf(partition: number, replica: ReplicaId): string {
+  return `${partition} ${replica}`;
 }
 
 /** Opens a link on which the two sides take turns. The function gives the peer's next section. */

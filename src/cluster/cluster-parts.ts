@@ -2,6 +2,8 @@
 import type { Build } from "../base/feature-level.ts";
 import type { Address, Connection, Listener, Network } from "../base/network.ts";
 import type { RaftGroup } from "../log/raft-group.ts";
+import type { Operation } from "../machines/operation.ts";
+import type { Outcome } from "../machines/outcome.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Message, ReplicaId } from "../raft/vocabulary.ts";
 import type {
@@ -60,6 +62,14 @@ export interface ClusterMembership {
   readonly isReplaceable: boolean;
 }
 
+/** These members are documented at `Route`. */
+interface ClusterRoute {
+  readonly local: Partition | undefined;
+  execute(operation: Operation): Promise<Outcome>;
+  query(name: "roster", input: undefined): Promise<string>;
+  query(name: "position", input: undefined): Promise<number>;
+}
+
 /** These members are documented at `Node`. */
 export interface ClusterNode {
   readonly identity: {
@@ -80,9 +90,15 @@ export interface ClusterNode {
   };
   readonly run: number;
   readonly build: Build;
-  readonly memory: { readonly report: MemoryReport | undefined };
+  readonly memory: { readonly report: MemoryReport | undefined; readonly spareBytes: number };
   readonly condition: string;
-  readonly wal: { readonly busy: boolean; readonly flushes: number; readonly liveSegments: number };
+  readonly wal: {
+    readonly busy: boolean;
+    readonly flushes: number;
+    readonly liveSegments: number;
+    readonly spareBytes: number;
+  };
+  readonly routes: readonly ClusterRoute[];
   readonly partitions: readonly Partition[];
   readonly groups: readonly (RaftGroup | undefined)[];
   readonly retired: readonly PartitionReplica[];
@@ -100,7 +116,7 @@ export interface ClusterParts {
   joined(): void;
   /** See `Roster.expected`; told whenever it may have changed. */
   expects(nodes: number | undefined): void;
-  /** A new replica begins here, empty. `order`: the node's place in the order of joining. */
+  /** A new replica begins here, empty. `order`: see `seatOf`. */
   addReplica(partition: number, seat: { replica: ReplicaId; order: number }): Promise<void>;
   /** A gateway has connected; `run` is the run of its node. */
   hosts(link: Link, run: number): void;

@@ -16,6 +16,8 @@ export interface MemoryBudget {
 
 export interface MemoryReport extends MemoryBudget {
   readonly isFull: boolean;
+  /** How full the node is; 1 is full. Version 0.4.0 reports none. */
+  readonly ratio?: number;
 }
 
 export interface KnownNode extends Build {

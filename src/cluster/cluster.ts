@@ -2,7 +2,7 @@
  * A node among others (docs/cluster.md): it carries Raft's messages over the links, tells the
  * others its status, and looks regularly for the next thing to do.
  *
- *     look   follow the roster → dial → propose the next roster → the duties of a leader
+ *     look   follow the roster → dial → plan and propose the next roster → the duties of a leader
  *
  * A node that is alone has no timer here, until another one calls.
  */
@@ -35,12 +35,15 @@ import {
   readStatus,
 } from "./messages.ts";
 import { OwnMembership } from "./own-membership.ts";
+import { OwnReports } from "./own-reports.ts";
 import { Peers, type Purpose } from "./peers.ts";
+import { planned } from "./planner.ts";
 import { RosterView } from "./roster-view.ts";
 import { isRemoved, memberOf, nextRoster, noAddress, votersDue } from "./roster.ts";
 import { Seats } from "./seats.ts";
 import { StatusReporter } from "./status-reporter.ts";
 import { Statuses } from "./statuses.ts";
+import { Surveyor } from "./surveyor.ts";
 
 const lookEveryMs = 100;
 /** Below the silence that ends the link of the node that asks. */
@@ -64,6 +67,7 @@ export class Cluster implements PeerSender, NodeWatch {
   readonly #duties: LeaderDuties;
   readonly #changes: MemberChanges;
   readonly #reporter: StatusReporter;
+  readonly #surveyor: Surveyor;
   #state: "new" | "started" | "stopped" = "new";
   #timer: Timer | undefined;
   #isProposing = false;
@@ -84,13 +88,17 @@ export class Cluster implements PeerSender, NodeWatch {
     this.isJoinable = options.version !== "";
     this.#seats = seats;
     this.#statuses = statuses;
-    this.directory = new Directory(seats, statuses);
+    const directory = new Directory(seats, statuses);
+    this.directory = directory;
     this.deadAfterLooks = Math.ceil(deadAfterMs / 1_000);
     this.checkpoints = new Checkpoints(environment, node);
-    this.#duties = new LeaderDuties(environment, { node, seats, statuses, deadAfterMs });
-    const changes = new MemberChanges({ seats, statuses, duties: this.#duties });
+    const known = { node, seats, statuses, directory };
+    const reports = new OwnReports({ ...known, checkpoints: this.checkpoints });
+    this.#duties = new LeaderDuties(environment, { ...known, deadAfterMs });
+    const changes = new MemberChanges({ ...known, duties: this.#duties });
     this.#changes = changes;
-    this.own = new OwnMembership({ ...environment, node, seats, statuses, changes });
+    this.#surveyor = new Surveyor(options, { ...known, partitions, reports, changes });
+    this.own = new OwnMembership({ ...environment, ...known, changes });
     this.#peers = new Peers({ ...environment, network }, options, {
       build: node.build,
       welcome: () => ({ ...self, roster: seats.roster }),
@@ -104,8 +112,8 @@ export class Cluster implements PeerSender, NodeWatch {
       forward: (link, run) => parts.hosts(link, run),
       refused: (refusal, address) => this.#refused(refusal, address),
     });
-    this.view = new RosterView({ node, seats, statuses, changes, peers: this.#peers });
-    const reported = { node, seats, statuses, view: this.view, own: this.own };
+    this.view = new RosterView({ ...known, reports, changes, peers: this.#peers });
+    const reported = { ...known, reports, view: this.view, own: this.own };
     this.#reporter = new StatusReporter(environment.clock, {
       ...reported,
       duties: this.#duties,
@@ -231,18 +239,25 @@ export class Cluster implements PeerSender, NodeWatch {
     const { roster, isAlone } = this.#seats;
     if (roster.expected !== undefined) return false;
     if (isAlone) return true;
-    const isComplete = (partition: number): boolean =>
-      2 * (this.#seats.group(partition)?.raft.majority ?? 0) > votersDue(roster);
-    const { partitions } = this.#node;
+    const { directory } = this;
     const isLinked = this.#peers.count > 0 || roster.members.length === 1;
-    return isLinked && partitions.every(({ id, serves }) => serves && isComplete(id));
+    return (
+      isLinked &&
+      this.#node.partitions.every(({ id, serves }) => {
+        if (directory.votersOf(id).length < votersDue(roster)) return false;
+        if (directory.hasReplica(this.#seats.facts.node, id)) return serves;
+        return directory.hostsOf(id).length > 0;
+      })
+    );
   }
 
   #look(): void {
     this.#timer = this.#environment.clock.after(lookEveryMs, () => this.#look());
     this.#duties.pass(lookEveryMs);
+    this.#surveyor.pass(lookEveryMs);
+    this.view.tick();
     this.#seats.follow();
-    this.own.advance();
+    this.own.advance(lookEveryMs);
     if (this.own.isRemoved) return;
     this.#disconnectOutdated();
     this.#peers.reach(dialTargets(this.#seats, this.#statuses.current, this.#join));
@@ -266,27 +281,22 @@ export class Cluster implements PeerSender, NodeWatch {
 
   async #confirmRoster(): Promise<boolean> {
     if (this.#seats.isAlone) return true;
-    const confirmed = must(this.#node.partitions[0])
-      .barrier()
-      .then(
-        () => true,
-        () => false,
-      );
-    const late = delay(this.#environment.clock, confirmMaxMs).then(() => false);
-    const isConfirmed = await Promise.race([confirmed, late]);
-    if (this.#isStarted) this.#seats.follow();
-    return isConfirmed;
+    const confirmed = this.#seats.confirm().catch(() => undefined);
+    const late = delay(this.#environment.clock, confirmMaxMs).then(() => undefined);
+    const roster = await Promise.race([confirmed, late]);
+    if (this.#isStarted) this.#seats.follow(roster);
+    return roster !== undefined;
   }
 
   /** The leader of the first partition brings the roster to the statuses of the nodes. */
   #proposeRoster(): void {
     const seats = this.#seats;
     if (this.#isProposing || must(this.#node.partitions[0]).ledTerm === 0) return;
-    const next = nextRoster(
-      seats.roster,
-      [seats, ...this.#statuses.current],
-      this.#changes.progress,
-    );
+    const { roster } = seats;
+    const next = nextRoster(roster, [seats, ...this.#statuses.current], {
+      ...this.#changes.progress,
+      planned: this.directory.forwards ? planned(roster, this.#surveyor.survey) : roster,
+    });
     if (next === undefined) return;
     this.#isProposing = true;
     const ended = (): void => {
@@ -300,8 +310,11 @@ export class Cluster implements PeerSender, NodeWatch {
 
   /** A node that hears no other clock trusts its own only if it needs no other node to lead. */
   #boundClock(): void {
-    const unheard = this.#seats.group(0)?.raft.isAlone === true ? Infinity : -Infinity;
-    this.#parts.boundClock((this.#statuses.medianWallMs ?? unheard) + limits.logTimeJumpMs);
+    const isAlone = ({ id }: { id: number }): boolean =>
+      this.#seats.group(id)?.raft.isAlone === true;
+    const wallMs =
+      this.#statuses.medianWallMs ?? (this.#node.partitions.some(isAlone) ? Infinity : -Infinity);
+    this.#parts.boundClock(wallMs + limits.logTimeJumpMs);
   }
 
   #up(node: number): void {
@@ -319,7 +332,7 @@ export class Cluster implements PeerSender, NodeWatch {
     this.#reporter.down(node);
     for (const [partition, replica] of memberOf(roster, node)?.replicas.entries() ?? []) {
       const group = this.#seats.group(partition);
-      if (group === undefined) continue;
+      if (group === undefined || replica === 0) continue;
       group.unreachable(replica);
       const { configuration, majority, leader } = group.raft;
       const left = roster.members

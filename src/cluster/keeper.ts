@@ -6,7 +6,7 @@
  *     2. Voters are odd in number: from one to three in one joint change, never two. They grow
  *        only when all of the new number are sound.
  *     3. A dead or lost voter is replaced, never merely removed.
- *     4. A leaving member keeps its vote until another can take it, or fewer voters are due. A
+ *     4. A leaving replica keeps its vote until another can take it, or fewer voters are due. A
  *        sole voter that leaves promotes its successor first: the one exception to rule 2.
  *     5. No change is proposed whose voters have no running majority.
  */
@@ -23,6 +23,7 @@ export interface Seat {
   readonly replica: ReplicaId;
   /** `silent`: its node is not heard, and `dead-after` is not over yet. */
   readonly state: "up" | "silent" | "dead";
+  /** It is draining, or its member is being removed. */
   readonly isLeaving: boolean;
 }
 
@@ -30,7 +31,10 @@ export interface Seating {
   /** In the order of joining. */
   readonly seats: readonly Seat[];
   readonly voters: number;
-  /** Replicas on the first partition's voters, its leader first: all partitions prefer these. */
+  /**
+   * Replicas on the first partition's voters, its leader first: all partitions prefer these. Where
+   * leaders are spread, only the partition's own leader.
+   */
   readonly preferred: readonly ReplicaId[];
   /** Ids from here on belong to a later roster. */
   readonly nextReplica: ReplicaId;

@@ -1,7 +1,7 @@
 /**
  * The duties of a node towards the partitions that it leads: their configurations follow the
- * roster, and the lead goes to another node when that is better. One node leads all partitions,
- * so that they share a turn, a sync and a frame.
+ * roster, and the lead goes to another node when that is better. Unless the roster names
+ * leaders, one node leads all partitions, so that they share a turn, a sync and a frame.
  */
 import { must } from "../base/assert.ts";
 import type { Environment } from "../base/environment.ts";
@@ -10,8 +10,9 @@ import type { RaftGroup } from "../log/raft-group.ts";
 import { changeKinds } from "../raft/membership-change.ts";
 import { type ReplicaId, roles } from "../raft/vocabulary.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
+import type { Directory } from "./directory.ts";
 import { type Seat, isLevel, nextChange } from "./keeper.ts";
-import { type Member, isLeaving, votersDue } from "./roster.ts";
+import { type Member, isLeaving, isUniform, memberOf, votersDue } from "./roster.ts";
 import type { Seats } from "./seats.ts";
 import type { Statuses } from "./statuses.ts";
 
@@ -22,6 +23,7 @@ interface DutyParts {
   readonly node: ClusterNode;
   readonly seats: Seats;
   readonly statuses: Statuses;
+  readonly directory: Directory;
   readonly deadAfterMs: number;
 }
 
@@ -76,7 +78,7 @@ export class LeaderDuties {
       const leader = seats.leaderOf(partition)?.node ?? seats.facts.node;
       return (
         leader === seats.facts.node &&
-        seats.roster.members.some((member) => this.#maySucceed(member, partition))
+        seats.holdersOf(partition).some((member) => this.#maySucceed(member, partition))
       );
     });
   }
@@ -97,7 +99,7 @@ export class LeaderDuties {
     if (this.#awakeMs - this.#diskMovedAtMs >= limits.leaderSyncMaxMs)
       this.#stalledAtMs = this.#awakeMs;
     for (const { node: other } of seats.roster.members)
-      if (statuses.isUp(other)) this.#upAtMs.set(other, this.#awakeMs);
+      if (statuses.isUp(other) || !this.#upAtMs.has(other)) this.#upAtMs.set(other, this.#awakeMs);
   }
 
   stateOf(node: number): Seat["state"] {
@@ -116,25 +118,30 @@ export class LeaderDuties {
   }
 
   #keep(partition: number, group: RaftGroup): void {
+    const { directory } = this.#parts;
     const { roster } = this.#parts.seats;
     // By an outdated roster it could promote a member that is leaving.
     if (this.#parts.statuses.current.some((status) => status.roster > roster.version)) return;
-    const seats = roster.members.map(({ node, replicas }) => ({
+    const preferred = isUniform(roster) ? this.#preferred(partition) : [group.replica];
+    const status = group.status();
+    // After the way back from a spread placement, sole voters must gather on one node again.
+    const [first = 0] = preferred;
+    const yields =
+      directory.forwards && group.raft.isAlone && first !== status.id && isLevel(status, first);
+    const seats = this.#parts.seats.holdersOf(partition).map(({ node, replicas }) => ({
       replica: must(replicas[partition]),
       state: this.stateOf(node),
-      isLeaving: isLeaving(roster, node),
+      isLeaving:
+        directory.isGoing(node, partition) ||
+        (yields && replicas[partition] === status.id && votersDue(roster) === 1),
     }));
-    const first = this.#parts.seats.group(0)?.raft;
-    const preferred = [first?.leader ?? 0, ...(first?.configuration.voters ?? [])].map(
-      (replica) => this.#parts.seats.holderOf(0, replica)?.replicas[partition] ?? 0,
-    );
     const seating = {
       seats,
       preferred,
       voters: votersDue(roster),
       nextReplica: roster.nextReplica,
     };
-    const change = nextChange(group.status(), seating);
+    const change = nextChange(status, seating);
     if (change === undefined) {
       this.#maybeTouch(partition, group);
       return;
@@ -142,6 +149,13 @@ export class LeaderDuties {
     this.#touchedInTerm.delete(partition);
     // While one change is under way, Raft refuses the next.
     group.propose(change).catch(() => {});
+  }
+
+  /** See `Seating.preferred`. */
+  #preferred(partition: number): ReplicaId[] {
+    const { seats, directory } = this.#parts;
+    const voters = directory.votersOf(0).map((replica) => seats.holderOf(0, replica)?.node);
+    return [directory.leaderOf(0), ...voters].map((node) => seats.replicaOf(node ?? 0, partition));
   }
 
   /**
@@ -160,19 +174,25 @@ export class LeaderDuties {
 
   #maySucceed({ node, replicas }: Member, partition: number): boolean {
     const { seats, statuses } = this.#parts;
+    const replica = must(replicas[partition]);
     const voters = seats.group(partition)?.raft.configuration.voters ?? [];
     const isWilling = statuses.isUp(node) && statuses.last(node)?.mayLead === true;
-    return isWilling && voters.includes(must(replicas[partition]));
+    return isWilling && voters.includes(replica) && replica !== seats.drainingOf(partition);
   }
 
   #maybeHandOver(partition: number, group: RaftGroup): boolean {
-    const { seats } = this.#parts;
+    const { seats, directory } = this.#parts;
     const sinceMs = this.#awakeMs - (this.#transferAtMs.get(partition) ?? -Infinity);
     if (sinceMs < transferPauseMs) return false;
     const isFit = (member: Member): boolean =>
       this.#maySucceed(member, partition) &&
       isLevel(group.status(), must(member.replicas[partition]));
-    const candidates = [seats.leaderOf(0), ...(this.mayLead ? [] : seats.roster.members)];
+    const holders = seats.holdersOf(partition);
+    const chosen = isUniform(seats.roster)
+      ? memberOf(seats.roster, directory.leaderOf(0) ?? 0)
+      : seats.holderOf(partition, seats.roster.leaders?.[partition] ?? 0);
+    const stays = this.mayLead && seats.drainingOf(partition) !== group.replica;
+    const candidates = [chosen, ...(stays ? [] : holders)];
     const heir = candidates.find((member) => member !== undefined && isFit(member));
     if (heir === undefined) return false;
     this.#transferAtMs.set(partition, this.#awakeMs);

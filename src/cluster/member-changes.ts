@@ -4,21 +4,16 @@
  */
 import { must } from "../base/assert.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
+import type { Directory } from "./directory.ts";
 import type { LeaderDuties } from "./leader-duties.ts";
-import {
-  type Member,
-  type RosterProgress,
-  isLeaving,
-  namesakeOf,
-  stayingMembers,
-  votersDue,
-} from "./roster.ts";
+import { type Member, type RosterProgress, isLeaving, namesakeOf, votersDue } from "./roster.ts";
 import type { Seats } from "./seats.ts";
 import type { Statuses } from "./statuses.ts";
 
 interface ChangeParts {
   readonly seats: Seats;
   readonly statuses: Statuses;
+  readonly directory: Directory;
   readonly duties: LeaderDuties;
 }
 
@@ -35,7 +30,7 @@ export class MemberChanges {
     const { roster } = this.#parts.seats;
     const released = roster.members.filter((member) => this.removalStep(member) === lastStep);
     const hasVoters = must(roster.members[0]).replicas.every(
-      (_, partition) => this.#voters(partition)?.length === votersDue(roster),
+      (_, partition) => this.settledVoters(partition)?.length === votersDue(roster),
     );
     return { released: released.map(({ node }) => node), hasVoters };
   }
@@ -45,7 +40,7 @@ export class MemberChanges {
     const { seats, statuses, duties } = this.#parts;
     const { node, name } = member;
     if (!isLeaving(seats.roster, node)) return undefined;
-    if (!this.isReleased(member)) return "moving its votes to other members";
+    if (!this.isReleased(member)) return this.#movingStep(member);
     const state = duties.stateOf(node);
     const status = statuses.last(node);
     if (status?.drained === true || state === "dead") return lastStep;
@@ -57,18 +52,25 @@ export class MemberChanges {
 
   /** Whether every partition could do without the member, even after a restart of all nodes. */
   isReleased({ replicas }: Member): boolean {
-    return replicas.every((replica, at) => this.#voters(at)?.includes(replica) === false);
+    return replicas.every((id, at) => id === 0 || this.settledVoters(at)?.includes(id) === false);
   }
 
-  /** Whether the member votes wherever it is needed: as one more voter, or for an absent one. */
-  hasDueVotes({ replicas }: Member): boolean {
-    const { roster } = this.#parts.seats;
+  /**
+   * Whether the member votes wherever it is needed: as one more voter, or for an absent one. A
+   * spare member may be needed in any partition, others only in those that they hold.
+   */
+  hasDueVotes({ replicas }: Member, { isSpare }: { readonly isSpare: boolean }): boolean {
+    const { seats, directory } = this.#parts;
+    const { roster } = seats;
     return replicas.every((replica, partition) => {
-      const voters = this.#voters(partition);
+      if (replica === 0 && !isSpare) return true;
+      if (directory.forwards && directory.leaderOf(partition) === undefined) return true;
+      const voters = this.settledVoters(partition);
       if (voters === undefined) return false;
       if (voters.includes(replica)) return true;
-      const running = stayingMembers(roster)
-        .filter(({ node }) => this.#isLinkedToLeader(node, partition))
+      const running = seats
+        .holdersOf(partition)
+        .filter(({ node }) => !isLeaving(roster, node) && this.#isLinkedToLeader(node, partition))
         .map((member) => member.replicas[partition]);
       const possible = Math.min(votersDue(roster), (running.length - 1) | 1);
       return voters.length >= possible && voters.every((voter) => running.includes(voter));
@@ -76,9 +78,9 @@ export class MemberChanges {
   }
 
   /** See `Status.voters`; `undefined` while they are not settled under this node's roster. */
-  #voters(partition: number): readonly ReplicaId[] | undefined {
-    const { seats, statuses, duties } = this.#parts;
-    const leader = seats.leaderOf(partition)?.node ?? 0;
+  settledVoters(partition: number): readonly ReplicaId[] | undefined {
+    const { seats, statuses, directory, duties } = this.#parts;
+    const leader = directory.leaderOf(partition) ?? 0;
     if (leader === seats.facts.node) return duties.settledVoters(partition);
     const status = statuses.isUp(leader) ? statuses.last(leader) : undefined;
     if (status?.roster !== seats.roster.version) return undefined;
@@ -88,10 +90,20 @@ export class MemberChanges {
     return configuration.outgoing.length === 0 ? configuration.voters : undefined;
   }
 
+  #movingStep({ replicas }: Member): string {
+    const { directory } = this.#parts;
+    if (!directory.forwards) return "moving its votes to other members";
+    const held = [...replicas.keys()].filter((at) => replicas[at] !== 0);
+    const stalled = held.find((partition) => directory.leaderOf(partition) === undefined);
+    if (stalled !== undefined) return `waiting for a leader of partition ${stalled}`;
+    const left = held.filter((at) => directory.votersOf(at).includes(must(replicas[at])));
+    return `moving its replicas to members with free memory and disk (${left.length} left)`;
+  }
+
   /** The leader's links count, because it chooses the voters. */
   #isLinkedToLeader(node: number, partition: number): boolean {
-    const { seats, statuses, duties } = this.#parts;
-    const leader = seats.leaderOf(partition)?.node ?? 0;
+    const { statuses, directory, duties } = this.#parts;
+    const leader = directory.leaderOf(partition) ?? 0;
     const linked = statuses.last(leader)?.linked;
     if (linked === undefined) return duties.stateOf(node) === "up";
     return node === leader || linked.some((other) => other.node === node);

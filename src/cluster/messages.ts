@@ -10,6 +10,7 @@ import { TrubaError } from "../base/errors.ts";
 import { type Build, firstLevel, firstLevelVersion } from "../base/feature-level.ts";
 import { addressText } from "../client/addresses.ts";
 import type { MemoryReport } from "./cluster-view.ts";
+import type { PackedReport } from "./replica-report.ts";
 import { type Claim, type NodeFacts, type Roster, noAddress } from "./roster.ts";
 
 export const helloStart = "PEER 1 ";
@@ -66,7 +67,7 @@ export interface Status extends Claim {
   /** Version of the sender's roster. */
   readonly roster: number;
   readonly term: number;
-  /** By partition: the position of the last applied entry. */
+  /** By partition: the position of the last applied entry; 0 without a replica. */
   readonly applied: readonly number[];
   /** It is not stopping, and its disk has space and has not stalled lately. */
   readonly mayLead: boolean;
@@ -76,13 +77,19 @@ export interface Status extends Claim {
   /**
    * By partition: the voters, if the sender leads it and they are settled; otherwise `null`.
    * Settled: a majority of them has this configuration on disk as committed, and knows the
-   * sender's roster. Version 0.4.0 sends none of the last three fields.
+   * sender's roster. Version 0.4.0 sends no field from here on.
    */
   readonly voters?: readonly (readonly number[] | null)[];
   /** The nodes that the sender has a link to, at the addresses that they advertise. */
   readonly linked?: readonly Pick<NodeFacts, "node" | "address">[];
   /** It is leaving, has ended its clients' work, and another member has its documents. */
   readonly drained?: boolean;
+  /** Its replicas. Only a cluster that has been spread sends the fields from here on. */
+  readonly replicas?: readonly PackedReport[];
+  /** See `OwnReports.spareBytes`. */
+  readonly spareBytes?: number;
+  /** Entries that its replicas lack; another node may not hold the same partitions. */
+  readonly lag?: number;
 }
 
 /** The codes of `NO`. */
@@ -149,9 +156,10 @@ const readFirstStatus = readerOf<Status>({
 /** Throws TrubaError DATADAMAGED. */
 export function readStatus(text: string | Buffer): Status {
   const status = readFirstStatus(text);
-  const { voters = [], linked = [] } = status;
+  const { voters = [], linked = [], replicas = [], spareBytes = 0, lag = 0 } = status;
   const hasVoters = Array.isArray(voters) && voters.every((ids) => isLike(ids ?? [], [0]));
-  if (hasVoters && isLike(linked, [{ node: 0, address: noAddress }])) return status;
+  const hasReplicas = isLike(replicas, [[[0]]]) && isLike([spareBytes, lag], [0]);
+  if (hasVoters && hasReplicas && isLike(linked, [{ node: 0, address: noAddress }])) return status;
   throw new TrubaError("DATADAMAGED", "a status between nodes has a malformed field");
 }
 

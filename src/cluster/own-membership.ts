@@ -10,9 +10,18 @@ import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { ClusterNode, DocumentProgress, FormerCluster } from "./cluster-parts.ts";
+import type { Directory } from "./directory.ts";
 import type { MemberChanges } from "./member-changes.ts";
 import { type PeerHello, calleeText } from "./messages.ts";
-import { isLeaving, isRemoved, isSourceTaken, memberOf, nameConflict, sourceOf } from "./roster.ts";
+import {
+  isLeaving,
+  isRemoved,
+  isSourceTaken,
+  isUniform,
+  memberOf,
+  nameConflict,
+  sourceOf,
+} from "./roster.ts";
 import type { Seats } from "./seats.ts";
 import type { Statuses } from "./statuses.ts";
 
@@ -29,9 +38,13 @@ interface OwnParts {
   readonly seats: Seats;
   readonly changes: MemberChanges;
   readonly statuses: Statuses;
+  readonly directory: Directory;
   readonly clock: Clock;
   readonly logger: Logger;
 }
+
+/** A partition without a leader for longer has lost its majority. */
+const electionMaxMs = limits.leaderlessMaxLooks * 1_000;
 
 export class OwnMembership {
   /** Set by the owner of the document links. */
@@ -39,10 +52,17 @@ export class OwnMembership {
   departure: Departure = { finishWork: () => Promise.resolve(), removed: () => {} };
   readonly #parts: OwnParts;
   #state: "starting" | "ready" | "draining" | "drained" | "removed";
+  /** It has started without any replica, so it is the one to take the place of a dead member. */
+  readonly #isSpare: boolean;
+  /** Since the first tick, and since the last one that found a leader of any partition. */
+  #runningMs = 0;
+  #leaderlessMs = Infinity;
 
   constructor(parts: OwnParts) {
-    const { membership, expected } = parts.node.identity;
+    const { membership, expected, nodeId } = parts.node.identity;
+    const replicas = membership && (memberOf(membership.roster, nodeId)?.replicas ?? []);
     this.#parts = parts;
+    this.#isSpare = replicas?.every((replica) => replica === 0) === true;
     this.#state = membership === undefined && expected === undefined ? "ready" : "starting";
   }
 
@@ -51,6 +71,10 @@ export class OwnMembership {
     const { roster, facts } = this.#parts.seats;
     if (isLeaving(roster, facts.node) || isRemoved(roster, facts.node))
       return new TrubaError("SHUTTINGDOWN", "the node is leaving the cluster");
+    if (this.#isCutOff)
+      return new TrubaError("NOQUORUM", "no partition has a leader that this node can reach", {
+        retryAfterMs: limits.notLeaderRetryAfterMs,
+      });
     const awaited = this.#state === "starting" ? this.#awaited() : undefined;
     if (awaited === undefined) return undefined;
     return new TrubaError("LOADING", `the node is waiting for ${awaited}`, { retryAfterMs: 100 });
@@ -80,11 +104,13 @@ export class OwnMembership {
   }
 
   /** Called with each tick. */
-  advance(): void {
+  advance(passedMs: number): void {
     const { seats, changes, logger } = this.#parts;
     const { roster, facts } = seats;
     const self = memberOf(roster, facts.node);
     if (this.#state === "removed") return;
+    this.#runningMs += passedMs;
+    this.#leaderlessMs = this.#reachesLeader ? 0 : this.#leaderlessMs + passedMs;
     if (isRemoved(roster, facts.node)) {
       this.#state = "removed";
       logger.info({}, "this node has been removed from the cluster; its files are kept");
@@ -115,15 +141,40 @@ export class OwnMembership {
     node.fail(formerClusterError({ clusterId, address }));
   }
 
+  get #reachesLeader(): boolean {
+    const { node, directory } = this.#parts;
+    return node.partitions.some(({ id }) => directory.leaderOf(id) !== undefined);
+  }
+
+  get #isCutOff(): boolean {
+    const { forwards } = this.#parts.directory;
+    return forwards && this.#leaderlessMs >= electionMaxMs && !this.#reachesLeader;
+  }
+
+  /** A partition serves once the node's own first operation is applied, so it has caught up. */
+  get #hasCaughtUp(): boolean {
+    const { node, seats, directory } = this.#parts;
+    if (!directory.forwards) return node.partitions.every(({ serves }) => serves);
+    return node.partitions.every(({ id, serves }) => {
+      // One lost partition must not keep the nodes from serving all others.
+      if (directory.leaderOf(id) === undefined)
+        return this.#runningMs >= electionMaxMs && this.#reachesLeader;
+      const replica = seats.replicaOf(seats.facts.node, id);
+      if (serves || replica === 0) return true;
+      // The node forwards the requests of a replica that is still arriving.
+      return !isUniform(seats.roster) && !directory.votersOf(id).includes(replica);
+    });
+  }
+
   #awaited(): string | undefined {
-    const { node, seats, changes } = this.#parts;
+    const { seats, changes } = this.#parts;
+    const isSpare = this.#isSpare;
     const { roster, facts } = seats;
     const self = memberOf(roster, facts.node);
     if (self === undefined) return "the leader to add it to the cluster";
     if (roster.expected !== undefined) return `all ${roster.expected} nodes of --join`;
-    // A partition serves once the node's own first operation is applied, so it has caught up.
-    if (!node.partitions.every(({ serves }) => serves)) return "its replicas to catch up";
-    if (!changes.hasDueVotes(self)) return "the votes that are due to it";
+    if (!this.#hasCaughtUp) return "its replicas to catch up";
+    if (!changes.hasDueVotes(self, { isSpare })) return "the votes that are due to it";
     if (
       roster.members.some((member) => member.name === self.name && isLeaving(roster, member.node))
     )

@@ -2,7 +2,7 @@
 import { TrubaError } from "../base/errors.ts";
 import { firstLevel } from "../base/feature-level.ts";
 import { shown } from "../base/shown-value.ts";
-import type { KnownNode, Removal } from "./cluster-view.ts";
+import type { KnownNode, PartitionPlace, Removal } from "./cluster-view.ts";
 import { type Roster, isLeaving, levelOf, memberOf, votersDue } from "./roster.ts";
 
 type Candidate = Pick<KnownNode, "node" | "name" | "isUp">;
@@ -45,4 +45,20 @@ export function checkRemoval(
     throw new TrubaError("BADCHANGE", text);
   }
   return member.node;
+}
+
+/**
+ * For a cluster that has been spread. A removal cannot be cancelled, and a replica moves only while
+ * its partition has a majority. Throws TrubaError BADCHANGE.
+ */
+export function checkMovable(places: readonly PartitionPlace[], node: number): void {
+  for (const { partition, replicas } of places) {
+    const own = replicas.find((replica) => replica.node === node);
+    const voters = replicas.filter(({ role }) => role !== "learner");
+    if (own === undefined || 2 * voters.filter(({ isUp }) => isUp).length > voters.length) continue;
+    const down = replicas.filter(({ isUp }) => !isUp).map(({ name }) => name);
+    const remedy = down.length === 0 ? "wait for its leader" : `first start ${down.join(" or ")}`;
+    const text = `${own.name} holds partition ${partition}, which has no running majority and cannot be moved; ${remedy}`;
+    throw new TrubaError("BADCHANGE", text);
+  }
 }

@@ -3,7 +3,6 @@ import { must } from "../base/assert.ts";
 import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import { buildOf, firstLevel } from "../base/feature-level.ts";
 import type { Address } from "../base/network.ts";
-import type { ClusterNode } from "./cluster-parts.ts";
 import type {
   ClusterView,
   KnownNode,
@@ -15,33 +14,31 @@ import type {
 } from "./cluster-view.ts";
 import { sectionKinds } from "./frames.ts";
 import type { MemberChanges } from "./member-changes.ts";
-import { readRoster } from "./messages.ts";
-import { bytesOf, totalsOf } from "./partition-totals.ts";
 import type { Peers } from "./peers.ts";
-import { checkRemoval } from "./removal-check.ts";
+import { type PlaceParts, placeOf, replicasOf } from "./places.ts";
+import { checkMovable, checkRemoval } from "./removal-check.ts";
+import { countReplicas } from "./replica-count.ts";
 import {
   type NodeFacts,
   type Roster,
   factorOf,
+  isLeaving,
   isRemoved,
   levelOf,
   memberOf,
-  replicasDue,
 } from "./roster.ts";
-import type { Seats } from "./seats.ts";
-import { type Statuses, lagOf } from "./statuses.ts";
+import { lagOf } from "./statuses.ts";
 import { checkUpgrade } from "./upgrade-check.ts";
 
-interface ViewParts {
-  readonly node: ClusterNode;
-  readonly seats: Seats;
-  readonly statuses: Statuses;
+interface ViewParts extends PlaceParts {
   readonly peers: Peers;
   readonly changes: MemberChanges;
 }
 
 export class RosterView implements ClusterView {
   readonly #parts: ViewParts;
+  /** {@link replicas} of a cluster that has been spread, until the next tick. */
+  #replicas: number | undefined;
 
   constructor(parts: ViewParts) {
     this.#parts = parts;
@@ -59,8 +56,13 @@ export class RosterView implements ClusterView {
     return this.#parts.seats.roster.placement ?? "full";
   }
 
+  /** Nodes that know the same roster and leaders agree on it. */
   get placementVersion(): number {
-    return this.#parts.seats.roster.version + this.term;
+    const { node, seats, directory } = this.#parts;
+    return node.partitions.reduce(
+      (hash, { id }) => (hash * 31 + seats.replicaOf(directory.leaderOf(id) ?? 0, id)) % 2 ** 31,
+      seats.roster.version,
+    );
   }
 
   get removedSources(): readonly string[] {
@@ -68,8 +70,9 @@ export class RosterView implements ClusterView {
   }
 
   get replicas(): number {
-    const { node, seats } = this.#parts;
+    const { node, seats, directory } = this.#parts;
     if (seats.isAlone) return 1;
+    if (directory.forwards) return (this.#replicas ??= this.#leastMajority);
     let least = this.replicationFactor;
     for (const partition of node.groups.keys())
       least = Math.min(least, seats.group(partition)?.raft.majority ?? 1);
@@ -86,17 +89,30 @@ export class RosterView implements ClusterView {
     return Math.max(...node.groups.map((_, partition) => seats.group(partition)?.raft.term ?? 0));
   }
 
-  nodes(): KnownNode[] {
-    const { node: own, seats, statuses, changes } = this.#parts;
-    const { roster, facts } = seats;
+  /** Entries that other nodes have applied, and this node's replicas have not. */
+  get lag(): number {
+    const { seats, statuses, directory } = this.#parts;
     const { applied } = this;
-    const leaders = own.groups.map((_, partition) => seats.leaderOf(partition)?.node);
-    const voters = own.groups.map((_, at) => seats.group(at)?.raft.configuration.voters ?? []);
+    if (directory.forwards) return lagOf(applied, this.#newestFor(seats.facts.node));
+    return Math.max(0, ...statuses.current.map((other) => lagOf(applied, other.applied)));
+  }
+
+  tick(): void {
+    this.#replicas = undefined;
+  }
+
+  nodes(): KnownNode[] {
+    const { node: own, seats, statuses, directory, changes } = this.#parts;
+    const { roster, facts } = seats;
+    const { forwards } = directory;
+    const leaders = own.groups.map((_, partition) => directory.leaderOf(partition));
+    const voters = own.groups.map((_, partition) => directory.votersOf(partition));
+    const isVoter = (replica: number, at: number): boolean => must(voters[at]).includes(replica);
     const isListed = memberOf(roster, facts.node) !== undefined || isRemoved(roster, facts.node);
     const joining = isListed ? [] : [{ ...facts, replicas: [0] }];
-    const ownLag = Math.max(0, ...statuses.current.map((other) => lagOf(applied, other.applied)));
     return [...roster.members, ...joining].map((member) => {
       const { node, replicas } = member;
+      const newest = (): number[] => (forwards ? this.#newestFor(node) : this.applied);
       const isSelf = node === facts.node;
       const isUp = isSelf || statuses.isUp(node);
       const reported = isSelf ? facts : this.factsOf(member);
@@ -115,9 +131,9 @@ export class RosterView implements ClusterView {
         isSelf,
         isUp,
         role: isUp && leaders.includes(node) ? "leader" : "follower",
-        votes: replicas.every((replica, at) => must(voters[at]).includes(replica)),
+        votes: forwards ? replicas.some(isVoter) : replicas.every(isVoter),
         term: isSelf ? this.term : (statuses.last(node)?.term ?? 0),
-        lag: isSelf ? ownLag : statuses.lag(node, applied),
+        lag: isSelf ? this.lag : statuses.lag(node, newest),
       };
     });
   }
@@ -129,41 +145,20 @@ export class RosterView implements ClusterView {
   }
 
   holders(partition: number): KnownNode[] {
-    const leader = this.#parts.seats.leaderOf(partition)?.node;
-    const rank = ({ node, votes }: KnownNode): number => (node === leader ? 0 : votes ? 1 : 2);
-    const up = this.nodes().filter(({ isUp, removal }) => isUp && removal === undefined);
-    return up.sort((a, b) => rank(a) - rank(b)).slice(0, this.replicationFactor);
+    const known = this.nodes();
+    // A draining replica counts for as long as it votes.
+    const serving = replicasOf(this.#parts, partition)
+      .filter(({ isUp, role, move }) => isUp && (move === undefined || role !== "learner"))
+      .flatMap(({ node }) => known.filter((it) => it.node === node && it.removal === undefined));
+    return serving.slice(0, this.replicationFactor);
   }
 
   places(): PartitionPlace[] {
-    const { node: own, seats, statuses } = this.#parts;
-    return own.partitions.map((local, partition) => {
-      const raft = seats.group(partition)?.raft;
-      const replicas = seats.roster.members.map(({ node, name, replicas: ids }) => {
-        const isSelf = node === seats.facts.node;
-        const id = must(ids[partition]);
-        const votes = raft?.configuration.voters.includes(id) === true;
-        return {
-          node,
-          name,
-          role: raft?.leader === id ? "leader" : votes ? "voter" : "learner",
-          isUp: isSelf || statuses.isUp(node),
-          move: undefined,
-          percent: undefined,
-          position: isSelf ? local.position : (statuses.last(node)?.applied[partition] ?? 0),
-          bytes: bytesOf(local),
-        } as const;
-      });
-      const wanted = replicasDue(seats.roster);
-      return { partition, term: raft?.term ?? 0, wanted, replicas, totals: totalsOf(local) };
-    });
+    return this.#parts.node.partitions.map(({ id }) => placeOf(this.#parts, id));
   }
 
-  async replicated(wanted: Replication): Promise<number> {
-    const { peers, statuses } = this.#parts;
-    const { applied } = this;
-    peers.broadcast(sectionKinds.awaited, JSON.stringify(applied));
-    return 1 + (await statuses.reached(applied, { ...wanted, count: wanted.count - 1 }));
+  replicated(wanted: Replication): Promise<number> {
+    return countReplicas(this.#parts, wanted);
   }
 
   async setReplicationFactor(factor: number): Promise<void> {
@@ -203,9 +198,15 @@ export class RosterView implements ClusterView {
   }
 
   async removeMember(removal: Removal): Promise<number> {
-    const check = (): number => checkRemoval(this.#parts.seats.roster, this.nodes(), removal);
+    const { seats } = this.#parts;
+    const check = (): number => {
+      const node = checkRemoval(seats.roster, this.nodes(), removal);
+      if (this.#parts.directory.forwards && !isLeaving(seats.roster, node))
+        checkMovable(this.places(), node);
+      return node;
+    };
     let node = 0;
-    if (this.#parts.seats.isAlone) check();
+    if (seats.isAlone) check();
     await this.#change(({ leaving = [] }) => {
       node = check();
       return leaving.includes(node) ? undefined : { leaving: [...leaving, node] };
@@ -215,15 +216,36 @@ export class RosterView implements ClusterView {
 
   /** Commits a change to the newest roster; retries if another change comes first. */
   async #change(changeOf: (roster: Roster) => Partial<Roster> | undefined): Promise<void> {
-    const { node, seats } = this.#parts;
-    await must(node.partitions[0]).barrier();
-    seats.follow();
-    for (let isDone = false; !isDone; seats.follow()) {
-      const roster = readRoster(must(node.partitions[0]).stack.members.text);
+    const { seats, peers, directory } = this.#parts;
+    for (;;) {
+      const roster = await seats.confirm();
+      seats.follow(roster);
       const change = changeOf(roster);
       if (change === undefined) return;
-      isDone = await seats.propose({ ...roster, ...change, version: roster.version + 1 });
+      const next = { ...roster, ...change, version: roster.version + 1 };
+      if (!(await seats.propose(next))) continue;
+      seats.follow(next);
+      // Not every member has the log of the first partition.
+      if (directory.forwards) peers.broadcast(sectionKinds.roster, JSON.stringify(seats.roster));
+      return;
     }
+  }
+
+  get #leastMajority(): number {
+    const { node, directory } = this.#parts;
+    const counts = node.partitions.map(({ id }) => directory.votersOf(id).length);
+    const majorities = counts.filter((count) => count > 0).map((count) => (count >> 1) + 1);
+    return majorities.length === 0 ? 1 : Math.min(this.replicationFactor, ...majorities);
+  }
+
+  /** By partition: the highest position of any holder; 0 where the member has no replica. */
+  #newestFor(member: number): number[] {
+    const { node: own, seats, statuses } = this.#parts;
+    return own.partitions.map(({ id, position }) => {
+      if (seats.replicaOf(member, id) === 0) return 0;
+      const others = seats.holdersOf(id).map(({ node }) => statuses.last(node)?.applied[id] ?? 0);
+      return Math.max(position, ...others);
+    });
   }
 }
 

@@ -127,6 +127,22 @@ export function replicasDue(roster: Roster): number {
   return roster.placement === "spread" ? Math.min(votersWanted(roster), length) : length;
 }
 
+/** Whether each staying member is to hold every partition. Then one node leads them all. */
+export function isUniform(roster: Roster): boolean {
+  return replicasDue(roster) === stayingMembers(roster).length;
+}
+
+/** A member's replica, and its place among the partition's holders in the order of joining. */
+export function seatOf(
+  { members }: Roster,
+  { node, partition }: Readonly<Record<"node" | "partition", number>>,
+): { replica: ReplicaId; order: number } | undefined {
+  const holders = members.filter(({ replicas }) => replicas[partition] !== 0);
+  const order = holders.findIndex((member) => member.node === node);
+  const replica = holders[order]?.replicas[partition];
+  return replica === undefined ? undefined : { replica, order };
+}
+
 export function sourceOf({ source, name }: Pick<NodeFacts, "source" | "name">): string {
   return source ?? name;
 }
@@ -169,14 +185,15 @@ export interface RosterProgress {
 
 /**
  * The next roster, if anything changes: new nodes and addresses, new ids for lost replicas, and
- * completed removals. `claims` come from the nodes that have a link.
+ * completed removals. `claims` come from the nodes that have a link. `planned`: the roster after
+ * the planner's steps.
  */
 export function nextRoster(
   roster: Roster,
   claims: readonly Claim[],
-  { released, hasVoters }: RosterProgress,
+  { released, hasVoters, planned = roster }: RosterProgress & { readonly planned?: Roster },
 ): Roster | undefined {
-  let next = released.reduce(withoutMember, roster);
+  let next = released.reduce(withoutMember, planned);
   for (const claim of claims) {
     const { facts } = claim;
     // Its link may be older than the level, or than its removal.
@@ -186,7 +203,21 @@ export function nextRoster(
   const names = new Set([...roster.members, ...(roster.removed ?? [])].map(({ name }) => name));
   if (hasVoters && names.size >= (roster.expected ?? 0)) next = { ...next, expected: undefined };
   if (JSON.stringify(next) === JSON.stringify(roster)) return undefined;
-  return { ...next, version: roster.version + 1 };
+  return { ...withoutStaleMarks(next), version: roster.version + 1 };
+}
+
+/** A replica that was lost, or has gone with its member, neither drains nor leads. */
+function withoutStaleMarks(roster: Roster): Roster {
+  if (roster.placement === undefined) return roster;
+  const exists = ({ partition, replica }: PartitionReplica): boolean =>
+    roster.members.some(({ replicas }) => replicas[partition] === replica);
+  return {
+    ...roster,
+    draining: roster.draining?.filter(exists),
+    leaders: roster.leaders?.map((replica, partition) =>
+      exists({ partition, replica }) ? replica : 0,
+    ),
+  };
 }
 
 function withoutMember(roster: Roster, node: number): Roster {
@@ -222,10 +253,12 @@ function withNewcomer(roster: Roster, facts: NodeFacts, claims: readonly Claim[]
       : claims.some((claim) => claim.facts.node === replaced);
   if (isRefused) return roster;
   const { members, nextReplica, leaving = [] } = roster;
-  return {
+  const joined = (replica: ReplicaId): Roster => ({
     ...roster,
-    nextReplica: nextReplica + 1,
-    members: [...members, { ...facts, replicas: must(members[0]).replicas.map(() => nextReplica) }],
+    members: [...members, { ...facts, replicas: must(members[0]).replicas.map(() => replica) }],
     ...(replaced === undefined ? {} : { leaving: [...leaving, replaced] }),
-  };
+  });
+  // With more members than replicas, the planner gives the newcomer its share.
+  const empty = joined(0);
+  return isUniform(empty) ? { ...joined(nextReplica), nextReplica: nextReplica + 1 } : empty;
 }

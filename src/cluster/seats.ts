@@ -21,8 +21,16 @@ import {
   loneRoster,
   memberOf,
   noAddress,
+  seatOf,
   votersDue,
 } from "./roster.ts";
+
+/** Look-ups by partition, filled as they are asked for. */
+interface RosterIndex {
+  readonly roster: Roster;
+  readonly holders: Map<number, readonly Member[]>;
+  readonly draining: ReadonlyMap<number, ReplicaId>;
+}
 
 export class Seats {
   /** It has addresses from when the node listens. */
@@ -35,6 +43,8 @@ export class Seats {
   /** Partitions whose replica is coming or going. */
   readonly #changing = new Set<number>();
   #hasWarned = false;
+  #lone: { readonly inputs: readonly unknown[]; readonly roster: Roster } | undefined;
+  #lastIndex: RosterIndex | undefined;
 
   constructor(parts: ClusterParts, logger: Logger) {
     const { identity, retired, build } = parts.node;
@@ -64,8 +74,13 @@ export class Seats {
     const level = logged.version > 0 ? levelOf(readRoster(logged.text)) : this.#node.build.maxLevel;
     const { expected, wasRestored } = this.#node.identity;
     const isSpread = this.#node.identity.placement === "spread" && level > firstLevel;
-    const lone = loneRoster(this.facts, { partitions, factor, level });
-    return { ...lone, expected, wasRestored, placement: isSpread ? "spread" : undefined };
+    const inputs = [this.facts, factor, level, isSpread];
+    if (this.#lone?.inputs.every((input, at) => input === inputs[at]) !== true) {
+      const lone = loneRoster(this.facts, { partitions, factor, level });
+      const placement = isSpread ? "spread" : undefined;
+      this.#lone = { inputs, roster: { ...lone, expected, wasRestored, placement } };
+    }
+    return this.#lone.roster;
   }
 
   /** The replica that is here, unless it is coming or going. */
@@ -74,12 +89,37 @@ export class Seats {
     return group?.started === true && !this.#changing.has(partition) ? group : undefined;
   }
 
+  /** The members with a replica of the partition, in the order of joining. */
+  holdersOf(partition: number): readonly Member[] {
+    const { roster, holders } = this.#index;
+    let found = holders.get(partition);
+    if (found === undefined) {
+      found = roster.members.filter(({ replicas }) => replicas[partition] !== 0);
+      holders.set(partition, found);
+    }
+    return found;
+  }
+
+  /** 0 = the member has none. */
+  replicaOf(node: number, partition: number): ReplicaId {
+    for (const member of this.holdersOf(partition))
+      if (member.node === node) return member.replicas[partition] ?? 0;
+    return 0;
+  }
+
+  /** 0 = none. */
+  drainingOf(partition: number): ReplicaId {
+    return this.#index.draining.get(partition) ?? 0;
+  }
+
+  /** Replica 0 has no holder. */
   holderOf(partition: number, replica: ReplicaId): Member | undefined {
-    for (const member of this.roster.members)
+    for (const member of this.holdersOf(partition))
       if (member.replicas[partition] === replica) return member;
     return undefined;
   }
 
+  /** As the local replica knows it. */
   leaderOf(partition: number): Member | undefined {
     return this.holderOf(partition, this.group(partition)?.raft.leader ?? 0);
   }
@@ -87,27 +127,32 @@ export class Seats {
   /** Takes the newest of the rosters on disk, in the log and `heard`, and follows it. */
   follow(heard?: Roster): void {
     let { roster } = this;
-    const logged = must(this.#node.partitions[0]).stack.members;
-    if (logged.version > roster.version) roster = readRoster(logged.text);
+    const first = must(this.#node.partitions[0]);
+    const logged = first.isAbsent ? undefined : first.stack.members;
+    if (logged !== undefined && logged.version > roster.version) roster = readRoster(logged.text);
     if (heard !== undefined && heard.version > roster.version) roster = heard;
     if (roster.version === 0 || !this.#store(roster)) return;
     const self = memberOf(roster, this.facts.node);
     if (self === undefined) return;
-    const order = roster.members.indexOf(self);
     for (const [partition, replica] of self.replicas.entries()) {
-      const here = this.#node.groups[partition]?.replica;
+      const here = this.#node.groups[partition]?.replica ?? 0;
       if (here === replica || this.#changing.has(partition)) continue;
-      if (here !== undefined) this.#change(partition, this.#node.removeReplica(partition));
+      if (here !== 0) this.#change(partition, this.#node.removeReplica(partition));
       else if (!this.lost.some((copy) => copy.partition === partition && copy.replica === replica))
-        this.#change(partition, this.#parts.addReplica(partition, { replica, order }));
+        this.#add(roster, partition);
     }
+  }
+
+  /** The newest committed roster. Rejects with the TrubaError of a read. */
+  async confirm(): Promise<Roster> {
+    return readRoster(await must(this.#node.routes[0]).query("roster", undefined));
   }
 
   /** Resolves with whether it is the roster now; another one may have come first. */
   async propose(roster: Roster): Promise<boolean> {
     // A cluster that refuses writes may need this change to end that.
     const operation = { ...rosterOperation(roster), growth: growths.none };
-    const outcome = await must(this.#node.partitions[0]).execute(operation);
+    const outcome = await must(this.#node.routes[0]).execute(operation);
     return outcome.kind === "count" && outcome.count === 1;
   }
 
@@ -116,6 +161,20 @@ export class Seats {
     this.#logger.error({ ...copy, reason: why.message }, "a copy is retired");
     this.lost.push(copy);
     this.#change(copy.partition, this.#node.removeReplica(copy.partition));
+  }
+
+  get #index(): RosterIndex {
+    const { roster } = this;
+    if (this.#lastIndex?.roster !== roster) {
+      const draining = new Map(roster.draining?.map((each) => [each.partition, each.replica]));
+      this.#lastIndex = { roster, holders: new Map(), draining };
+    }
+    return this.#lastIndex;
+  }
+
+  #add(roster: Roster, partition: number): void {
+    const seat = must(seatOf(roster, { node: this.facts.node, partition }));
+    this.#change(partition, this.#parts.addReplica(partition, seat));
   }
 
   /** Returns whether the roster is on disk. */

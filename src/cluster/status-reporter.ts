@@ -1,11 +1,14 @@
 /** Sends this node's status: twice a second, and at once when another node waits for it. */
 import type { Clock } from "../base/clock.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
+import type { Directory } from "./directory.ts";
 import { sectionKinds } from "./frames.ts";
 import type { LeaderDuties } from "./leader-duties.ts";
 import type { Status } from "./messages.ts";
 import type { OwnMembership } from "./own-membership.ts";
+import type { OwnReports } from "./own-reports.ts";
 import type { Peers } from "./peers.ts";
+import { type ReplicaReport, packReport } from "./replica-report.ts";
 import type { RosterView } from "./roster-view.ts";
 import type { Seats } from "./seats.ts";
 import { type Statuses, lagOf } from "./statuses.ts";
@@ -16,6 +19,8 @@ interface ReporterParts {
   readonly node: ClusterNode;
   readonly seats: Seats;
   readonly statuses: Statuses;
+  readonly directory: Directory;
+  readonly reports: OwnReports;
   readonly view: RosterView;
   readonly own: OwnMembership;
   readonly duties: LeaderDuties;
@@ -57,15 +62,21 @@ export class StatusReporter {
 
   sendWhenApplied(node: number, positions: readonly number[]): void {
     // The oldest and the newest stay, so that a stream of questions neither starves nor piles up.
-    const oldest = this.#awaited.get(node)?.slice(0, 1) ?? [];
-    this.#awaited.set(node, [...oldest, positions]);
+    const [oldest, newest] = this.#awaited.get(node) ?? [];
+    const merged = positions.map((position, at) => Math.max(position, newest?.[at] ?? 0));
+    this.#awaited.set(node, oldest === undefined ? [merged] : [oldest, merged]);
     this.turnEnded();
   }
 
   /** Entries may have been applied. */
   turnEnded(): void {
     if (this.#awaited.size === 0) return;
-    const { applied } = this.#parts.view;
+    const { view, directory } = this.#parts;
+    const { applied } = view;
+    // Nobody waits for a replica that is not here.
+    if (directory.forwards)
+      for (const { id, isAbsent } of this.#parts.node.partitions)
+        if (isAbsent) applied[id] = Infinity;
     for (const [node, awaited] of this.#awaited) {
       const left = awaited.filter((positions) => lagOf(applied, positions) > 0);
       if (left.length < awaited.length) this.sendTo(node);
@@ -84,10 +95,11 @@ export class StatusReporter {
     this.broadcast();
   }
 
-  /** The part of the status that changes of members wait for. */
+  /** The part of the status that routes, moves and changes of members wait for. */
   get #progress(): string {
-    const { seats, own } = this.#parts;
-    return JSON.stringify([seats.roster.version, this.#voters, own.isDrained]);
+    const { seats, own, directory, reports } = this.#parts;
+    const replicas = directory.forwards ? reports.all().map(stageOf) : [];
+    return JSON.stringify([seats.roster.version, this.#voters, own.isDrained, replicas]);
   }
 
   get #voters(): NonNullable<Status["voters"]> {
@@ -96,7 +108,7 @@ export class StatusReporter {
   }
 
   #status(): string {
-    const { node, seats, statuses, view, own, duties } = this.#parts;
+    const { node, seats, statuses, view, own, duties, directory, reports } = this.#parts;
     return JSON.stringify({
       facts: seats.facts,
       lost: seats.lost,
@@ -111,6 +123,16 @@ export class StatusReporter {
       voters: this.#voters,
       linked: statuses.current.map(({ facts }) => ({ node: facts.node, address: facts.address })),
       drained: own.isDrained,
+      ...(directory.forwards && {
+        replicas: reports.all().map(packReport),
+        spareBytes: reports.spareBytes,
+        lag: view.lag,
+      }),
     } satisfies Status);
   }
+}
+
+function stageOf({ partition, service, term, voters, lead }: ReplicaReport): unknown[] {
+  const caughtUp = [...(lead?.learners ?? [])].filter(([, percent]) => percent === 100);
+  return lead === undefined ? [partition, service] : [partition, service, term, voters, caughtUp];
 }

@@ -1,9 +1,12 @@
-/** The last word of each other node: its positions and its clock. */
+/** The last word of each other node: its positions, its replicas and its clock. */
 import type { Clock } from "../base/clock.ts";
 import type { Status } from "./messages.ts";
+import { type ReplicaReport, unpackReport } from "./replica-report.ts";
 
 interface Heard {
   readonly status: Status;
+  /** By partition. */
+  readonly reports: ReadonlyMap<number, ReplicaReport>;
   /** Monotonic. */
   readonly atMs: number;
   /** Entries that this node had applied then, and that one had not. */
@@ -21,11 +24,18 @@ export class Statuses {
     this.#clock = clock;
   }
 
-  /** `applied`: this node's positions. */
+  /** `applied`: this node's positions. Throws TrubaError DATADAMAGED for a malformed report. */
   note(node: number, status: Status, applied: readonly number[]): void {
-    const heard = { status, atMs: this.#clock.monotonicMs(), lag: lagOf(status.applied, applied) };
+    const reports = new Map(status.replicas?.map(unpackReport).map((it) => [it.partition, it]));
+    const lag = status.lag ?? lagOf(status.applied, applied);
+    const heard = { status, reports, atMs: this.#clock.monotonicMs(), lag };
     this.#heard.set(node, heard);
     this.#up.set(node, heard);
+    this.measureAgain();
+  }
+
+  /** For those who wait in {@link reached}. */
+  measureAgain(): void {
     for (const waiter of this.#waiters) waiter();
   }
 
@@ -41,14 +51,19 @@ export class Statuses {
     return this.#heard.get(node)?.status;
   }
 
+  /** From its last status. Only the nodes of a cluster that has been spread send reports. */
+  report(node: number, partition: number): ReplicaReport | undefined {
+    return this.#heard.get(node)?.reports.get(partition);
+  }
+
   /** Of the nodes that are up. */
   get current(): Status[] {
     return [...this.#up.values()].map(({ status }) => status);
   }
 
-  /** Entries by which a node is behind this one, whose positions are `applied`. */
-  lag(node: number, applied: readonly number[]): number {
-    return this.#up.get(node)?.lag ?? lagOf(this.last(node)?.applied ?? [], applied);
+  /** Entries by which a node is behind. For one that is down, `wanted` gives the positions. */
+  lag(node: number, wanted: () => readonly number[]): number {
+    return this.#up.get(node)?.lag ?? lagOf(this.last(node)?.applied ?? [], wanted());
   }
 
   /** The median of the nodes' wall clocks if this node's is the latest; of two the lower. */
@@ -58,22 +73,22 @@ export class Statuses {
     return walls.sort((a, b) => a - b)[Math.floor(walls.length / 2)];
   }
 
-  /** Resolves with the number of other nodes that have applied `positions`: enough, or in time. */
+  /** Measures again with each status. Resolves with a result of at least `count`, or in time. */
   reached(
-    positions: readonly number[],
+    measure: () => number,
     { count, timeoutMs }: { readonly count: number; readonly timeoutMs: number },
   ): Promise<number> {
     return new Promise((resolve) => {
-      const look = (isLate = false): void => {
-        const level = this.current.filter(({ applied }) => lagOf(applied, positions) === 0);
-        if (level.length < count && !isLate) return;
+      const check = (isLate = false): void => {
+        const measured = measure();
+        if (measured < count && !isLate) return;
         timer.cancel();
-        this.#waiters.delete(look);
-        resolve(level.length);
+        this.#waiters.delete(check);
+        resolve(measured);
       };
-      const timer = this.#clock.after(timeoutMs, () => look(true));
-      this.#waiters.add(look);
-      look();
+      const timer = this.#clock.after(timeoutMs, () => check(true));
+      this.#waiters.add(check);
+      check();
     });
   }
 }

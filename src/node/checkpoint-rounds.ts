@@ -103,6 +103,7 @@ export class CheckpointRounds {
     for (let id = 0; id < this.#replicas.partitions.length; id++) {
       if (this.#stopped) return false;
       const partition = must(this.#replicas.partitions[id]);
+      if (partition.isAbsent) continue;
       if (!(await partition.checkpointer.run())) durable = false;
       this.#wake();
       await nextTurn(this.#clock);

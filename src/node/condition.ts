@@ -7,19 +7,26 @@ import type { DiskSpace } from "../wal/wal-options.ts";
 
 export type Condition = "serving" | "diskfull" | "draining" | "stopped";
 
+export interface MemoryRefusals {
+  /** Set while any live member is full. */
+  readonly anywhere: WriteRefusal | undefined;
+  /** Set once the cluster has been spread: only a partition's own holders count for it. */
+  readonly byPartition?: readonly (WriteRefusal | undefined)[] | undefined;
+}
+
 const draining = errorOutcome("SHUTTINGDOWN", "the node is stopping", 1_000);
 const stopped = errorOutcome("STOPPED", "the node has stopped");
 
 export class NodeCondition {
-  readonly #refuse: (refusal: WriteRefusal | undefined) => void;
+  readonly #onChange: () => void;
   #life: "serving" | "draining" | "stopped" = "serving";
   #space: DiskSpace | undefined;
-  #memoryFull: WriteRefusal | undefined;
+  #memoryFull: MemoryRefusals = { anywhere: undefined };
   #forming: WriteRefusal | undefined;
 
-  /** `refuse` is told why operations are to be refused from now on; `undefined` = they are not. */
-  constructor(refuse: (refusal: WriteRefusal | undefined) => void) {
-    this.#refuse = refuse;
+  /** `onChange` is called when the refusals may have changed. */
+  constructor(onChange: () => void) {
+    this.#onChange = onChange;
   }
 
   get current(): Condition {
@@ -28,10 +35,20 @@ export class NodeCondition {
 
   /** Why operations are refused; `undefined`: they are not. */
   get refusal(): WriteRefusal | undefined {
+    return this.#ownRefusal ?? this.#memoryFull.anywhere;
+  }
+
+  /** As {@link refusal}, for the operations of one partition. */
+  refusalIn(partition: number): WriteRefusal | undefined {
+    const { anywhere, byPartition } = this.#memoryFull;
+    return this.#ownRefusal ?? (byPartition === undefined ? anywhere : byPartition[partition]);
+  }
+
+  get #ownRefusal(): WriteRefusal | undefined {
     if (this.#life === "draining") return { outcome: draining, admits: undefined };
     if (this.#life === "stopped") return { outcome: stopped, admits: undefined };
     const space = this.#space;
-    if (space === undefined) return this.#forming ?? this.#memoryFull;
+    if (space === undefined) return this.#forming;
     return { outcome: diskFull(space), admits: space.level === "short" ? growths.none : undefined };
   }
 
@@ -45,13 +62,13 @@ export class NodeCondition {
 
   setDiskSpace(space: DiskSpace): void {
     this.#space = space.level === "enough" ? undefined : space;
-    this.#settle();
+    this.#onChange();
   }
 
   /** Changes neither {@link current} nor readiness nor leadership. */
-  setMemoryFull(refusal: WriteRefusal | undefined): void {
-    this.#memoryFull = refusal;
-    this.#settle();
+  setMemoryFull(refusals: MemoryRefusals): void {
+    this.#memoryFull = refusals;
+    this.#onChange();
   }
 
   /** See `Roster.expected`. A write to the founder alone would be lost with its disk. */
@@ -60,21 +77,17 @@ export class NodeCondition {
     const text = `the cluster is being created, and accepts writes once all ${count} nodes of --join have joined`;
     const outcome = errorOutcome("NOQUORUM", text, 250);
     this.#forming = count === undefined ? undefined : { outcome, admits: growths.none };
-    this.#settle();
+    this.#onChange();
   }
 
   drain(): void {
     if (this.#life !== "stopped") this.#life = "draining";
-    this.#settle();
+    this.#onChange();
   }
 
   stop(): void {
     this.#life = "stopped";
-    this.#settle();
-  }
-
-  #settle(): void {
-    this.#refuse(this.refusal);
+    this.#onChange();
   }
 }
 

@@ -46,6 +46,11 @@ export function fillRatio(budget: MemoryBudget, { dataBytes, transferBytes }: Me
   return (dataBytes + (budget.reservesTransfer ? transferBytes / 2 : 0)) / budget.dataBytes;
 }
 
+/** The largest replica that raises the fill ratio by no more than `ratio`. */
+export function replicaBytesWithin(budget: MemoryBudget, ratio: number): number {
+  return ratio / fillRatio(budget, { dataBytes: 1, transferBytes: 1 });
+}
+
 /**
  * Raises a fill ratio if the process is larger than its data explains, as with a fragmented heap.
  * The allocator keeps freed memory for reuse, so the size of the process alone must not count:

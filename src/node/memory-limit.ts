@@ -6,24 +6,34 @@
  *     100 %   new data is refused, until the data is below 95 % again
  *     105 %   the reserve is used up: results and steps of sessions are refused too
  *
- * Every member holds all partitions, so a node also applies the budgets of the other live members.
+ * A partition is full when any of its live replicas is, so a node also applies the budgets of the
+ * other members. Documents are on all nodes, and any full one stops them.
  */
 import type { Clock } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import { sizeText } from "../base/size.ts";
-import type { ClusterView, MemoryBudget, MemoryReport } from "../cluster/cluster-view.ts";
+import type {
+  ClusterView,
+  KnownNode,
+  MemoryBudget,
+  MemoryReport,
+} from "../cluster/cluster-view.ts";
+import type { Directory } from "../cluster/directory.ts";
+import { bytesOf } from "../cluster/partition-totals.ts";
 import type { Documents } from "../documents/documents.ts";
 import { type Growth, growths } from "../machines/growth.ts";
 import { errorOutcome } from "../machines/outcome.ts";
 import type { PipelineLoad } from "../partition/gather.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { WriteRefusal } from "../partition/proposing.ts";
+import type { MemoryRefusals } from "./condition.ts";
 import {
   type MemoryOptions,
   type MemoryUse,
   budgetOf,
   fillRatio,
+  replicaBytesWithin,
   withResident,
 } from "./memory-budget.ts";
 
@@ -33,7 +43,8 @@ interface LimitedNode {
   readonly documents: Documents;
   readonly load: PipelineLoad;
   readonly cluster: ClusterView;
-  readonly identity: { readonly name: string };
+  readonly peers: { readonly directory: Pick<Directory, "forwards" | "hasReplica"> };
+  readonly identity: { readonly nodeId: number; readonly name: string };
   readonly requests: { readonly isAlone: boolean };
   checkpoint(): Promise<boolean>;
 }
@@ -44,15 +55,21 @@ interface MemoryLimitParts {
   readonly logger: Logger;
   /** Absent: this node has no limit, and only those of other members apply. */
   readonly options: MemoryOptions | undefined;
-  readonly refuse: (refusal: WriteRefusal | undefined) => void;
+  readonly refuse: (refusals: MemoryRefusals) => void;
 }
 
 /** How full one member is. */
 interface Fill {
+  readonly node: number;
   readonly name: string;
+  /** Unknown for a member that holds other partitions than this node. */
+  readonly dataBytes: number | undefined;
   readonly limitBytes: number;
   readonly ratio: number;
 }
+
+/** By partition: the memory of the replica, if it is here and has caught up. */
+type Sizes = readonly (number | undefined)[];
 
 const warnRatio = 0.8;
 const resumeRatio = 0.95;
@@ -70,6 +87,11 @@ export class MemoryLimit {
   #isFull = false;
   #fullest: Fill | undefined;
   #admits: Growth = growths.data;
+  /** By partition, once the cluster has been spread. */
+  #admitsIn: readonly Growth[] = [];
+  #sizes: Sizes = [];
+  /** The sizes before another member's report arrived. */
+  readonly #sizesAt = new WeakMap<MemoryReport, Sizes>();
   #measuredSize = 0;
   #isReclaiming = false;
   #hasWarned = false;
@@ -86,15 +108,18 @@ export class MemoryLimit {
 
   /** For the other members. */
   get report(): MemoryReport | undefined {
-    return this.budget && { ...this.budget, isFull: this.#isFull };
+    return this.budget && { ...this.budget, isFull: this.#isFull, ratio: this.ratio };
+  }
+
+  /** The largest replica that this node could take without a warning. */
+  get spareBytes(): number {
+    if (this.budget === undefined) return Infinity;
+    return replicaBytesWithin(this.budget, warnRatio - this.ratio);
   }
 
   get warning(): string | undefined {
     if (this.#fullest === undefined || this.#fullest.ratio < warnRatio) return undefined;
-    const { name, limitBytes, ratio } = this.#fullest;
-    const state = this.refuses ? "full" : `${Math.floor(ratio * 100)} % full`;
-    const data = `${sizeText(this.dataBytes)} of data`;
-    return `the memory of ${name} is ${state}: ${data}, and a limit (max-memory) of ${sizeText(limitBytes)}`;
+    return this.#describe(this.#fullest, this.refuses);
   }
 
   /** The bound of a buffer of requests or answers: `maxBytes`, or its share of a small limit. */
@@ -128,7 +153,6 @@ export class MemoryLimit {
   #measure(): void {
     const { node, options } = this.#parts;
     const use = this.#use();
-    const full = this.refuses ? resumeRatio : 1;
     const fills: Fill[] = [];
     this.#measuredSize = this.#size;
     this.dataBytes = use.dataBytes;
@@ -142,26 +166,46 @@ export class MemoryLimit {
       this.ratio = withResident(ratio, this.budget, resident);
       this.#isFull = this.ratio >= (this.#isFull ? resumeRatio : 1);
       fills.push({
+        node: node.identity.nodeId,
         name: node.identity.name,
+        dataBytes: use.dataBytes,
         limitBytes: this.budget.limitBytes,
         ratio: this.ratio,
       });
     }
-    // A peer's own verdict arrives up to two seconds late, and much can be written in that time.
-    for (const { name, memory, isUp, isSelf } of node.cluster.nodes()) {
-      if (isSelf || !isUp || memory === undefined) continue;
-      const ratio = Math.max(fillRatio(memory, use), memory.isFull ? 1 : 0);
-      fills.push({ name, limitBytes: memory.limitBytes, ratio });
+    const before = this.#sizes;
+    if (node.peers.directory.forwards)
+      this.#sizes = node.partitions.map((each) => (each.serves ? bytesOf(each) : undefined));
+    for (const member of node.cluster.nodes()) {
+      const { memory } = member;
+      if (member.isSelf || !member.isUp || memory === undefined) continue;
+      if (!this.#sizesAt.has(memory)) this.#sizesAt.set(memory, before);
+      fills.push(this.#fillOf(member, memory, use));
     }
-    this.#fullest = fills.toSorted((a, b) => b.ratio - a.ratio)[0];
-    const ratio = this.#fullest?.ratio ?? 0;
-    if (ratio >= reserveRatio) this.#admit(growths.settings);
-    else this.#admit(ratio >= full ? growths.finishing : growths.data);
+    this.#admit(fills.sort((a, b) => b.ratio - a.ratio));
+  }
+
+  /** A peer's own verdict arrives up to two seconds late, and much can be written in that time. */
+  #fillOf({ node, name }: KnownNode, memory: MemoryReport, use: MemoryUse): Fill {
+    const { directory } = this.#parts.node.peers;
+    const { limitBytes } = memory;
+    const least = memory.isFull ? 1 : 0;
+    if (!directory.forwards) {
+      const ratio = Math.max(fillRatio(memory, use), least);
+      return { node, name, limitBytes, dataBytes: use.dataBytes, ratio };
+    }
+    const before = this.#sizesAt.get(memory) ?? [];
+    let grownBytes = 0;
+    for (const [partition, bytes = 0] of this.#sizes.entries())
+      if (directory.hasReplica(node, partition))
+        grownBytes += Math.max(0, bytes - (before[partition] ?? bytes));
+    const ratio = Math.max((memory.ratio ?? 0) + grownBytes / memory.dataBytes, least);
+    return { node, name, limitBytes, dataBytes: undefined, ratio };
   }
 
   #use(): MemoryUse {
     const { partitions, documents, load, requests } = this.#parts.node;
-    const sizes = partitions.map(({ state, stack }) => state.memoryBytes + stack.indexBytes);
+    const sizes = partitions.map((each) => (each.isAbsent ? 0 : bytesOf(each)));
     return {
       // Operations in flight were admitted, and will be applied.
       dataBytes: sizes.reduce((sum, bytes) => sum + bytes, documents.memoryBytes + load.bytes),
@@ -169,19 +213,41 @@ export class MemoryLimit {
     };
   }
 
-  #admit(admits: Growth): void {
-    if (admits === this.#admits) return;
-    const { logger, refuse } = this.#parts;
+  /** `fills`: the fullest first. */
+  #admit(fills: readonly Fill[]): void {
+    const { node, logger, refuse } = this.#parts;
+    const { directory } = node.peers;
+    const full = fills.filter(({ ratio }) => ratio >= resumeRatio);
+    const causes = (directory.forwards ? node.partitions : []).map(({ id }) =>
+      full.find((fill) => directory.hasReplica(fill.node, id)),
+    );
+    const admitsIn = causes.map((cause, at) => admitsOf(cause, this.#admitsIn[at]));
+    const admits = admitsOf(fills[0], this.#admits);
     const wasRefusing = this.refuses;
+    const isSame = admits === this.#admits && admitsIn.join() === this.#admitsIn.join();
+    this.#fullest = fills[0];
     this.#admits = admits;
-    if (!this.refuses) {
+    this.#admitsIn = admitsIn;
+    if (isSame) return;
+    const anywhere = this.#refusal(fills[0], admits);
+    if (anywhere !== undefined && !wasRefusing) logger.error({}, anywhere.outcome.text);
+    if (anywhere === undefined && wasRefusing)
       logger.info({}, "memory is available again; new data is accepted");
-      return refuse(undefined);
-    }
+    const byPartition = admitsIn.map((each, at) => this.#refusal(causes[at], each));
+    refuse({ anywhere, byPartition: directory.forwards ? byPartition : undefined });
+  }
+
+  #refusal(cause: Fill | undefined, admits: Growth): WriteRefusal | undefined {
+    if (cause === undefined || admits === growths.data) return undefined;
     const remedy = "work off or delete data, or raise the limit; reads, pops and deletions go on";
-    const text = `${this.warning}; ${remedy}`;
-    if (!wasRefusing) logger.error({}, text);
-    refuse({ outcome: errorOutcome("MEMORYFULL", text, limits.memoryRetryAfterMs), admits });
+    const text = `${this.#describe(cause, true)}; ${remedy}`;
+    return { outcome: errorOutcome("MEMORYFULL", text, limits.memoryRetryAfterMs), admits };
+  }
+
+  #describe({ name, limitBytes, dataBytes, ratio }: Fill, isFull: boolean): string {
+    const state = isFull ? "full" : `${Math.floor(ratio * 100)} % full`;
+    const data = dataBytes === undefined ? "it has" : `${sizeText(dataBytes)} of data, and`;
+    return `the memory of ${name} is ${state}: ${data} a limit (max-memory) of ${sizeText(limitBytes)}`;
   }
 
   /** Deleted rows and the recent changes of documents stay in memory until a checkpoint. */
@@ -191,4 +257,10 @@ export class MemoryLimit {
     if (node.documents.hasTail || (this.#isFull && hasChanges)) await node.checkpoint();
     for (const { state } of node.partitions) await state.compact(clock);
   }
+}
+
+function admitsOf(fullest: Fill | undefined, before: Growth = growths.data): Growth {
+  const ratio = fullest?.ratio ?? 0;
+  if (ratio >= reserveRatio) return growths.settings;
+  return ratio >= (before < growths.data ? resumeRatio : 1) ? growths.finishing : growths.data;
 }

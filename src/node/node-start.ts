@@ -6,6 +6,7 @@ import { type Build, maxLevel } from "../base/feature-level.ts";
 import type { FileSystem, LockListener } from "../base/file-system.ts";
 import { limits } from "../base/limits.ts";
 import type { ClusterOptions } from "../cluster/cluster-parts.ts";
+import { seatOf } from "../cluster/roster.ts";
 import { type KindSettings, checkKinds } from "../machines/sessions/kinds.ts";
 import { listLog } from "../wal/segment.ts";
 import type { DiskSpace } from "../wal/wal-options.ts";
@@ -227,10 +228,8 @@ function planOf(
 ): ReplicaPlan | undefined {
   if (log !== undefined) return undefined;
   if (membership === undefined) return soleReplica;
-  const { members } = membership.roster;
-  const order = members.findIndex(({ node }) => node === nodeId);
-  const replica = members[order]?.replicas[partition];
-  return replica === undefined ? undefined : memberReplica({ replica, order });
+  const seat = seatOf(membership.roster, { node: nodeId, partition });
+  return seat === undefined ? undefined : memberReplica(seat);
 }
 
 /** Takes the directory, if need be when its owner has gone. Throws TrubaError DATALOCKED. */

@@ -100,8 +100,8 @@ export class Node {
     this.retired = disk.retired;
     this.startedMs = environment.clock.wallMs();
     this.run = randomSafeInteger(random);
-    this.#condition = new NodeCondition((refusal) => {
-      for (const partition of this.partitions) partition.refusal = refusal;
+    this.#condition = new NodeCondition(() => {
+      for (const each of this.partitions) each.refusal = this.#condition.refusalIn(each.id);
       this.#refuseDocuments();
       this.requests.room.serve();
       this.routing.hosting.tick();
@@ -490,8 +490,8 @@ export class Node {
       clock,
       logger: this.#environment.logger,
       options,
-      refuse: (refusal) => {
-        this.#condition.setMemoryFull(refusal);
+      refuse: (refusals) => {
+        this.#condition.setMemoryFull(refusals);
         this.#turns.wake();
       },
     });

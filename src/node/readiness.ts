@@ -1,4 +1,5 @@
 /** Whether a node is ready: from memory, without a majority. */
+import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { growths } from "../machines/growth.ts";
 import { errorOf } from "../machines/outcome.ts";
@@ -20,12 +21,33 @@ export function unready(node: Node): TrubaError | undefined {
     default:
       node.condition satisfies never;
   }
-  for (const partition of node.partitions) {
-    // Full memory is no reason: another node would refuse the same writes.
-    const refusal = partition.admit(growths.none);
-    if (refusal !== undefined) return errorOf(refusal);
-  }
+  // Full memory is no reason: another node would refuse the same writes.
+  const refusals = node.routes.flatMap((route) => route.admit(growths.none) ?? []);
+  // One lost partition of a spread cluster must not take every node out of a load balancer.
+  const toleratedCount = node.peers.directory.forwards ? node.routes.length - 1 : 0;
+  if (refusals.length > toleratedCount) return errorOf(must(refusals[0]));
   return node.peers.own.unreadiness;
+}
+
+/**
+ * The stricter check, for a rollout that is about to stop the next node. The node is ready, and
+ * every partition has a leader and all its voters running.
+ */
+export function unhealthy(node: Node): TrubaError | undefined {
+  const error = unready(node);
+  if (error !== undefined || node.store !== undefined) return error;
+  for (const { partition, wanted, replicas } of node.cluster.places()) {
+    const voters = replicas.filter(({ role }) => role !== "learner");
+    const running = voters.filter(({ isUp }) => isUp).length;
+    const due = Math.max(voters.length, Math.min(node.cluster.replicationFactor, wanted - 1) | 1);
+    if (voters[0]?.role !== "leader") return degraded(`partition ${partition} has no leader`);
+    if (running < due) return degraded(`partition ${partition} has ${running} of ${due} voters up`);
+  }
+  return undefined;
+}
+
+function degraded(text: string): TrubaError {
+  return new TrubaError("LOADING", `${text}; stop no other node yet`, { retryAfterMs: 1_000 });
 }
 
 export function stopping(): TrubaError {

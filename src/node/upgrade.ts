@@ -11,8 +11,8 @@ import type { Node } from "./node.ts";
 export async function finishUpgrade(node: Node, without: readonly string[] = []): Promise<number> {
   const level = node.build.maxLevel;
   await node.cluster.agreeOnLevel({ level, without });
-  const behind = node.partitions.filter((partition) => partition.level < level);
-  await Promise.all(behind.map((partition) => partition.execute(levelOperation(level))));
+  const behind = node.routes.filter(({ local }) => local === undefined || local.level < level);
+  await Promise.all(behind.map((route) => route.execute(levelOperation(level))));
   return level;
 }
 

@@ -53,6 +53,7 @@ export class SegmentPool {
   readonly #returned: Returned[] = [];
   #nextNumber = 1;
   #level: DiskSpace["level"] = "enough";
+  #spareBytes = 0;
   /** The disk refused to hold a new segment, and no check has been made since. */
   #refused = false;
   /** A write into the log found no space, and has not been done since. */
@@ -68,6 +69,11 @@ export class SegmentPool {
 
   constructor(options: SegmentPoolOptions) {
     this.#options = options;
+  }
+
+  /** Free space beyond the reserve, at the last check; negative while space is short. */
+  get spareBytes(): number {
+    return this.#spareBytes;
   }
 
   /** Bytes of spares. */
@@ -181,6 +187,7 @@ export class SegmentPool {
   #look(): void {
     const space = this.#space();
     const { level } = space;
+    this.#spareBytes = space.freeBytes - space.neededBytes;
     const changed = level !== this.#level;
     this.#level = level;
     if (!changed && level === "enough") return;

@@ -255,6 +255,11 @@ export class Wal {
     return this.#segments.count;
   }
 
+  /** Free disk space that new data may use, at the last check. */
+  get spareBytes(): number {
+    return this.#pool.spareBytes;
+  }
+
   get statistics(): WalStatistics {
     return {
       ...this.#writer.statistics,

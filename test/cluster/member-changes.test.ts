@@ -2,48 +2,11 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { HostOptions, MemberHost } from "../../simulator/members/member-host.ts";
-import { MemberWorld } from "../../simulator/members/member-world.ts";
 import { recoverOnto } from "../../simulator/members/recovery.ts";
 import { must } from "../../src/base/assert.ts";
 import { sectionKinds } from "../../src/cluster/frames.ts";
 import { dial } from "../../src/cluster/link.ts";
-import { unready } from "../../src/node/readiness.ts";
-
-class World extends MemberWorld {
-  /** `join`: the numbers of the hosts that `--join` names. */
-  launch(number: number, join: readonly number[], options: HostOptions = {}): MemberHost {
-    const host = this.host(number);
-    const cluster = { join: join.map((each) => this.host(each).address), ...options.cluster };
-    host.options = { partitions: 2, ...options, cluster };
-    host.start();
-    return host;
-  }
-
-  async until(holds: () => boolean, maxMs = 10_000): Promise<void> {
-    assert.ok(await this.within(maxMs, holds), `not within ${maxMs} ms: ${holds.toString()}`);
-  }
-
-  async result<T>(call: Promise<T>): Promise<T> {
-    await this.outcome(call);
-    return call;
-  }
-
-  async set({ node }: MemberHost, value: string): Promise<void> {
-    const { requests } = must(node);
-    const request = { key: "key", value: Buffer.from(value) };
-    await this.result(requests.call("record.set", request, { owner: requests.openOwner() }));
-  }
-
-  async get({ node }: MemberHost): Promise<string> {
-    const { requests } = must(node);
-    const call = requests.call("record.get", { key: "key" }, { owner: requests.openOwner() });
-    return Buffer.from((await this.result(call)).value ?? []).toString();
-  }
-
-  remove({ node }: MemberHost, { name }: MemberHost): Promise<number> {
-    return this.result(must(node).cluster.removeMember({ name, force: true }));
-  }
-}
+import { World, why, wipe } from "./member-hosts.ts";
 
 /** A running cluster that holds a record. The first host leads. */
 async function clusterOf(count: number, options: HostOptions = {}, isShared = true) {
@@ -63,13 +26,6 @@ function membersOf({ node }: MemberHost): string {
     .map(({ name, votes }) => `${name}${votes ? "*" : ""}`)
     .toSorted()
     .join(" ");
-}
-
-const why = ({ node }: MemberHost): string => unready(must(node))?.message ?? "ready";
-
-function wipe(host: MemberHost): void {
-  host.end("kill");
-  host.wipe();
 }
 
 suite("cluster: one configuration for all nodes", () => {

@@ -96,6 +96,12 @@ export const queries = {
     if (missing !== undefined) throw errorOf(missing);
   },
 
+  /** Of the first partition: the cluster's roster as JSON. */
+  roster: ({ stack }: Partition, _: undefined): string => stack.members.text,
+
+  /** Of the last applied entry. */
+  position: ({ position }: Partition, _: undefined): number => position,
+
   /** How many tasks and sessions the clients of a node hold. */
   held: ({ stack }: Partition, node: number): number => stack.heldOn(node),
 };

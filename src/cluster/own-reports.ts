@@ -1,0 +1,81 @@
+/** Describes this node's replicas and capacity, for its status and for its own planner. */
+import { must } from "../base/assert.ts";
+import type { RaftGroup } from "../log/raft-group.ts";
+import { type ReplicaId, roles } from "../raft/vocabulary.ts";
+import type { Checkpoints } from "./checkpoints.ts";
+import type { ClusterNode } from "./cluster-parts.ts";
+import type { Directory } from "./directory.ts";
+import { isLevel } from "./keeper.ts";
+import { bytesOf, totalsOf } from "./partition-totals.ts";
+import type { ReplicaReport } from "./replica-report.ts";
+import type { Seats } from "./seats.ts";
+
+interface ReportParts {
+  readonly node: ClusterNode;
+  readonly seats: Seats;
+  readonly directory: Directory;
+  readonly checkpoints: Checkpoints;
+}
+
+export class OwnReports {
+  readonly #parts: ReportParts;
+
+  constructor(parts: ReportParts) {
+    this.#parts = parts;
+  }
+
+  /** The largest replica that this node's memory and disk can take; 0 = it refuses new data. */
+  get spareBytes(): number {
+    const { memory, wal, condition } = this.#parts.node;
+    if (condition === "diskfull" || memory.report?.isFull === true) return 0;
+    // A checkpoint is written before its predecessor is deleted.
+    const bytes = Math.min(memory.spareBytes, wal.spareBytes / 2, Number.MAX_SAFE_INTEGER);
+    return Math.max(1, Math.floor(bytes));
+  }
+
+  all(): ReplicaReport[] {
+    return this.#parts.node.partitions.flatMap(({ id }) => this.of(id) ?? []);
+  }
+
+  /** `undefined` unless the replica that the roster names is here. */
+  of(partition: number): ReplicaReport | undefined {
+    const { node, seats } = this.#parts;
+    const group = seats.group(partition);
+    if (group?.replica !== seats.replicaOf(seats.facts.node, partition)) return undefined;
+    const local = must(node.partitions[partition]);
+    const { term, role, configuration } = group.raft;
+    const lead =
+      role === roles.leader
+        ? { learners: this.#learners(partition, group), totals: totalsOf(local) }
+        : undefined;
+    const service = this.#service(partition);
+    return { partition, term, bytes: bytesOf(local), service, voters: configuration.voters, lead };
+  }
+
+  /** The report of the partition's leader, wherever that is, or else the next best. */
+  best(partition: number): ReplicaReport | undefined {
+    const { seats, directory } = this.#parts;
+    const isOwn = directory.leaderOf(partition) === seats.facts.node;
+    return isOwn ? this.of(partition) : directory.bestReport(partition);
+  }
+
+  #service(partition: number): ReplicaReport["service"] {
+    const { node, directory } = this.#parts;
+    const { serves, idle } = must(node.partitions[partition]);
+    if (node.routes[partition]?.local !== undefined) return serves ? "serving" : "readable";
+    return idle && !directory.keeps(partition) ? "released" : "loading";
+  }
+
+  #learners(partition: number, group: RaftGroup): Map<ReplicaId, number> {
+    const { learners } = group.raft.configuration;
+    if (learners.length === 0) return new Map();
+    const status = group.status();
+    const percentOf = (replica: ReplicaId): number => {
+      if (isLevel(status, replica)) return 100;
+      const logged = (status.progress.get(replica)?.match ?? 0) / Math.max(1, status.hard.commit);
+      const share = this.#parts.checkpoints.sentShare(partition, replica) ?? logged;
+      return Math.min(99, Math.floor(100 * share));
+    };
+    return new Map(learners.map((replica) => [replica, percentOf(replica)]));
+  }
+}

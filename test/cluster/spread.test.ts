@@ -1,0 +1,285 @@
+/** Spread clusters of shipped nodes: replicas follow the members, and every node serves. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import type { HostOptions, MemberHost } from "../../simulator/members/member-host.ts";
+import { must } from "../../src/base/assert.ts";
+import type { PartitionPlace } from "../../src/cluster/cluster-view.ts";
+import { partitionDirectory } from "../../src/node/disk-replicas.ts";
+import { unhealthy } from "../../src/node/readiness.ts";
+import { partitionOfSlot, slotOfAscii } from "../../src/placement/slots.ts";
+import { World, why, wipe } from "./member-hosts.ts";
+
+const partitions = 4;
+const never = 3_600_000;
+/** By partition. */
+const keys = Array.from({ length: partitions }, (_, partition) => {
+  const candidates = Array.from({ length: 64 }, (_, at) => `key${at}`);
+  return must(
+    candidates.find((key) => partitionOfSlot(slotOfAscii(key), partitions) === partition),
+  );
+});
+
+class SpreadWorld extends World {
+  readonly #options: HostOptions;
+
+  constructor(options: HostOptions) {
+    super(1);
+    const cluster = { rebalanceAfterMs: 500, rebuildAfterMs: 5_000, ...options.cluster };
+    this.#options = { partitions, placement: "spread", ...options, cluster };
+  }
+
+  get running(): MemberHost[] {
+    return this.hosts.filter(({ node }) => node !== undefined);
+  }
+
+  /** The replicas that are open on each running node. */
+  get counts(): number[] {
+    return this.running.map(({ node }) => must(node).replicas.length);
+  }
+
+  get ledCounts(): number[] {
+    return this.running.map(
+      ({ node }) => must(node).replicas.filter(({ ledTerm }) => ledTerm > 0).length,
+    );
+  }
+
+  add(number: number, options: HostOptions = {}, join = number === 0 ? [] : [0]): MemberHost {
+    return this.launch(number, join, { ...this.#options, ...options });
+  }
+
+  /** Waits until each running node holds one of `counts` replicas, and nothing moves. */
+  async settle(...counts: number[]): Promise<void> {
+    const isSettled = (host: MemberHost): boolean =>
+      host.node !== undefined &&
+      unhealthy(host.node) === undefined &&
+      counts.includes(host.node.replicas.length) &&
+      placesOf(host).every(
+        ({ wanted, replicas }) => replicas.length === wanted && replicas.every(({ move }) => !move),
+      );
+    await this.until(() => this.hosts.every((host) => !host.isRunning || isSettled(host)), 30_000);
+  }
+
+  async write(host: MemberHost, value: string): Promise<void> {
+    for (const key of keys) await this.set(host, value, key);
+  }
+
+  /** Every running node reads the value from every partition. */
+  async expect(value: string): Promise<void> {
+    for (const host of this.running)
+      for (const key of keys) assert.equal(await this.get(host, key), value, `${host.name} ${key}`);
+  }
+}
+
+/** A cluster whose first node has written to every partition, and the others that have joined it. */
+async function clusterOf(count: number, options: HostOptions = {}): Promise<SpreadWorld> {
+  const world = new SpreadWorld(options);
+  const first = world.add(0);
+  await world.until(() => first.isReady);
+  await world.write(first, "first");
+  await world.result(must(first.node).checkpoint());
+  const others = Array.from({ length: count - 1 }, (_, at) => world.add(at + 1));
+  await world.until(() => others.every(({ isReady }) => isReady));
+  return world;
+}
+
+function placesOf({ node }: MemberHost): readonly PartitionPlace[] {
+  return must(node).cluster.places();
+}
+
+function holdersOf(host: MemberHost, partition: number): string[] {
+  return must(placesOf(host)[partition]).replicas.map(({ name }) => name);
+}
+
+/** The partitions of which the machine has checkpoint files. */
+function storedOn({ files, dataDirectory }: MemberHost): number[] {
+  const has = (partition: number): boolean =>
+    files
+      .paths()
+      .some((path) => path.startsWith(`${partitionDirectory(dataDirectory, partition)}/`));
+  return [...keys.keys()].filter(has);
+}
+
+const heldBy = ({ node }: MemberHost): number[] => must(node).replicas.map(({ id }) => id);
+
+suite("cluster: a member without replicas", () => {
+  const options = { replicationFactor: 1, cluster: { rebalanceAfterMs: never } };
+
+  test("is ready, serves all partitions and reports their totals, also after a restart", async () => {
+    const world = await clusterOf(2, options);
+    const gateway = world.host(1);
+    assert.deepEqual(world.counts, [4, 0]);
+    await world.write(gateway, "second");
+    gateway.end("powerLoss");
+    gateway.start();
+    await world.until(() => gateway.isReady);
+    await world.expect("second");
+    assert.deepEqual(
+      placesOf(gateway).map(({ totals, replicas }) => [totals?.records, replicas[0]?.name]),
+      keys.map(() => [1, "h0"]),
+    );
+  });
+
+  test("admits new members and changes the roster", async () => {
+    const world = await clusterOf(2, options);
+    const third = world.add(2, {}, [1]);
+    await world.until(() => third.isReady);
+    await world.result(must(third.node).cluster.setReplicationFactor(3));
+    await world.settle(4);
+    await world.expect("first");
+  });
+
+  test("is not ready without any leader, and never replaces the only replica", async () => {
+    const world = await clusterOf(3, options);
+    const [a, b] = [world.host(0), world.host(1)];
+    a.end("kill");
+    await world.pass(8_000);
+    assert.equal(must(unhealthy(must(b.node))).code, "NOQUORUM");
+    assert.deepEqual(world.counts, [0, 0]);
+    a.start();
+    await world.until(() => world.running.length === 3 && b.isReady && a.isReady);
+    await world.expect("first");
+  });
+});
+
+suite("cluster: spread placement", () => {
+  test("three nodes are a full cluster; three more get their share and lead", async () => {
+    const world = await clusterOf(3);
+    await world.settle(4);
+    assert.deepEqual(world.ledCounts, [4, 0, 0]);
+    const { placementVersion } = must(world.host(0).node).cluster;
+    for (const number of [3, 4, 5]) world.add(number);
+    const moves = new Set<string>();
+    await world.until(() => {
+      for (const { replicas } of placesOf(world.host(0))) {
+        assert.equal(replicas.filter(({ role }) => role !== "learner").length, 3);
+        for (const { move, percent } of replicas) moves.add(`${move} ${percent}`);
+      }
+      return world.counts.join() === "2,2,2,2,2,2" && Math.max(...world.ledCounts) === 1;
+    });
+    await world.settle(2);
+    assert.ok(moves.has("arriving 0") && moves.has("draining undefined"), [...moves].join());
+    await world.expect("first");
+    await world.pass(1_000);
+    const versions = new Set(world.running.map(({ node }) => node?.cluster.placementVersion));
+    assert.equal(versions.size, 1);
+    assert.ok(!versions.has(placementVersion));
+    assert.deepEqual(storedOn(world.host(0)), heldBy(world.host(0)));
+  });
+
+  test("nodes with one list create a spread cluster", async () => {
+    const world = new SpreadWorld({});
+    for (const number of [0, 1, 2, 3]) world.add(number, {}, [0, 1, 2, 3]);
+    await world.settle(3);
+    await world.write(world.host(3), "first");
+    await world.expect("first");
+  });
+
+  test("with factor 1 the only replicas move, and one lost partition leaves the others", async () => {
+    const world = await clusterOf(4, { replicationFactor: 1 });
+    await world.settle(1);
+    await world.expect("first");
+    const holder = (at: number) => must(world.running.find((host) => heldBy(host)[0] === at));
+    const [first, lost] = [holder(0), holder(3)];
+    lost.end("kill");
+    await world.pass(8_000);
+    assert.deepEqual([why(first), holdersOf(first, 3)], ["ready", [lost.name]]);
+    assert.match(must(unhealthy(must(first.node))).message, /partition 3 has no leader/);
+    await assert.rejects(world.get(first, keys[3]), { code: "NOQUORUM" });
+    await assert.rejects(world.remove(first, lost), { code: "BADCHANGE", message: /partition 3/ });
+    first.end("kill");
+    first.start();
+    await world.until(() => first.isReady);
+    lost.start();
+    await world.settle(1);
+    await world.expect("first");
+  });
+
+  test("a dead node's replicas are rebuilt in time, and it deletes its own on return", async () => {
+    const world = await clusterOf(4);
+    await world.settle(3);
+    const [dead, b] = [world.host(0), world.host(1)];
+    dead.end("powerLoss");
+    await world.pass(6_000);
+    assert.deepEqual([world.counts, why(b)], [[3, 3, 3], "ready"]);
+    assert.match(must(unhealthy(must(b.node))).message, /has 2 of 3 voters up/);
+    await world.settle(4);
+    await world.write(b, "second");
+    assert.equal(storedOn(dead).length, 3);
+    dead.start();
+    await world.until(() => dead.node?.replicas.length === 0 && storedOn(dead).length === 0);
+    await world.settle(3);
+    await world.expect("second");
+  });
+
+  test("a spare node takes over after dead-after, and is ready once the votes have moved", async () => {
+    const world = await clusterOf(3, { cluster: { rebuildAfterMs: never } });
+    await world.settle(4);
+    world.host(2).end("kill");
+    const spare = world.add(3);
+    await world.until(() => spare.isReady);
+    for (const { replicas } of placesOf(spare)) {
+      const voters = replicas.filter(({ role }) => role !== "learner").map(({ name }) => name);
+      assert.deepEqual(voters.toSorted(), ["h0", "h1", "h3"]);
+    }
+  });
+
+  test("a member is removed, and a wiped one is replaced", async () => {
+    const world = await clusterOf(5);
+    await world.settle(2, 3);
+    const [leaving, wiped] = [world.host(0), world.host(1)];
+    await world.remove(world.host(4), leaving);
+    await world.until(() => leaving.wasRemoved && !leaving.isRunning);
+    await world.settle(3);
+    wipe(wiped);
+    world.add(1, {}, [2]);
+    await world.until(() => wiped.isReady, 20_000);
+    assert.equal(must(wiped.node).cluster.nodes().length, 4);
+    await world.settle(3);
+    await world.expect("first");
+  });
+
+  for (const [replicationFactor, share] of [
+    [3, 3],
+    [1, 1],
+  ] as const)
+    test(`a full cluster of factor ${replicationFactor} is spread, and made full again`, async () => {
+      const world = await clusterOf(4, { placement: undefined, replicationFactor });
+      const { cluster, peers } = must(world.host(3).node);
+      await world.result(cluster.setPlacement("full"));
+      assert.equal(peers.directory.forwards, false);
+      await world.result(cluster.setPlacement("spread"));
+      await world.settle(share);
+      await world.until(() => world.ledCounts.join() === "1,1,1,1");
+      await world.write(world.host(1), "second");
+      await world.result(cluster.setPlacement("full"));
+      await world.settle(4);
+      await world.until(() => world.ledCounts.includes(4));
+      await world.expect("second");
+    });
+
+  test("a lower factor frees replicas", async () => {
+    const world = await clusterOf(4);
+    await world.settle(3);
+    await world.result(must(world.host(2).node).cluster.setReplicationFactor(1));
+    await world.settle(1);
+    await world.expect("first");
+  });
+
+  test("replicated counts the running replicas of the partitions that were written", async () => {
+    const world = await clusterOf(4, { cluster: { rebuildAfterMs: never } });
+    await world.settle(3);
+    const [asker, dead] = [world.host(1), world.host(2)];
+    const lacking = (host: MemberHost) =>
+      [...keys.keys()].filter((at) => !heldBy(host).includes(at));
+    const counted = (written?: number[]): Promise<number> =>
+      world.result(
+        must(asker.node).cluster.replicated({ count: 3, timeoutMs: 200, partitions: written }),
+      );
+    await world.write(asker, "second");
+    assert.deepEqual([await counted(), await counted(lacking(asker))], [3, 3]);
+    const spared = lacking(dead);
+    dead.end("kill");
+    await world.pass(1_000);
+    assert.deepEqual([await counted(), await counted(spared)], [2, 3]);
+  });
+});
