@@ -126,7 +126,8 @@ export class MemberLoad {
     const value = key.padEnd(randomBelow(this.#random, 4_000), ".");
     const request = { key, value: Buffer.from(value) };
     const done = (): void => {
-      const { id: partition, position } = node.partitionOf(slotOfAscii(key));
+      const partition = node.routeOf(slotOfAscii(key)).id;
+      const { position } = must(node.partitions[partition]);
       this.acknowledged.push({ key, value, partition, position });
     };
     requests.call("record.set", request, { owner: requests.openOwner() }).then(done, () => {});

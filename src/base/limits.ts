@@ -243,6 +243,10 @@ export const limits = {
   connectionOutputPauseBytes: 1_048_576,
   /** Values in the answer to a read of several records; over it the command is refused. */
   answerMaxBytes: 33_554_432,
+  /** Values that one connection's pipelined reads fetch from other nodes at once. */
+  recordQueryMaxBytes: 4_194_304,
+  /** Keys that those reads ask for at once, unless one command has more. */
+  recordQueryMaxKeys: 1_024,
   /** Unread answers of one client; over it the connection is closed. */
   connectionOutputMaxBytes: 67_108_864,
   /** Unread answers of all clients on all ports; over it slow readers are sent nothing more. */

@@ -249,11 +249,6 @@ export class Node {
     return must(this.#documents, "the node has not been opened");
   }
 
-  /** The partition that owns a slot. */
-  partitionOf(slot: number): Partition {
-    return this.routeOf(slot).mustBeLocal();
-  }
-
   /** A surface has taken a connection's input: a turn may run within this call. */
   inputTaken(): void {
     this.#turns.schedule.inputTaken();

@@ -11,6 +11,7 @@ import { limits } from "../base/limits.ts";
 import type { Address, Connection } from "../base/network.ts";
 import { type ErrorOutcome, type Outcome, done, outcomeOf } from "../machines/outcome.ts";
 import { Admission } from "./admission.ts";
+import { ForwardedReads } from "./forwarded-reads.ts";
 import { ReplyQueue } from "./reply-queue.ts";
 import { type ReadScope, RequestOrder } from "./request-order.ts";
 import type { ListedClient, ServerContext } from "./server-context.ts";
@@ -35,6 +36,14 @@ export interface ConnectionParts {
   readonly connection: Connection;
   /** Answers wait for {@link ClientConnection.flush} at the end of the turn. Told once a turn. */
   readonly answered: (client: ClientConnection) => void;
+}
+
+/** The two ways of a read. */
+export interface TurnRead {
+  /** Writes the answer from this node's replicas. */
+  read(): void;
+  /** Asks the replicas wherever they are. Resolves with a function that writes the answer. */
+  query(): Promise<() => void>;
 }
 
 /** A request that cannot be taken yet. */
@@ -65,6 +74,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
   readonly #answered: ConnectionParts["answered"];
   readonly #connection: Connection;
   #held: HeldRequest | undefined;
+  #forwardedReads: ForwardedReads | undefined;
   #marked = false;
   #flushingSoon = false;
   #paused = false;
@@ -85,7 +95,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
     this.local = context.addressAt(connection.localHost);
     this.connectedMs = context.clock.wallMs();
     this.admission = new Admission(context.access, context.logger, this.remote);
-    this.order = new RequestOrder(context.node.partitions.length);
+    this.order = new RequestOrder(context.node.routes.length);
     this.queue = new ReplyQueue(
       () => this.mark(),
       () => !this.full,
@@ -104,6 +114,16 @@ export abstract class ClientConnection implements Reader, ListedClient {
   /** Memory of incomplete requests. */
   get heldBytes(): number {
     return this.decoder.heldBytes;
+  }
+
+  get forwardedReads(): ForwardedReads {
+    this.#forwardedReads ??= new ForwardedReads(this);
+    return this.#forwardedReads;
+  }
+
+  /** Whether a read of records may use this node's replicas, and not {@link forwardedReads}. */
+  readsRecordsHere(scope: ReadScope): boolean {
+    return this.context.node.requests.isLocal(scope) && this.#forwardedReads?.isBusy !== true;
   }
 
   get isPaused(): boolean {
@@ -213,26 +233,45 @@ export abstract class ClientConnection implements Reader, ListedClient {
   }
 
   /**
-   * Runs `read`, which writes an answer, in its turn and behind the barrier, if any. A function in
-   * place of the barrier is called when the turn has come. Later writes to `scope` stay unseen.
+   * Answers a read in its turn and behind the barrier, if any. A function in place of the barrier
+   * is called when the turn has come. Later writes to `scope` stay unseen.
    */
   readInTurn(
     scope: ReadScope,
     barrier: Promise<void> | (() => Promise<void> | undefined) | undefined,
-    read: () => void,
+    ways: TurnRead,
   ): void {
+    const { requests, routing } = this.context.node;
     const holdsWrites = this.order.readWaits(scope, barrier !== undefined);
+    let queried: (() => void) | undefined;
     const answer = (outcome: Outcome = done): void => {
       if (holdsWrites) this.order.readDone(scope);
+      // A subscription that began now would never be closed.
+      if (this.#closed) return;
       if (outcome.kind === "error") this.writeError(outcome);
-      else read();
+      else if (queried === undefined) ways.read();
+      else queried();
     };
     if (barrier === undefined) return this.queue.inTurn(answer);
-    let passed = typeof barrier === "function" ? barrier : outcomeOfBarrier(barrier);
-    this.queue.expectInTurn((tag) => {
-      if (typeof passed === "function") passed = outcomeOfBarrier(passed());
-      void passed.then((outcome) => this.settleLate(tag, outcome));
-    }, answer);
+    const early = typeof barrier === "function" ? barrier : outcomeOfBarrier(barrier);
+    // A replica that has left may have failed the barrier. One that has come back may be behind it.
+    const { switches } = routing.counters;
+    const isHere = (): boolean => requests.isLocal(scope) && routing.counters.switches === switches;
+    const begin = async (tag: number): Promise<void> => {
+      let outcome: Outcome | undefined;
+      if (isHere())
+        outcome = await (typeof early === "function" ? outcomeOfBarrier(early()) : early);
+      if (outcome === undefined || !isHere()) {
+        try {
+          if (!this.#closed) queried = await ways.query();
+          outcome = done;
+        } catch (error) {
+          outcome = outcomeOf(error);
+        }
+      }
+      this.settleLate(tag, outcome);
+    };
+    this.queue.expectInTurn((tag) => void begin(tag), answer);
   }
 
   /** Settles a place of the queue outside a turn of the node. */

@@ -10,7 +10,7 @@ import type { RespWriter } from "../protocol/resp-writer.ts";
 import type { NeededRole } from "./access.ts";
 import { type Call, bytesOf, isWord } from "./call.ts";
 import type { ReadScope } from "./request-order.ts";
-import type { RespClient } from "./resp/resp-client.ts";
+import type { RespClient, WriteReply } from "./resp/resp-client.ts";
 
 export type CommandGroup =
   | "records"
@@ -58,6 +58,12 @@ export interface ArgumentFacts {
   readonly help: string;
 }
 
+/**
+ * Answers as `run` does where this node lacks a replica that `run` would read. `isLocal`: the
+ * connection is READONLY. The call does not change. Rejects with TrubaError.
+ */
+export type Query = (call: Call, client: RespClient, isLocal: boolean) => Promise<WriteReply>;
+
 /** One of the commands that share a name, as CLIENT ID. Answers as a {@link PlainCommand} does. */
 export interface Subcommand {
   /** In capitals, without the name that it stands behind. */
@@ -71,6 +77,7 @@ export interface Subcommand {
   /** Where its key stands, if it has one. */
   readonly key?: number;
   run(call: Call, client: RespClient, reply: RespWriter): void;
+  readonly query?: Query;
 }
 
 /** Answers directly from the node's current state. */
@@ -79,6 +86,8 @@ export interface PlainCommand extends CommandFacts {
   /** For READONLY: whether this copy has the thing to read. By default the keys name records. */
   finds?(call: Call, client: RespClient): boolean;
   run(call: Call, client: RespClient, reply: RespWriter): void;
+  /** Of a command that reads the state of partitions. */
+  readonly query?: Query;
 }
 
 /** The inputs of a write besides its arguments. */
@@ -133,6 +142,8 @@ export interface PreparedRequest {
 /** A read of records. Inside MULTI it sees the group's earlier writes. */
 export interface ReadCommand extends CommandFacts {
   readonly kind: "read";
+  /** Otherwise it looks only at versions and expiries. */
+  readonly readsValues: boolean;
   run(call: Call, client: RespClient, reply: RespWriter): void;
   /** Answers from the records of its keys. */
   render(records: readonly ValueOutcome[], call: Call, client: RespClient): void;
@@ -192,9 +203,18 @@ export function requestIdOf(command: Command, call: Call): Buffer | undefined {
 /** The role that a call needs. Learning that a command is unknown needs `read`. */
 export function neededRole(command: Command | undefined, call: Call): NeededRole | "none" {
   if (command === undefined) return "read";
-  if (command.subcommands === undefined || call.count < 2) return command.role;
-  const subcommand = command.subcommands.find(({ name }) => isWord(call, 1, name));
-  return subcommand?.role ?? command.role;
+  return subcommandOf(command, call)?.role ?? command.role;
+}
+
+function subcommandOf({ subcommands }: Command, call: Call): Subcommand | undefined {
+  return call.count < 2 ? undefined : subcommands?.find(({ name }) => isWord(call, 1, name));
+}
+
+/** `undefined` if the call does not read the state of partitions. */
+export function queryOf(command: PlainCommand, call: Call): Query | undefined {
+  const subcommand = subcommandOf(command, call);
+  if (subcommand === undefined) return command.query;
+  return hasArity(call, subcommand.arity) ? subcommand.query : undefined;
 }
 
 /** The Redis version reported to clients, whose libraries branch on it. */

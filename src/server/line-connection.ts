@@ -11,13 +11,19 @@
  *
  * A verb that writes may follow `REQUEST id `. Errors are `Error: text`.
  */
+import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Connection } from "../base/network.ts";
 import { checkRequestId } from "../machines/once/request-id.ts";
 import type { Operation } from "../machines/operation.ts";
-import { type ErrorOutcome, type Outcome, errorOutcome, outcomeOf } from "../machines/outcome.ts";
-import type { RecordKeyParser } from "../machines/records/record-key.ts";
+import {
+  type ErrorOutcome,
+  type Outcome,
+  type ValueOutcome,
+  errorOutcome,
+  outcomeOf,
+} from "../machines/outcome.ts";
 import { isWritten, recordKey } from "../machines/records/record-request.ts";
 import { replicasWaitMs } from "../protocol/heartbeat.ts";
 import { LineDecoder } from "../protocol/line-decoder.ts";
@@ -26,6 +32,7 @@ import { byteText } from "../protocol/resp-writer.ts";
 import type { NeededRole } from "./access.ts";
 import { ClientConnection } from "./client-connection.ts";
 import { heartbeatOf } from "./heartbeat.ts";
+import { queryRecords } from "./record-query.ts";
 import { viewRecord } from "./record-read.ts";
 
 /** Bytes `start` to `end` of a buffer, without the end of line. */
@@ -116,13 +123,20 @@ export class LineConnection extends ClientConnection {
     const { key, node } = this.context;
     const failed = key.parseUuidOnly(given, 0, given.length);
     if (failed !== undefined) return this.refuse(failed);
-    if (this.queue.length === 0 && node.requests.isAlone) return this.#writeValue(key);
-    const kept = recordKey(given);
-    this.readInTurn(kept.slot, node.requests.barrier(kept.slot), () => this.#writeValue(kept));
+    if (this.queue.length === 0 && node.requests.isAlone)
+      return this.#writeValue(viewRecord(key, node));
+    const { slot } = key;
+    const kept = Buffer.from(given);
+    const read = { keys: [{ key: kept, slot }], withValues: true, isLocal: false };
+    const render = ([record]: readonly ValueOutcome[]): void => this.#writeValue(must(record));
+    if (!this.readsRecordsHere(slot)) return this.forwardedReads.add(slot, read, render);
+    this.readInTurn(slot, node.requests.barrier(slot), {
+      read: () => this.#writeValue(viewRecord(recordKey(kept), node)),
+      query: () => queryRecords(node, read).then((records) => () => render(records)),
+    });
   }
 
-  #writeValue(key: RecordKeyParser): void {
-    const { value } = viewRecord(key, this.context.node);
+  #writeValue({ value }: ValueOutcome): void {
     if (value === undefined) this.reply.line("Not found");
     else if (value.includes(lineFeed))
       this.writeError(errorOutcome("ERR", "the value holds a line break; read it over RESP"));
@@ -153,14 +167,14 @@ export class LineConnection extends ClientConnection {
   #submit(operation: Operation, requestId: Buffer | undefined): void {
     const { queue } = this;
     this.order.write(operation.slot, queue.length);
-    const partition = this.context.node.partitionOf(operation.slot);
+    const route = this.context.node.routeOf(operation.slot);
     const { cluster } = this.context.node;
     let { replicas } = cluster;
     const tag = queue.expect((outcome) => this.#render(outcome, replicas));
     // The words count all holders, so copies beyond the majority get a moment.
     const counting = {
       settle: (_tag: number, outcome: Outcome): void => {
-        const count = cluster.holders(partition.id).length;
+        const count = cluster.holders(route.id).length;
         void cluster.replicated({ count, timeoutMs: replicasWaitMs }).then((held) => {
           replicas = Math.max(replicas, Math.min(count, held));
           queue.settle(tag, outcome);
@@ -169,8 +183,8 @@ export class LineConnection extends ClientConnection {
       },
     };
     const isCounted =
-      replicas >= cluster.replicationFactor || replicas >= cluster.holders(partition.id).length;
-    partition.submit(operation, isCounted ? queue : counting, tag, requestId);
+      replicas >= cluster.replicationFactor || replicas >= cluster.holders(route.id).length;
+    route.submit(operation, isCounted ? queue : counting, tag, requestId);
   }
 
   #render(outcome: Outcome, replicas: number): void {

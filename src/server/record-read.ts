@@ -1,4 +1,4 @@
-/** Reads records in this node's replica. The caller takes the barrier. */
+/** Reads records in this node's replica. The caller checks `isLocal`, and takes the barrier. */
 import { type ValueOutcome, errorOf } from "../machines/outcome.ts";
 import type { RecordKeyParser } from "../machines/records/record-key.ts";
 import type { RecordMachine } from "../machines/records/records.ts";
@@ -18,7 +18,7 @@ export function findRecord(
   key: RecordKeyParser,
   node: Node,
 ): { records: RecordMachine; address: number } {
-  const { records } = node.partitionOf(key.slot).stack;
+  const { records } = node.routeOf(key.slot).mustBeLocal().stack;
   return { records, address: records.find(key.buffer, 0, key.bytes) };
 }
 

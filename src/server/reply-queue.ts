@@ -52,17 +52,25 @@ export class ReplyQueue implements OutcomeSink {
   }
 
   /** As {@link inTurn}, but the place then awaits the outcome of the tag given to `begin`. */
-  expectInTurn(begin: (tag: number) => void, render: Render): void {
+  expectInTurn(begin: (tag: number) => void, render: Render): number {
     const isNext = this.length === 0;
     const tag = this.expect(render);
     if (isNext) begin(tag);
     else must(this.#places.at(-1)).run = () => begin(tag);
+    return tag;
   }
 
+  /** Whether a place that still waits for earlier ones has its outcome. */
+  isSettled(tag: number): boolean {
+    return this.#places[tag - this.#base]?.outcome !== undefined;
+  }
+
+  /** A place of {@link expectInTurn} that is settled before its turn does not begin. */
   settle(tag: number, outcome: Outcome): void {
     const index = tag - this.#base;
     const place = must(this.#places[index]);
     place.outcome = outcome;
+    place.run = undefined;
     if (index === this.#head) this.advance();
   }
 

@@ -82,6 +82,11 @@ function readCommand(verb: TableVerb, facts: CommandFacts, parser: VerbParser): 
     },
     run: (call, { context }, reply) =>
       writeResponse(context.node.requests.read(verb, parser.parse(call)), reply),
+    async query(call, { context }, isLocal) {
+      const how = { owner: detached, consistency: isLocal ? "local" : "linearizable" } as const;
+      const response = await context.node.requests.call(verb, parser.parse(call), how);
+      return (reply) => writeResponse(response, reply);
+    },
   };
 }
 

@@ -15,6 +15,8 @@ import { TimeSlice } from "./time-slice.ts";
 import { UndoList } from "./undo-list.ts";
 
 export class State {
+  /** Decides the order in which a scan visits rows. */
+  readonly seed: number;
   readonly slab: Slab;
   readonly undo = new UndoList();
   readonly #sum = new DigestSum();
@@ -24,6 +26,7 @@ export class State {
 
   /** `seed` spreads keys over the indexes: random per process, with no effect on the content. */
   constructor(seed: number, slab = new Slab()) {
+    this.seed = seed;
     this.#hashWords = keyHashWords(seed);
     this.slab = slab;
   }

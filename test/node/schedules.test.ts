@@ -162,7 +162,7 @@ suite("schedules", () => {
     const slot = scheduleSlot(name);
     const code = operationCodes.scheduleCreate;
     world.node
-      .partitionOf(slot)
+      .routeOf(slot)
       .submit({ code, slot, encode: (writer) => writer.bytesOf(body) }, { settle: () => {} }, 0);
     await sleep(2 * hour);
     assert.equal(await fired(), "00:12 01:12");
@@ -211,7 +211,7 @@ suite("schedules", () => {
 
   /** Works out the step for the next due time now; the function submits it. */
   const preparedStep = (): (() => void) => {
-    const partition = world.node.partitionOf(scheduleSlot({ ...named, kind: null }));
+    const partition = world.node.routeOf(scheduleSlot({ ...named, kind: null })).mustBeLocal();
     const row = must(partition.stack.schedules.table.get(keyOf({ ...named, kind: null })));
     const operation = { ...stepOperation(row, nextStep(row, row.nextAtMs)), slot: 0 };
     return () => partition.submit(operation, { settle: () => {} }, 0);

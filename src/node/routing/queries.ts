@@ -17,6 +17,7 @@ import {
   isPending,
 } from "../../protocol/requests.ts";
 import { isRead, isRequestOf } from "../request-operation.ts";
+import { recordQueries } from "./record-queries.ts";
 import type { WaitingRead } from "./waiting-reads.ts";
 
 /** Reads until there is an answer, for as long as the caller of the query waits. */
@@ -27,6 +28,8 @@ type Page = ResponseOf<"queue.events">;
 const recordOverheadBytes = 16;
 
 export const queries = {
+  ...recordQueries,
+
   /** A read request, as far as this partition answers it. */
   request(partition: Partition, asked: AnyRequest): object {
     const { stack } = partition;

@@ -3,13 +3,12 @@
  * there is one shard and never a MOVED. Its master is the leader of the first partition.
  */
 import { must } from "../../base/assert.ts";
-import { TrubaError } from "../../base/errors.ts";
 import type { Address } from "../../base/network.ts";
 import type { KnownNode } from "../../cluster/cluster-view.ts";
 import type { Identity } from "../../node/identity.ts";
 import { slotOf, slotsCount } from "../../placement/slots.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
-import { type Call, integerOf, quoted } from "../call.ts";
+import type { Call } from "../call.ts";
 import type { PlainCommand } from "../command.ts";
 import { unready } from "../../node/readiness.ts";
 import { isStaying } from "../members.ts";
@@ -17,6 +16,7 @@ import { writeResponse } from "../resp/response-writer.ts";
 import type { RespClient } from "../resp/resp-client.ts";
 import type { ServerContext } from "../server-context.ts";
 import { type SubcommandRow, container } from "../subcommands.ts";
+import { slotKeysSubcommands } from "./slot-keys.ts";
 
 const lastSlot = slotsCount - 1;
 
@@ -95,28 +95,6 @@ function keySlot(call: Call, client: RespClient, reply: RespWriter): void {
   reply.integer(isRecord ? key.slot : slotOf(call.buffer, call.start(2), call.end(2)));
 }
 
-/** Keys of one slot, up to `count`. It looks at all records of the slot's partition. */
-function keysInSlot(context: ServerContext, slot: number, count: number): readonly Buffer[] {
-  const { records } = context.node.partitionOf(slot).stack;
-  const keys: Buffer[] = [];
-  let cursor = 0;
-  do {
-    cursor = records.scan(cursor, 1_000, (address) => {
-      if (keys.length === count) return;
-      const key = records.key(address);
-      if (slotOf(key) === slot) keys.push(key);
-    });
-  } while (cursor !== 0 && keys.length < count);
-  return keys;
-}
-
-/** Argument 2 as a slot. */
-function slotAt(call: Call): number {
-  const slot = integerOf(call, 2);
-  if (slot !== undefined && slot >= 0 && slot <= lastSlot) return slot;
-  throw new TrubaError("ERR", `Invalid slot ${quoted(call, 2)}; there are 0 to ${lastSlot}`);
-}
-
 const subcommands: readonly SubcommandRow[] = [
   { name: "SLOTS", help: "Which node owns which slots.", run: slots },
   {
@@ -140,26 +118,7 @@ const subcommands: readonly SubcommandRow[] = [
     },
   },
   { name: "KEYSLOT", arity: 3, usage: "key", help: "Slot of a key.", run: keySlot },
-  {
-    name: "COUNTKEYSINSLOT",
-    arity: 3,
-    usage: "slot",
-    help: "How many records are in a slot. Looks at all records of the slot's partition.",
-    run: (call, { context }, reply) =>
-      reply.integer(keysInSlot(context, slotAt(call), Infinity).length),
-  },
-  {
-    name: "GETKEYSINSLOT",
-    arity: 4,
-    usage: "slot count",
-    help: "Up to so many keys in a slot. May look at all records of the slot's partition.",
-    run(call, client, reply) {
-      const slot = slotAt(call);
-      const count = integerOf(call, 3);
-      if (count === undefined || count < 0) throw new TrubaError("ERR", "Invalid number of keys");
-      writeResponse(keysInSlot(client.context, slot, count), reply);
-    },
-  },
+  ...slotKeysSubcommands,
   {
     name: "LINKS",
     help: "Empty: there is no cluster bus. TRUBA.NODES tells which nodes are heard.",

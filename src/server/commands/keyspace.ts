@@ -2,17 +2,15 @@
  * KEYS, FLUSHALL and FLUSHDB. They walk all records in slices, so other connections and the
  * heartbeats of a cluster go on. A record that others write meanwhile may be missed.
  */
-import { must } from "../../base/assert.ts";
-import { nextTurn } from "../../base/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Operation } from "../../machines/operation.ts";
 import { type Outcome, errorOf } from "../../machines/outcome.ts";
 import { RecordOperation } from "../../machines/records/record-request.ts";
-import type { Partition } from "../../partition/partition.ts";
 import { checkSyntax, isWord } from "../call.ts";
 import type { ControlCommand } from "../command.ts";
 import { globMatches } from "../glob.ts";
+import { keySlices } from "../record-scan.ts";
 import { writeResponse } from "../resp/response-writer.ts";
 import type { ServerContext } from "../server-context.ts";
 
@@ -29,11 +27,20 @@ const keysCommand: ControlCommand = {
   control(call, client) {
     const pattern = call.buffer.toString("latin1", call.start(1), call.end(1));
     client.answerAlone(async () => {
-      if (!client.readsLocally) await client.context.node.requests.barrier("all");
+      const { node, clock } = client.context;
+      const slices = keySlices(node.routes, clock, { isLocal: client.readsLocally });
       const found: Buffer[] = [];
       let bytes = 0;
-      for await (const { keys } of slices(client.context)) {
+      let earlier = { partition: -1, count: 0, bytes: 0 };
+      for await (const { route, keys, isFirst } of slices) {
         if (client.gone.aborted) break;
+        if (route.id !== earlier.partition)
+          earlier = { partition: route.id, count: found.length, bytes };
+        else if (isFirst) {
+          // The partition begins again at another replica, and its keys must not appear twice.
+          found.length = earlier.count;
+          bytes = earlier.bytes;
+        }
         for (const key of keys.filter((each) => globMatches(pattern, each))) {
           found.push(Buffer.from(key, "latin1"));
           bytes += key.length;
@@ -59,7 +66,6 @@ const flushAll: ControlCommand = {
     const hasMode = call.count === 2 && (isWord(call, 1, "ASYNC") || isWord(call, 1, "SYNC"));
     checkSyntax(call.count === 1 || hasMode);
     client.answerAlone(async () => {
-      await client.context.node.requests.barrier("all");
       await deleteAll(client.context);
       return (reply) => reply.ok();
     });
@@ -69,13 +75,14 @@ const flushAll: ControlCommand = {
 export const keyspaceCommands = [keysCommand, flushAll, { ...flushAll, name: "FLUSHDB" }];
 
 /** The order of a table differs between copies, so the log names each key. */
-async function deleteAll(context: ServerContext): Promise<void> {
+async function deleteAll({ node, clock }: ServerContext): Promise<void> {
   let deleted = 0;
   try {
-    for await (const { partition, keys } of slices(context)) {
+    for await (const { route, keys } of keySlices(node.routes, clock, { isLocal: false })) {
+      if (keys.length === 0) continue;
       const group = { count: keys.length, operations: () => keys.map(deletion) };
       const outcome = await new Promise<Outcome>((resolve) => {
-        partition.submitGroup(group, { settle: (_tag, settled) => resolve(settled) }, 0);
+        route.submitGroup(group, { settle: (_tag, settled) => resolve(settled) }, 0);
       });
       if (outcome.kind === "error") throw errorOf(outcome);
       deleted += keys.length;
@@ -89,26 +96,4 @@ async function deleteAll(context: ServerContext): Promise<void> {
 
 function deletion(name: string): Operation {
   return new RecordOperation().at(Buffer.from(name, "latin1")).delete();
-}
-
-/** The keys of all records, a character for each byte; one slice in each turn. */
-async function* slices({
-  node,
-  clock,
-}: ServerContext): AsyncIterable<{ partition: Partition; keys: string[] }> {
-  for (const id of node.partitions.keys()) {
-    const partition = must(node.partitions[id]);
-    const { records } = partition.stack;
-    let cursor = 0;
-    do {
-      const keys: string[] = [];
-      cursor = records.scan(cursor, limits.sweepMaxRows / 2, (address) => {
-        keys.push(records.key(address).toString("latin1"));
-      });
-      if (keys.length > 0) yield { partition, keys };
-      await nextTurn(clock);
-      if (node.partitions[id] !== partition)
-        throw new TrubaError("LOADING", `this copy of partition ${id} was replaced meanwhile`);
-    } while (cursor !== 0);
-  }
 }

@@ -1,16 +1,18 @@
 /** Reads of records. Each answers from the records of its keys, inside MULTI as outside. */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
-import { type ValueOutcome, errorOutcome } from "../../machines/outcome.ts";
+import type { ValueOutcome } from "../../machines/outcome.ts";
 import { notInteger } from "../../machines/records/counter.ts";
 import { type Call, integerOf } from "../call.ts";
 import { type CommandFacts, type ReadCommand, keysCount } from "../command.ts";
+import { valuesTooLarge } from "../record-query.ts";
 import { findRecord, keyAt, viewRecord } from "../record-read.ts";
 import { writeResponse } from "../resp/response-writer.ts";
 import type { RespClient } from "../resp/resp-client.ts";
 import { renderOld } from "./record-writes.ts";
 
-type Facts = Pick<CommandFacts, "name" | "help"> & Partial<CommandFacts>;
+type Facts = Pick<CommandFacts, "name" | "help"> &
+  Partial<CommandFacts & Pick<ReadCommand, "readsValues">>;
 
 const ofManyKeys = { arity: -2, usage: "key [key ...]", keys: [1, -1, 1] } as const;
 const since = "0.4.0";
@@ -25,6 +27,7 @@ function read(facts: Facts, render: ReadCommand["render"]): ReadCommand {
     since: "0.1.0",
     usage: "key",
     keys: [1, 1, 1],
+    readsValues: true,
     ...facts,
     render(records, call, client) {
       for (const { version } of records) countRead(client, version > 0);
@@ -54,9 +57,10 @@ function readOne(
 
 function readExpiry(facts: Facts, unitMs: number, from: "now" | "1970"): ReadCommand {
   const help = `${facts.help}; -1 never, -2 there is none.`;
-  return readOne({ ...facts, help }, ({ value, expiresAtMs }, { reply, context }) => {
+  const all = { ...facts, help, readsValues: false };
+  return readOne(all, ({ version, expiresAtMs }, { reply, context }) => {
     const fromMs = from === "now" ? context.node.requests.logTimeMs : 0;
-    if (expiresAtMs === undefined) reply.integer(value === undefined ? -2 : -1);
+    if (expiresAtMs === undefined) reply.integer(version === 0 ? -2 : -1);
     else reply.integer(Math.round(Math.max(0, expiresAtMs - fromMs) / unitMs));
   });
 }
@@ -78,10 +82,7 @@ const get: ReadCommand = {
 function renderValues(records: readonly ValueOutcome[], _call: Call, client: RespClient): void {
   const { reply } = client;
   const bytes = records.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
-  if (bytes > limits.answerMaxBytes) {
-    const text = `the values are ${bytes} bytes; one answer may have ${limits.answerMaxBytes}`;
-    return client.writeError(errorOutcome("TOOLARGE", text));
-  }
+  if (bytes > limits.answerMaxBytes) return client.writeError(valuesTooLarge(bytes));
   reply.array(records.length);
   for (const record of records) renderOld(record, reply);
 }
@@ -115,14 +116,19 @@ export const recordReads: readonly ReadCommand[] = [
     {
       ...ofManyKeys,
       name: "EXISTS",
+      readsValues: false,
       help: "How many of the keys have a record; a key named twice counts twice.",
     },
     (records, _call, { reply }) =>
       reply.integer(records.filter(({ version }) => version > 0).length),
   ),
   readOne(
-    { name: "TYPE", help: "string if there is a record under the key, else none." },
-    ({ value }, { reply }) => reply.simple(value === undefined ? "none" : "string"),
+    {
+      name: "TYPE",
+      readsValues: false,
+      help: "string if there is a record under the key, else none.",
+    },
+    ({ version }, { reply }) => reply.simple(version === 0 ? "none" : "string"),
   ),
   readOne(
     { name: "STRLEN", help: "Length of a record's value in bytes; 0 if there is none." },

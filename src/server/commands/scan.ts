@@ -1,10 +1,11 @@
 /** SCAN over all partitions: see record-scan.ts. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
+import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { type Call, checkSyntax, integerOf, isWord, quoted } from "../call.ts";
 import type { PlainCommand } from "../command.ts";
 import { globMatches } from "../glob.ts";
-import { isCursor, scanRecords } from "../record-scan.ts";
+import { RecordScan, isCursor } from "../record-scan.ts";
 import { writeResponse } from "../resp/response-writer.ts";
 import type { ServerContext } from "../server-context.ts";
 
@@ -30,23 +31,27 @@ export const scanCommand: PlainCommand = {
   usage: "cursor [MATCH pattern] [COUNT count] [TYPE type]",
   help: "Some keys, and the cursor to go on with: 0 at the end.",
   keys: [0, 0, 0],
-  run(call, client, reply) {
-    const scan = parseScan(call, client.context);
-    const keys: Buffer[] = [];
-    const next = scanRecords(client.context.node.partitions, scan, (key) => {
-      if (
-        scan.strings &&
-        (scan.match === undefined || globMatches(scan.match, key.toString("latin1")))
-      )
-        keys.push(key);
-    });
-    writeResponse([String(next), keys], reply);
+  run(call, { context }, reply) {
+    const request = parseScan(call, context);
+    writePage(new RecordScan(context.node, request).readLocally(), request, reply);
+  },
+  async query(call, { context }, isLocal) {
+    const request = parseScan(call, context);
+    const scan = await new RecordScan(context.node, request).query(isLocal);
+    return (reply) => writePage(scan, request, reply);
   },
 };
 
+function writePage(scan: RecordScan, { match, strings }: ScanRequest, reply: RespWriter): void {
+  const keys = scan.keys
+    .filter((key) => strings && (match === undefined || globMatches(match, key)))
+    .map((key) => Buffer.from(key, "latin1"));
+  writeResponse([String(scan.cursor), keys], reply);
+}
+
 function parseScan(call: Call, context: ServerContext): ScanRequest {
   const cursor = integerOf(call, 1);
-  if (cursor === undefined || !isCursor(cursor, context.node.partitions)) {
+  if (cursor === undefined || !isCursor(cursor, context.node)) {
     throw new TrubaError("ERR", `invalid cursor ${quoted(call, 1)}`);
   }
   let count = defaultCount;

@@ -1,11 +1,12 @@
 /** Commands about the node: its size, its time, its checkpoints, its digests. */
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { errorOutcome } from "../../machines/outcome.ts";
-import { rowHeaderBytes } from "../../state/row.ts";
+import { recordQueries } from "../../node/routing/record-queries.ts";
+import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { anyName } from "../access.ts";
-import type { Call } from "../call.ts";
+import { type Call, bytesOf } from "../call.ts";
 import type { Command, PlainCommand, Subcommand } from "../command.ts";
-import { findRecord, keyAt } from "../record-read.ts";
+import { keyAt } from "../record-read.ts";
 import { writeResponse } from "../resp/response-writer.ts";
 import type { RespClient, WriteReply } from "../resp/resp-client.ts";
 import type { ServerContext } from "../server-context.ts";
@@ -54,10 +55,10 @@ function save(_call: Call, client: RespClient): void {
 const digest: PlainCommand = {
   ...facts,
   name: "TRUBA.DIGEST",
-  help: "For each partition: its number, the position and the number of its last applied operation, the digest of its state.",
+  help: "For each partition with a replica on this node: its number, the position and the number of its last applied operation, the digest of its state.",
   run(_call, client, reply) {
-    const { partitions } = client.context.node;
-    const rows = partitions.map(({ id, position, number, state }) => [
+    const { replicas } = client.context.node;
+    const rows = replicas.map(({ id, position, number, state }) => [
       id,
       position,
       number,
@@ -83,14 +84,23 @@ const memoryUsage: Subcommand = {
   usage: "key [SAMPLES count]",
   help: "Bytes that a record's row takes in memory, without its share of the index; nil if there is none.",
   key: 2,
-  run(call, client, reply) {
-    const { records, address } = findRecord(keyAt(call, 2, client.context), client.context.node);
-    if (address === 0) return reply.nullBulk();
-    const bytes = rowHeaderBytes + records.valueEnd(address) - records.keyStart(address);
-    // Rows begin at multiples of 8.
-    reply.integer((bytes + 7) & ~7);
+  run(call, { context }, reply) {
+    const replica = context.node.routeOf(keyAt(call, 2, context).slot).mustBeLocal();
+    writeUsage(recordQueries["records.bytes"](replica, { key: bytesOf(call, 2) }), reply);
+  },
+  async query(call, { context }, isLocal) {
+    const route = context.node.routeOf(keyAt(call, 2, context).slot);
+    const input = { key: bytesOf(call, 2) };
+    const found = isLocal ? await route.query("records.bytes", input, { isLocal }) : 0;
+    const bytes = found > 0 ? found : await route.query("records.bytes", input);
+    return (reply) => writeUsage(bytes, reply);
   },
 };
+
+function writeUsage(bytes: number, reply: RespWriter): void {
+  if (bytes === 0) reply.nullBulk();
+  else reply.integer(bytes);
+}
 
 export const serverCommands: readonly Command[] = [
   {
@@ -100,8 +110,15 @@ export const serverCommands: readonly Command[] = [
     help: "How many records there are.",
     run(_call, client, reply) {
       let records = 0;
-      for (const { stack } of client.context.node.partitions) records += stack.records.count;
+      for (const route of client.context.node.routes)
+        records += route.mustBeLocal().stack.records.count;
       reply.integer(records);
+    },
+    async query(_call, { context }, isLocal) {
+      const counts = await Promise.all(
+        context.node.routes.map((route) => route.query("records.count", {}, { isLocal })),
+      );
+      return (reply) => reply.integer(counts.reduce((sum, { count }) => sum + count, 0));
     },
   },
   {

@@ -1,7 +1,9 @@
 /** Subscriptions: tasks and sessions are pushed as they come, as far as there is credit (RESP3). */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { errorOutcome } from "../../machines/outcome.ts";
+import { errorOutcome, outcomeOf } from "../../machines/outcome.ts";
+import { detached } from "../../machines/owner.ts";
+import type { Requests } from "../../node/requests.ts";
 import type { ItemsSink, TakeSubscription } from "../../node/takes.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import type { VerbField } from "../../protocol/verb-facts.ts";
@@ -45,6 +47,11 @@ interface SubscribeParts {
   readonly help: string;
   readonly keys: CommandFacts["keys"];
   readonly pushes: "truba.tasks" | "truba.sessions" | "truba.events";
+  /**
+   * Where a partition has no replica here, `begin` cannot refuse at once. This rejects instead, and
+   * may complete the request.
+   */
+  check(parsed: ParsedRequest, requests: Requests): Promise<void>;
   begin(
     parsed: ParsedRequest,
     credit: number,
@@ -62,13 +69,15 @@ export function checkResp3(command: string, { resp3 }: RespWriter): void {
 function subscribe(parts: SubscribeParts): Command {
   const { name, fields, help, keys, pushes } = parts;
   const parser = new VerbParser(name, fields);
-  const open = (call: Call, client: RespClient): number => {
+  const parse = (call: Call, client: RespClient): [parsed: ParsedRequest, credit: number] => {
     checkResp3(name, client.reply);
     const parsed = parser.parse(call);
     const credit = numberIn(parsed, "credit");
     if (credit === undefined) throw new TrubaError("ERR", `${name} needs its CREDIT`);
-    return client.subscriptions.open(pushes, (sink) => parts.begin(parsed, credit, client, sink));
+    return [parsed, credit];
   };
+  const open = (client: RespClient, parsed: ParsedRequest, credit: number): number =>
+    client.subscriptions.open(pushes, (sink) => parts.begin(parsed, credit, client, sink));
   return {
     ...facts,
     kind: "plain",
@@ -79,7 +88,18 @@ function subscribe(parts: SubscribeParts): Command {
     help,
     answer: "the id of the subscription on this connection, a number",
     keys,
-    run: (call, client, reply) => reply.integer(open(call, client)),
+    run: (call, client, reply) => reply.integer(open(client, ...parse(call, client))),
+    async query(call, client) {
+      const [parsed, credit] = parse(call, client);
+      await parts.check(parsed, client.context.node.requests);
+      return (reply) => {
+        try {
+          reply.integer(open(client, parsed, credit));
+        } catch (error) {
+          client.writeError(outcomeOf(error));
+        }
+      };
+    },
   };
 }
 
@@ -145,6 +165,10 @@ const notices: ControlCommand = {
   },
 };
 
+function kindsIn({ kinds }: ParsedRequest): string[] {
+  return Array.isArray(kinds) ? kinds.map(String) : [];
+}
+
 export const subscriptionCommands: readonly Command[] = [
   subscribe({
     name: "QUEUE.SUBSCRIBE",
@@ -157,6 +181,7 @@ export const subscriptionCommands: readonly Command[] = [
     help: "Pushes tasks as they come, each leased: `>3 truba.tasks id tasks`, at the end `>4 truba.ended id code text`. RESP3 only.",
     keys: [1, 1, 1],
     pushes: "truba.tasks",
+    check: (parsed, requests) => requests.checkSubscription({ queue: textIn(parsed, "queue") }),
     begin(parsed, count, { context, owner }, sink) {
       const queue = textIn(parsed, "queue");
       const request = { queue, credit: count, leaseMs: numberIn(parsed, "leaseMs") };
@@ -170,8 +195,9 @@ export const subscriptionCommands: readonly Command[] = [
     help: "Pushes due sessions as their handler: `>3 truba.sessions id sessions`, at the end `>4 truba.ended id code text`. RESP3 only.",
     keys: [0, 0, 0],
     pushes: "truba.sessions",
-    begin({ kinds }, count, { context, owner }, sink) {
-      const request = { kinds: Array.isArray(kinds) ? kinds.map(String) : [], credit: count };
+    check: (parsed, requests) => requests.checkSubscription({ kinds: kindsIn(parsed) }),
+    begin(parsed, count, { context, owner }, sink) {
+      const request = { kinds: kindsIn(parsed), credit: count };
       return context.node.requests.takes.sessions(request, owner, sink);
     },
   }),
@@ -185,6 +211,12 @@ export const subscriptionCommands: readonly Command[] = [
       help: "Pushes events as they come, one answer of QUEUE.EVENTS for each credit: `>3 truba.events id answers`. RESP3 only.",
       keys: [1, 1, 1],
       pushes: "truba.events",
+      async check(parsed, requests) {
+        // Without AFTER it brings every event that comes after its reply.
+        const request = { queue: textIn(parsed, "queue") };
+        const { last } = await requests.call("queue.events", request, { owner: detached });
+        parsed["after"] ??= last;
+      },
       begin(parsed, count, { context }, sink) {
         const request = { ...parsed, queue: textIn(parsed, "queue") };
         return context.node.requests.watches.subscribe(request, count, sink);

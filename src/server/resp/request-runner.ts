@@ -1,14 +1,16 @@
 /**
  * Dispatches one RESP connection's requests: writes go to their partitions, reads run in turn. In a
  * cluster a read also waits for a barrier, unless the connection reads locally and finds its keys.
+ * A read of a partition that has no replica here goes by query.
  */
+import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { checkRequestId } from "../../machines/once/request-id.ts";
 import { growthOf } from "../../machines/growth.ts";
-import { type Outcome, outcomeOf } from "../../machines/outcome.ts";
+import { type Outcome, type ValueOutcome, outcomeOf } from "../../machines/outcome.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
 import { slotOf } from "../../placement/slots.ts";
-import { type Call, CallView, CopiedCall } from "../call.ts";
+import { type Call, CallView, CopiedCall, bytesOf } from "../call.ts";
 import type { CommandIndex } from "../command-index.ts";
 import {
   type Command,
@@ -21,10 +23,12 @@ import {
   hasArity,
   keysCount,
   neededRole,
+  queryOf,
   requestIdOf,
   runCommand,
   wrongArity,
 } from "../command.ts";
+import { type RecordRead, queryRecords } from "../record-query.ts";
 import { findRecord, keyAt } from "../record-read.ts";
 import type { Render } from "../reply-queue.ts";
 import type { ReadScope } from "../request-order.ts";
@@ -134,7 +138,7 @@ export class RequestRunner {
     if (order.holds(operation.slot)) return client.holdWrite(this.#retry(command, call));
     order.write(operation.slot, queue.length);
     const tag = queue.expect(this.#renderOf(command));
-    context.node.partitionOf(operation.slot).submit(operation, queue, tag, requestId);
+    context.node.routeOf(operation.slot).submit(operation, queue, tag, requestId);
   }
 
   /** Each key is an operation of its own. The first error, if any, is the answer. */
@@ -150,7 +154,7 @@ export class RequestRunner {
     let scope: ReadScope = "all";
     for (let i = 1; i <= count; i++) {
       const { slot, code } = command.parse(call, i, client);
-      const refusal = context.node.partitionOf(slot).admit(growthOf(code), requestId);
+      const refusal = context.node.routeOf(slot).admit(growthOf(code), requestId);
       if (refusal !== undefined) return client.refuse(refusal);
       if (count === 1) scope = slot;
     }
@@ -171,7 +175,7 @@ export class RequestRunner {
     };
     for (let i = 1; i <= count; i++) {
       const operation = command.parse(call, i, client);
-      context.node.partitionOf(operation.slot).submit(operation, collect, 0, requestId);
+      context.node.routeOf(operation.slot).submit(operation, collect, 0, requestId);
     }
   }
 
@@ -189,28 +193,78 @@ export class RequestRunner {
 
   #read(command: PlainCommand | ReadCommand, call: Call): void {
     const client = this.#client;
-    const isLocal = client.context.node.requests.isAlone || this.#findsLocally(command, call);
-    if (isLocal && client.queue.length === 0) command.run(call, client, client.reply);
-    else this.#readInTurn(command, new CopiedCall(call), isLocal);
+    const { queue, reply } = client;
+    const { requests } = client.context.node;
+    if (requests.isAlone && queue.length === 0) return command.run(call, client, reply);
+    const scope = this.#scopeOf(command, call);
+    if (scope !== undefined && command.kind === "read" && !client.readsRecordsHere(scope))
+      return this.#forward(command, new CopiedCall(call), scope);
+    const isFound =
+      scope === undefined || (requests.isLocal(scope) && this.#findsLocally(command, call));
+    if (isFound && queue.length === 0) return command.run(call, client, reply);
+    const copy = new CopiedCall(call);
+    if (scope === undefined) queue.inTurn(() => runCommand(command, copy, client));
+    else this.#readInTurn(command, copy, scope, isFound);
   }
 
-  #readInTurn(command: PlainCommand | ReadCommand, call: Call, isLocal: boolean): void {
+  #readInTurn(
+    command: PlainCommand | ReadCommand,
+    call: Call,
+    scope: ReadScope,
+    isFound: boolean,
+  ): void {
     const client = this.#client;
     const { requests } = client.context.node;
-    const scope = this.#scopeOf(command, call);
-    const run = (): void => runCommand(command, call, client);
-    if (scope === undefined) return client.queue.inTurn(run);
-    if (requests.isAlone) return client.readInTurn(scope, undefined, run);
+    const { readsLocally } = client;
+    const ways = {
+      read: () => runCommand(command, call, client),
+      query: () => this.#query(command, call, readsLocally),
+    };
+    if (requests.isAlone) return client.readInTurn(scope, undefined, ways);
     // The key of a local read may be gone when its turn comes.
     const ifGone = (): Promise<void> | undefined =>
-      this.#findsLocally(command, call) ? undefined : requests.barrier(scope);
-    client.readInTurn(scope, (isLocal ? undefined : requests.barrier(scope)) ?? ifGone, run);
+      readsLocally && this.#findsLocally(command, call) ? undefined : requests.barrier(scope);
+    const isLate = isFound || !requests.isLocal(scope);
+    client.readInTurn(scope, (isLate ? undefined : requests.barrier(scope)) ?? ifGone, ways);
+  }
+
+  #forward(command: ReadCommand, call: Call, scope: ReadScope): void {
+    const client = this.#client;
+    const read = this.#recordRead(command, call, client.readsLocally);
+    const render = (records: readonly ValueOutcome[]): void =>
+      command.render(records, call, client);
+    client.forwardedReads.add(scope, read, render);
+  }
+
+  async #query(
+    command: PlainCommand | ReadCommand,
+    call: Call,
+    isLocal: boolean,
+  ): Promise<() => void> {
+    const client = this.#client;
+    if (command.kind === "plain") {
+      const write = await must(queryOf(command, call))(call, client, isLocal);
+      return () => write(client.reply);
+    }
+    const read = this.#recordRead(command, call, isLocal);
+    const records = await queryRecords(client.context.node, read);
+    return () => command.render(records, call, client);
+  }
+
+  #recordRead(command: ReadCommand, call: Call, isLocal: boolean): RecordRead {
+    const keys = Array.from({ length: keysCount(command, call) }, (_, i) => ({
+      key: bytesOf(call, i + 1),
+      slot: keyAt(call, i + 1, this.#client.context).slot,
+    }));
+    return { keys, withValues: command.readsValues, isLocal };
   }
 
   #findsLocally(command: PlainCommand | ReadCommand, call: Call): boolean {
     const client = this.#client;
     if (!client.readsLocally) return false;
     if (command.kind === "plain" && command.finds !== undefined) return command.finds(call, client);
+    // A subscription looks for its queue or kinds, which another node may just have made.
+    if (command.group === "subscriptions") return false;
     const { key, node } = client.context;
     const [first] = command.keys;
     for (let i = first; i < first + keysCount(command, call); i++) {
@@ -221,9 +275,8 @@ export class RequestRunner {
   }
 
   /** `undefined` if the command does not read the state. */
-  #scopeOf(command: Command, call: Call): ReadScope | undefined {
-    // A subscription looks for its queue or kinds, which another node may just have made.
-    if (!command.flags.includes("readonly") && command.group !== "subscriptions") return undefined;
+  #scopeOf(command: PlainCommand | ReadCommand, call: Call): ReadScope | undefined {
+    if (command.kind === "plain" && queryOf(command, call) === undefined) return undefined;
     const [first] = command.keys;
     if (keysCount(command, call) !== 1) return "all";
     if (command.group === "records") return keyAt(call, first, this.#client.context).slot;

@@ -141,7 +141,7 @@ export class Transaction implements OperationGroup {
   }
 
   #placeAt(slot: number, tag: string | undefined): ErrorOutcome | undefined {
-    const { length } = this.#client.context.node.partitions;
+    const { length } = this.#client.context.node.routes;
     this.#tag ??= tag;
     this.#slot ??= slot;
     return partitionOfSlot(slot, length) === partitionOfSlot(this.#slot, length)

@@ -2,6 +2,7 @@
  * WATCH, MULTI and EXEC of one connection. WATCH notes the versions of records, and the group
  * begins with a check of each. So the log decides a conflict, whichever node the other writer used.
  */
+import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { checkRequestId } from "../../machines/once/request-id.ts";
@@ -10,7 +11,7 @@ import { RecordOperation } from "../../machines/records/record-request.ts";
 import { tagOfRecordKey } from "../../placement/tags.ts";
 import { type Call, CopiedCall, bytesOf } from "../call.ts";
 import type { Command, ManyCommand } from "../command.ts";
-import { viewRecord } from "../record-read.ts";
+import { queryRecords } from "../record-query.ts";
 import type { RespClient, TransactionControl } from "./resp-client.ts";
 import { type Queueable, Transaction, type Watch } from "./transaction.ts";
 
@@ -130,28 +131,33 @@ export class Transactions implements TransactionControl {
     const slot = transaction.place();
     order.write(slot, queue.length);
     const tag = queue.expect((outcome) => transaction.render(outcome, asArray));
-    const partition = this.#client.context.node.partitionOf(slot);
-    partition.submitGroup(transaction, queue, tag, transaction.requestId);
+    const route = this.#client.context.node.routeOf(slot);
+    route.submitGroup(transaction, queue, tag, transaction.requestId);
   }
 
   /** Rejects with a TrubaError. */
   async #noteVersions(call: Call): Promise<void> {
     const { node } = this.#client.context;
-    const keys = new Map<string, { record: RecordOperation; tag: string | undefined }>();
+    const keys = new Map<
+      string,
+      { key: Buffer; record: RecordOperation; tag: string | undefined }
+    >();
     for (let i = 1; i < call.count; i++) {
       const bytes = Buffer.from(bytesOf(call, i));
       const record = new RecordOperation().at(bytes);
       const name = bytes.toString("latin1");
       if (!this.#watches.has(name))
-        keys.set(name, { record, tag: tagOfRecordKey(bytes.toString()) });
+        keys.set(name, { key: bytes, record, tag: tagOfRecordKey(bytes.toString()) });
       if (this.#watches.size + keys.size > limits.groupMaxOperations)
         throw new TrubaError("TOOLARGE", `more than ${limits.groupMaxOperations} keys are watched`);
     }
-    await Promise.all(
-      [...keys.values()].map(async ({ record }) => node.requests.barrier(record.slot)),
-    );
-    for (const [name, { record, tag }] of keys)
-      this.#watches.set(name, { check: record.check(viewRecord(record.key, node).version), tag });
+    const found = await queryRecords(node, {
+      keys: [...keys.values()].map(({ key, record }) => ({ key, slot: record.slot })),
+      withValues: false,
+      isLocal: false,
+    });
+    for (const [i, [name, { record, tag }]] of [...keys].entries())
+      this.#watches.set(name, { check: record.check(must(found[i]).version), tag });
   }
 
   /** As in Redis, this does not break an open group. */

@@ -10,7 +10,7 @@ import { detached } from "../../../machines/owner.ts";
 import type { Node } from "../../../node/node.ts";
 import type { Requests } from "../../../node/requests.ts";
 import type { RecordStatusResponse } from "../../../protocol/requests.ts";
-import { isCursor, scanRecords } from "../../record-scan.ts";
+import { RecordScan, isCursor } from "../../record-scan.ts";
 import { Refusal } from "../problem.ts";
 import { recordConditions, writeRecordIf } from "../record-conditions.ts";
 import { type Answer, type Route, type RouteHeader, bytesAnswer, jsonAnswer } from "../route.ts";
@@ -148,7 +148,7 @@ const listed = object({
   keys: z.array(recordKeyText).meta({ description: "in no order" }),
 });
 
-/** As SCAN: a cursor lasts until a restart, and a record present throughout is listed once. */
+/** As SCAN: a record that is present throughout is listed, and once unless the replica changes. */
 function listRoute(node: Node): Route {
   return {
     method: "GET",
@@ -160,13 +160,12 @@ function listRoute(node: Node): Route {
     answers: { 200: { description: "some keys, and the cursor to go on with", json: listed } },
     handle: async (call) => {
       const { cursor = 0, count: wanted = 100 } = call.query as z.infer<typeof listQuery>;
-      if (!isCursor(cursor, node.partitions))
+      if (!isCursor(cursor, node))
         throw new TrubaError("BADVALUE", `cursor is ${cursor}; it must be one that was answered`);
-      if (consistencyOf(call) !== "local") await node.requests.barrier("all");
-      const keys: string[] = [];
-      const from = { cursor, count: wanted };
-      const next = scanRecords(node.partitions, from, (key) => keys.push(key.toString("utf8")));
-      return jsonAnswer({ cursor: next, keys });
+      const scan = new RecordScan(node, { cursor, count: wanted });
+      await scan.query(consistencyOf(call) === "local");
+      const keys = scan.keys.map((key) => Buffer.from(key, "latin1").toString("utf8"));
+      return jsonAnswer({ cursor: scan.cursor, keys });
     },
   };
 }

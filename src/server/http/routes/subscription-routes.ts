@@ -61,10 +61,14 @@ export function subscriptionRoutes(
   requests: Requests,
   subscriptions: EventSubscriptions,
 ): readonly Route[] {
-  const open = async (call: HttpCall, subscribed: Subscribed): Promise<Answer> => {
+  const open = async (
+    call: HttpCall,
+    source: Parameters<Requests["checkSubscription"]>[0],
+    subscribed: Subscribed,
+  ): Promise<Answer> => {
     mustAcceptEvents(call);
-    // Another node may just have made the queue or the kind.
-    await requests.barrier("all");
+    // A refusal belongs in the status, and another node may just have made the queue or the kind.
+    await requests.checkSubscription(source);
     return eventsAnswer((output) => subscriptions.open(subscribed, output));
   };
   return [
@@ -82,13 +86,17 @@ export function subscriptionRoutes(
         const { takes } = requests;
         const query = call.query as z.infer<typeof taskQuery>;
         const queue = must(call.parameters["queue"]);
-        return open(call, {
-          event: "tasks",
-          credit: query.credit,
-          ahead: query.ahead,
-          begin: (owner, lent, sink) =>
-            takes.tasks({ queue, leaseMs: query.leaseMs, ...lent }, owner, sink),
-        });
+        return open(
+          call,
+          { queue },
+          {
+            event: "tasks",
+            credit: query.credit,
+            ahead: query.ahead,
+            begin: (owner, lent, sink) =>
+              takes.tasks({ queue, leaseMs: query.leaseMs, ...lent }, owner, sink),
+          },
+        );
       },
     },
     {
@@ -103,11 +111,16 @@ export function subscriptionRoutes(
       handle: (call) => {
         const { takes } = requests;
         const { kinds, credit: wanted } = call.query as z.infer<typeof sessionQuery>;
-        return open(call, {
-          event: "sessions",
-          credit: wanted,
-          begin: (owner, lent, sink) => takes.sessions({ kinds, credit: lent.credit }, owner, sink),
-        });
+        return open(
+          call,
+          { kinds },
+          {
+            event: "sessions",
+            credit: wanted,
+            begin: (owner, lent, sink) =>
+              takes.sessions({ kinds, credit: lent.credit }, owner, sink),
+          },
+        );
       },
     },
     ...controlRoutes(subscriptions),
