@@ -1,13 +1,7 @@
 /** A client by each way, with access to its node so that a test can play the peers. */
-import { SystemClock } from "../../src/base/system-clock.ts";
-import { SystemRandom } from "../../src/base/system-random.ts";
-import { connect as connectHttp } from "../../src/client/connect-http.ts";
-import { connect } from "../../src/client/connect.ts";
-import { Truba } from "../../src/client/truba.ts";
 import type { Documents } from "../../src/documents/documents.ts";
-import { LocalChannel } from "../../src/node/local-channel.ts";
 import { TestNode } from "./test-node.ts";
-import type { Way } from "./ways.ts";
+import { type Way, clientOf } from "./ways.ts";
 
 export async function documentWorld(way: Way) {
   const node = await TestNode.start();
@@ -40,16 +34,6 @@ export async function documentWorld(way: Way) {
       await node.stop();
     },
   };
-}
-
-async function clientOf(node: TestNode, way: Way): Promise<Truba> {
-  if (way === "over RESP") return connect(node.address);
-  if (way === "over HTTP") return connectHttp(await node.httpUrl());
-  const clock = new SystemClock();
-  return new Truba(new LocalChannel(node.node, clock, () => Promise.resolve()), {
-    clock,
-    random: new SystemRandom(),
-  });
 }
 
 /** What a plain peer sends. */

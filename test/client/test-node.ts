@@ -15,10 +15,10 @@ import type { ClientPort } from "../../src/server/client-port.ts";
 import { HttpPort } from "../../src/server/http/http-port.ts";
 import type { ServerContext } from "../../src/server/server-context.ts";
 import { engineLog } from "../engine.ts";
-import { openNode, stopNode } from "../node-builder.ts";
 import { clientPort, type ContextOptions, serverContext } from "../server/ports.ts";
+import { type GatewayChoice, TestedNode } from "../tested-node.ts";
 
-export interface TestNodeOptions extends ContextOptions {
+export interface TestNodeOptions extends ContextOptions, GatewayChoice {
   readonly partitions?: number;
   readonly sessions?: readonly SessionDefinition<never, unknown>[];
   /** The client port takes TLS too. */
@@ -38,17 +38,20 @@ export class TestNode {
   #http: { readonly port: HttpPort; readonly url: string } | undefined;
   #address: Address | undefined;
 
+  readonly #tested: TestedNode;
   readonly #encryption: Encryption | undefined;
 
-  private constructor(node: Node, context: ServerContext, tls: TlsFiles | undefined) {
-    this.node = node;
+  private constructor(tested: TestedNode, context: ServerContext, tls: TlsFiles | undefined) {
+    this.#tested = tested;
+    this.node = tested.node;
     this.context = context;
     this.#encryption = tls === undefined ? undefined : new NodeTls(tls);
   }
 
   static async start(options: TestNodeOptions = {}): Promise<TestNode> {
     const { clock = new SystemClock(), files = new MemoryFileSystem() } = options;
-    const node = await openNode({
+    const tested = await TestedNode.open({
+      gateway: options.gateway,
       clock,
       files,
       random: new SystemRandom(),
@@ -64,10 +67,15 @@ export class TestNode {
         name: kind,
       })),
     });
-    const context = serverContext(node, clock, options);
-    const made = new TestNode(node, context, options.tls);
+    const context = serverContext(tested.node, clock, options);
+    const made = new TestNode(tested, context, options.tls);
     await made.listen();
     return made;
+  }
+
+  /** The node that has the replicas. */
+  get host(): Node {
+    return this.#tested.host;
   }
 
   /** `HOST:PORT`. */
@@ -109,6 +117,6 @@ export class TestNode {
 
   async stop(): Promise<void> {
     await this.#http?.port.close();
-    await stopNode(this.node, this.#port);
+    await this.#tested.stop(this.#port);
   }
 }

@@ -1,10 +1,14 @@
 /** The three ways to a real node: in this process, over RESP and over HTTP. */
 import { after, before } from "node:test";
+import { SystemClock } from "../../src/base/system-clock.ts";
+import { SystemRandom } from "../../src/base/system-random.ts";
 import { connect as connectHttp } from "../../src/client/connect-http.ts";
 import { connect } from "../../src/client/connect.ts";
 import type { QueueDefinition, SessionDefinition } from "../../src/client/definitions.ts";
-import type { Truba, TrubaOptions } from "../../src/client/truba.ts";
+import { Truba, type TrubaOptions } from "../../src/client/truba.ts";
+import { LocalChannel } from "../../src/node/local-channel.ts";
 import { open } from "../engine.ts";
+import { type GatewayChoice, isGatewayRun } from "../tested-node.ts";
 import { TestNode } from "./test-node.ts";
 
 export type Way = "in process" | "over RESP" | "over HTTP";
@@ -17,14 +21,14 @@ export interface World extends AsyncDisposable {
   other(): Promise<Truba>;
 }
 
-export interface WorldOptions extends TrubaOptions {
+export interface WorldOptions extends TrubaOptions, GatewayChoice {
   readonly sessions?: readonly SessionDefinition<never, unknown>[];
 }
 
 /** An empty database, reached in one of the ways. */
 export async function world(way: Way, options: WorldOptions = {}): Promise<World> {
-  const { sessions = [], ...rest } = options;
-  if (way === "in process") {
+  const { sessions = [], gateway = isGatewayRun, ...rest } = options;
+  if (way === "in process" && !gateway) {
     const db = await open({ memory: true, sessions, ...rest });
     // The timers of a database in memory do not keep the process alive.
     const alive = setInterval(() => {}, 1_000);
@@ -37,13 +41,11 @@ export async function world(way: Way, options: WorldOptions = {}): Promise<World
       },
     };
   }
-  const node = await TestNode.start({ sessions });
+  const node = await TestNode.start({ sessions, gateway });
   const clients: Truba[] = [];
   const client = async (): Promise<Truba> => {
-    const made =
-      way === "over RESP"
-        ? await connect(node.address, rest)
-        : await connectHttp(await node.httpUrl(), rest);
+    if (way === "in process" && clients[0] !== undefined) return clients[0];
+    const made = await clientOf(node, way, rest);
     clients.push(made);
     return made;
   };
@@ -55,6 +57,19 @@ export async function world(way: Way, options: WorldOptions = {}): Promise<World
       await node.stop();
     },
   };
+}
+
+/** A client of a node that runs already. In process it uses the channel that handlers use. */
+export async function clientOf(
+  node: TestNode,
+  way: Way,
+  options: TrubaOptions = {},
+): Promise<Truba> {
+  if (way === "over RESP") return connect(node.address, options);
+  if (way === "over HTTP") return connectHttp(await node.httpUrl(), options);
+  const clock = new SystemClock();
+  const channel = new LocalChannel(node.node, clock, () => Promise.resolve());
+  return new Truba(channel, { clock, random: new SystemRandom() }, options);
 }
 
 /** One database for the tests of the enclosing suite. */

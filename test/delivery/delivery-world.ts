@@ -12,9 +12,9 @@ import { Truba } from "../../src/client/truba.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
 import { load } from "../cli/configuration-fixture.ts";
 import { engineLog } from "../engine.ts";
-import { openNode } from "../node-builder.ts";
 import { eventually } from "../processes/fixtures/eventually.ts";
 import { listenLocally } from "../resources.ts";
+import { type GatewayChoice, TestedNode } from "../tested-node.ts";
 
 /** A request that waits for the test's answer. */
 export interface Received {
@@ -25,7 +25,7 @@ export interface Received {
   answer(next: object): void;
 }
 
-interface WorldOptions {
+interface WorldOptions extends GatewayChoice {
   /** Settings of the kind `job` beside its number and handler. */
   readonly kind?: Readonly<Record<string, string | number>>;
   /** Settings of the handler of the queue `mails`. */
@@ -35,7 +35,7 @@ interface WorldOptions {
 }
 
 /** The kind `job` and the queue `mails` have the same handler. */
-export async function deliveryWorld({ kind, queue, files = {}, tls }: WorldOptions = {}) {
+export async function deliveryWorld({ kind, queue, files = {}, tls, gateway }: WorldOptions = {}) {
   const inbox: Received[] = [];
   const receive = (request: http.IncomingMessage, response: http.ServerResponse): void =>
     void text(request).then(
@@ -68,10 +68,12 @@ export async function deliveryWorld({ kind, queue, files = {}, tls }: WorldOptio
   const logger = { ...silentLogger, warn: (_: object, line: string) => void warnings.push(line) };
   const world = { clock: new SystemClock(), random: new SystemRandom(), logger };
   const kinds = sections.sessions;
-  const node = await openNode({ ...world, partitions: undefined, kinds, log: engineLog() });
+  const setup = { partitions: undefined, kinds, log: engineLog(), gateway };
+  const tested = await TestedNode.open({ ...world, ...setup });
+  const { node } = tested;
   const deliveries = new NodeDeliveries(node, world, sections.handlers);
   deliveries.run();
-  const channel = new LocalChannel(node, world.clock, () => node.stop());
+  const channel = new LocalChannel(node, world.clock, () => tested.stop());
   const db = new Truba(channel, world);
   const jobs = db.sessions("job");
   return {

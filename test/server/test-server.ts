@@ -15,7 +15,7 @@ import type { ServerContext } from "../../src/server/server-context.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
 import { SimulatedNetwork } from "../../simulator/simulated-network.ts";
-import { openNode, stopNode } from "../node-builder.ts";
+import { type GatewayChoice, TestedNode, isGatewayRun } from "../tested-node.ts";
 import { advertised, clientPort, type ContextOptions, serverContext } from "./ports.ts";
 
 /** The server's end of a connection whose other end is the test. */
@@ -140,7 +140,7 @@ export class WireNetwork implements Network {
   }
 }
 
-export interface TestServerOptions extends ContextOptions {
+export interface TestServerOptions extends ContextOptions, GatewayChoice {
   readonly partitions?: number;
   readonly seed?: number;
   readonly replicationFactor?: number;
@@ -150,6 +150,10 @@ export interface TestServerOptions extends ContextOptions {
   readonly network?: "wires" | "simulated";
 }
 
+/** The wall time at which a test begins. A gateway starts earlier, to join its host. */
+const beginMs = Date.UTC(2026, 0, 1);
+const joinMs = 1_000;
+
 export class TestServer {
   readonly clock: SimulatedClock;
   readonly files: SimulatedFileSystem;
@@ -158,12 +162,13 @@ export class TestServer {
   readonly #wires = new WireNetwork();
   readonly #options: TestServerOptions;
   readonly #random: SeededRandom;
-  #running: { node: Node; context: ServerContext; port: ClientPort } | undefined;
+  #running: { tested: TestedNode; context: ServerContext; port: ClientPort } | undefined;
   #nextPort = 50_001;
 
   private constructor(options: TestServerOptions) {
     this.#options = options;
-    this.clock = new SimulatedClock();
+    const isGateway = options.gateway ?? isGatewayRun;
+    this.clock = new SimulatedClock({ wallMs: beginMs - (isGateway ? joinMs : 0) });
     this.#random = new SeededRandom(options.seed ?? 1);
     this.files = new SimulatedFileSystem({ clock: this.clock });
     this.network = new SimulatedNetwork({ clock: this.clock, random: this.#random });
@@ -171,12 +176,17 @@ export class TestServer {
 
   static async start(options: TestServerOptions = {}): Promise<TestServer> {
     const server = new TestServer(options);
-    await server.#start();
+    await server.#serve(await server.#open());
     return server;
   }
 
   get node(): Node {
-    return must(this.#running).node;
+    return must(this.#running).tested.node;
+  }
+
+  /** The node that has the replicas. */
+  get host(): Node {
+    return must(this.#running).tested.host;
   }
 
   get context(): ServerContext {
@@ -198,24 +208,32 @@ export class TestServer {
   }
 
   async stop(): Promise<void> {
-    const { port, node } = must(this.#running);
+    const { port, tested } = must(this.#running);
     this.#running = undefined;
-    await this.clock.drive(stopNode(node, port));
+    await this.clock.drive(tested.stop(port));
   }
 
   async restart(): Promise<void> {
-    await this.stop();
-    await this.#start();
+    const { port, tested } = must(this.#running);
+    await this.clock.drive(tested.restart(port));
+    await this.#serve(tested);
   }
 
-  async #start(): Promise<void> {
+  async #open(): Promise<TestedNode> {
     const { clock, files } = this;
-    const { partitions = 4, replicationFactor = 1, kinds = [] } = this.#options;
+    const { partitions = 4, replicationFactor = 1, kinds = [], gateway } = this.#options;
     const setup = { partitions, replicationFactor, kinds, name: "test", dataDirectory: "/data" };
-    const node = await clock.drive(openNode({ clock, files, random: this.#random, ...setup }));
-    const context = serverContext(node, clock, this.#options);
+    const world = { clock, files, random: this.#random, gateway };
+    const tested = await clock.drive(TestedNode.open({ ...world, ...setup }));
+    if (clock.wallMs() < beginMs) await clock.advanceSettled(beginMs - clock.wallMs());
+    return tested;
+  }
+
+  async #serve(tested: TestedNode): Promise<void> {
+    const { clock } = this;
+    const context = serverContext(tested.node, clock, this.#options);
     const port = clientPort(context);
-    this.#running = { node, context, port };
+    this.#running = { tested, context, port };
     const network = this.#options.network === "simulated" ? this.network : this.#wires;
     await clock.drive(port.listen(network, advertised));
   }

@@ -12,7 +12,8 @@ import type { ServerContext } from "../../../src/server/server-context.ts";
 import { errorsOf } from "../../../src/server/http/openapi.ts";
 import type { Problem } from "../../../src/server/http/problem.ts";
 import type { Route } from "../../../src/server/http/route.ts";
-import { keepAlive, openNode, stopNode } from "../../node-builder.ts";
+import { keepAlive } from "../../node-builder.ts";
+import { type GatewayChoice, TestedNode } from "../../tested-node.ts";
 import { type ContextOptions, serverContext } from "../ports.ts";
 
 /** A stream that was begun where none should be would never end. */
@@ -20,7 +21,7 @@ const answerMaxMs = 8_000;
 
 type Injector = ReturnType<HttpPort["injectable"]>;
 
-export interface HttpWorldOptions extends ContextOptions {
+export interface HttpWorldOptions extends ContextOptions, GatewayChoice {
   readonly origins?: readonly string[];
   readonly tls?: TlsFiles;
   /** Where injected requests think that the port listens. */
@@ -52,17 +53,23 @@ export interface Answered {
 /** `await using` stops it at the end of the block. */
 export class HttpWorld implements AsyncDisposable {
   readonly node: Node;
+  /** The node that has the replicas. */
+  readonly host: Node;
   readonly context: ServerContext;
   readonly port: HttpPort;
   readonly routes: readonly Route[];
   /** The fields of logged errors. */
   readonly bugs: object[] = [];
+  readonly #tested: TestedNode;
   readonly #app: Injector;
   readonly #alive = keepAlive();
   #stopped = false;
 
-  private constructor(node: Node, options: HttpWorldOptions) {
+  private constructor(tested: TestedNode, options: HttpWorldOptions) {
+    const { node } = tested;
+    this.#tested = tested;
     this.node = node;
+    this.host = tested.host;
     const logger = { ...silentLogger, error: (fields: object) => this.bugs.push(fields) };
     this.context = serverContext(node, new SystemClock(), { ...options, logger });
     this.port = new HttpPort({
@@ -78,10 +85,16 @@ export class HttpWorld implements AsyncDisposable {
   }
 
   static async start(options: HttpWorldOptions = {}): Promise<HttpWorld> {
-    const { partitions = 4, name = "test" } = options;
+    const { partitions = 4, name = "test", gateway } = options;
     const kinds = [{ ...kindDefaults, name: "checkout", number: 1, delayMs: 0, spreadMs: 0 }];
-    const node = await openNode({ partitions, name, kinds, replicationFactor: 1 });
-    return new HttpWorld(node, options);
+    const tested = await TestedNode.open({
+      partitions,
+      name,
+      kinds,
+      replicationFactor: 1,
+      gateway,
+    });
+    return new HttpWorld(tested, options);
   }
 
   /** Listens on a free port of loopback. */
@@ -141,7 +154,7 @@ export class HttpWorld implements AsyncDisposable {
     this.#stopped = true;
     await this.#app.close();
     await this.port.close();
-    await stopNode(this.node);
+    await this.#tested.stop();
     this.#alive[Symbol.dispose]();
   }
 

@@ -1,0 +1,57 @@
+/** Connections to the client ports of a cluster's members, in virtual time. */
+import { must } from "../../src/base/assert.ts";
+import type { ClientPort } from "../../src/server/client-port.ts";
+import type { ServerContext } from "../../src/server/server-context.ts";
+import type { Machine, Machines } from "../cluster/machines.ts";
+import { advertised, clientPort, serverContext } from "./ports.ts";
+import { Wire, WireNetwork, request } from "./test-server.ts";
+
+export interface MemberClient {
+  readonly host: Machine;
+  readonly context: ServerContext;
+  readonly wire: Wire;
+  /** Sends commands, separated by `; `, at once. Gives the answers of the next `ms` as one line. */
+  ask(commands: string, ms?: number): Promise<string>;
+}
+
+/** Disposing of it stops the ports and the cluster. */
+export class MemberClients implements AsyncDisposable {
+  readonly cluster: Machines;
+  readonly #ports: ClientPort[] = [];
+
+  constructor(cluster: Machines) {
+    this.cluster = cluster;
+  }
+
+  async connect(host: Machine): Promise<MemberClient> {
+    const { cluster } = this;
+    const context = serverContext(host.node, cluster.time);
+    const port = clientPort(context);
+    this.#ports.push(port);
+    const network = new WireNetwork();
+    await port.listen(network, advertised);
+    const wire = new Wire(advertised, cluster.time);
+    must(network.accept)(wire);
+    const ask = async (commands: string, ms = 100): Promise<string> => {
+      const requests = commands.split("; ").map((each) => request(...each.split(" ")));
+      wire.send(requests.join(""));
+      await cluster.pass(ms);
+      return oneLine(wire.take());
+    };
+    return { host, context, wire, ask };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const { cluster } = this;
+    for (const port of this.#ports) await cluster.time.drive(port.close().then(() => port.stop()));
+    await cluster.stop();
+  }
+}
+
+/** Answers of RESP without the lengths of their bulk strings. */
+export function oneLine(answers: string): string {
+  return answers
+    .replaceAll(/\$\d+\r\n/g, "")
+    .replaceAll("\r\n", " ")
+    .trim();
+}
