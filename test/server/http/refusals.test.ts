@@ -320,14 +320,14 @@ suite("HTTP: refusals", () => {
 
   test("a bug of ours is 500 without a word of it, and logged", async () => {
     const { requests } = world().node;
-    const real = requests.read.bind(requests);
-    requests.read = () => {
+    const real = requests.call.bind(requests);
+    requests.call = () => {
       throw new Error("the secret cause");
     };
     await assert.rejects(world().ask({ method: "GET", path: "/v1/queues" }), /the secret cause/);
     assert.equal(world().bugs.length, 1);
     world().bugs.length = 0;
-    requests.read = real;
+    requests.call = real;
     await world().good({ method: "GET", path: "/v1/queues" });
   });
 });
