@@ -148,7 +148,10 @@ export class Node {
         idRoom,
         wake,
         onNotice: (partition, owner, notice) => this.routing.notice(partition, owner, notice),
-        onCutOff: (partition, isDone) => this.#cutOff(partition, isDone),
+        onCutOff: (partition, isDone) => {
+          // A forwarded route judges by itself: its replica may be absent, coming or going.
+          if (this.routes[partition]?.local !== undefined) this.#cutOff(partition, isDone);
+        },
       },
     });
     this.#turns = new Turns({
@@ -473,9 +476,8 @@ export class Node {
     return new Routing(node, (host) => peers.dial(host, "forward"));
   }
 
-  /** See `PartitionParts.onCutOff`. A replica that has moved away has lost only its writer. */
+  /** See `PartitionParts.onCutOff`. */
   #cutOff(partition: number, isDone: boolean): void {
-    if (isDone && this.routes[partition]?.local === undefined) return;
     this.#environment.clock.soon(() => this.requests.owners.cutOff(partition, isDone));
   }
 

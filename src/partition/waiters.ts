@@ -152,6 +152,8 @@ export class Waiters implements OutcomeSink {
     }
     if (!waitQueue.waiters.has(waiter)) this.#count++;
     waitQueue.waiters.add(waiter);
+    // The hint may be there already, and then no other one comes.
+    if (!waitQueue.isInformed) this.#noted.add(waitQueue);
     this.ask(source);
   }
 

@@ -1,6 +1,6 @@
 /**
- * All routes of a node, its links to hosts, and its work as a host. In a
- * cluster that has never been spread, every route is local and nothing else happens here.
+ * All routes of a node, its links to hosts, and its work as a host (docs/inside/forwarding.md). In
+ * a cluster that has never been spread, every route is local and nothing else happens here.
  */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
