@@ -102,7 +102,8 @@ export class Owners {
 
   /** See `PartitionParts.onCutOff`. */
   cutOff(partition: number, isDone: boolean): void {
-    const stack = must(this.#routes[partition]).local?.stack;
+    const { local } = must(this.#routes[partition]);
+    const stack = local?.isAbsent === false ? local.stack : undefined;
     for (const [connection, listener] of this.#listeners) {
       if (this.#held.get(connection)?.has(partition) !== true) continue;
       if (isDone || stack?.heldBy({ ...this.#self, connection }) !== 0) listener.cutOff();

@@ -114,7 +114,6 @@ export class Partition implements Proposing {
   readonly state: State;
   /** This node has no replica of the partition. */
   readonly isAbsent: boolean;
-  readonly stack: MachineStack;
   readonly checkpointer: Checkpointer;
   /** Pops, takes and subscriptions that wait here. */
   readonly waiters: Waiters;
@@ -124,6 +123,7 @@ export class Partition implements Proposing {
   hasNews = true;
   #refusal: WriteRefusal | undefined;
   readonly #parts: PartitionParts;
+  readonly #stack: MachineStack;
   readonly #moment: Moment = { timestamp: 0, position: 0, number: 0, seed: 0 };
   readonly #writers = new Writers();
   /** {@link Writers.changes}, as far as this has looked. */
@@ -168,8 +168,8 @@ export class Partition implements Proposing {
     this.#parts = parts;
     this.isAbsent = parts.log instanceof AbsentLog;
     this.state = new State(parts.random.u32());
-    this.stack = new MachineStack(this.state, this.#moment, parts);
-    this.stack.notices.isWanted = true;
+    this.#stack = new MachineStack(this.state, this.#moment, parts);
+    this.#stack.notices.isWanted = true;
     const { clock, logClock, log } = parts;
     const followed = new LogTime(clock);
     this.#followed = followed;
@@ -191,8 +191,8 @@ export class Partition implements Proposing {
       this.#own = before.#own;
       this.#hasBegun = before.#hasBegun;
     }
-    this.waiters = before?.waiters ?? parts.waiters ?? new Waiters(clock, this, this.stack);
-    this.waiters.standAt(this, this.stack);
+    this.waiters = before?.waiters ?? parts.waiters ?? new Waiters(clock, this, this.#stack);
+    this.waiters.standAt(this, this.#stack);
     this.#digest = new DigestCheck(parts.node, (own, text) => {
       parts.logger.error({ partition: parts.id }, `copies differ: ${text}`);
       this.propose(digestSaid(own));
@@ -200,7 +200,7 @@ export class Partition implements Proposing {
     const shared = {
       node: parts.node,
       state: this.state,
-      stack: this.stack,
+      stack: this.#stack,
       moment: this.#moment,
       digest: this.#digest,
       writers: this.#writers,
@@ -213,6 +213,12 @@ export class Partition implements Proposing {
       this.#changed = true;
       this.wake();
     });
+  }
+
+  /** Throws TrubaError NOTLEADER without a replica: an empty state would answer "not found". */
+  get stack(): MachineStack {
+    if (this.isAbsent) throw errorOf(this.#noReplica());
+    return this.#stack;
   }
 
   /** Why operations are refused before the log; `undefined` = they are not. */
@@ -250,7 +256,7 @@ export class Partition implements Proposing {
 
   /** The feature level that this replica has applied. */
   get level(): number {
-    return this.stack.level.current;
+    return this.#stack.level.current;
   }
 
   /** The writers that have begun and not ended. */
@@ -300,7 +306,7 @@ export class Partition implements Proposing {
   /** The configured kinds of sessions, if they differ from the state's for this node. */
   get #newKinds(): readonly KindSettings[] | undefined {
     const { kinds, node } = this.#parts;
-    return kinds !== undefined && this.stack.sessions.kindsDiffer(kinds, node) ? kinds : undefined;
+    return kinds !== undefined && this.#stack.sessions.kindsDiffer(kinds, node) ? kinds : undefined;
   }
 
   /** Loads the checkpoint; the log goes on from there. Throws TrubaError DATADAMAGED. */
@@ -349,14 +355,14 @@ export class Partition implements Proposing {
   admit(growth: Growth = growths.data, requestId?: Buffer): ErrorOutcome | undefined {
     if (this.#refusal !== undefined) {
       // A repeated request adds nothing, and its client needs the first answer.
-      const isRepeat = requestId !== undefined && this.stack.once.knows(requestId);
+      const isRepeat = requestId !== undefined && this.#stack.once.knows(requestId);
       const needed = isRepeat ? Math.min(growth, growths.settings) : growth;
       if (needed > (this.#refusal.admits ?? -1)) return this.#refusal.outcome;
     }
     const refusal = this.#whyNotTaken();
     if (refusal !== undefined) return refusal;
     const { idRoom } = this.#parts;
-    if (requestId !== undefined && idRoom.isFull(requestId) && !this.stack.once.knows(requestId))
+    if (requestId !== undefined && idRoom.isFull(requestId) && !this.#stack.once.knows(requestId))
       return idRoom.refusal();
     return undefined;
   }
@@ -558,10 +564,10 @@ export class Partition implements Proposing {
   /** Bookkeeping after entries were applied. */
   #applied(): void {
     const { idRoom, onNotice } = this.#parts;
-    const { pending } = this.stack.notices;
+    const { pending } = this.#stack.notices;
     if (pending.length > 0)
       for (const { owner, notice } of pending.splice(0)) onNotice?.(this.id, owner, notice);
-    idRoom.note(this.id, this.stack.once.bytes);
+    idRoom.note(this.id, this.#stack.once.bytes);
     this.#barriers.applied(this.#moment.position);
     if (this.#leadership === undefined && this.#apply.stampMs > 0)
       this.heardTime(this.#apply.stampMs);
@@ -575,7 +581,7 @@ export class Partition implements Proposing {
   }
 
   #propose(): void {
-    this.#own.propose(this, this.stack);
+    this.#own.propose(this, this.#stack);
     this.#hasBegun ||= this.#own.begun;
     if (this.waiters.waits) this.waiters.serve();
     this.#leadership?.propose();
@@ -599,7 +605,7 @@ export class Partition implements Proposing {
         clock,
         logClock,
         moment: this.#moment,
-        stack: this.stack,
+        stack: this.#stack,
         digest: this.#digest,
         logger: this.#parts.logger,
         partition: this,
@@ -615,7 +621,7 @@ export class Partition implements Proposing {
   #beginnings(): OwnOperation[] {
     const { node, run } = this.#parts;
     const kinds = this.#newKinds;
-    const { queues, sessions } = this.stack;
+    const { queues, sessions } = this.#stack;
     const holds = queues.totals.leased + sessions.totals.active > 0;
     // That work is released by the rules of the level at which it was taken.
     const operations = [...(holds ? [restarted(node, run)] : []), ...this.#levelChanges()];
