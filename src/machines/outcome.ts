@@ -160,6 +160,12 @@ export function errorOutcome(code: ErrorCode, text: string, retryAfterMs?: numbe
     : { kind: "error", code, text, retryAfterMs };
 }
 
+/** How many tasks or sessions an outcome handed out. */
+export function itemsCount(outcome: Outcome): number {
+  if (outcome.kind === "tasks") return outcome.tasks.length;
+  return outcome.kind === "sessions" ? outcome.sessions.length : 0;
+}
+
 /** Converts a thrown TrubaError, and rethrows anything else. */
 export function outcomeOf(thrown: unknown): ErrorOutcome {
   if (!(thrown instanceof TrubaError)) throw thrown;

@@ -8,7 +8,7 @@
 import type { Clock, Timer } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Operation } from "../machines/operation.ts";
-import { type ErrorOutcome, type Outcome, errorOutcome } from "../machines/outcome.ts";
+import { type ErrorOutcome, type Outcome, errorOutcome, itemsCount } from "../machines/outcome.ts";
 import { type Waiter, nothingOf } from "../partition/waiters.ts";
 import type { WorkSource } from "../partition/work-view.ts";
 import type { Route } from "./routing/route.ts";
@@ -23,12 +23,6 @@ export interface WaitingParts {
   mayPrefetch?(): boolean;
   /** Gives back an outcome's items when the waiter has left. */
   giveBack(outcome: Outcome): void;
-}
-
-/** How many an outcome handed out. */
-export function itemsCount(outcome: Outcome): number {
-  if (outcome.kind === "tasks") return outcome.tasks.length;
-  return outcome.kind === "sessions" ? outcome.sessions.length : 0;
 }
 
 /** The partition with the oldest due session first: in a fixed order, a backlog starves others. */

@@ -8,7 +8,7 @@
 import { TrubaError } from "../../base/errors.ts";
 import type { Growth } from "../../machines/growth.ts";
 import { OperationReader, operationCodes } from "../../machines/operation.ts";
-import { type Outcome, outcomeOf } from "../../machines/outcome.ts";
+import { type Outcome, itemsCount, outcomeOf } from "../../machines/outcome.ts";
 import { nameText, readName } from "../../machines/queues/queue-admin.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
 import type { Partition } from "../../partition/partition.ts";
@@ -29,11 +29,20 @@ interface Interest {
   sent: string;
 }
 
+interface HostedParts {
+  readonly opening: number;
+  /** Of the gateway's last write on an earlier route. */
+  readonly lastId: number;
+  /** Asks for a {@link HostedRoute.flush} at the end of a turn. */
+  mark(hosted: HostedRoute): void;
+  /** The gateway has got tasks or sessions. */
+  won(): void;
+}
+
 export class HostedRoute implements OutcomeSink {
   readonly route: Route;
   readonly #link: ForwardLink;
-  readonly #opening: number;
-  readonly #mark: (hosted: HostedRoute) => void;
+  readonly #parts: HostedParts;
   readonly #queries = new Map<number, AbortController>();
   readonly #interests = new Map<number, Interest>();
   readonly #byQueue = new Map<string, Interest>();
@@ -48,17 +57,11 @@ export class HostedRoute implements OutcomeSink {
     position: 0,
   };
 
-  /** `lastId`: of the gateway's last write on an earlier route. `mark` asks for a flush. */
-  constructor(
-    route: Route,
-    link: ForwardLink,
-    parts: { opening: number; lastId: number; mark: (hosted: HostedRoute) => void },
-  ) {
+  constructor(route: Route, link: ForwardLink, parts: HostedParts) {
     this.route = route;
     this.#link = link;
-    this.#opening = parts.opening;
+    this.#parts = parts;
     this.#acceptedId = parts.lastId;
-    this.#mark = parts.mark;
     if (this.replica() !== undefined) link.begin(messageKinds.opened, route.id, parts.opening);
   }
 
@@ -95,6 +98,7 @@ export class HostedRoute implements OutcomeSink {
   }
 
   settle(id: number, outcome: Outcome): void {
+    if (itemsCount(outcome) > 0) this.#parts.won();
     // A sweep needs the number of its first operation (node/sweep.ts).
     const writer = this.#link.begin(messageKinds.outcome, this.route.id, id);
     writeOutcome(
@@ -153,7 +157,7 @@ export class HostedRoute implements OutcomeSink {
   /** Repeats the barriers that found no leader. */
   tick(): void {
     if (this.replica() === undefined) return;
-    if (this.#seen.partition !== this.route.local) this.#mark(this);
+    if (this.#seen.partition !== this.route.local) this.#parts.mark(this);
     for (const interest of this.#interests.values())
       if (interest.state === "new") this.#takeBarrier(interest);
   }
@@ -180,7 +184,7 @@ export class HostedRoute implements OutcomeSink {
   #close(): void {
     if (!this.#isOpen) return;
     this.end();
-    this.#link.begin(messageKinds.closed, this.route.id, this.#opening).u32(this.#acceptedId);
+    this.#link.begin(messageKinds.closed, this.route.id, this.#parts.opening).u32(this.#acceptedId);
   }
 
   /** After a pop the gateway needs the new count, and local waiters may owe it a turn. */
@@ -217,7 +221,7 @@ export class HostedRoute implements OutcomeSink {
 
   #change(interest: Interest): void {
     this.#changed.add(interest);
-    this.#mark(this);
+    this.#parts.mark(this);
   }
 
   #hint(interest: Interest, { stack }: Partition): void {

@@ -1,7 +1,7 @@
 /** This node as a host: the links of its gateways, and their routes to the local replicas. */
 import type { Link } from "../../cluster/link.ts";
 import { type Growth, growths } from "../../machines/growth.ts";
-import { type OperationReader, operationCodes } from "../../machines/operation.ts";
+import type { OperationReader } from "../../machines/operation.ts";
 import type { Owner } from "../../machines/owner.ts";
 import type { WorkSource } from "../../partition/work-view.ts";
 import type { Notice } from "../../protocol/notice.ts";
@@ -25,8 +25,6 @@ export class Hosting {
   readonly #gateways = new Set<Gateway>();
   readonly #marked = new Set<HostedRoute>();
   readonly #watchingKinds = new Set<HostedRoute>();
-  /** The gateway whose pop or take came first in this turn. */
-  #favoured: Gateway | undefined;
 
   constructor(routes: readonly Route[], wake: () => void) {
     this.#routes = routes;
@@ -71,10 +69,6 @@ export class Hosting {
     for (const hosted of this.#marked) hosted.flush();
     this.#marked.clear();
     for (const { link } of this.#gateways) link.flush();
-    // The first gateway to hear of a task usually wins it, so a winner goes to the end.
-    if (this.#favoured !== undefined && this.#gateways.delete(this.#favoured))
-      this.#gateways.add(this.#favoured);
-    this.#favoured = undefined;
   }
 
   stop(): void {
@@ -91,7 +85,6 @@ export class Hosting {
     const hosted = gateway.routes.get(partition);
     if (kind === messageKinds.write) {
       const write = readWrite(body);
-      if (isTake(write.bytes)) this.#favoured ??= gateway;
       hosted?.write(id, write);
     } else if (kind === messageKinds.open) this.#open(gateway, partition, id, body.u32());
     else if (kind === messageKinds.close) this.#end(gateway, partition);
@@ -116,7 +109,12 @@ export class Hosting {
       this.#marked.add(hosted);
       this.#wake();
     };
-    gateway.routes.set(partition, new HostedRoute(route, gateway.link, { opening, lastId, mark }));
+    // The first gateway to hear of a task usually wins it, so a winner goes to the end.
+    const won = (): void => {
+      if (this.#gateways.delete(gateway)) this.#gateways.add(gateway);
+    };
+    const hosted = new HostedRoute(route, gateway.link, { opening, lastId, mark, won });
+    gateway.routes.set(partition, hosted);
     route.waiters.onReady = (queue) => {
       for (const { routes } of this.#gateways) routes.get(partition)?.queueChanged(queue);
     };
@@ -138,8 +136,4 @@ function readWrite(body: OperationReader): Parameters<HostedRoute["write"]>[1] {
   const start = body.skip(4 + body.buffer.readUInt32LE(body.at));
   if (body.at > body.buffer.length) throw malformed("an operation that is cut short");
   return { bytes: body.buffer.subarray(start, body.at), growth, level, endsBatch };
-}
-
-function isTake(operation: Buffer): boolean {
-  return operation[4] === operationCodes.queuePop || operation[4] === operationCodes.sessionTake;
 }

@@ -7,8 +7,7 @@
  * possible size of their answers.
  */
 import { limits } from "../../base/limits.ts";
-import { type Outcome, errorOutcome, outcomeOf } from "../../machines/outcome.ts";
-import { itemsCount } from "../../node/waiting.ts";
+import { type Outcome, errorOutcome, itemsCount, outcomeOf } from "../../machines/outcome.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
 import type { ClientConnection } from "../client-connection.ts";
 import type { PreparedRequest } from "../command.ts";

@@ -61,21 +61,23 @@ describe("a node without a replica", () => {
     assert.deepEqual(answers, counted(600));
   });
 
-  it("loses no answer when its host stops in order", async () => {
-    await using world = await GatewayWorld.open({ hosts: 3 });
-    const host = await world.leader();
-    const answers: Outcome[] = [];
-    const load = (): void => {
-      world.increment("d", answers);
-      if (answers.length < 2_000) world.time.after(0.2, load);
-    };
-    load();
-    await world.pass(20);
-    await world.time.drive(host.node.drain());
-    await host.stop();
-    await world.within(5_000, () => answers.length === 2_000 && isAnswered(answers)());
-    assert.deepEqual(answers, counted(2_000));
-  });
+  for (const hosts of [1, 3] as const)
+    it(`loses no answer when one of ${hosts} hosts restarts in order`, async () => {
+      await using world = await GatewayWorld.open({ hosts });
+      const host = await world.leader();
+      const answers: Outcome[] = [];
+      const load = (): void => {
+        world.increment(hosts === 1 ? "b" : "d", answers);
+        if (answers.length < 500) world.time.after(0.2, load);
+      };
+      load();
+      await world.pass(20);
+      await world.time.drive(host.node.drain());
+      assert.ok(host.node.routing.hosting.isIdle, "a stop could cut off the last answers");
+      await host.restart("stop");
+      await world.within(5_000, () => answers.length === 500 && isAnswered(answers)());
+      assert.deepEqual(answers, counted(500));
+    });
 
   it("reports UNKNOWNOUTCOME when the link breaks, and does not send the write again", async () => {
     await using world = await GatewayWorld.open({ hosts: 1 });

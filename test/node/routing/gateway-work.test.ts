@@ -169,6 +169,10 @@ describe("a move of a replica", () => {
     }
     await world.within(20_000, () => a.replicas.length === 1 && b.replicas.length === 1);
     await world.pass(15_000);
+    assert.ok(
+      held.every(({ got }) => got.length === 0),
+      "no lease has ended",
+    );
     for (const node of [a, b]) assert.equal(must(node.replicas[0]).writers.length, 1);
     for (const name of queues) {
       assert.equal((await world.call("a", "queue.stats", { queue: name })).leased, 2);

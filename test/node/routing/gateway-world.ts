@@ -1,5 +1,6 @@
 /** A spread cluster of one partition, in which the last nodes to join have no replica. */
 import assert from "node:assert/strict";
+import { SimulatedNetwork } from "../../../simulator/simulated-network.ts";
 import { RecordOperation } from "../../../src/machines/records/record-request.ts";
 import { type Owner, detached } from "../../../src/machines/owner.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
@@ -10,6 +11,13 @@ import { type Machine, Machines } from "../../cluster/machines.ts";
 export const dayMs = 86_400_000;
 
 export class GatewayWorld extends Machines {
+  /** Equal delays, so that the order of sending decides every race. */
+  override readonly network = new SimulatedNetwork({
+    clock: this.time,
+    random: this.random,
+    latencyMs: { min: 0.5, max: 0.5 },
+  });
+
   /** Nodes a, b, …: `hosts` of them with a replica, then `gateways` without. */
   static async open(
     { hosts, gateways = 1 }: { hosts: 1 | 3; gateways?: number },
