@@ -72,7 +72,7 @@ export class Requests {
   constructor(node: RequestedNode) {
     this.#node = node;
     this.owners = new Owners({ node: node.identity.nodeId, run: node.run }, node.routes);
-    const refuses = (): boolean => node.replicas.partitions[0]?.admitsOwn === false;
+    const refuses = (): boolean => node.routes.every(({ local }) => local?.admitsOwn === false);
     this.room = new Room(node.load, refuses, node.pipelineMaxBytes);
     this.watches = new Watches(node.clock, (slot) => this.routeOf(slot));
     this.takes = new Takes({
@@ -151,7 +151,7 @@ export class Requests {
       }
     if (asked.verb === "queue.task") return this.watches.task(asked.request, signal);
     if (asked.verb === "queue.events") return this.watches.events(asked.request, signal);
-    return queryRequest(asked, routes, { signal });
+    return this.isAlone ? readRequest(asked, routes) : queryRequest(asked, routes, { signal });
   }
 
   #callWrite(verb: Verb, request: RequestOf<Verb>, context: RequestContext): Promise<object> {

@@ -143,8 +143,8 @@ export class Takes {
     owner: Owner,
     sink: ItemsSink<DeliveredSession>,
   ): TakeSubscription {
-    // A subscription would leave out for good a replica that is still loading.
-    for (const { local } of this.#parts.routes) if (local?.isAbsent === false) local.mustTake();
+    // A subscription would leave out for good a replica that is still coming or loading.
+    for (const route of this.#parts.routes) route.mustTake();
     return this.#subscribe(this.#sessions({ kinds: request.kinds }, owner), request, {
       items: (outcome) => {
         if (outcome.kind === "sessions") sink.items(outcome.sessions);
@@ -170,10 +170,11 @@ export class Takes {
       operationOf({ verb: "session.take", request: { ...request, count } }, { owner, tag: "" });
     operation(request.count ?? 1);
     const all = this.#parts.routes;
-    const routes = all.filter(({ local }) => local?.serves !== false);
+    // A fully replicated node goes on with its other partitions while it rebuilds a replica.
+    const routes = all.filter(({ local, mayForward }) => mayForward || local?.serves === true);
     (routes[0] ?? must(all[0])).mustTake();
     // An unknown kind is an error, not something to wait for.
-    const stack = routes.find(({ local }) => local !== undefined)?.local?.stack;
+    const stack = routes.find(({ local }) => local?.serves === true)?.local?.stack;
     for (const kind of request.kinds) stack?.sessions.mustHaveKind(kind);
     for (const { id } of routes) this.#parts.holds(owner, id);
     return { routes, source: { kinds: request.kinds }, operation, giveBack: this.giveBack };
