@@ -57,6 +57,8 @@ const browser = {
   plugins: [withoutHelp],
 };
 
+const textMark = "@@text@@";
+
 const ports = "cli/embedded-ports";
 const commandLine = { "cli/main": "src/cli/main.ts", [ports]: "src/server/embedded-ports.ts" };
 
@@ -230,7 +232,12 @@ export async function bundle(root) {
       whole.match(/^\/\/ node_modules\/(.*\/node_modules\/)?(@[^/]+\/)?[^/]+/gm),
     );
     const { code } = await transform(whole, { minifyWhitespace: true });
-    fs.writeFileSync(output, [(await transform(code)).code, ...packages, ""].join("\n"));
+    // The only line breaks left are in texts, whose spaces must stay. Code is indented by tabs.
+    const { code: printed } = await transform(code.replaceAll("\n ", `\n${textMark} `));
+    const indented = printed
+      .replace(/^ +/gm, (spaces) => "\t".repeat(spaces.length / 2))
+      .replaceAll(textMark, "");
+    fs.writeFileSync(output, [indented, ...packages, ""].join("\n"));
   }
   // esbuild makes a `var` of each top-level constant and class, which V8 looks up at every use.
   const door = path.join(root, "dist", "index.js");
