@@ -1,5 +1,5 @@
 /** The definitions of `truba backup`, `restore` and `recover`. Their code loads on demand. */
-import type { Command } from "@commander-js/extra-typings";
+import type { Command, OptionValues } from "@commander-js/extra-typings";
 import { withReachFlags } from "./reach-flags.ts";
 
 export function addBackupCommands(program: Command): void {
@@ -27,7 +27,7 @@ export function addBackupCommands(program: Command): void {
       await runVerify(file, options);
     });
 
-  program
+  const restore = program
     .command("restore")
     .description("make a new cluster from a backup, in a folder or in PostgreSQL")
     .argument("<FILE>", "the backup; - is standard input")
@@ -36,25 +36,34 @@ export function addBackupCommands(program: Command): void {
     .option("--log-schema <NAME>", "an empty or missing schema; without it, truba")
     .option("--log-password-file <FILE>", "file with the password")
     .option("--config <FILE>", "configuration file; without it, truba.yaml if that exists")
-    .option("--partitions <N>", "split into more partitions: a multiple of the backup's count")
-    .option("--without-documents", "leave the documents out", false)
-    .option("--bump <N>", "operation numbers to skip, so that no id is reused (default: 2^36)")
-    .action(async (file, options) => {
-      const { runRestore } = await import("./restore.ts");
-      await runRestore(file, options);
-    });
+    .option("--without-documents", "leave the documents out", false);
+  withShapeFlags(restore).action(async (file, options) => {
+    const { runRestore } = await import("./restore.ts");
+    await runRestore(file, options);
+  });
 
   const recover = program
     .command("recover")
-    .description("make a new cluster from a surviving folder, after the majority is lost for good")
+    .description("make a new cluster from surviving folders, after the majority is lost for good")
     .requiredOption("-d, --data <DIR>", "the data directory of a stopped survivor; it is only read")
-    .requiredOption("--to <DIR>", "an empty data directory for the new cluster's first node")
-    .option("--with <FILE...>", "backups of other survivors, from truba backup --data")
+    .requiredOption("--to <DIR>", "an empty data directory for a node of the new cluster")
+    .option("--with <FILE...>", "backups or data directories of other survivors")
     .option("--accept-data-loss", "write the new directory; without it, only show the plan", false)
-    .option("--bump <N>", "operation numbers to skip, so that no id is reused (default: 2^36)")
     .addHelpText("after", "\nThe token and the TLS options are for asking the old members.");
-  withReachFlags(recover).action(async (options) => {
+  withReachFlags(withShapeFlags(recover)).action(async (options) => {
     const { runRecover } = await import("./recover.ts");
     await runRecover(options);
   });
+}
+
+/** restore-shape.ts reads them. */
+function withShapeFlags<Arguments extends unknown[], Options extends OptionValues>(
+  command: Command<Arguments, Options>,
+) {
+  return command
+    .option("--partitions <N>", "split into more partitions: a multiple of the old count")
+    .option("--members <LIST>", "spread the data over these nodes: NAME=HOST:PORT,NAME=HOST:PORT")
+    .option("--name <NAME>", "with --members: the one whose share is written here")
+    .option("--cluster-id <ID>", "with --members: any new word, the same on all of them")
+    .option("--bump <N>", "operation numbers to skip, so that no id is reused (default: 2^36)");
 }

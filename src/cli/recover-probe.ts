@@ -50,7 +50,13 @@ export async function askOldMembers(
   );
   const ready = members.find(({ state }) => state === "ready");
   if (ready === undefined) return members;
-  const text = `the member ${cellText(ready.name)} at ${ready.address} is ready, so the cluster has a majority and needs no recovery`;
+  const subject = `the member ${cellText(ready.name)} at ${ready.address} is ready`;
+  // It is ready if any partition has a majority, and its folder may hold the last replica of one.
+  if (membership?.roster.placement !== undefined)
+    throw new CommandFailure(
+      `${subject}, so some partitions still serve\nIf "truba status" shows one whose majority is lost for good, stop all nodes and keep their folders`,
+    );
+  const text = `${subject}, so the cluster has a majority and needs no recovery`;
   throw new CommandFailure(`${text}\nStart this node again, or let it join with an empty folder`);
 }
 

@@ -4,7 +4,6 @@ import { dirname, join, resolve } from "node:path";
 import type { Environment } from "../base/environment.ts";
 import { holdFolder } from "../base/folder-lock.ts";
 import { shown } from "../base/shown-value.ts";
-import { readWhole } from "../base/size.ts";
 import { restoreBackup } from "../node/backup/restore.ts";
 import { unpackBackup } from "../node/backup/unpacking.ts";
 import { partitionDirectory } from "../node/disk-replicas.ts";
@@ -21,13 +20,10 @@ import { CommandFailure, badUsage } from "./command-failure.ts";
 import { processConfiguration } from "./configuration.ts";
 import { cellText, jsonLine } from "./output.ts";
 import { pathArgument } from "./path-argument.ts";
+import { type ShapeFlags, listenText, shapeOf, shareText } from "./restore-shape.ts";
 import { systemEnvironment } from "./system-environment.ts";
 
-type RestoreFlags = {
-  readonly withoutDocuments: boolean;
-  readonly bump?: string;
-  readonly partitions?: string;
-};
+type RestoreFlags = ShapeFlags & { readonly withoutDocuments: boolean };
 
 /** What a restore writes, with the mark of an unfinished one last. */
 const restoredNames = ["partitions", "documents", "wal", "node.json.tmp", restoringName];
@@ -58,9 +54,10 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
   const { values, postgres } = processConfiguration(flags);
   if (values === undefined) return;
   const { withoutDocuments } = flags;
-  const bump = bumpOf(flags.bump);
-  // Only the flag: a configuration file of the old cluster must not change or refuse a restore.
-  const partitions = flags.partitions === undefined ? undefined : values.partitions;
+  const shape = shapeOf(flags);
+  const { partitions, members } = shape;
+  if (members !== undefined && postgres !== undefined)
+    throw badUsage("--members is for the own log; in PostgreSQL every node has all partitions");
   const directory = values.data;
   const environment = systemEnvironment();
   const text = await withProgress("Restore", async (onProgress) => {
@@ -68,23 +65,24 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
     const target = await Target.take(environment, directory);
     if (postgres !== undefined && (await isCommitted(environment, directory, postgres))) {
       finishRestore(environment.files, directory);
-      return "completed the earlier restore, which the database had already committed";
+      return "completed the earlier restore, which the database had already committed\n";
     }
     target.begin();
     const store = postgres && new PostgresImport(postgres, environment.clock);
     // From the commit on the database may hold the restore, and the directory has its documents.
     store?.onCommit(() => target.keep());
-    const options = { chunks, onProgress, directory, store, bump, partitions, withoutDocuments };
+    const options = { ...shape, chunks, onProgress, directory, store, withoutDocuments };
     const summary = await restoreBackup(environment, options).finally(() => store?.close());
     const documents = withoutDocuments ? 0 : summary.documents;
     const isSplit = partitions !== undefined && partitions !== summary.partitions;
     const split = isSplit ? `; split into ${counted(partitions, "partition")}` : "";
-    return `restored ${summaryText({ ...summary, documents })}${split}`;
+    const share = members === undefined ? "" : shareText(summary);
+    return `restored ${summaryText({ ...summary, documents })}${split}\n${share}`;
   });
   const log = postgres === undefined ? "" : ` --log ${postgres.address.text}`;
   const schema = postgres === undefined ? "" : ` --log-schema ${postgres.schema}`;
-  const start = `truba serve --data ${cellText(directory)}${log}${schema}`;
-  process.stdout.write(`${text}\nStart it with: ${start}\n`);
+  const start = `truba serve --data ${cellText(directory)}${log}${schema}${listenText(members)}`;
+  process.stdout.write(`${text}Start it with: ${start}\n`);
 }
 
 /** Throws at once if the file cannot be opened. */
@@ -94,13 +92,6 @@ function inputOf(file: string): AsyncIterable<Buffer> {
   if (file === "-") return process.stdin;
   const path = pathArgument("FILE", file);
   return createReadStream(path, { fd: openSync(path, "r"), highWaterMark: 1_048_576 });
-}
-
-export function bumpOf(given: string | undefined): number | undefined {
-  if (given === undefined) return undefined;
-  const bump = readWhole(given);
-  if (bump !== undefined && bump > 0) return bump;
-  throw badUsage(`--bump is ${shown(given)}; it must be a whole number from 1 to 2^47`);
 }
 
 /** Whether the schema holds this directory's interrupted restore. Throws if it holds other data. */

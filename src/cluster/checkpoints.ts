@@ -157,7 +157,7 @@ function keyOf(partition: number, replica: ReplicaId): string {
 }
 
 /** Opens a link on which the two sides take turns. The function gives the peer's next section. */
-function sectionsOf(link: Link): () => Promise<Section> {
+export function sectionsOf(link: Link): () => Promise<Section> {
   let arrived: Section | undefined;
   let failure: Error | undefined;
   let wake: (() => void) | undefined;

@@ -91,6 +91,7 @@ export interface ClusterNode {
   readonly run: number;
   readonly build: Build;
   readonly memory: { readonly report: MemoryReport | undefined; readonly spareBytes: number };
+  readonly backups: { serve(link: Link): void };
   readonly condition: string;
   readonly wal: {
     readonly busy: boolean;

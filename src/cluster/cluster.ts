@@ -110,6 +110,7 @@ export class Cluster implements PeerSender, NodeWatch {
       section: (from, kind, partition, body) => this.#section(from, kind, partition, body),
       checkpoint: (link) => void this.checkpoints.receive(link),
       forward: (link, run) => parts.hosts(link, run),
+      backup: (link) => node.backups.serve(link),
       refused: (refusal, address) => this.#refused(refusal, address),
     });
     this.view = new RosterView({ ...known, reports, changes, peers: this.#peers });

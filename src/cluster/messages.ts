@@ -164,7 +164,7 @@ export function readStatus(text: string | Buffer): Status {
 }
 
 /** Reads JSON that has the shape of `sample`. The reader throws TrubaError DATADAMAGED. */
-function readerOf<T>(sample: T): (text: string | Buffer) => T {
+export function readerOf<T>(sample: T): (text: string | Buffer) => T {
   return (text) => {
     let value: unknown;
     try {

@@ -172,7 +172,8 @@ export class OwnMembership {
     const { roster, facts } = seats;
     const self = memberOf(roster, facts.node);
     if (self === undefined) return "the leader to add it to the cluster";
-    if (roster.expected !== undefined) return `all ${roster.expected} nodes of --join`;
+    if (roster.expected !== undefined)
+      return `all ${roster.expected} nodes of ${roster.wasRestored ? "--members, and their replicas" : "--join"}`;
     if (!this.#hasCaughtUp) return "its replicas to catch up";
     if (!changes.hasDueVotes(self, { isSpare })) return "the votes that are due to it";
     if (

@@ -32,6 +32,8 @@ export interface PeerEvents {
   checkpoint(link: Link): void;
   /** A gateway has connected; `run` is the run of its node. */
   forward(link: Link, run: number): void;
+  /** Another node makes a backup, and needs partitions from here. */
+  backup(link: Link): void;
   refused(refusal: PeerRefusal, address: Address): void;
 }
 
@@ -41,7 +43,7 @@ export interface Target {
   readonly address: Address;
 }
 
-export type Purpose = "link" | "checkpoint" | "forward";
+export type Purpose = "link" | "checkpoint" | "forward" | "backup";
 
 interface Peer {
   readonly link: Link;
@@ -168,6 +170,7 @@ export class Peers {
     if (purpose === "link") this.#install(from, { link, run, dialer: from });
     else if (purpose === "checkpoint") this.#events.checkpoint(link);
     else if (purpose === "forward") this.#events.forward(link, run);
+    else if (purpose === "backup") this.#events.backup(link);
   }
 
   #install(node: number, peer: Peer): void {

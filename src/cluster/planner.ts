@@ -77,7 +77,7 @@ const absenceRanks = { up: 0, silent: 1, dead: 2, lost: 3 } as const;
 
 /** The roster after the next steps, under the same version; the same object if there are none. */
 export function planned(roster: Roster, survey: Survey): Roster {
-  if (roster.placement === undefined) return roster;
+  if (roster.placement === undefined || awaitsRestoredMembers(roster, survey)) return roster;
   const plan = new Plan(roster, survey);
   const led = plan.groups.filter(({ leader }) => leader !== 0);
   for (const group of led) plan.endDrain(group);
@@ -89,6 +89,13 @@ export function planned(roster: Roster, survey: Survey): Roster {
   const leaders = plan.leaders({ mayChange: led.every(isAtRest) });
   const isSame = leaders?.join() === roster.leaders?.join();
   return isSame && !led.some(({ isChanged }) => isChanged) ? roster : { ...plan.roster, leaders };
+}
+
+/** Otherwise the members that start first would get all new replicas, and may be too small. */
+function awaitsRestoredMembers(roster: Roster, { nodes }: Survey): boolean {
+  const isUntouched =
+    roster.wasRestored && roster.expected !== undefined && roster.nextReplica === 2;
+  return isUntouched === true && [...nodes.values()].some(({ state }) => state !== "up");
 }
 
 class Plan {

@@ -150,7 +150,8 @@ export const restoringName = "node.json.restoring";
 export function beginRestore(files: FileSystem, directory: string, identity: StoredIdentity): void {
   writeIdentity(files, `${directory}/${restoringName}`, {
     ...identity,
-    isRestored: true,
+    // The roster of a restore onto several members has their names.
+    ...(identity.membership === undefined && { isRestored: true }),
     wasRestored: true,
   });
 }

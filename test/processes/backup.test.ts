@@ -256,7 +256,7 @@ suite("backups and PostgreSQL", { skip: noPostgres || notBuilt, concurrency: 2 }
   test("data moves from a folder to the database, and back in three ways", async () => {
     const [first, data, { schema }] = [await filledBackup(), place(), freshLog(server)];
     const log = flagsOf(schema);
-    await succeeds(["restore", first, "--data", data, ...log]);
+    await succeeds(["restore", first, "--data", data, "--partitions", "8", ...log]);
     await fails(["restore", first, "--data", place(), ...log], /holds a cluster/, 2);
     const files = [place(), place(), place()] as const;
     {
@@ -271,7 +271,8 @@ suite("backups and PostgreSQL", { skip: noPostgres || notBuilt, concurrency: 2 }
     await succeeds(["backup", files[2], "--data", data, ...log]);
     for (const file of [files[0], files[2]]) await assertRestores(file, { tasks: 4 });
     const other = place();
-    await succeeds(["restore", files[1], "--data", other]);
+    const { stdout } = await succeeds(["restore", files[1], "--data", other]);
+    assert.match(stdout, /: 8 partitions/);
     await using folder = await open(other);
     await assertFilled(folder, { documents: false, tasks: 4 });
     // An instance with an empty folder finds everything in the database.

@@ -40,6 +40,8 @@ export interface BackupHeader {
   readonly partitions: number;
   /** 0: none was set. */
   readonly replicationFactor: number;
+  /** Absent: full. */
+  readonly placement?: "spread";
   /** The wall clock when the backup began, in ms since 1970. */
   readonly createdAtMs: number;
   /** For progress only: documents may grow until their turn comes. */

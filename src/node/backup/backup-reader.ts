@@ -31,6 +31,8 @@ export type BackupItem =
 export interface BackupSummary extends BackupHeader {
   readonly documents: number;
   readonly bytes: number;
+  /** Of the trailer: it tells this backup from all others. */
+  readonly sha256: string;
 }
 
 /** A manifest is the largest body. */
@@ -54,6 +56,7 @@ export class BackupReader {
   readonly #files = new Set<string>();
   #file: string | undefined;
   #hasEnded = false;
+  #sha256 = "";
 
   /** The share that has been read, from 0 to about 1. */
   get progress(): number {
@@ -89,7 +92,7 @@ export class BackupReader {
       throw new TrubaError("DATADAMAGED", `the backup is ${text}`);
     }
     if (this.#heldBytes > 0) throw this.#damaged("bytes follow its end");
-    return { ...must(this.#header), documents: this.#documents, bytes };
+    return { ...must(this.#header), documents: this.#documents, bytes, sha256: this.#sha256 };
   }
 
   #consume(bytes: Buffer, count: number): Buffer {
@@ -148,12 +151,15 @@ export class BackupReader {
     };
     const level = whole("level", 1);
     if (level > maxLevel) throw newer(`feature level ${level}`, `level ${maxLevel}`);
+    const placement = fields.get("placement");
+    if (placement !== undefined && placement !== "spread") throw wrong("placement");
     return {
       level,
       clusterId: text("clusterId"),
       clusterName: text("clusterName"),
       partitions: whole("partitions", 1, limits.partitionsMaxCount),
       replicationFactor: whole("replicationFactor", 0, limits.replicationFactorMax),
+      ...(placement && { placement }),
       createdAtMs: whole("createdAtMs", 0, 8.64e15),
       estimatedBytes: whole("estimatedBytes"),
     };
@@ -180,6 +186,7 @@ export class BackupReader {
     const sha256 = this.#hash.digest("hex");
     if (fields.get("sha256") !== sha256 || fields.get("documents") !== this.#documents)
       throw this.#damaged("its contents do not match the SHA-256 and the count at its end");
+    this.#sha256 = sha256;
     this.#hasEnded = true;
   }
 

@@ -10,7 +10,7 @@ import { firstLevel } from "../../base/feature-level.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import { limits } from "../../base/limits.ts";
 import { OverlayFileSystem } from "../../base/overlay-file-system.ts";
-import { sourceOf } from "../../cluster/roster.ts";
+import { memberOf, sourceOf } from "../../cluster/roster.ts";
 import { exportDocuments } from "../../documents/document-export.ts";
 import { Documents } from "../../documents/documents.ts";
 import { Journal } from "../../documents/storage/journal.ts";
@@ -25,7 +25,8 @@ import { partitionDirectory } from "../disk-replicas.ts";
 import type { StoredIdentity } from "../identity.ts";
 import { mustHoldLog } from "../node-start.ts";
 import { ReplicationFactor } from "../replication-factor.ts";
-import { type BackupHeader, type BackupPart, encodeBackup } from "./backup-format.ts";
+import { type BackupPart, encodeBackup } from "./backup-format.ts";
+import { type ClusterSettings, clusterOf } from "./cluster-settings.ts";
 import { openOfflineWal } from "./offline-wal.ts";
 import type { BackupStream } from "./online-backup.ts";
 
@@ -35,8 +36,12 @@ export interface StoppedFolder {
   readonly identity: StoredIdentity;
 }
 
-/** Throws TrubaError DATADAMAGED, DOCUMENTDAMAGED or DATAVERSION. */
+/**
+ * Throws TrubaError BADCONFIG for a folder with only some of the partitions, DATADAMAGED,
+ * DOCUMENTDAMAGED or DATAVERSION.
+ */
 export async function* backUpFolder(environment: Environment, given: StoppedFolder): BackupStream {
+  mustHoldAll(given);
   const createdAtMs = environment.clock.wallMs();
   const folder = await FolderReplay.open(environment, given, "refuse");
   try {
@@ -46,7 +51,7 @@ export async function* backUpFolder(environment: Environment, given: StoppedFold
     const documents = await folder.documents();
     const runs = checkpoints.flatMap(({ files }) => files);
     const header = {
-      ...clusterOf(given.identity),
+      ...settingsOf(given.identity),
       level: folder.level,
       createdAtMs,
       estimatedBytes: runs.reduce((sum, { bytes }) => sum + bytes, documents.fileBytes),
@@ -61,13 +66,22 @@ export async function* backUpFolder(environment: Environment, given: StoppedFold
   }
 }
 
-/** The settings of a folder's cluster, as the header of a backup has them. */
-export function clusterOf(
-  identity: StoredIdentity,
-): Pick<BackupHeader, "clusterId" | "clusterName" | "partitions" | "replicationFactor"> {
-  const { clusterId, clusterName, partitions, membership } = identity;
-  const factor = membership?.roster.factor ?? new ReplicationFactor(identity, () => {}).named;
-  return { clusterId, clusterName, partitions, replicationFactor: factor ?? 0 };
+export function settingsOf(identity: StoredIdentity): ClusterSettings {
+  return clusterOf(identity, new ReplicationFactor(identity, () => {}).named);
+}
+
+/** False for a member of a spread cluster whose roster gives it no replica of the partition. */
+export function isAssigned({ membership, nodeId }: StoredIdentity, partition: number): boolean {
+  if (membership?.roster.placement === undefined) return true;
+  return (memberOf(membership.roster, nodeId)?.replicas[partition] ?? 0) !== 0;
+}
+
+function mustHoldAll({ path, identity }: StoppedFolder): void {
+  const ids = Array.from({ length: identity.partitions }, (_, id) => id);
+  const held = ids.filter((id) => isAssigned(identity, id)).length;
+  if (held === ids.length) return;
+  const text = `${path} holds ${held} of the ${ids.length} partitions of its cluster; back up a running node with --address, or combine the folders of stopped nodes with "truba recover --data DIR --with DIR..."`;
+  throw new TrubaError("BADCONFIG", text);
 }
 
 /** A folder's contents, each part on its own: damage to one part leaves the others readable. */

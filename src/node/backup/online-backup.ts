@@ -1,27 +1,24 @@
 /**
  * Backups of a running node, one at a time. Each partition is a prefix of its log, with every write
  * that was acknowledged before the backup began. The node goes on serving: the backup reads
- * checkpoint files, which stay pinned until they are sent.
+ * checkpoint files, here or at other nodes (cutter.ts), which stay pinned until they are sent.
  */
-import { must } from "../../base/assert.ts";
 import { afterSilence, delay } from "../../base/clock.ts";
 import type { Environment } from "../../base/environment.ts";
-import { TrubaError, errorText, systemErrorCode } from "../../base/errors.ts";
+import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
+import type { Link } from "../../cluster/link.ts";
 import type { Documents } from "../../documents/documents.ts";
 import { exportDocuments } from "../../documents/document-export.ts";
-import type { Partition } from "../../partition/partition.ts";
-import type { ExportedCheckpoint } from "../../state/checkpoint-transfer.ts";
-import type { Identity } from "../identity.ts";
 import { type BackupPart, encodeBackup } from "./backup-format.ts";
+import { clusterOf } from "./cluster-settings.ts";
+import { Cutter, type CuttingNode } from "./cutter.ts";
+import { type Cut, failureOf } from "./local-cut.ts";
 
 export type BackupStream = AsyncGenerator<Buffer, void, void>;
 
 /** The node, as its backups see it. */
-interface BackupSource {
-  readonly identity: Identity;
-  /** The objects may be replaced at any wait. */
-  readonly partitions: readonly Partition[];
+interface BackupSource extends CuttingNode {
   readonly documents: Documents;
 }
 
@@ -30,12 +27,13 @@ export class Backups {
   completedAtMs = 0;
   readonly #environment: Environment;
   readonly #node: BackupSource;
+  readonly #cutter: Cutter;
   #running: BackupStream | undefined;
-  #isStopped = false;
 
   constructor(environment: Environment, node: BackupSource) {
     this.#environment = environment;
     this.#node = node;
+    this.#cutter = new Cutter(environment, node);
   }
 
   /**
@@ -43,7 +41,7 @@ export class Backups {
    * STOPPED, DOCUMENTDAMAGED, or as a linearizable read does.
    */
   async *stream(): BackupStream {
-    this.#mustRun();
+    this.#cutter.mustRun();
     if (this.#running !== undefined)
       throw new TrubaError("OVERLOADED", "another backup of this node is running");
     const { clock, logger } = this.#environment;
@@ -62,7 +60,7 @@ export class Backups {
       } finally {
         stall.cancel();
       }
-      this.#mustRun();
+      this.#cutter.mustRun();
       if (!isDropped) continue;
       const text = `the backup was not read for ${limits.backupStallMaxMs / 1_000} s, and is cancelled`;
       throw new TrubaError("STOPPED", text);
@@ -73,71 +71,40 @@ export class Backups {
 
   /** Cancels a running backup; resolves when it uses no file any more. */
   async stop(): Promise<void> {
-    this.#isStopped = true;
-    await this.#running?.return();
+    await Promise.all([this.#cutter.stop(), this.#running?.return()]);
+  }
+
+  /** Another node makes a backup, and has connected for the partitions that are here. */
+  serve(link: Link): void {
+    this.#cutter.serve(link);
   }
 
   async *#chunks(): BackupStream {
     const node = this.#node;
-    const { clusterId, clusterName, partitions, membership, replicationFactor } = node.identity;
     const createdAtMs = this.#environment.clock.wallMs();
-    const checkpoints: ExportedCheckpoint[] = [];
+    const ids = node.partitions.map(({ id }) => id);
+    let cuts: Cut[] = [];
     try {
-      await this.#cut(checkpoints);
-      const runs = checkpoints.flatMap(({ files }) => files);
+      cuts = await this.#cutter.cut(ids);
+      const runs = cuts.flatMap(({ files }) => files);
+      const { replicationFactor } = node.identity;
       const header = {
-        level: Math.max(...node.partitions.map(({ level }) => level)),
-        clusterId,
-        clusterName,
-        partitions,
-        replicationFactor: membership?.roster.factor ?? replicationFactor.named ?? 0,
+        ...clusterOf(node.identity, replicationFactor.named),
+        level: Math.max(...cuts.map(({ level }) => level)),
         createdAtMs,
         estimatedBytes: runs.reduce((sum, { bytes }) => sum + bytes, node.documents.fileBytes),
       };
-      yield* this.#paced(encodeBackup(header, this.#parts(checkpoints)));
-    } catch (cause) {
-      // A file that cannot be read fails the backup, not the node.
-      if (cause instanceof TrubaError || systemErrorCode(cause) === undefined) throw cause;
-      throw new TrubaError("STOPPED", `the backup has failed: ${errorText(cause)}`, { cause });
+      yield* this.#paced(encodeBackup(header, this.#parts(cuts)));
+    } catch (error) {
+      throw failureOf(error);
     } finally {
-      for (const checkpoint of checkpoints) checkpoint.release();
+      for (const cut of cuts) cut.release();
       this.#running = undefined;
     }
   }
 
-  /** Checkpoints all partitions as of one turn, and adds their exports to `pinned`. */
-  async #cut(pinned: ExportedCheckpoint[]): Promise<void> {
-    const node = this.#node;
-    const barriers = await Promise.all(
-      node.partitions.map(async (partition) => {
-        await partition.barrier();
-        return must(node.partitions[partition.id]).position;
-      }),
-    );
-    // A run that has rotted on disk is rewritten from memory.
-    for (const { checkpointer } of node.partitions) {
-      this.#mustRun();
-      if (checkpointer.position > 0) await checkpointer.check();
-    }
-    const behind = node.partitions.find(({ id, position }) => position < must(barriers[id]));
-    if (behind !== undefined)
-      throw new TrubaError("STOPPED", `the replica of partition ${behind.id} is being replaced`);
-    // A checkpoint under way began before the barriers, so it is awaited instead of joined.
-    const cut = Promise.all(node.partitions.map(({ checkpointer }) => checkpointer.settled()));
-    let queued: Promise<ExportedCheckpoint | undefined> = Promise.resolve(undefined);
-    const exports = node.partitions.map(
-      ({ checkpointer }) => (queued = checkpointer.exportAt({ cut, queued })),
-    );
-    const exported = await Promise.all(exports);
-    pinned.push(...exported.filter((checkpoint) => checkpoint !== undefined));
-    this.#mustRun();
-    if (pinned.length === exported.length) return;
-    const text = `partition ${exported.indexOf(undefined)} could not write a checkpoint; the node's log has the reason`;
-    throw new TrubaError("STOPPED", text);
-  }
-
-  async *#parts(checkpoints: readonly ExportedCheckpoint[]): AsyncGenerator<BackupPart> {
-    yield* checkpoints;
+  async *#parts(cuts: readonly Cut[]): AsyncGenerator<BackupPart> {
+    for (const [id, cut] of cuts.entries()) yield await this.#cutter.readable(id, cut);
     yield* exportDocuments(this.#node.documents, this.#environment.files);
   }
 
@@ -158,9 +125,5 @@ export class Backups {
 
   get #applied(): number {
     return this.#node.partitions.reduce((sum, { position }) => sum + position, 0);
-  }
-
-  #mustRun(): void {
-    if (this.#isStopped) throw new TrubaError("STOPPED", "the node has stopped during the backup");
   }
 }

@@ -5,13 +5,17 @@
 import { must } from "../../base/assert.ts";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
+import type { Roster } from "../../cluster/roster.ts";
 import type { ExportedDocument } from "../../documents/document-export.ts";
 import { readManifestState } from "../../partition/manifest-state.ts";
 import { decodeManifest } from "../../state/manifest.ts";
+import type { StoredIdentity } from "../identity.ts";
 import { type BackupPart, encodeBackup } from "./backup-format.ts";
+import type { ClusterSettings } from "./cluster-settings.ts";
 import { mergeDocument } from "./document-merge.ts";
-import type { StoppedFolder } from "./folder-backup.ts";
-import { type RestoreOptions, restoreBackup } from "./restore.ts";
+import { type StoppedFolder, settingsOf } from "./folder-backup.ts";
+import { type RestoreOptions, type Restored, restoreBackup } from "./restore.ts";
+import { checkCounts } from "./split.ts";
 import {
   type PartitionPart,
   type Survivor,
@@ -19,8 +23,13 @@ import {
   survivingFolder,
 } from "./survivors.ts";
 
-export interface RecoverOptions extends Pick<RestoreOptions, "bump" | "onProgress"> {
+export interface RecoverOptions extends Pick<
+  RestoreOptions,
+  "bump" | "partitions" | "members" | "onProgress"
+> {
   readonly folder: StoppedFolder;
+  /** The folders of other survivors. */
+  readonly folders?: readonly StoppedFolder[] | undefined;
   /** Paths of backups of other survivors. */
   readonly backups?: readonly string[] | undefined;
   /** The new data directory: empty, and locked by the caller. Absent: nothing is written. */
@@ -45,40 +54,52 @@ export interface Recovery {
   readonly mergedDocuments: number;
   /** Sentences on what the survivors hold, and the new cluster does not get from them. */
   readonly warnings: readonly string[];
+  /** With `members` and a directory: what this member has got. */
+  readonly share?: Restored;
 }
 
 /**
  * The caller makes sure that the old cluster serves no more. Throws TrubaError BADCONFIG for a
- * backup of another cluster, DATADAMAGED for a damaged backup or a partition without a sound
- * replica, or DATAVERSION; nothing is written then. Later it rejects as `restoreBackup` does.
+ * survivor of another cluster, BADVALUE for `partitions`, DATADAMAGED for a damaged backup or a
+ * partition without a sound replica, or DATAVERSION; nothing is written then. Later it rejects as
+ * `restoreBackup` does.
  */
 export async function recoverCluster(
   environment: Environment,
   options: RecoverOptions,
 ): Promise<Recovery> {
-  const { folder, backups = [], directory } = options;
+  const { folder, folders = [], backups = [], directory } = options;
   const { clusterId, clusterName, partitions: count, log } = folder.identity;
   if (log !== undefined) {
     const text = `the log of ${folder.path} is in PostgreSQL, where nodes need no majority; start any node with --log`;
     throw new TrubaError("BADCONFIG", text);
   }
+  checkCounts({ from: count, to: options.partitions ?? count });
+  const mustBelong = (subject: string, cluster: ClusterSettings): void => {
+    if (cluster.clusterId === clusterId && cluster.partitions === count) return;
+    const text = `${subject} of the cluster "${cluster.clusterName}" (${cluster.clusterId}), and ${folder.path} belongs to "${clusterName}" (${clusterId})`;
+    throw new TrubaError("BADCONFIG", text);
+  };
+  for (const { path, identity } of folders) mustBelong(`${path} is a folder`, settingsOf(identity));
   const survivors: Survivor[] = [];
   try {
     for (const path of backups) {
       const backup = await survivingBackup(environment, path);
       survivors.push(backup);
-      const { cluster } = backup;
-      if (cluster.clusterId === clusterId && cluster.partitions === count) continue;
-      const text = `${path} is a backup of the cluster "${cluster.clusterName}" (${cluster.clusterId}), and ${folder.path} belongs to "${clusterName}" (${clusterId})`;
-      throw new TrubaError("BADCONFIG", text);
+      mustBelong(`${path} is a backup`, backup.cluster);
     }
-    survivors.unshift(await survivingFolder(environment, folder));
+    // Of equal replicas the first one is used.
+    for (const each of [...folders.toReversed(), folder])
+      survivors.unshift(await survivingFolder(environment, each));
     const warnings = survivors.flatMap((survivor) => survivor.warnings);
-    const best = Array.from({ length: count }, (_, id) => bestReplica(survivors, id, warnings));
+    const roster = newestIdentity([folder, ...folders]).membership?.roster;
+    const best = bestReplicas(survivors, { count, roster, warnings });
+    const partitions = best.map(({ found }) => found);
     const { documents, mergedDocuments } = await mergedDocumentsOf(environment, {
       survivors,
       warnings,
     });
+    let restored: Restored | undefined;
     if (directory !== undefined) {
       const parts = [...best.map(({ part }) => part), ...documents];
       const header = {
@@ -89,19 +110,48 @@ export async function recoverCluster(
         estimatedBytes: parts.flatMap(({ files }) => files).reduce((sum, f) => sum + f.bytes, 0),
       };
       const chunks = encodeBackup(header, inTurn(parts));
-      await restoreBackup(environment, { ...options, directory, chunks });
+      // Logs that end in the same entry are equal (thesis §3.5), whichever survivor has them.
+      const contentId = partitions.map(({ term, position }) => `${term}:${position}`).join();
+      restored = await restoreBackup(environment, { ...options, directory, chunks, contentId });
     }
-    const partitions = best.map(({ found }) => found);
-    return { partitions, documents: documents.length, mergedDocuments, warnings };
+    const recovery = { partitions, documents: documents.length, mergedDocuments, warnings };
+    return options.members && restored ? { ...recovery, share: restored } : recovery;
   } finally {
     for (const survivor of survivors) await survivor.close();
   }
+}
+
+/** That of the folder with the latest roster. */
+export function newestIdentity(folders: readonly StoppedFolder[]): StoredIdentity {
+  const versionOf = ({ identity }: StoppedFolder): number =>
+    identity.membership?.roster.version ?? 0;
+  return must(folders.toSorted((a, b) => versionOf(b) - versionOf(a))[0]).identity;
 }
 
 interface Candidate {
   readonly survivor: Survivor;
   readonly part: PartitionPart;
   readonly found: RecoveredPartition;
+}
+
+/** By partition. Throws TrubaError DATADAMAGED, which names all partitions without one. */
+function bestReplicas(
+  survivors: readonly Survivor[],
+  { count, roster, warnings }: { count: number; roster: Roster | undefined; warnings: string[] },
+): Candidate[] {
+  const ids = Array.from({ length: count }, (_, id) => id);
+  const best = ids.map((id) => bestReplica(survivors, id, warnings));
+  const [first, ...others] = ids.filter((id) => best[id] === undefined);
+  if (first === undefined) return best.map((candidate) => must(candidate));
+  const reasons = survivors
+    .map(({ partitions }) => partitions[first])
+    .filter((part) => typeof part === "string");
+  const holders = (roster?.members ?? []).filter(({ replicas }) => replicas[first] !== 0);
+  if (roster?.placement !== undefined)
+    reasons.push(`its replicas were on ${holders.map(({ name }) => name).join(", ")}`);
+  if (others.length > 0) reasons.push(`these partitions have none either: ${others.join(", ")}`);
+  const text = `partition ${first} has no sound replica: ${reasons.join("; ")}; add another folder or a backup of this cluster with --with, even an old one`;
+  throw new TrubaError("DATADAMAGED", text);
 }
 
 /**
@@ -112,14 +162,13 @@ function bestReplica(
   survivors: readonly Survivor[],
   partition: number,
   warnings: string[],
-): Candidate {
+): Candidate | undefined {
   const candidates: Candidate[] = [];
-  const reasons: string[] = [];
   for (const survivor of survivors) {
     const { path: source } = survivor;
-    const part = must(survivor.partitions[partition]);
+    const part = survivor.partitions[partition];
+    if (part === undefined) continue;
     if (typeof part === "string") {
-      reasons.push(part);
       warnings.push(`partition ${partition} of ${source} is not used: ${part}`);
       continue;
     }
@@ -127,12 +176,9 @@ function bestReplica(
     const { term, position, timestamp: timeMs } = readManifestState(state ?? {}, partition);
     candidates.push({ survivor, part, found: { partition, source, term, position, timeMs } });
   }
-  const [best] = candidates.toSorted(
+  return candidates.toSorted(
     ({ found: a }, { found: b }) => b.term - a.term || b.position - a.position,
-  );
-  if (best !== undefined) return best;
-  const text = `partition ${partition} has no sound replica: ${reasons.join("; ")}; add a backup of this cluster with --with, even an old one`;
-  throw new TrubaError("DATADAMAGED", text);
+  )[0];
 }
 
 /** In the order of their names. */

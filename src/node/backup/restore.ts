@@ -1,12 +1,13 @@
 /**
  * Makes a new cluster of one node from a backup, on either engine. Other nodes then join it empty.
+ * It may have more partitions (split.ts), or begin with several nodes (restored-members.ts).
  *
  *     1. mark the directory as incomplete        2. unpack, and detach each partition
  *     3. commit the checkpoints to the store     4. remove the mark
  *
  * A crash before step 4 leaves a directory that no node starts on. Step 3 is one transaction.
  */
-import { must } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import type { Environment } from "../../base/environment.ts";
 import { randomHex, randomSafeInteger } from "../../base/random.ts";
 import type { StoreImport } from "../../log/log-store.ts";
@@ -21,7 +22,14 @@ import { upload } from "../store/store-transfer.ts";
 import type { BackupHeader } from "./backup-format.ts";
 import type { BackupSummary } from "./backup-reader.ts";
 import { openOfflineWal } from "./offline-wal.ts";
-import { type PartitionCounts, checkCounts, parentDirectory, splitPartition } from "./split.ts";
+import { MemberShare, type NewMembers, checkMembers, documentHolder } from "./restored-members.ts";
+import {
+  type PartitionCounts,
+  checkCounts,
+  childrenOf,
+  parentDirectory,
+  splitPartition,
+} from "./split.ts";
 import { type BackupInput, unpackBackup } from "./unpacking.ts";
 
 /** More operations than a partition does in a week at 100,000 a second. */
@@ -36,58 +44,84 @@ export interface RestoreOptions extends BackupInput {
   readonly bump?: number | undefined;
   /** A whole multiple of the backup's count of partitions. Default: that count. */
   readonly partitions?: number | undefined;
+  /** The new cluster begins with these nodes, and the directory gets one's share. No `store`. */
+  readonly members?: NewMembers | undefined;
+  /** Equal on all members if, and only if, their data is. Default: the backup's SHA-256. */
+  readonly contentId?: string | undefined;
   readonly withoutDocuments?: boolean | undefined;
 }
 
+export interface Restored extends BackupSummary {
+  readonly identity: StoredIdentity;
+  /** How many partitions the directory holds. */
+  readonly kept: number;
+}
+
 /**
- * Rejects with TrubaError BADVALUE for `bump` or `partitions`, and as `unpackBackup` and
+ * Rejects with TrubaError BADVALUE for `bump`, `partitions` or `members`, and as `unpackBackup` and
  * `StoreImport` do. The caller then removes the directory's contents, except after UNKNOWNOUTCOME:
  * the store may hold the restore.
  */
 export async function restoreBackup(
   environment: Environment,
   options: RestoreOptions,
-): Promise<BackupSummary> {
+): Promise<Restored> {
   const { files, random } = environment;
-  const { directory, store, bump = defaultBump } = options;
+  const { directory, store, members, bump = defaultBump } = options;
+  assert(store === undefined || members === undefined, "a store has no members to restore");
+  if (members !== undefined) checkMembers(members);
   const term = 1;
   const token =
     store === undefined
       ? encodeToken({ ...soleReplica.bootstrap, term, configurationIndex: 0 })
       : tokenOfMark(randomSafeInteger(random));
   let made: StoredIdentity | undefined;
+  let share: MemberShare | undefined;
   let counts: PartitionCounts = { from: 1, to: 1 };
-  // Like a peer's checkpoint, it lies beyond the end of the node's empty log.
-  const write = (partition: OfflinePartition): Promise<void> =>
-    partition.write({ term, token: token.toString("hex"), installed: 1 });
+  let kept = 0;
+  const isKept = (partition: number): boolean => share?.keeps(partition) ?? true;
+  const write = async (partition: OfflinePartition): Promise<void> => {
+    share?.addRoster(partition);
+    // Like a peer's checkpoint, it lies beyond the end of the node's empty log.
+    await partition.write({ term, token: token.toString("hex"), installed: 1 });
+    kept++;
+  };
+  const leavesDocuments = members !== undefined && members.name !== documentHolder(members);
   const summary = await unpackBackup(environment, {
     ...options,
+    withoutDocuments: options.withoutDocuments === true || leavesDocuments,
     begin(header) {
       counts = { from: header.partitions, to: options.partitions ?? header.partitions };
       checkCounts(counts);
       const settings = { ...header, partitions: counts.to };
-      made = { ...newIdentity(environment, settings), ...(store && { log: "store" }) };
+      share = members && new MemberShare(members, settings);
+      const placed =
+        store === undefined ? { placement: header.placement } : { log: "store" as const };
+      made = { ...newIdentity(environment, settings), ...(share?.identity ?? placed) };
       beginRestore(files, directory, made);
     },
-    directoryOf: (parent) => parentDirectory(directory, parent, counts),
+    directoryOf: (parent) =>
+      childrenOf(parent, counts).some(isKept)
+        ? parentDirectory(directory, parent, counts)
+        : undefined,
     async partition(partition) {
       partition.detach(bump);
       if (counts.to === counts.from) await write(partition);
-      else
-        await splitPartition(environment, partition, {
-          directory,
-          counts,
-          isKept: () => true,
-          write,
-        });
+      else await splitPartition(environment, partition, { directory, counts, isKept, write });
     },
   });
-  const identity = must(made);
+  let identity = must(made);
+  if (share !== undefined) {
+    // Only the end of a backup tells it from all others.
+    const input = [options.contentId ?? summary.sha256, bump, options.withoutDocuments === true];
+    identity = { ...identity, clusterId: share.clusterId(input) };
+    beginRestore(files, directory, identity);
+  }
   const wal = await openOfflineWal(environment, { path: directory, nodeId: identity.nodeId });
   await wal.close();
   if (store !== undefined) await fill(store, environment, { directory, identity });
   finishRestore(files, directory);
-  return summary;
+  return { ...summary, identity, kept };
 }
 
 function newIdentity({ random }: Environment, header: BackupHeader): StoredIdentity {

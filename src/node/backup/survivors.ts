@@ -9,15 +9,15 @@ import { type ExportedDocument, exportDocuments } from "../../documents/document
 import type { Documents } from "../../documents/documents.ts";
 import type { BackupHeader, PinnedFiles } from "./backup-format.ts";
 import { BackupReader } from "./backup-reader.ts";
-import { FolderReplay, type StoppedFolder, clusterOf } from "./folder-backup.ts";
+import { FolderReplay, type StoppedFolder, isAssigned, settingsOf } from "./folder-backup.ts";
 
 export type PartitionPart = PinnedFiles & { readonly manifest: Buffer };
 
 export interface Survivor {
   readonly path: string;
   readonly cluster: Omit<BackupHeader, "createdAtMs" | "estimatedBytes">;
-  /** By partition: its replica, or why that is not sound. */
-  readonly partitions: readonly (PartitionPart | string)[];
+  /** By partition: its replica, or why that is not sound; `undefined`: it was to have none. */
+  readonly partitions: readonly (PartitionPart | string | undefined)[];
   /** The sound ones. */
   readonly documents: readonly ExportedDocument[];
   /** Sentences on damaged documents. */
@@ -37,17 +37,21 @@ export async function survivingFolder(
   if (typeof folder === "string") {
     return {
       path,
-      cluster: { ...clusterOf(identity), level: firstLevel },
-      partitions: ids.map(() => folder),
+      cluster: { ...settingsOf(identity), level: firstLevel },
+      partitions: ids.map((id) => (isAssigned(identity, id) ? folder : undefined)),
       documents: [],
       warnings: [`the documents of ${path} are not used: ${folder}`],
       close: async () => {},
     };
   }
   try {
-    const partitions: (PartitionPart | string)[] = [];
-    for (const id of ids) partitions.push(await folder.partition(id).catch(damageOf));
-    const cluster = { ...clusterOf(identity), level: folder.level };
+    const partitions: (PartitionPart | string | undefined)[] = [];
+    for (const id of ids) {
+      // A replica that was about to be deleted may be the last one.
+      const part = await folder.partition(id).catch(damageOf);
+      partitions.push(typeof part === "string" && !isAssigned(identity, id) ? undefined : part);
+    }
+    const cluster = { ...settingsOf(identity), level: folder.level };
     const documents = await soundDocuments(folder, path);
     return { path, cluster, partitions, ...documents, close: () => folder.close() };
   } catch (error) {

@@ -34,7 +34,7 @@ suite("truba recover", { skip: notBuilt }, () => {
     await ends(words, 1, /is in use by .*; stop that node first/);
     await node.kill();
     await ends([...words, "--to", join(node.data, "new")], 2, /must not change/);
-    await ends([...words, "--with", node.data], 2, /is not a file/);
+    await ends([...words, "--with", node.data], 2, /is named twice/);
     await ends([...words, "--with", `${to}.backup`], 1, /^truba: ENOENT.*\.backup/);
     await ends(words, 0, /Recovered into/);
     await ends(words, 1, /is not empty/);

@@ -1,0 +1,18 @@
+/** The settings of a node's cluster, as the header of a backup has them. */
+import type { StoredIdentity } from "../identity.ts";
+import type { BackupHeader } from "./backup-format.ts";
+
+export type ClusterSettings = Omit<BackupHeader, "level" | "createdAtMs" | "estimatedBytes">;
+
+type Known = Pick<StoredIdentity, "clusterId" | "clusterName" | "partitions" | "placement"> & {
+  readonly membership?: StoredIdentity["membership"] | undefined;
+};
+
+/** `namedFactor`: the replication factor of a node that is alone. */
+export function clusterOf(identity: Known, namedFactor: number | undefined): ClusterSettings {
+  const { clusterId, clusterName, partitions, membership } = identity;
+  const replicationFactor = membership?.roster.factor ?? namedFactor ?? 0;
+  const { placement } = membership?.roster ?? identity;
+  const settings = { clusterId, clusterName, partitions, replicationFactor };
+  return placement === "spread" ? { ...settings, placement } : settings;
+}

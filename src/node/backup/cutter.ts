@@ -1,0 +1,180 @@
+/**
+ * Gets a cut of each partition for a backup: from this node's replica, or in a spread cluster from
+ * any node that has one. Every cut begins after the backup did, so one may stand in for another
+ * until its first byte is sent. After that the loss of the replica fails the backup.
+ */
+import { must } from "../../base/assert.ts";
+import { delay } from "../../base/clock.ts";
+import type { Environment } from "../../base/environment.ts";
+import { TrubaError, errorText } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import type { Directory } from "../../cluster/directory.ts";
+import type { Link } from "../../cluster/link.ts";
+import { memberOf } from "../../cluster/roster.ts";
+import type { Identity } from "../identity.ts";
+import {
+  type Cut,
+  type CutSource,
+  type Cuts,
+  cutReplicas,
+  failureOf,
+  releaseCuts,
+} from "./local-cut.ts";
+import { fetchCuts, serveCuts } from "./remote-cut.ts";
+
+export interface CuttingNode extends CutSource {
+  readonly identity: Identity;
+  readonly peers: {
+    readonly directory: Directory;
+    dial(node: number, purpose: "backup"): Promise<Link>;
+  };
+  fail(error: Error): void;
+}
+
+const retryMs = 250;
+
+export class Cutter {
+  readonly #environment: Environment;
+  readonly #node: CuttingNode;
+  readonly #links = new Set<Link>();
+  readonly #serving = new Set<Promise<void>>();
+  #isStopped = false;
+
+  constructor(environment: Environment, node: CuttingNode) {
+    this.#environment = environment;
+    this.#node = node;
+  }
+
+  /**
+   * The cuts of all these partitions, in their order; the caller releases them. Throws TrubaError
+   * STOPPED, or as a linearizable read does.
+   */
+  async cut(ids: readonly number[]): Promise<Cut[]> {
+    const cuts: Cuts = new Map();
+    try {
+      if (this.#node.peers.directory.forwards) await this.#cutAnywhere(ids, cuts);
+      else await this.#cutAt(this.#node.identity.nodeId, ids, cuts);
+      this.mustRun();
+      return ids.map((id) => {
+        const cut = must(cuts.get(id));
+        if (cut instanceof TrubaError) throw cut;
+        return cut;
+      });
+    } catch (error) {
+      releaseCuts(cuts);
+      throw error;
+    }
+  }
+
+  /** For a cut whose turn has come: a new one replaces it if its replica has gone meanwhile. */
+  async readable(id: number, given: Cut): Promise<Cut> {
+    if (!this.#node.peers.directory.forwards) return given;
+    const [first] = given.files;
+    const isGone = first && (await given.read(first.name, 0, 0).catch(failureOf)) instanceof Error;
+    if (isGone) given.release();
+    const cut = isGone ? must((await this.cut([id]))[0]) : given;
+    const { manifest, level, files } = cut;
+    const failed = (error: unknown): never => {
+      const text = `partition ${id} has moved or its node has gone while it was read; repeat the backup (${failureOf(error).message})`;
+      throw new TrubaError("STOPPED", text, { cause: error });
+    };
+    const read: Cut["read"] = (...piece) => cut.read(...piece).catch(failed);
+    return { manifest, level, files, read, release: () => cut.release() };
+  }
+
+  serve(link: Link): void {
+    const cutHere = (ids: readonly number[]): Promise<Cuts> => {
+      const { partitions } = this.#node;
+      if (ids.some((id) => partitions[id] === undefined) || new Set(ids).size < ids.length)
+        throw new TrubaError("BADVALUE", `the cluster has ${partitions.length} partitions`);
+      return cutReplicas(this.#node, ids, () => this.mustRun());
+    };
+    const serving = serveCuts(this.#watched(link), cutHere)
+      .catch((error: unknown) => this.#node.fail(new Error(errorText(error), { cause: error })))
+      .finally(() => this.#serving.delete(serving));
+    this.#serving.add(serving);
+  }
+
+  /** Resolves when other nodes use no file any more. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    for (const link of this.#links) link.close("this node stops");
+    await Promise.all(this.#serving);
+  }
+
+  mustRun(): void {
+    if (this.#isStopped) throw new TrubaError("STOPPED", "the node has stopped during the backup");
+  }
+
+  /** Asks each replica in turn. A move or an election gets as much time as a request gives it. */
+  async #cutAnywhere(ids: readonly number[], cuts: Cuts): Promise<void> {
+    const { clock } = this.#environment;
+    const asked = new Map<number, number[]>();
+    let endMs = Infinity;
+    for (;;) {
+      this.mustRun();
+      const missing = ids.filter((id) => !cuts.has(id) || cuts.get(id) instanceof TrubaError);
+      if (missing.length === 0) return;
+      if (cuts.size > 0) endMs = Math.min(endMs, clock.monotonicMs() + limits.peerSilenceMaxMs);
+      const byHost = new Map<number, number[]>();
+      for (const id of missing) {
+        const before = asked.get(id) ?? [];
+        const host = this.#hostsOf(id).find((each) => !before.includes(each));
+        if (host !== undefined) {
+          asked.set(id, [...before, host]);
+          byHost.set(host, [...(byHost.get(host) ?? []), id]);
+          continue;
+        }
+        const last = cuts.get(id) ?? new TrubaError("NOQUORUM", "no node that has one is linked");
+        if (clock.monotonicMs() >= endMs) throw unreachable(id, last);
+        cuts.set(id, last);
+        asked.delete(id);
+      }
+      if (byHost.size === 0) await delay(clock, retryMs);
+      // All must have ended before the caller releases the cuts.
+      const rounds = [...byHost].map(([host, own]) => this.#cutAt(host, own, cuts));
+      await Promise.allSettled(rounds);
+      await Promise.all(rounds);
+    }
+  }
+
+  #hostsOf(id: number): readonly number[] {
+    const { peers, partitions, identity } = this.#node;
+    const others = peers.directory.hostsOf(id);
+    if (!peers.directory.keeps(id)) return others;
+    // A replica that is arriving has yet to catch up.
+    return must(partitions[id]).serves
+      ? [identity.nodeId, ...others]
+      : [...others, identity.nodeId];
+  }
+
+  async #cutAt(host: number, ids: readonly number[], into: Cuts): Promise<void> {
+    const cuts =
+      host === this.#node.identity.nodeId
+        ? await cutReplicas(this.#node, ids, () => this.mustRun())
+        : await this.#fetch(host, ids);
+    for (const [id, cut] of cuts) into.set(id, cut);
+  }
+
+  async #fetch(host: number, ids: readonly number[]): Promise<Cuts> {
+    const { peers, identity } = this.#node;
+    const name = memberOf(must(identity.membership).roster, host)?.name ?? `node ${host}`;
+    const link = await peers.dial(host, "backup").catch(errorText);
+    if (typeof link !== "string") return fetchCuts(this.#watched(link), name, ids);
+    const error = new TrubaError("NOQUORUM", `${name} cannot be reached: ${link}`);
+    return new Map(ids.map((id) => [id, error]));
+  }
+
+  /** The link ends when this node stops. */
+  #watched(link: Link): Link {
+    for (const each of this.#links) if (each.isClosed) this.#links.delete(each);
+    this.#links.add(link);
+    if (this.#isStopped) link.close("this node stops");
+    return link;
+  }
+}
+
+function unreachable(id: number, cause: unknown): TrubaError {
+  const text = `no replica of partition ${id} can be backed up: ${errorText(cause)}`;
+  return new TrubaError("NOQUORUM", text, { cause });
+}

@@ -1,0 +1,77 @@
+/**
+ * Cuts this node's replicas for a backup. A cut is a pinned checkpoint with every write that was
+ * acknowledged before it was asked for.
+ */
+import { must } from "../../base/assert.ts";
+import { TrubaError, errorText, systemErrorCode } from "../../base/errors.ts";
+import type { Partition } from "../../partition/partition.ts";
+import type { ExportedCheckpoint } from "../../state/checkpoint-transfer.ts";
+import type { PinnedFiles } from "./backup-format.ts";
+
+export interface Cut extends PinnedFiles {
+  readonly manifest: Buffer;
+  /** The feature level of the partition. */
+  readonly level: number;
+}
+
+/** By partition: its cut, or why there is none. */
+export type Cuts = Map<number, Cut | TrubaError>;
+
+export interface CutSource {
+  /** The objects may be replaced at any wait. */
+  readonly partitions: readonly Partition[];
+}
+
+/** Checkpoints the partitions as of one turn. `mustRun` throws once the node has stopped. */
+export async function cutReplicas(
+  node: CutSource,
+  ids: readonly number[],
+  mustRun: () => void,
+): Promise<Cuts> {
+  const cuts: Cuts = new Map();
+  const replica = (id: number): Partition => must(node.partitions[id]);
+  const remaining = (): number[] => ids.filter((id) => !cuts.has(id));
+  const failed = (id: number) => (error: unknown) => void cuts.set(id, failureOf(error));
+  const barriers = new Map<number, number>();
+  const pass = async (id: number): Promise<void> => {
+    const asked = replica(id);
+    await asked.barrier();
+    // Its successor may have passed the barrier, or may be empty.
+    barriers.set(id, Math.max(asked.position, replica(id).position));
+  };
+  await Promise.all(ids.map((id) => pass(id).catch(failed(id))));
+  // A run that has rotted on disk is rewritten from memory.
+  for (const id of remaining()) {
+    mustRun();
+    const { checkpointer } = replica(id);
+    if (checkpointer.position > 0) await checkpointer.check().catch(failed(id));
+  }
+  for (const id of remaining()) {
+    if (replica(id).isAbsent || replica(id).position < must(barriers.get(id)))
+      cuts.set(id, new TrubaError("STOPPED", `the replica of partition ${id} is being replaced`));
+  }
+  const replicas = remaining().map(replica);
+  // A checkpoint under way began before the barriers, so it is awaited instead of joined.
+  const cut = Promise.all(replicas.map(({ checkpointer }) => checkpointer.settled()));
+  let queued: Promise<ExportedCheckpoint | undefined> = Promise.resolve(undefined);
+  const exports = replicas.map(async (partition) => {
+    const { id, checkpointer } = partition;
+    const exported = await (queued = checkpointer.exportAt({ cut, queued }));
+    const text = `partition ${id} could not write a checkpoint; the node's log has the reason`;
+    if (exported === undefined) cuts.set(id, new TrubaError("STOPPED", text));
+    else cuts.set(id, Object.assign(exported, { level: partition.level }));
+  });
+  await Promise.all(exports);
+  return cuts;
+}
+
+export function releaseCuts(cuts: Cuts): void {
+  for (const cut of cuts.values()) if (!(cut instanceof TrubaError)) cut.release();
+}
+
+/** A file that cannot be read fails the backup, not the node. Throws a bug again. */
+export function failureOf(cause: unknown): TrubaError {
+  if (cause instanceof TrubaError) return cause;
+  if (systemErrorCode(cause) === undefined) throw cause;
+  return new TrubaError("STOPPED", `the backup has failed: ${errorText(cause)}`, { cause });
+}

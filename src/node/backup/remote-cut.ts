@@ -1,0 +1,121 @@
+/**
+ * Cuts of another node's replicas, over a connection of their own. The node that makes the backup
+ * asks, and the host answers, so one piece is in flight at a time. The host keeps its files pinned
+ * until the reader has passed them, or the connection ends.
+ *
+ *     request                              answer
+ *     awaited    the partitions            taken, once they are cut
+ *     manifest   a partition               manifest: {@link Description}
+ *     piece      {@link PieceRequest}      piece: the bytes
+ *
+ * All but the bytes are JSON. Any answer may be `end` instead, with the text of a failure.
+ */
+import { TrubaError, errorText } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import { sectionsOf } from "../../cluster/checkpoints.ts";
+import { sectionKinds } from "../../cluster/frames.ts";
+import type { Link } from "../../cluster/link.ts";
+import { readPositions, readerOf } from "../../cluster/messages.ts";
+import { type Cut, type Cuts, failureOf, releaseCuts } from "./local-cut.ts";
+
+interface Description extends Pick<Cut, "files" | "level"> {
+  readonly manifest: string;
+}
+
+interface PieceRequest extends Readonly<Record<"partition" | "offset" | "length", number>> {
+  readonly name: string;
+}
+
+const readPartition = readerOf(0);
+const readDescription = readerOf<Description>({
+  manifest: "",
+  level: 0,
+  files: [{ name: "", bytes: 0 }],
+});
+const readPieceRequest = readerOf<PieceRequest>({ partition: 0, name: "", offset: 0, length: 0 });
+
+/**
+ * Asks the node named `host` for cuts. The link is closed when all of them are released. A read
+ * rejects with TrubaError STOPPED once the host or its replica is gone.
+ */
+export async function fetchCuts(link: Link, host: string, ids: readonly number[]): Promise<Cuts> {
+  const next = sectionsOf(link);
+  const ask = async (kind: number, request: unknown): Promise<Buffer> => {
+    link.send(kind, JSON.stringify(request));
+    const answer = await next().catch((error: unknown) => {
+      throw new TrubaError("STOPPED", `the connection to ${host} has ended: ${errorText(error)}`);
+    });
+    if (answer.kind !== sectionKinds.end) return answer.body;
+    throw new TrubaError("STOPPED", `${host} reports: ${answer.body.toString()}`);
+  };
+  const held = new Set(ids);
+  const release = (partition: number): void => {
+    held.delete(partition);
+    if (held.size === 0) link.close("the transfer is over");
+  };
+  const cuts: Cuts = new Map();
+  const begun = await ask(sectionKinds.awaited, ids).catch(failureOf);
+  for (const partition of ids) {
+    try {
+      if (begun instanceof TrubaError) throw begun;
+      const { manifest, level, files } = readDescription(await ask(sectionKinds.manifest, partition));
+      cuts.set(partition, {
+        manifest: Buffer.from(manifest),
+        level,
+        files,
+        read: (name, offset, length) => ask(sectionKinds.piece, { partition, name, offset, length }),
+        release: () => release(partition),
+      });
+    } catch (error) {
+      cuts.set(partition, failureOf(error));
+      release(partition);
+    }
+  }
+  return cuts;
+}
+
+/** The host's side. Resolves when the link has ended and the files are released. */
+export async function serveCuts(
+  link: Link,
+  cutReplicas: (ids: readonly number[]) => Promise<Cuts>,
+): Promise<void> {
+  const next = sectionsOf(link);
+  let cuts: Cuts = new Map();
+  let reading = 0;
+  const cutOf = (partition: number): Cut => {
+    const cut = cuts.get(partition) ?? new TrubaError("BADVALUE", `no cut of ${partition} is held`);
+    if (cut instanceof TrubaError) throw cut;
+    return cut;
+  };
+  const answer = async (kind: number, body: Buffer): Promise<void> => {
+    if (kind === sectionKinds.awaited) {
+      releaseCuts(cuts);
+      cuts = await cutReplicas(readPositions(body));
+      link.send(sectionKinds.taken);
+    } else if (kind === sectionKinds.manifest) {
+      const { manifest, level, files } = cutOf(readPartition(body));
+      const description: Description = { manifest: manifest.toString(), level, files };
+      link.send(kind, JSON.stringify(description));
+    } else {
+      const { partition, name, offset, length } = readPieceRequest(body);
+      if (offset < 0 || length < 0 || length > limits.backupPieceBytes)
+        throw new TrubaError("BADVALUE", `${length} bytes at ${offset} are not a piece`);
+      // A backup has the partitions in order.
+      if (partition > reading) releaseCuts(new Map([...cuts].filter(([id]) => id < partition)));
+      reading = partition;
+      link.send(kind, await cutOf(partition).read(name, offset, length));
+    }
+  };
+  try {
+    for (;;) {
+      const request = await next().catch(() => undefined);
+      if (request === undefined) return;
+      await answer(request.kind, request.body).catch((error: unknown) =>
+        link.send(sectionKinds.end, failureOf(error).message),
+      );
+    }
+  } finally {
+    releaseCuts(cuts);
+    link.close("the transfer is over");
+  }
+}

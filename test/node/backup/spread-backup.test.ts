@@ -1,0 +1,224 @@
+/** Backups and recovery of a cluster whose nodes each hold some of the partitions. */
+import assert from "node:assert/strict";
+import { dirname } from "node:path";
+import { before, suite, test } from "node:test";
+import { must } from "../../../src/base/assert.ts";
+import { type StoppedFolder, backUpFolder } from "../../../src/node/backup/folder-backup.ts";
+import {
+  type RecoverOptions,
+  type Recovery,
+  recoverCluster,
+} from "../../../src/node/backup/recover.ts";
+import { makeDataDirectory, readOrMakeIdentity } from "../../../src/node/identity.ts";
+import { type Machine, Machines, dataDirectory } from "../../cluster/machines.ts";
+import { textOf } from "../requests-world.ts";
+import { bytesOf, environmentOf, restored } from "./backup-world.ts";
+import {
+  assertAll,
+  firstBackup,
+  keys,
+  membersOf,
+  restoredCluster,
+  restoredOptions,
+  setAll,
+  startAll,
+} from "./spread-world.ts";
+
+async function spreadCluster(hosts: string, replicationFactor: number): Promise<Machines> {
+  const world = await restoredCluster(await firstBackup({ replicationFactor }), hosts);
+  await setAll(must(world.all[0]), "new");
+  return world;
+}
+
+async function assertComplete(backup: Buffer): Promise<void> {
+  await using copy = await restored(backup, { replicationFactor: undefined });
+  assert.equal(copy.node.cluster.placement, "spread");
+  for (const key of keys)
+    assert.equal(textOf(must((await copy.call("record.get", { key })).value)), "new", key);
+}
+
+/** A backup that has yielded its header, so all partitions are cut. */
+async function begun(world: Machines, { node }: Machine) {
+  const stream = node.backups.stream();
+  const chunks: Buffer[] = [];
+  const step = async (): Promise<Buffer> => {
+    chunks.push((await world.time.drive(stream.next())).value as Buffer);
+    return must(chunks.at(-1));
+  };
+  await step();
+  const rest = async (): Promise<Buffer> =>
+    Buffer.concat([...chunks, await world.time.drive(bytesOf(stream))]);
+  return { stream, step, rest };
+}
+
+const runsOf = ({ files }: Machine): number =>
+  files.paths().filter((path) => path.endsWith(".run")).length;
+
+suite("a backup of a spread cluster", () => {
+  test("is complete at any node, also at one without replicas", async () => {
+    await using world = await spreadCluster("abcdefg", 1);
+    const last = must(world.all.at(-1));
+    assert.ok(last.node.partitions.every(({ isAbsent }) => isAbsent));
+    // Its partition has several pieces.
+    for (let n = 0; n < 15; n++) await last.set(`{large}${n}`, "x".repeat(20_000));
+    // At once: each host serves several backups.
+    const backups = world.all.slice(-3).map(({ node }) => bytesOf(node.backups.stream()));
+    for (const backup of await world.time.drive(Promise.all(backups))) await assertComplete(backup);
+  });
+
+  test("takes a partition from another replica if its host is lost before its turn", async () => {
+    await using world = await spreadCluster("abcd", 3);
+    const a = must(world.all[0]);
+    for (const how of ["kill", "powerOff"] as const) {
+      await world.pass(1_000);
+      const { id } = must(a.node.partitions.find(({ isAbsent }) => isAbsent));
+      const [host] = a.node.peers.directory.hostsOf(id);
+      const lost = must(world.all.find(({ node }) => node.identity.nodeId === host));
+      const backup = await begun(world, a);
+      lost.kill(how);
+      await assertComplete(await backup.rest());
+      await lost.startAgain();
+    }
+  });
+
+  test("follows partitions that move before their turn", async () => {
+    await using world = await spreadCluster("abc", 1);
+    const [a, b] = [must(world.all[0]), must(world.all[1])];
+    const backup = await begun(world, a);
+    await world.time.drive(a.node.cluster.removeMember({ name: "b", force: true }));
+    await world.within(30_000, () => a.node.cluster.nodes().length === 2);
+    await b.stop();
+    await assertComplete(await backup.rest());
+  });
+
+  test("fails if a host is lost while its partition is read, or if no replica is left", async () => {
+    await using world = await spreadCluster("ab", 1);
+    const [a, b] = [must(world.all[0]), must(world.all[1])];
+    const backup = await begun(world, a);
+    while (!(await backup.step()).includes('"partition":1'));
+    b.kill();
+    await assert.rejects(backup.rest(), {
+      code: "STOPPED",
+      message: /^partition 1 has moved or its node has gone .* repeat the backup .* to b has ended/,
+    });
+    await assert.rejects(world.time.drive(bytesOf(a.node.backups.stream())), {
+      code: "NOQUORUM",
+      message: /^no replica of partition 1 can be backed up/,
+    });
+    await b.startAgain();
+    await assertComplete(await world.time.drive(bytesOf(a.node.backups.stream())));
+  });
+
+  test("pins a host's files until it is cancelled, and lets the host stop", async () => {
+    await using world = await spreadCluster("ab", 1);
+    const [a, b] = [must(world.all[0]), must(world.all[1])];
+    const backup = await begun(world, a);
+    // So many checkpoints are merged. The key is in partition 1.
+    for (let round = 0; round < 40; round++) {
+      await b.set("b", String(round));
+      await world.time.drive(b.node.checkpoint());
+    }
+    const pinned = runsOf(b);
+    await world.time.drive(backup.stream.return());
+    await world.pass(100);
+    assert.ok(runsOf(b) < pinned, `${runsOf(b)} of ${pinned} runs are left`);
+    const second = await begun(world, a);
+    await b.stop();
+    await assert.rejects(second.rest(), { code: "NOQUORUM" });
+  });
+});
+
+/** Kills all nodes, and copies the folders of these hosts to `/srv/HOST` of another machine. */
+function copyFolders(old: Machines, hosts: string, { files }: Machine) {
+  const environment = environmentOf({ clock: old.time, files });
+  for (const machine of old.all) machine.kill();
+  const folders = hosts.split("").map((host): StoppedFolder => {
+    const from = must(old.all.find(({ address }) => address.host === host)).files;
+    const path = `/srv/${host}`;
+    for (const name of from.paths().filter((each) => each.startsWith(`${dataDirectory}/`))) {
+      const copy = name.replace(dataDirectory, path);
+      makeDataDirectory(files, dirname(copy));
+      const file = files.openSync(copy, "create");
+      file.writeSync(from.contents(name), 0);
+      file.closeSync();
+    }
+    return { path, identity: readOrMakeIdentity(environment, path, {}) };
+  });
+  return { environment, folders };
+}
+
+/** Recovers from the folders of `hosts` into the data directory of a machine of `world`. */
+function recoverOn(
+  { old, world }: Record<"old" | "world", Machines>,
+  { host, hosts }: Record<"host" | "hosts", string>,
+  options: Partial<RecoverOptions> = {},
+): Promise<Recovery> {
+  const machine = world.machine(host);
+  const { environment, folders } = copyFolders(old, hosts, machine);
+  machine.files.makeDirectorySync(dataDirectory);
+  const survivors = { folder: must(folders[0]), folders: folders.slice(1) };
+  const own = { ...environment, clock: world.time };
+  return world.time.drive(
+    recoverCluster(own, { ...survivors, directory: dataDirectory, ...options }),
+  );
+}
+
+suite("the stopped folders of a spread cluster", () => {
+  /** Each of its partitions has one replica. */
+  let old: Machines;
+  before(async () => (old = await spreadCluster("abc", 1)));
+
+  test("are not backed up one by one", async () => {
+    const { environment, folders } = copyFolders(old, "b", old.machine("disk"));
+    await assert.rejects(bytesOf(backUpFolder(environment, must(folders[0]))), {
+      code: "BADCONFIG",
+      message: /^\/srv\/b holds 2 of the 6 partitions .* --address, .*"truba recover/,
+    });
+  });
+
+  test("recover into one node, although some partitions have lost their majority", async () => {
+    const replicated = await spreadCluster("abcd", 3);
+    await replicated.pass(100);
+    await using world = new Machines();
+    const { warnings } = await recoverOn({ old: replicated, world }, { host: "a", hosts: "bd" });
+    assert.deepEqual(warnings, []);
+    const machine = await must(world.all[0]).start(restoredOptions);
+    await assertAll(machine, "new");
+    assert.equal(machine.node.cluster.placement, "spread");
+  });
+
+  test("recover onto members with more partitions, in any order of the folders", async () => {
+    await using world = new Machines();
+    for (const [host, hosts] of [
+      ["x", "abc"],
+      ["y", "cba"],
+    ] as const) {
+      const options = { members: membersOf("xy", host), partitions: 12 };
+      const { share } = await recoverOn({ old, world }, { host, hosts }, options);
+      assert.equal(share?.kept, 6);
+      await world.pass(1_000);
+    }
+    await startAll(world);
+    for (const machine of world.all) await assertAll(machine, "new");
+  });
+
+  test("name the partitions that none of them holds, and nothing is written", async () => {
+    const world = new Machines();
+    await assert.rejects(recoverOn({ old, world }, { host: "x", hosts: "ac" }), {
+      code: "DATADAMAGED",
+      message: /^partition 1 has no sound replica: its replicas were on b; .* none either: 4; add/,
+    });
+    assert.deepEqual(must(world.all[0]).files.listSync(dataDirectory), []);
+  });
+
+  test("are not mixed with a folder of another cluster", async () => {
+    const other = await spreadCluster("cd", 1);
+    const disk = old.machine("disk");
+    const { environment, folders } = copyFolders(old, "a", disk);
+    const options = { folder: must(folders[0]), folders: copyFolders(other, "d", disk).folders };
+    await assert.rejects(recoverCluster(environment, options), {
+      code: "BADCONFIG",
+      message: /^\/srv\/d is a folder of the cluster/,
+    });
+  });
+});

@@ -1,0 +1,74 @@
+/** Spread clusters that are restored onto their members, on simulated disks and TCP. */
+import assert from "node:assert/strict";
+import {
+  type RestoreOptions,
+  type Restored,
+  restoreBackup,
+} from "../../../src/node/backup/restore.ts";
+import type { NewMembers } from "../../../src/node/backup/restored-members.ts";
+import { unready } from "../../../src/node/readiness.ts";
+import { type Machine, Machines, dataDirectory } from "../../cluster/machines.ts";
+import type { NodeSetup } from "../../node-builder.ts";
+import { bytesOf, environmentOf, filledWorld } from "./backup-world.ts";
+
+/** Enough to reach each of 12 partitions. */
+export const keys = Array.from({ length: 30 }, (_, n) => `${n * 37}k`);
+
+/** The options of a restored node: its folder has the count of partitions, and nothing moves. */
+export const restoredOptions = { partitions: undefined, cluster: { rebalanceAfterMs: 3_600_000 } };
+
+/** Of a lone node with 6 partitions, whose records {@link keys} have the value "old". */
+export async function firstBackup(setup: NodeSetup = {}): Promise<Buffer> {
+  await using world = await filledWorld({ partitions: 6, ...setup });
+  for (const key of keys) await world.call("record.set", { key, value: Buffer.from("old") });
+  return await bytesOf(world.node.backups.stream());
+}
+
+/** `hosts`: one letter for each. */
+export function membersOf(hosts: string, name: string, clusterId = "new"): NewMembers {
+  const list = hosts.split("").map((host) => ({ name: host, address: { host, port: 1 } }));
+  return { list, name, clusterId };
+}
+
+export function restoreOn(
+  { time: clock }: Machines,
+  { files }: Machine,
+  options: Omit<RestoreOptions, "directory">,
+): Promise<Restored> {
+  files.makeDirectorySync(dataDirectory);
+  const environment = environmentOf({ clock, files });
+  return clock.drive(restoreBackup(environment, { ...options, directory: dataDirectory }));
+}
+
+/** Starts all machines, and waits until they are ready. */
+export async function startAll(world: Machines): Promise<void> {
+  for (const machine of world.all) await machine.start(restoredOptions);
+  await world.within(20_000, () => world.all.every(({ node }) => unready(node) === undefined));
+}
+
+export async function restoredCluster(
+  backup: Buffer,
+  hosts: string,
+  options: Pick<RestoreOptions, "partitions"> = {},
+): Promise<Machines> {
+  const world = new Machines();
+  for (const host of hosts) {
+    const members = membersOf(hosts, host);
+    await restoreOn(world, world.machine(host), { ...options, chunks: [backup], members });
+  }
+  await startAll(world);
+  return world;
+}
+
+export async function setAll(machine: Machine, value: string): Promise<void> {
+  for (const key of keys) await machine.set(key, value);
+}
+
+export async function assertAll(machine: Machine, value: string): Promise<void> {
+  for (const key of keys) assert.equal(await machine.get(key), value, key);
+}
+
+/** The machines that have a replica of the partition. */
+export function holdersOf(world: Machines, partition: number): Machine[] {
+  return world.all.filter((machine) => machine.isUp && !machine.partition(partition).isAbsent);
+}
