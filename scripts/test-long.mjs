@@ -104,6 +104,13 @@ const steps = {
     limitMinutes: 15,
     summary: /^All held/,
   }),
+  planner: () => ({
+    title: `The planner over a model of Raft, ${rounds(20_000)} seeds from ${seed}`,
+    args: [...source, "--test-reporter=spec", "test/cluster/planner.test.ts"],
+    env: { SEED: String(seed), SEEDS: rounds(20_000) },
+    limitMinutes: 15,
+    summary: /SEED=|^ℹ (pass|fail) /,
+  }),
   "cluster-kills": () => clusterRounds("kill"),
   "cluster-stalls": () => clusterRounds("pause,full"),
   "cluster-cuts": () => clusterRounds("cut-from,cut-to"),

@@ -51,7 +51,7 @@ export interface ReplicaPlace {
   /** A leader also votes. */
   readonly role: "leader" | "voter" | "learner";
   readonly isUp: boolean;
-  /** `arriving`: it has not caught up yet. `draining`: it goes once the others can do without it. */
+  /** `arriving`: it has not caught up yet. `draining`: it goes once it is not needed. */
   readonly move: "arriving" | "draining" | undefined;
   /** While it is arriving: how much of the partition it has, in whole percent. */
   readonly percent: number | undefined;

@@ -28,7 +28,7 @@ export class Directory {
     return memberOf(this.#seats.roster, node)?.replicas[partition] !== 0;
   }
 
-  /** Whether this node has a replica that is to serve. One that goes serves for as long as it votes. */
+  /** Whether this node has a replica that is to serve. One that goes serves while it votes. */
   keeps(partition: number): boolean {
     return this.#isKept(this.#seats.facts.node, partition);
   }

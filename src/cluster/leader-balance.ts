@@ -36,8 +36,8 @@ export function evenLeaders<Node>(choices: readonly LeaderChoice<Node>[]): (Node
 }
 
 /**
- * Passes one partition of `busy` on, by the shortest chain of handovers that ends at a node with at
- * least two fewer. The nodes in between keep their number.
+ * Passes one partition of `busy` on, by the shortest chain of handovers to the idlest node in
+ * reach, if that has at least two fewer. The nodes in between keep their number.
  */
 function maybeRelieve<Node>(
   busy: Node,
@@ -46,19 +46,19 @@ function maybeRelieve<Node>(
 ): boolean {
   // The loop also visits the entries that it adds: a breadth-first search.
   const reached = new Map<Node, Handover<Node> | undefined>([[busy, undefined]]);
+  let idlest = busy;
   for (const node of reached.keys()) {
-    if (ledBy(node).size + 2 <= ledBy(busy).size) {
-      for (let to = node; to !== busy;) {
-        const { partition, from } = must(reached.get(to));
-        ledBy(from).delete(partition);
-        ledBy(to).add(partition);
-        to = from;
-      }
-      return true;
-    }
+    if (ledBy(node).size < ledBy(idlest).size) idlest = node;
     for (const partition of ledBy(node))
       for (const next of must(choices[partition]).candidates)
         if (!reached.has(next)) reached.set(next, { partition, from: node });
   }
-  return false;
+  if (ledBy(idlest).size + 2 > ledBy(busy).size) return false;
+  for (let to = idlest; to !== busy;) {
+    const { partition, from } = must(reached.get(to));
+    ledBy(from).delete(partition);
+    ledBy(to).add(partition);
+    to = from;
+  }
+  return true;
 }

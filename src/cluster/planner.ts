@@ -73,6 +73,11 @@ interface Group extends PartitionHealth {
   isChanged: boolean;
 }
 
+interface Move {
+  readonly group: Group;
+  readonly source: Holding;
+}
+
 const absenceRanks = { up: 0, silent: 1, dead: 2, lost: 3 } as const;
 
 /** The roster after the next steps, under the same version; the same object if there are none. */
@@ -138,11 +143,13 @@ class Plan {
   endDrain(group: Group): void {
     const { draining } = group;
     if (draining === undefined) return;
-    if (this.#mustCancel(group, draining)) {
+    // A leaving member's replica goes with it. Its mark would only hold up the next move.
+    const { isLeaving: goes } = draining.host;
+    if (!goes && this.#mustCancel(group, draining)) {
       group.kept.push(draining);
       draining.host.count++;
     } else if (group.isDrained) draining.host.replicas[group.partition] = 0;
-    else return;
+    else if (!goes) return;
     group.draining = undefined;
     group.isChanged = true;
   }
@@ -164,11 +171,12 @@ class Plan {
 
   /** Rule 3. */
   balance(led: readonly Group[]): void {
-    const movable = led.filter((group) => isAtRest(group) && group.kept.length === this.wanted);
+    const share = this.#share;
     const fullest = Math.max(...this.#hosts.map(({ count }) => count));
     for (const target of this.#hosts.toSorted((a, b) => a.count - b.count)) {
       if (target.isReceiving || target.count + 2 > fullest) continue;
-      const move = bestMove(movable, target);
+      if (target.count >= share && this.#hosts.some(({ isReceiving }) => isReceiving)) return;
+      const move = this.#bestMove(led, target);
       if (move === undefined) continue;
       drain(move.group, move.source);
       this.#add(move.group, target);
@@ -194,6 +202,11 @@ class Plan {
     return hosts.map((host, partition) => host?.replicas[partition] ?? 0);
   }
 
+  /** A node with so many would only have to pass another replica on, so busy nodes are awaited. */
+  get #share(): number {
+    return (this.groups.length * this.wanted) / this.#hosts.filter(isRunning).length;
+  }
+
   #groupOf(partition: number, health: PartitionHealth, draining: ReplicaId | undefined): Group {
     const { leader, voters, caughtUp, bytes, isDrained } = health;
     const group: Group = {
@@ -216,26 +229,43 @@ class Plan {
       else if (!host.isLeaving) {
         group.kept.push(held);
         host.count++;
-        if (!held.isCaughtUp && leader !== 0) host.isReceiving = true;
       }
+      if (!held.isCaughtUp && leader !== 0) host.isReceiving = true;
     }
     return group;
   }
 
   /** After a cancelled drain the partition has a replica too many, and rule 2 picks a worse one. */
   #mustCancel({ kept }: Group, draining: Holding): boolean {
-    if (draining.host.isLeaving) return false;
     if (kept.length < this.wanted) return true;
     if (draining.votes && kept.some(isStuck)) return true;
     const sound = kept.filter((held) => isUsable(held) && held.host.state !== "dead");
     return sound.length < this.wanted && isUsable(draining) && draining.host.state === "up";
   }
 
+  /**
+   * A replica of the fullest node that has one to give; a follower's, which saves a transfer. If
+   * its partitions are all moving, they are awaited: a lesser node would need the replica back.
+   */
+  #bestMove(groups: readonly Group[], target: Host): Move | undefined {
+    let best: (Move & { rank: number; isFree: boolean }) | undefined;
+    for (const group of groups) {
+      if (!canTake(target, group)) continue;
+      const isFree = group.kept.length === this.wanted && isAtRest(group);
+      for (const source of group.kept) {
+        if (source.host.count < target.count + 2) continue;
+        const isFollower = source.replica !== group.leader;
+        const rank = 4 * source.host.count + 2 * Number(isFree) + Number(isFollower);
+        if (rank > (best?.rank ?? 0)) best = { group, source, rank, isFree };
+      }
+    }
+    return best?.isFree === true ? best : undefined;
+  }
+
   #targetFor(group: Group): Host | undefined {
-    const running = this.#hosts.filter((host) => host.state === "up" && !host.isLeaving);
-    const able = running.filter((host) => canTake(host, group)).sort((a, b) => a.count - b.count);
-    // A node above its share would only have to pass the replica on, so a busy one is awaited.
-    const share = (this.groups.length * this.wanted) / running.length;
+    const able = this.#hosts.filter((host) => isRunning(host) && canTake(host, group));
+    const share = this.#share;
+    able.sort((a, b) => a.count - b.count);
     return able.find(
       ({ count, isReceiving }) => !isReceiving && (count < share || count === able[0]?.count),
     );
@@ -256,6 +286,10 @@ function drain(group: Group, held: Holding): void {
   group.draining = held;
   group.isChanged = true;
   held.host.count--;
+}
+
+function isRunning(host: Host): boolean {
+  return host.state === "up" && !host.isLeaving;
 }
 
 function canTake(host: Host, { partition, bytes }: Group): boolean {
@@ -291,21 +325,4 @@ function leastUseful({ kept }: Group): Holding {
       Number(a.votes) - Number(b.votes),
   );
   return must(first);
-}
-
-/** A replica of the fullest node that has one to give; a follower's, which saves a transfer. */
-function bestMove(
-  groups: readonly Group[],
-  target: Host,
-): { group: Group; source: Holding } | undefined {
-  let best: { group: Group; source: Holding; rank: number } | undefined;
-  for (const group of groups) {
-    if (group.isChanged || !canTake(target, group)) continue;
-    for (const source of group.kept) {
-      if (source.host.count < target.count + 2) continue;
-      const rank = 2 * source.host.count + Number(source.replica !== group.leader);
-      if (rank > (best?.rank ?? 0)) best = { group, source, rank };
-    }
-  }
-  return best;
 }

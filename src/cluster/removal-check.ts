@@ -2,8 +2,9 @@
 import { TrubaError } from "../base/errors.ts";
 import { firstLevel } from "../base/feature-level.ts";
 import { shown } from "../base/shown-value.ts";
+import { sizeText } from "../base/size.ts";
 import type { KnownNode, PartitionPlace, Removal } from "./cluster-view.ts";
-import { type Roster, isLeaving, levelOf, memberOf, votersDue } from "./roster.ts";
+import { type Roster, isLeaving, levelOf, memberOf, replicasDue, votersDue } from "./roster.ts";
 
 type Candidate = Pick<KnownNode, "node" | "name" | "isUp">;
 
@@ -48,17 +49,45 @@ export function checkRemoval(
 }
 
 /**
- * For a cluster that has been spread. A removal cannot be cancelled, and a replica moves only while
- * its partition has a majority. Throws TrubaError BADCHANGE.
+ * For a cluster that has been spread. A removal cannot be cancelled, so each of the member's
+ * replicas needs a running majority and, unless `force`, a node to go to. `spareBytes`: by the id
+ * of each running member. Throws TrubaError BADCHANGE.
  */
-export function checkMovable(places: readonly PartitionPlace[], node: number): void {
+export function checkMovable(
+  roster: Roster,
+  { places, spareBytes }: { places: readonly PartitionPlace[]; spareBytes: Map<number, number> },
+  { node, force }: { readonly node: number; readonly force: boolean },
+): void {
+  const next = { ...roster, leaving: [...(roster.leaving ?? []), node] };
+  const targets = [...spareBytes]
+    .filter(([id]) => !isLeaving(next, id))
+    .map(([id, bytes]) => ({ id, bytes }));
   for (const { partition, replicas } of places) {
     const own = replicas.find((replica) => replica.node === node);
-    const voters = replicas.filter(({ role }) => role !== "learner");
-    if (own === undefined || 2 * voters.filter(({ isUp }) => isUp).length > voters.length) continue;
-    const down = replicas.filter(({ isUp }) => !isUp).map(({ name }) => name);
-    const remedy = down.length === 0 ? "wait for its leader" : `first start ${down.join(" or ")}`;
-    const text = `${own.name} holds partition ${partition}, which has no running majority and cannot be moved; ${remedy}`;
-    throw new TrubaError("BADCHANGE", text);
+    if (own === undefined) continue;
+    checkMajority(own.name, { partition, replicas });
+    const stayingCount = replicas.filter((replica) => !isLeaving(next, replica.node)).length;
+    if (force || next.placement !== "spread" || stayingCount >= replicasDue(next)) continue;
+    const bytes = Math.max(...replicas.map((replica) => replica.bytes));
+    const [target] = targets
+      .filter(({ id }) => replicas.every((replica) => replica.node !== id))
+      .sort((a, b) => b.bytes - a.bytes);
+    if (target === undefined || target.bytes < bytes) {
+      const text = `no other running member has the memory and disk for partition ${partition} (${sizeText(bytes)}), which ${own.name} holds; add or start a node first, or use --force, and the removal waits for one`;
+      throw new TrubaError("BADCHANGE", text);
+    }
+    target.bytes -= bytes;
   }
+}
+
+function checkMajority(
+  name: string,
+  { partition, replicas }: Pick<PartitionPlace, "partition" | "replicas">,
+): void {
+  const voters = replicas.filter(({ role }) => role !== "learner");
+  if (2 * voters.filter(({ isUp }) => isUp).length > voters.length) return;
+  const down = replicas.filter(({ isUp }) => !isUp).map((replica) => replica.name);
+  const remedy = down.length === 0 ? "wait for its leader" : `first start ${down.join(" or ")}`;
+  const text = `${name} holds partition ${partition}, which has no running majority and cannot be moved; ${remedy}`;
+  throw new TrubaError("BADCHANGE", text);
 }

@@ -35,6 +35,11 @@ export interface LeaderReport {
 
 export type PackedReport = readonly (readonly number[])[];
 
+export function caughtUpOf(lead: LeaderReport | undefined): ReplicaId[] {
+  const learners = [...(lead?.learners ?? [])];
+  return learners.filter(([, percent]) => percent === 100).map(([replica]) => replica);
+}
+
 export function packReport(report: ReplicaReport): PackedReport {
   const { partition, term, bytes, service, voters, lead } = report;
   const head = [partition, term, bytes, services.indexOf(service)];

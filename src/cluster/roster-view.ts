@@ -198,11 +198,13 @@ export class RosterView implements ClusterView {
   }
 
   async removeMember(removal: Removal): Promise<number> {
-    const { seats } = this.#parts;
+    const { seats, statuses, directory, reports } = this.#parts;
     const check = (): number => {
       const node = checkRemoval(seats.roster, this.nodes(), removal);
-      if (this.#parts.directory.forwards && !isLeaving(seats.roster, node))
-        checkMovable(this.places(), node);
+      if (!directory.forwards || isLeaving(seats.roster, node)) return node;
+      const spareBytes = new Map(statuses.current.map((it) => [it.facts.node, it.spareBytes ?? 0]));
+      spareBytes.set(seats.facts.node, reports.spareBytes);
+      checkMovable(seats.roster, { places: this.places(), spareBytes }, { ...removal, node });
       return node;
     };
     let node = 0;

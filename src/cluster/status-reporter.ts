@@ -8,7 +8,7 @@ import type { Status } from "./messages.ts";
 import type { OwnMembership } from "./own-membership.ts";
 import type { OwnReports } from "./own-reports.ts";
 import type { Peers } from "./peers.ts";
-import { type ReplicaReport, packReport } from "./replica-report.ts";
+import { type ReplicaReport, caughtUpOf, packReport } from "./replica-report.ts";
 import type { RosterView } from "./roster-view.ts";
 import type { Seats } from "./seats.ts";
 import { type Statuses, lagOf } from "./statuses.ts";
@@ -133,6 +133,7 @@ export class StatusReporter {
 }
 
 function stageOf({ partition, service, term, voters, lead }: ReplicaReport): unknown[] {
-  const caughtUp = [...(lead?.learners ?? [])].filter(([, percent]) => percent === 100);
-  return lead === undefined ? [partition, service] : [partition, service, term, voters, caughtUp];
+  return lead === undefined
+    ? [partition, service]
+    : [partition, service, term, voters, caughtUpOf(lead)];
 }

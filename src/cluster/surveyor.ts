@@ -8,6 +8,7 @@ import type { Directory } from "./directory.ts";
 import type { MemberChanges } from "./member-changes.ts";
 import type { OwnReports } from "./own-reports.ts";
 import type { NodeHealth, PartitionHealth, Survey } from "./planner.ts";
+import { caughtUpOf } from "./replica-report.ts";
 import { stayingMembers } from "./roster.ts";
 import type { Seats } from "./seats.ts";
 import type { Statuses } from "./statuses.ts";
@@ -93,11 +94,10 @@ export class Surveyor {
     const node = directory.leaderOf(partition) ?? 0;
     const report =
       node === seats.facts.node ? reports.of(partition) : statuses.report(node, partition);
-    const learners = [...(report?.lead?.learners ?? [])];
     return {
       leader: report?.lead === undefined ? 0 : seats.replicaOf(node, partition),
       voters: directory.votersOf(partition),
-      caughtUp: learners.filter(([, percent]) => percent === 100).map(([replica]) => replica),
+      caughtUp: caughtUpOf(report?.lead),
       bytes: report?.bytes ?? 0,
       isDrained: this.#isDrained(partition),
     };

@@ -137,6 +137,24 @@ suite("cluster: the next change of a configuration", () => {
       ["a leaving leader of two voters waits to hand over", "voter:leaving voter", 1, "none"],
       ["the successor demotes the former sole voter", "voter voter:leaving", 1, "learner 2"],
       [
+        "a draining voter stays while its successor replaces a lost one",
+        "voter voter:lost voter:leaving learner",
+        3,
+        "remove 2, voter 4",
+      ],
+      [
+        "a draining leader hands over before its successor is promoted",
+        "voter:leaving voter voter learner",
+        3,
+        "none",
+      ],
+      [
+        "a sole voter does not pass its vote to a draining successor",
+        "voter:leaving learner:leaving",
+        1,
+        "none",
+      ],
+      [
         "no change leaves the voters without a running majority",
         "voter voter:dead voter:dead voter:leaving voter:leaving",
         3,

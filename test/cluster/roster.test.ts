@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
+import type { PartitionPlace } from "../../src/cluster/cluster-view.ts";
 import { dialTargets } from "../../src/cluster/dial-targets.ts";
-import { checkRemoval } from "../../src/cluster/removal-check.ts";
+import { checkMovable, checkRemoval } from "../../src/cluster/removal-check.ts";
 import { type Claim, type NodeFacts, type Roster, noAddress } from "../../src/cluster/roster.ts";
 import { nextRoster, votersDue } from "../../src/cluster/roster.ts";
 
@@ -75,6 +76,18 @@ suite("cluster: the next roster", () => {
         rosterOf(2),
         [claim(9, { maxLevel: 1 })],
         "unchanged",
+      ],
+      [
+        "a spread cluster gives all partitions only to the nodes that the factor needs",
+        rosterOf(2, { placement: "spread" }),
+        [claim(8), claim(9)],
+        `${two} 8@h8:3,3 9@h9:0,0`,
+      ],
+      [
+        "a cluster that is full again gives them to every node",
+        rosterOf(2, { placement: "full", factor: 1 }),
+        [claim(9)],
+        `${two} 9@h9:3,3`,
       ],
       ["a full cluster adds nobody", rosterOf(limits.membersMaxCount), [claim(99)], "unchanged"],
       [
@@ -166,6 +179,14 @@ suite("cluster: the next roster", () => {
     assert.deepEqual([next?.members.at(-1)?.node, next?.leaving], [99, [2]]);
   });
 
+  test("a replica that is lost or goes with its member neither drains nor leads", () => {
+    const draining = [0, 1].map((partition) => ({ partition, replica: 2 }));
+    const roster = rosterOf(3, { placement: "spread", draining, leaders: [1, 3], leaving: [3] });
+    const claims = [{ ...claim(2), lost: draining.slice(1) }];
+    const next = nextRoster(roster, claims, { released: [3], hasVoters: true });
+    assert.deepEqual([next?.draining, next?.leaders], [draining.slice(0, 1), [1, 0]]);
+  });
+
   test("leaving members do not count towards the voters that are due", () => {
     const rosters = [rosterOf(3), rosterOf(3, { leaving: [1] }), rosterOf(4, { factor: 5 })];
     assert.deepEqual(rosters.map(votersDue), [3, 1, 3]);
@@ -211,6 +232,39 @@ suite("cluster: the check of a removal", () => {
     const roster = { ...rest, members: [{ ...factsOf(9, successor), replicas: [4] }, ...members] };
     assert.equal(check(roster, "n2"), 2);
   });
+});
+
+/** Removes node 1 of four. Nodes 1 to 3 hold two partitions of 100 bytes. */
+function move(spare: number, { down = [0], force = false, members = 4 } = {}): void {
+  const replicas = [1, 2, 3].map((node) => {
+    const held = { position: 1, bytes: 100, move: undefined, percent: undefined };
+    return { ...held, node, name: `n${node}`, role: "voter", isUp: !down.includes(node) } as const;
+  });
+  const places = [0, 1].map((partition): PartitionPlace => ({
+    partition,
+    replicas,
+    term: 1,
+    wanted: 3,
+    totals: undefined,
+  }));
+  const spareBytes = new Map([1, 2, 3, 4].map((node) => [node, node === 4 ? spare : 1_000]));
+  const roster = rosterOf(members, { placement: "spread" });
+  checkMovable(roster, { places, spareBytes }, { node: 1, force });
+}
+
+suite("cluster: the check of a removal in a spread cluster", () => {
+  test("accepts it when the other nodes can take all replicas, or need not", () => {
+    assert.doesNotThrow(() => move(200, { down: [1] }));
+    assert.doesNotThrow(() => move(0, { members: 3 }));
+  });
+
+  test("accepts it without enough memory or disk only by force", () => {
+    assert.throws(() => move(199), { code: "BADCHANGE", message: /for partition 1 .*--force/ });
+    assert.doesNotThrow(() => move(0, { force: true }));
+  });
+
+  test("refuses it while a partition has no majority, even by force", () =>
+    assert.throws(() => move(200, { down: [1, 3], force: true }), /first start n1 or n3$/));
 });
 
 const hostsOf = (facts: NodeFacts, statuses: Parameters<typeof dialTargets>[1]) =>

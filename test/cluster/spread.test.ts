@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { HostOptions, MemberHost } from "../../simulator/members/member-host.ts";
 import { must } from "../../src/base/assert.ts";
-import type { PartitionPlace } from "../../src/cluster/cluster-view.ts";
+import type { PartitionPlace, Placement } from "../../src/cluster/cluster-view.ts";
 import { partitionDirectory } from "../../src/node/disk-replicas.ts";
 import { unhealthy } from "../../src/node/readiness.ts";
 import { partitionOfSlot, slotOfAscii } from "../../src/placement/slots.ts";
@@ -12,7 +12,7 @@ import { World, why, wipe } from "./member-hosts.ts";
 const partitions = 4;
 const never = 3_600_000;
 /** By partition. */
-const keys = Array.from({ length: partitions }, (_, partition) => {
+const keys = [0, 1, 2, 3].map((partition) => {
   const candidates = Array.from({ length: 64 }, (_, at) => `key${at}`);
   return must(
     candidates.find((key) => partitionOfSlot(slotOfAscii(key), partitions) === partition),
@@ -100,6 +100,7 @@ function storedOn({ files, dataDirectory }: MemberHost): number[] {
 }
 
 const heldBy = ({ node }: MemberHost): number[] => must(node).replicas.map(({ id }) => id);
+const lacking = (host: MemberHost) => [...keys.keys()].filter((at) => !heldBy(host).includes(at));
 
 suite("cluster: a member without replicas", () => {
   const options = { replicationFactor: 1, cluster: { rebalanceAfterMs: never } };
@@ -138,6 +139,37 @@ suite("cluster: a member without replicas", () => {
     a.start();
     await world.until(() => world.running.length === 3 && b.isReady && a.isReady);
     await world.expect("first");
+  });
+});
+
+suite("cluster: the choice of the placement", () => {
+  test("a lone node stores it, and later options may not contradict it", async () => {
+    const world = new SpreadWorld({ placement: undefined });
+    const host = world.host(0);
+    const restart = async (placement?: Placement): Promise<string | undefined> => {
+      host.end("powerLoss");
+      world.add(0, { placement });
+      await world.until(() => host.isReady || host.refusal !== undefined);
+      return host.refusal ?? host.node?.cluster.placement;
+    };
+    assert.deepEqual([await restart(), await restart("full")], ["full", "full"]);
+    assert.match(must(await restart("spread")), /placement is full.*truba set placement spread/);
+    await restart();
+    await must(host.node).cluster.setPlacement("spread");
+    assert.deepEqual([await restart(), await restart("full")], ["spread", "spread"]);
+  });
+
+  test("a node that names another placement than its cluster's does not join", async () => {
+    const world = await clusterOf(1, { placement: undefined });
+    const other = world.add(1, { placement: "spread" });
+    await world.until(() => other.refusal !== undefined);
+    assert.match(must(other.refusal), /placement is full/);
+  });
+
+  test("spread needs feature level 2", async () => {
+    const world = await clusterOf(2, { placement: undefined, maxLevel: 1 });
+    const asked = must(world.host(1).node).cluster.setPlacement("spread");
+    await assert.rejects(world.result(asked), { code: "NOTSUPPORTED", message: /upgrade finish/ });
   });
 });
 
@@ -257,6 +289,22 @@ suite("cluster: spread placement", () => {
       await world.expect("second");
     });
 
+  test("several leaders keep one log time, whatever their clocks show", async () => {
+    const world = await clusterOf(4);
+    await world.until(() => world.ledCounts.join() === "1,1,1,1");
+    world.host(1).clock?.jumpWall(3_600_000);
+    world.host(2).clock?.jumpWall(-3_600_000);
+    world.host(3).clock?.jumpWall(900);
+    await world.pass(1_500);
+    await world.write(world.host(0), "second");
+    const times = world.running.flatMap(({ node }) => [
+      must(node).requests.logTimeMs,
+      ...must(node).replicas.map(({ timestamp }) => timestamp),
+    ]);
+    assert.ok(Math.max(...times) - Math.min(...times) < 250, times.join());
+    assert.ok(Math.abs(must(times[0]) - world.time.wallMs()) < 5_000);
+  });
+
   test("a lower factor frees replicas", async () => {
     const world = await clusterOf(4);
     await world.settle(3);
@@ -269,8 +317,6 @@ suite("cluster: spread placement", () => {
     const world = await clusterOf(4, { cluster: { rebuildAfterMs: never } });
     await world.settle(3);
     const [asker, dead] = [world.host(1), world.host(2)];
-    const lacking = (host: MemberHost) =>
-      [...keys.keys()].filter((at) => !heldBy(host).includes(at));
     const counted = (written?: number[]): Promise<number> =>
       world.result(
         must(asker.node).cluster.replicated({ count: 3, timeoutMs: 200, partitions: written }),

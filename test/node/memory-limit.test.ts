@@ -171,4 +171,36 @@ suite("a cluster with a small member", () => {
     await world.pass(2_000);
     await a.set("more", "x");
   });
+
+  test("when spread, refuses new data only in the partitions of that member", async () => {
+    const world = new Machines();
+    const cluster = { rebalanceAfterMs: 0 };
+    const options = { walSegmentBytes: 1_048_576, replicationFactor: 1, cluster };
+    const a = await world.machine("a").start({ ...options, placement: "spread" });
+    const limit = { ...memory, maxBytes: 4 * mib };
+    const small = await world.join("b", { ...options, name: "small", memory: limit });
+    await world.within(5_000, () => world.all.every(({ node }) => node.replicas.length === 1));
+    const [own, other] = small.partition(0).isAbsent ? ["{a}", "{b}"] : ["{b}", "{a}"];
+    const large = "x".repeat(50_000);
+    await fill((round) => a.set(`${own}${round}`, large));
+    await world.pass(1_000);
+    await assert.rejects(small.set(`${own}more`, "x"), /memory of small is full/);
+    // Twice the small node's limit, and through that node.
+    for (let round = 0; round < 160; round++) await small.set(`${other}${round}`, large);
+    assert.ok(a.node.memory.refuses, "documents are on all nodes");
+  });
+
+  test("when spread, gives it no replica that it cannot hold", async () => {
+    const world = new Machines();
+    const cluster = { rebalanceAfterMs: 0 };
+    const options = { walSegmentBytes: 1_048_576, replicationFactor: 1, cluster };
+    const a = await world.machine("a").start({ ...options, placement: "spread" });
+    for (let round = 0; round < 40; round++)
+      for (const tag of ["{a}", "{b}"]) await a.set(`${tag}${round}`, "x".repeat(50_000));
+    const small = await world.join("b", { ...options, memory: { ...memory, maxBytes: 4 * mib } });
+    await world.pass(2_000);
+    assert.equal(small.node.replicas.length, 0);
+    const large = await world.join("c", { ...options, memory });
+    await world.within(5_000, () => large.node.replicas.length === 1);
+  });
 });
