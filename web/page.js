@@ -22,6 +22,8 @@ import { bytesText } from "./documents/words.js";
  * @property {boolean} ready
  * @property {string} [warning]
  * @property {string} [upgrade]
+ * @property {string} [advice]
+ * @property {boolean} [incomplete]
  * @property {{ name: string, connection: string }} [database]
  * @property {number} startedAtMs
  * @property {number} timeMs
@@ -315,7 +317,9 @@ function show(status) {
     status.ready ? "serving" : status.condition === "serving" ? "waiting" : status.condition,
     status.ready,
   );
-  const warning = [status.warning, status.upgrade].filter(Boolean).join("; ");
+  const incomplete = status.incomplete === true && "the counts and lists below are incomplete";
+  const notes = [status.warning, incomplete, status.upgrade, status.advice];
+  const warning = notes.filter(Boolean).join("; ");
   element("warning").hidden = warning === "";
   element("warning").textContent = warning;
   showFacts(status);

@@ -323,6 +323,8 @@ export const limits = {
   eventWindowCount: 32,
   /** Queues listed singly in metrics and on the page; the others count only in the sums. */
   queuesShownMaxCount: 200,
+  /** How long status waits for partitions on other nodes, before it reports without them. */
+  statusWaitMaxMs: 1_000,
 
   // Pipeline
   /** A batch is sealed when it holds this much. */

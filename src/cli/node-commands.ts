@@ -1,7 +1,7 @@
 /** `truba where` and `truba set`: one command each for a running node. */
 import { shown } from "../base/shown-value.ts";
 import { responseIn } from "../client/resp-responses.ts";
-import type { KeyPlace } from "../protocol/heartbeat.ts";
+import type { Heartbeat, KeyPlace } from "../protocol/heartbeat.ts";
 import { RespError, type RespReply } from "../protocol/resp-reply.ts";
 import { factorWarning } from "../server/voter-warnings.ts";
 import { badUsage, CommandFailure } from "./command-failure.ts";
@@ -52,7 +52,13 @@ export async function runSet(setting: string, value: string, options: NodeFlags)
     const text = `${shown(setting)} cannot be changed while a node runs; only ${changeable.join(" and ")} can`;
     throw badUsage(text);
   }
-  const commands = [["PING"], ["CONFIG", "SET", setting, value], ["TRUBA.NODES"]];
+  const commands = [
+    ["PING"],
+    ["CONFIG", "SET", setting, value],
+    ["HELLO", "3"],
+    ["HEARTBEAT"],
+    ["TRUBA.NODES"],
+  ];
   const replies = await askNode(options, commands);
   // Version 0.3.0 does not know the last one.
   const refusal = replies.slice(0, -1).find((reply) => reply instanceof RespError);
@@ -63,8 +69,12 @@ export async function runSet(setting: string, value: string, options: NodeFlags)
     );
   if (refusal !== undefined) throw failureOf(refusal, options);
   process.stdout.write(`${setting} is ${value} now\n`);
-  if (setting !== "replication-factor") return;
-  const members = replies.at(-1);
-  const warning = factorWarning(Number(value), Array.isArray(members) ? members.length : 1);
+  const [heartbeat = null, members] = replies.slice(-2);
+  const { replicationFactor, placement } = responseIn(heartbeat) as Heartbeat;
+  const membersCount = Array.isArray(members) ? members.length : 1;
+  // The heartbeat of a node without the first partition may not show the change yet.
+  const factor = setting === "placement" ? replicationFactor : Number(value);
+  const isSpread = setting === "placement" ? value === "spread" : placement !== undefined;
+  const warning = factorWarning(factor, membersCount, isSpread ? "spread" : "full");
   if (warning !== undefined) process.stderr.write(`truba: warning: ${warning}\n`);
 }

@@ -2,15 +2,20 @@
 import { firstLevel } from "../base/feature-level.ts";
 import { shown } from "../base/shown-value.ts";
 import { sizeText } from "../base/size.ts";
+import { responseIn } from "../client/resp-responses.ts";
+import type { PlacementStatus } from "../protocol/cluster-status.ts";
 import type { ClusterMemberStatus } from "../protocol/heartbeat.ts";
 import { RespError, type RespReply } from "../protocol/resp-reply.ts";
+import { backlogLines } from "../server/backlog-lines.ts";
+import type { ClusterStatus } from "../server/cluster-status.ts";
 import { downVotersWarning } from "../server/voter-warnings.ts";
 import { CommandFailure } from "./command-failure.ts";
-import { jsonLine, numberColumns, pairsText, tableText } from "./output.ts";
+import { cellText, jsonLine, numberColumns, pairsText, tableText } from "./output.ts";
 import { refusalHint } from "./reach.ts";
 import type { NodeFlags } from "./reach-flags.ts";
 import { textOf } from "./repl/reply-fields.ts";
 import { askNode } from "./resp-connection.ts";
+import { movePairs, placementText, shareCells, shareColumns } from "./status-placement.ts";
 
 /** The output of `--json`. */
 interface NodeReport {
@@ -18,7 +23,10 @@ interface NodeReport {
   readonly info: Readonly<Record<string, string | number>>;
   readonly heartbeat: Readonly<Record<string, unknown>>;
   readonly nodes: readonly ClusterMemberStatus[];
+  /** Those with a replica on this node. */
   readonly partitions: readonly PartitionStatus[];
+  /** Only if the cluster has ever been spread, or there is advice. */
+  readonly cluster: ClusterStatus | undefined;
 }
 
 interface PartitionStatus {
@@ -37,10 +45,12 @@ export async function runStatus(options: NodeFlags): Promise<void> {
 
 async function readStatus(options: NodeFlags): Promise<NodeReport> {
   const given = options.address;
-  const commands = [["INFO"], ["HEARTBEAT"], ["TRUBA.DIGEST"], ["TRUBA.NODES"], ["TRUBA.MEMBERS"]];
+  const asked = [["INFO"], ["HEARTBEAT"], ["TRUBA.DIGEST"]];
+  // Version 0.3.0 knows none of the TRUBA commands among these, and 0.4.0 only the first.
+  const later = [["TRUBA.NODES"], ["TRUBA.MEMBERS"], ["HELLO", "3"], ["TRUBA.STATUS"]];
+  const commands = [...asked, ...later];
   const replies = await askNode(options, commands);
-  // Version 0.3.0 does not know the last two, and 0.4.0 the last one.
-  for (const [at, reply] of replies.slice(0, -2).entries()) {
+  for (const [at, reply] of replies.slice(0, -later.length).entries()) {
     if (!(reply instanceof RespError)) continue;
     const answer = shown(`${reply.code} ${reply.text}`);
     const hint = refusalHint(reply.code);
@@ -49,13 +59,16 @@ async function readStatus(options: NodeFlags): Promise<NodeReport> {
     throw new CommandFailure(`${given} answers ${command} with ${answer}: it is no node`);
   }
   const [info = null, heartbeat = null, digests = null, ...lists] = replies.slice(-commands.length);
-  const nodes = lists.findLast(Array.isArray);
+  const nodes = lists.slice(0, 2).findLast(Array.isArray);
+  const last = lists.at(-1);
+  const cluster = last instanceof Map ? (responseIn(last) as ClusterStatus) : undefined;
   const status = {
     address: given,
     info: infoOf(info),
     heartbeat: recordOf(heartbeat),
     nodes: Array.isArray(nodes) ? (nodes.map(recordOf) as unknown as ClusterMemberStatus[]) : [],
     partitions: partitionsOf(digests),
+    cluster: (cluster?.placement ?? cluster?.advice) === undefined ? undefined : cluster,
   };
   if (status.info["truba_version"] === undefined)
     throw new CommandFailure(`${given} is a server of another kind, no node of Truba`);
@@ -106,10 +119,16 @@ function partitionsOf(reply: RespReply): PartitionStatus[] {
   });
 }
 
-function statusText({ address, info, heartbeat, nodes, partitions }: NodeReport): string {
+function statusText(report: NodeReport): string {
+  const { address, info, heartbeat, nodes, partitions, cluster } = report;
+  const placement = cluster?.placement;
   const number = (name: string): number => Number(info[name] ?? 0);
   const bytes = (name: string): string => sizeText(number(name));
-  const operations = partitions.reduce((sum, partition) => sum + partition.number, 0);
+  const ownOperations = partitions.reduce((sum, partition) => sum + partition.number, 0);
+  const { records = number("truba_records"), operations = ownOperations } = cluster?.totals ?? {};
+  const total = (count: number): string =>
+    `${cellText(count)}${cluster?.incomplete === true ? " (incomplete)" : ""}`;
+  const replicasCount = Number(info["truba_replicas"] ?? partitions.length);
   const log: [string, string][] =
     "truba_database" in info
       ? [["Log", `${info["truba_database"]}, ${info["truba_database_connection"]}`]]
@@ -130,12 +149,10 @@ function statusText({ address, info, heartbeat, nodes, partitions }: NodeReport)
     ["Feature level", info["truba_feature_level"] ?? firstLevel],
     ["Condition", conditionText(String(info["truba_condition"]), heartbeat["ready"] !== false)],
     ["Uptime", durationText(number("uptime_in_seconds"))],
-    [
-      "Role",
-      roleText(Number(info["truba_partitions_led"] ?? partitions.length), partitions.length),
-    ],
-    ["Records", number("truba_records")],
-    ["Operations", operations],
+    ["Role", roleText(Number(info["truba_partitions_led"] ?? replicasCount), replicasCount)],
+    ...(placement ? [["Placement", placementText(placement)] as [string, string]] : []),
+    ["Records", total(records)],
+    ["Operations", total(operations)],
     ["Connections", `${number("connected_clients")} of at most ${number("maxclients")}`],
     ...log,
     ["Checkpoints", `${bytes("truba_checkpoint_bytes")} on disk`],
@@ -144,14 +161,23 @@ function statusText({ address, info, heartbeat, nodes, partitions }: NodeReport)
       `${bytes("used_memory_rss")} of the process, ${bytes("truba_state_memory_bytes")} of it state`,
     ],
     ...limitPairs(info),
-    ...deliveryPairs(info),
+    ...deliveryPairs(cluster ? withClusterBacklog(info, cluster) : info),
+    ...noticePairs(report),
   ];
-  const { warning = downVotersWarning(nodes) } = heartbeat;
-  if (typeof warning === "string") pairs.push(["Warning", warning]);
-  if (info["truba_upgrade"] !== undefined) pairs.push(["Upgrade", info["truba_upgrade"]]);
+  return pairsText(pairs) + (nodes.length > 1 ? `\n${nodesText(nodes, placement)}` : "");
+}
+
+function noticePairs({ info, heartbeat, nodes, cluster }: NodeReport): [string, string][] {
+  const { placement, advice } = cluster ?? {};
+  const { warning = placement ? undefined : downVotersWarning(nodes) } = heartbeat;
+  const warnings = new Set([warning, ...(placement?.warnings ?? [])]);
+  const pairs: [string, string][] = [];
+  for (const text of warnings) if (typeof text === "string") pairs.push(["Warning", text]);
+  if (info["truba_upgrade"] !== undefined) pairs.push(["Upgrade", `${info["truba_upgrade"]}`]);
+  if (advice !== undefined) pairs.push(["Advice", advice]);
   for (const { name, removal } of nodes)
     if (removal !== undefined) pairs.push(["Leaving", `${name}: ${removal}`]);
-  return pairsText(pairs) + (nodes.length > 1 ? `\n${nodesText(nodes)}` : "");
+  return [...pairs, ...(placement ? movePairs(placement) : [])];
 }
 
 function limitPairs(info: NodeReport["info"]): [string, string][] {
@@ -160,6 +186,12 @@ function limitPairs(info: NodeReport["info"]): [string, string][] {
   const percent = Math.floor(100 * Number(info["truba_memory_fill_ratio"]));
   const refusal = Number(info["truba_memory_full"]) === 1 ? "; new data is refused" : "";
   return [["Max memory", `${sizeText(limitBytes)}, ${percent} % full${refusal}`]];
+}
+
+/** INFO reports the backlog of the node's own replicas only. */
+function withClusterBacklog(info: NodeReport["info"], cluster: ClusterStatus): NodeReport["info"] {
+  const handlers = Object.entries(info).filter(([name]) => /^truba_(handler|down)/.test(name));
+  return Object.fromEntries([...backlogLines(cluster), ...handlers]);
 }
 
 function deliveryPairs(info: NodeReport["info"]): [string, string][] {
@@ -182,14 +214,23 @@ function deliveryPairs(info: NodeReport["info"]): [string, string][] {
 }
 
 function roleText(led: number, all: number): string {
+  if (all === 0) return "it has no replica, and forwards all requests";
   if (led === 0) return `follower of ${all} partitions`;
   return `leader of ${led} partitions${led === all ? "" : `, follower of ${all - led}`}`;
 }
 
-function nodesText(nodes: readonly ClusterMemberStatus[]): string {
+function nodesText(nodes: readonly ClusterMemberStatus[], placement?: PlacementStatus): string {
   return tableText(
-    ["node", "address", "role", "votes", ...numberColumns("term", "lag"), "version"],
-    nodes.map(({ name, address, up, role, votes, term, lag, version = "", removal }) => [
+    [
+      "node",
+      "address",
+      "role",
+      "votes",
+      ...numberColumns("term", "lag"),
+      "version",
+      ...(placement ? shareColumns : []),
+    ],
+    nodes.map(({ id, name, address, up, role, votes, term, lag, version = "", removal }) => [
       name,
       address || "-",
       `${up ? role : "down"}${removal === undefined ? "" : ", leaving"}`,
@@ -197,6 +238,7 @@ function nodesText(nodes: readonly ClusterMemberStatus[]): string {
       String(term),
       String(lag),
       version || "-",
+      ...(placement ? shareCells(placement, id) : []),
     ]),
   );
 }

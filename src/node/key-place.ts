@@ -1,4 +1,6 @@
 /** The nodes of a key, for `where` on every surface. */
+import { must } from "../base/assert.ts";
+import { TrubaError } from "../base/errors.ts";
 import { addressText } from "../client/addresses.ts";
 import type { ClusterView, KnownNode } from "../cluster/cluster-view.ts";
 import { isWildcard } from "../cluster/join.ts";
@@ -24,8 +26,29 @@ export function listedNode(known: KnownNode, own?: Address): ListedNode {
   };
 }
 
+/** Throws TrubaError NOQUORUM if no replica of the slot's partition is up. */
 export function placeOfSlot(node: PlacingNode, slot: number, own?: Address): KeyPlace {
+  const { cluster } = node;
   const partition = partitionOfSlot(slot, node.partitions.length);
-  const nodes = node.cluster.holders(partition).map((known) => listedNode(known, own));
-  return { slot, partition, nodes };
+  const holders =
+    cluster.placement === "spread" ? replicaNodes(cluster, partition) : cluster.holders(partition);
+  return { slot, partition, nodes: holders.map((known) => listedNode(known, own)) };
+}
+
+/** The running nodes that have the partition's data, each with its role in that partition. */
+function replicaNodes(cluster: ClusterView, partition: number): KnownNode[] {
+  const { replicas } = must(cluster.places()[partition]);
+  const complete = replicas.filter(({ move }) => move !== "arriving");
+  const members = cluster.nodes();
+  const nodes = complete.flatMap(({ node, isUp, role }): KnownNode[] => {
+    const known = members.find((member) => member.node === node);
+    if (known === undefined || !isUp) return [];
+    return [{ ...known, role: role === "leader" ? role : "follower" }];
+  });
+  if (nodes.length > 0) return nodes;
+  const names = complete.map(({ name }) => name).join(", ");
+  throw new TrubaError(
+    "NOQUORUM",
+    `partition ${partition} has no reachable replica (down: ${names})`,
+  );
 }

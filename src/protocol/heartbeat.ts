@@ -53,7 +53,10 @@ export interface KeyPlace {
   /** 0 to 16,383, as in Redis Cluster. */
   readonly slot: number;
   readonly partition: number;
-  /** The partition's leader first; as many as `Created (n replicas)` counts. */
+  /**
+   * The partition's leader first. As many as `Created (n replicas)` counts, or in a spread cluster
+   * all its replicas that are up.
+   */
   readonly nodes: readonly ListedNode[];
 }
 

@@ -1,11 +1,13 @@
 /** A node's answers about its cluster: from memory, without a majority. */
+import type { ClusterView, KnownNode } from "../cluster/cluster-view.ts";
 import { listedNode } from "../node/key-place.ts";
 import { unready } from "../node/readiness.ts";
 import { type Heartbeat, sizeWarning } from "../protocol/heartbeat.ts";
 import { databaseWarning } from "./database-state.ts";
 import { isStaying } from "./members.ts";
+import { partitionWarnings, votersUp } from "./placement-status.ts";
 import type { ServerContext } from "./server-context.ts";
-import { votersWarning } from "./voter-warnings.ts";
+import { factorWarning, votersWarning } from "./voter-warnings.ts";
 
 export function heartbeatOf({ node, advertised }: ServerContext, own = advertised): Heartbeat {
   const { replicationFactor } = node.cluster;
@@ -15,7 +17,7 @@ export function heartbeatOf({ node, advertised }: ServerContext, own = advertise
     databaseWarning(node.cluster) ??
     node.memory.warning ??
     sizeWarning(up.length, replicationFactor) ??
-    votersWarning(members, replicationFactor);
+    replicasWarning(node.cluster, members);
   return {
     cluster: node.identity.clusterName,
     nodes: up.filter(isStaying).map((known) => listedNode(known, own)),
@@ -27,4 +29,14 @@ export function heartbeatOf({ node, advertised }: ServerContext, own = advertise
     level: node.requests.level,
     ...(node.cluster.placement === "spread" ? { placement: node.cluster.placementVersion } : {}),
   };
+}
+
+function replicasWarning(cluster: ClusterView, members: readonly KnownNode[]): string | undefined {
+  const { replicationFactor: factor, placement } = cluster;
+  if (placement === "full" || members.length <= (factor | 1)) return votersWarning(members, factor);
+  // Clients are not warned of an election, nor while as many voters are up as the factor asks for.
+  const places = members.every(({ isUp }) => isUp) ? [] : cluster.places();
+  const weak = places.filter((place) => votersUp(place) < factor);
+  const stayingCount = members.filter(isStaying).length;
+  return partitionWarnings(cluster, weak)[0] ?? factorWarning(factor, stayingCount, placement);
 }

@@ -1,31 +1,31 @@
-/** Sessions of each kind over all partitions, for status, INFO and metrics. Answered locally. */
+/** Sessions of each kind over several partitions, for status, INFO and metrics. */
 import type { Node } from "../node/node.ts";
+import { kindsIn } from "../node/routing/status-queries.ts";
+import type { KindStatus } from "../protocol/cluster-status.ts";
 
-export interface KindStatus {
-  readonly kind: string;
-  readonly closed: boolean;
-  readonly active: number;
-  readonly stored: number;
-  readonly dead: number;
-  /** Stored sessions whose time has come, and that nobody has taken. */
-  readonly due: number;
-  /** How long the oldest of those has waited. */
-  readonly overdueMs: number;
+/** Of the replicas on this node. */
+export function kindStatuses({ replicas, requests }: Node): readonly KindStatus[] {
+  const nowMs = requests.logTimeMs;
+  return summedKinds(replicas.flatMap((replica) => kindsIn(replica, nowMs)));
 }
 
-export function kindStatuses({ partitions, requests }: Node): readonly KindStatus[] {
-  const nowMs = requests.logTimeMs;
-  const kinds = partitions[0]?.stack.sessions.read("session.kinds", {}).kinds ?? [];
-  // A name that has moved to another number stands for both.
-  return [...new Set(kinds.map(({ kind }) => kind))].map((kind) => {
-    const closed = kinds.every((each) => each.kind !== kind || each.closed);
-    const sums = { active: 0, stored: 0, dead: 0, due: 0, overdueMs: 0 };
-    for (const { stack } of partitions) {
-      const totals = stack.sessions.totalsOf(kind);
-      for (const state of ["active", "stored", "dead"] as const) sums[state] += totals[state];
-      sums.due += stack.sessions.dueCount(kind, nowMs);
-      sums.overdueMs = Math.max(sums.overdueMs, nowMs - stack.sessions.nextStored([kind]));
-    }
-    return { kind, closed, ...sums };
-  });
+/** One item for each name. */
+export function summedKinds(parts: readonly KindStatus[]): readonly KindStatus[] {
+  const sums = new Map<string, KindStatus>();
+  for (const part of parts) {
+    const sum = sums.get(part.kind);
+    sums.set(part.kind, sum === undefined ? part : added(sum, part));
+  }
+  return [...sums.values()];
+}
+
+function added(sum: KindStatus, part: KindStatus): KindStatus {
+  return {
+    ...sum,
+    active: sum.active + part.active,
+    stored: sum.stored + part.stored,
+    dead: sum.dead + part.dead,
+    due: sum.due + part.due,
+    overdueMs: Math.max(sum.overdueMs, part.overdueMs),
+  };
 }

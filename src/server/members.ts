@@ -36,6 +36,6 @@ export async function beginRemoval(
 export function warnOfFactor({ node: { cluster }, logger }: ServerContext): void {
   const membersCount =
     cluster.database === undefined ? cluster.nodes().filter(isStaying).length : 0;
-  const warning = factorWarning(cluster.replicationFactor, membersCount);
+  const warning = factorWarning(cluster.replicationFactor, membersCount, cluster.placement);
   if (warning !== undefined) logger.warn({}, warning);
 }

@@ -1,5 +1,5 @@
 /** Warnings about a cluster that tolerates fewer failures than its size suggests. Pure. */
-import type { KnownNode } from "../cluster/cluster-view.ts";
+import type { KnownNode, Placement } from "../cluster/cluster-view.ts";
 import type { ClusterMemberStatus } from "../protocol/heartbeat.ts";
 
 type Member = Pick<KnownNode, "name" | "isUp" | "votes" | "removal">;
@@ -16,16 +16,22 @@ export function votersWarning(members: readonly Member[], factor: number): strin
   const [sole, second] = voters;
   const stayingCount = members.filter(({ removal }) => removal === undefined).length;
   if (sole === undefined || second !== undefined || stayingCount < 2) return undefined;
-  if (factor === 1) return factorWarning(factor, stayingCount);
+  if (factor === 1) return factorWarning(factor, stayingCount, "full");
   if (stayingCount === 2)
     return `of two nodes only ${sole.name} votes, and writes stop if it dies; add a third`;
   return `only ${sole.name} votes until the other members have caught up; do not stop it meanwhile`;
 }
 
 /** For a replication factor that leaves one voter among several members. */
-export function factorWarning(factor: number, membersCount: number): string | undefined {
+export function factorWarning(
+  factor: number,
+  membersCount: number,
+  placement: Placement,
+): string | undefined {
   if (factor > 1 || membersCount < 2) return undefined;
   const remedy = `${membersCount === 2 ? "add a third node, and " : ""}run "truba set replication-factor 3"`;
+  if (placement === "spread")
+    return `with replication factor 1 each partition has one replica: it stops when its node dies, and is lost with that node's disk; ${remedy}`;
   return `with replication factor 1 only one of ${membersCount} members votes: writes stop if it dies, and acknowledged writes can be lost with its disk; ${remedy}`;
 }
 

@@ -101,7 +101,7 @@ suite("warnings about voters", () => {
     world.kill("b");
     await world.pass(1_000);
     assert.equal(warningAt(world), "none");
-    const status = statusOf(world.context("a"), { address: "", connections: 0 });
+    const status = await statusOf(world.context("a"), { address: "", connections: 0 });
     assert.match(JSON.stringify(status), /"warning":"a voter is down \(b\)/);
   });
 

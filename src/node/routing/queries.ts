@@ -18,6 +18,7 @@ import {
 } from "../../protocol/requests.ts";
 import { isRead, isRequestOf } from "../request-operation.ts";
 import { recordQueries } from "./record-queries.ts";
+import { statusQueries } from "./status-queries.ts";
 import type { WaitingRead } from "./waiting-reads.ts";
 
 /** Reads until there is an answer, for as long as the caller of the query waits. */
@@ -29,6 +30,7 @@ const recordOverheadBytes = 16;
 
 export const queries = {
   ...recordQueries,
+  ...statusQueries,
 
   /** A read request, as far as this partition answers it. */
   request(partition: Partition, asked: AnyRequest): object {

@@ -1,17 +1,19 @@
 /**
- * CLUSTER: the nodes as Redis Cluster's clients see them. Every node holds and serves all slots, so
- * there is one shard and never a MOVED. Its master is the leader of the first partition.
+ * CLUSTER: the nodes as Redis Cluster's clients see them. Every node serves all slots, if need be
+ * by forwarding. So there is one shard and never a MOVED. Its master leads the first partition.
  */
 import { must } from "../../base/assert.ts";
 import type { Address } from "../../base/network.ts";
 import type { KnownNode } from "../../cluster/cluster-view.ts";
 import type { Identity } from "../../node/identity.ts";
-import { slotOf, slotsCount } from "../../placement/slots.ts";
+import { slotOf, slotRange, slotsCount } from "../../placement/slots.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import type { Call } from "../call.ts";
+import { appliedEntries } from "../cluster-status.ts";
 import type { PlainCommand } from "../command.ts";
 import { unready } from "../../node/readiness.ts";
 import { isStaying } from "../members.ts";
+import { isUnavailable, stateOf } from "../placement-status.ts";
 import { writeResponse } from "../resp/response-writer.ts";
 import type { RespClient } from "../resp/resp-client.ts";
 import type { ServerContext } from "../server-context.ts";
@@ -43,14 +45,13 @@ function slots(_call: Call, { context, local }: RespClient, reply: RespWriter): 
 }
 
 function shards(_call: Call, { context, local }: RespClient, reply: RespWriter): void {
-  const applied = context.node.partitions.reduce((sum, { position }) => sum + position, 0);
   const members = shardOf(context, local).map(({ id, host, port, known }, at) => ({
     id,
     port,
     ip: host,
     endpoint: host,
     role: at === 0 ? "master" : "replica",
-    "replication-offset": known.isSelf ? applied : applied - known.lag,
+    "replication-offset": appliedEntries(context.node, known),
     health: known.isUp ? "online" : "failed",
   }));
   writeResponse([{ slots: [0, lastSlot], nodes: members }], reply);
@@ -73,12 +74,13 @@ function info(_call: Call, { context, local }: RespClient, reply: RespWriter): v
   const shard = shardOf(context, local);
   const { term } = must(shard[0]).known;
   const isDown = unready(context.node)?.code === "NOQUORUM";
+  const failedCount = isDown ? slotsCount : failedSlotsCount(context);
   const lines = [
     `cluster_state:${isDown ? "fail" : "ok"}`,
     `cluster_slots_assigned:${slotsCount}`,
-    `cluster_slots_ok:${isDown ? 0 : slotsCount}`,
+    `cluster_slots_ok:${slotsCount - failedCount}`,
     "cluster_slots_pfail:0",
-    `cluster_slots_fail:${isDown ? slotsCount : 0}`,
+    `cluster_slots_fail:${failedCount}`,
     `cluster_known_nodes:${shard.length}`,
     "cluster_size:1",
     `cluster_current_epoch:${term}`,
@@ -86,6 +88,15 @@ function info(_call: Call, { context, local }: RespClient, reply: RespWriter): v
     "cluster_enabled:1",
   ];
   reply.verbatim("txt", `${lines.join("\r\n")}\r\n`);
+}
+
+/** The state stays `ok` meanwhile, since clients would give up the other slots too. */
+function failedSlotsCount({ node: { cluster } }: ServerContext): number {
+  const places = cluster.placement === "spread" ? cluster.places() : [];
+  return places
+    .filter((place) => isUnavailable(stateOf(place, cluster)))
+    .map(({ partition }) => slotRange(partition, places.length))
+    .reduce((sum, { first, last }) => sum + last - first + 1, 0);
 }
 
 /** The slot of a record key (a UUID is lower-cased first), or of any other key as in Redis. */

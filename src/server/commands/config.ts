@@ -49,10 +49,12 @@ async function setReplicationFactor(text: string, context: ServerContext): Promi
   return (reply) => reply.ok();
 }
 
-async function setPlacement(text: string, { node, logger }: ServerContext): Promise<WriteReply> {
+async function setPlacement(text: string, context: ServerContext): Promise<WriteReply> {
+  const { node, logger } = context;
   const placement = readPlacement(text);
   await node.cluster.setPlacement(placement);
   logger.info({ placement }, "changed");
+  warnOfFactor(context);
   return (reply) => reply.ok();
 }
 

@@ -1,8 +1,10 @@
 /** INFO: the sections that Redis tools read, plus our own. No value is made up. */
 import { upgradeNotice } from "../../node/upgrade.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
+import { type InfoLine, backlogLines } from "../backlog-lines.ts";
 import { type Call, textOf } from "../call.ts";
 import { type PlainCommand, redisVersion } from "../command.ts";
+import { appliedEntries, clusterTotals, mayLackReplicas } from "../cluster-status.ts";
 import { databaseInfo } from "../database-state.ts";
 import { kindStatuses } from "../kind-status.ts";
 import { escaped } from "../../base/shown-value.ts";
@@ -11,8 +13,6 @@ import type { RespClient } from "../resp/resp-client.ts";
 import { failingSchedulesCount, firstFailingSchedules } from "../schedule-status.ts";
 import type { ServerContext } from "../server-context.ts";
 import { clusterIdText } from "./cluster.ts";
-
-type InfoLine = readonly [name: string, value: string | number];
 
 function server({
   node,
@@ -69,7 +69,7 @@ function memory({ node, processFacts }: ServerContext): readonly InfoLine[] {
 
 function persistence({ node }: ServerContext): readonly InfoLine[] {
   let changed = 0;
-  for (const { state } of node.partitions) changed += state.changedRows;
+  for (const { state } of node.replicas) changed += state.changedRows;
   return [
     ["loading", 0],
     ["rdb_changes_since_last_save", changed],
@@ -100,7 +100,7 @@ function replication({ node }: ServerContext): readonly InfoLine[] {
   return [
     ["role", "master"],
     ["connected_slaves", node.cluster.nodes().filter(({ isUp, isSelf }) => isUp && !isSelf).length],
-    ["master_repl_offset", node.partitions.reduce((sum, { position }) => sum + position, 0)],
+    ["master_repl_offset", appliedEntries(node)],
   ];
 }
 
@@ -114,22 +114,16 @@ function cpu({ processFacts }: ServerContext): readonly InfoLine[] {
 }
 
 function keyspace({ node }: ServerContext): readonly InfoLine[] {
-  let keys = 0;
-  let expires = 0;
-  for (const { stack } of node.partitions) {
-    keys += stack.records.count;
-    expires += stack.records.expiringCount;
-  }
+  const { records: keys, expiringRecords: expires } = clusterTotals(node.cluster.places()).totals;
   return keys === 0 ? [] : [["db0", `keys=${keys},expires=${expires},avg_ttl=0`]];
 }
 
 function truba(context: ServerContext): readonly InfoLine[] {
   const { node, eventLoopDelay, heldBytes } = context;
-  const { identity, partitions, load } = node;
+  const { identity, partitions, replicas, load } = node;
   const log = node.wal.statistics;
-  const sums = { records: 0, requestIds: 0, idBytes: 0, memory: 0, live: 0, changed: 0, runs: 0 };
-  for (const { state, stack, checkpointer } of partitions) {
-    sums.records += stack.records.count;
+  const sums = { requestIds: 0, idBytes: 0, memory: 0, live: 0, changed: 0, runs: 0 };
+  for (const { state, stack, checkpointer } of replicas) {
     sums.requestIds += stack.once.count;
     sums.idBytes += stack.once.bytes;
     sums.memory += state.memoryBytes;
@@ -138,6 +132,12 @@ function truba(context: ServerContext): readonly InfoLine[] {
     sums.runs += checkpointer.runBytes;
   }
   const members = node.cluster.nodes();
+  const { totals, incomplete } = clusterTotals(node.cluster.places());
+  const placement: readonly InfoLine[] = [
+    ["truba_totals_incomplete", Number(incomplete)],
+    ["truba_placement", node.cluster.placement],
+    ["truba_replicas", replicas.length],
+  ];
   const upgrade = upgradeNotice(node);
   const { p99Ms, maxMs } = eventLoopDelay.take();
   return [
@@ -154,9 +154,10 @@ function truba(context: ServerContext): readonly InfoLine[] {
     ["truba_partitions", partitions.length],
     ["truba_replication_factor", node.cluster.replicationFactor],
     ["truba_role", members.find(({ isSelf }) => isSelf)?.role ?? "follower"],
-    ["truba_partitions_led", partitions.filter(({ ledTerm }) => ledTerm > 0).length],
+    ["truba_partitions_led", replicas.filter(({ ledTerm }) => ledTerm > 0).length],
     ["truba_voters", members.filter(({ votes }) => votes).length],
-    ["truba_records", sums.records],
+    ["truba_records", totals.records],
+    ...(mayLackReplicas(node) ? placement : []),
     ["truba_request_ids", sums.requestIds],
     ["truba_request_ids_bytes", sums.idBytes],
     ["truba_state_memory_bytes", sums.memory],
@@ -182,19 +183,14 @@ function truba(context: ServerContext): readonly InfoLine[] {
   ];
 }
 
-/** Due sessions, failing schedules and handlers. Names come last: they may hold commas. */
+/** The backlog of this node's replicas, and its handlers. Names come last: they may hold commas. */
 function delivery({ node, deliveries }: ServerContext): readonly InfoLine[] {
-  const kinds = kindStatuses(node).filter(({ due }) => due > 0);
   return [
-    ...kinds.map(({ kind, due, overdueMs }, i): InfoLine => [
-      `truba_due${i}`,
-      `sessions=${due},overdue_ms=${overdueMs},kind=${kind}`,
-    ]),
-    ["truba_schedules_failing", failingSchedulesCount(node)],
-    ...firstFailingSchedules(node).map(({ schedule, queue, kind, error }, i): InfoLine => [
-      `truba_failing_schedule${i}`,
-      `error=${error},schedule=${schedule} of ${queue === null ? `kind ${kind}` : `queue ${queue}`}`,
-    ]),
+    ...backlogLines({
+      kinds: kindStatuses(node),
+      failingSchedulesCount: failingSchedulesCount(node),
+      failingSchedules: firstFailingSchedules(node),
+    }),
     ...(deliveries?.status() ?? []).flatMap(handlerLines),
   ];
 }

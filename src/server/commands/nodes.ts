@@ -1,9 +1,11 @@
 /** Commands about the nodes of the cluster. None of them needs a majority. */
 import { TrubaError } from "../../base/errors.ts";
+import type { ClusterView } from "../../cluster/cluster-view.ts";
 import { errorOf } from "../../machines/outcome.ts";
 import { notInteger } from "../../machines/records/counter.ts";
 import { placeOfSlot } from "../../node/key-place.ts";
 import { type Call, integerOf } from "../call.ts";
+import { appliedEntries, clusterStatus } from "../cluster-status.ts";
 import type { Command } from "../command.ts";
 import { heartbeatOf } from "../heartbeat.ts";
 import { isStaying, membersOf } from "../members.ts";
@@ -44,7 +46,7 @@ async function holdersCount(
   const { cluster } = context.node;
   let held = cluster.replicas;
   for (let leftMs = wanted.timeoutMs; leftMs > 0 && !gone.aborted; leftMs -= waitSliceMs) {
-    const count = Math.min(wanted.count, cluster.nodes().filter(({ isUp }) => isUp).length);
+    const count = Math.min(wanted.count, reachableCount(cluster));
     if (held >= count) break;
     const timeoutMs = Math.min(leftMs, waitSliceMs);
     held = Math.max(held, await cluster.replicated({ count, timeoutMs }));
@@ -52,12 +54,19 @@ async function holdersCount(
   return held;
 }
 
+/** The running replicas of the partition that has the fewest. */
+function reachableCount(cluster: ClusterView): number {
+  if (cluster.placement === "full") return cluster.nodes().filter(({ isUp }) => isUp).length;
+  const counts = cluster.places().map(({ replicas }) => replicas.filter(({ isUp }) => isUp).length);
+  return Math.min(...counts);
+}
+
 export const nodeCommands: readonly Command[] = [
   {
     ...facts,
     name: "HEARTBEAT",
     since: "0.1.0",
-    help: "The nodes that are up and not leaving, with their roles, the replication factor, log time, a warning if there is one, whether this node is ready, and its feature level.",
+    help: "The nodes that are up and not leaving, with their roles, the replication factor, log time, a warning if there is one, whether this node is ready, and its feature level. In a spread cluster also a number that changes with the placement.",
     run: (_call, { context, local }, reply) => writeResponse(heartbeatOf(context, local), reply),
   },
   {
@@ -66,6 +75,19 @@ export const nodeCommands: readonly Command[] = [
     help: "The members in the order of joining, with dead ones and without leaving ones: addresses, role, vote, term, lag and id.",
     run: (_call, { context, local }, reply) =>
       writeResponse(membersOf(context, local).filter(isStaying), reply),
+  },
+  {
+    ...facts,
+    kind: "control",
+    name: "TRUBA.STATUS",
+    since: "0.5.0",
+    flags: ["noscript", "loading", "stale", "no_multi"],
+    help: "The cluster's totals, its sessions by kind, its failing schedules, and whether a partition is missing from these. In a spread cluster also each member's share, and each partition's state, replicas and moves.",
+    control: (_call, client) =>
+      client.answerInTurn(async () => {
+        const { status } = await clusterStatus(client.context);
+        return (reply) => writeResponse(status, reply);
+      }),
   },
   {
     ...facts,
@@ -81,15 +103,16 @@ export const nodeCommands: readonly Command[] = [
     name: "ROLE",
     help: "master, as every node takes writes; the entries applied here; host, port and entries of each other node that is up.",
     run(_call, client, reply) {
-      const { cluster, partitions } = client.context.node;
-      const applied = partitions.reduce((sum, { position }) => sum + position, 0);
-      const others = cluster
+      const { node } = client.context;
+      const others = node.cluster
         .nodes()
         .filter(isStaying)
-        .flatMap(({ isUp, isSelf, address, lag }) =>
-          isUp && !isSelf && address ? [[address.host, `${address.port}`, `${applied - lag}`]] : [],
-        );
-      writeResponse(["master", applied, others], reply);
+        .flatMap((known) => {
+          const { isUp, isSelf, address } = known;
+          if (!isUp || isSelf || address === undefined) return [];
+          return [[address.host, `${address.port}`, `${appliedEntries(node, known)}`]];
+        });
+      writeResponse(["master", appliedEntries(node), others], reply);
     },
   },
   {
@@ -100,7 +123,7 @@ export const nodeCommands: readonly Command[] = [
     arity: 3,
     flags: ["noscript", "no_multi"],
     usage: "replicas timeout",
-    help: "Waits until so many other nodes hold this connection's writes, for timeout ms (0: no limit); answers their number. Nodes that are down are not waited for.",
+    help: "Waits until so many other nodes hold this connection's writes, for timeout ms (0: no limit); answers their number. In a spread cluster it counts a partition's replicas beyond the first. Nodes that are down are not waited for.",
     control: wait,
   },
 ];

@@ -1,5 +1,6 @@
-/** The answers of protocol/heartbeat.ts, for OpenAPI. */
+/** The answers of protocol/heartbeat.ts and protocol/cluster-status.ts, for OpenAPI. */
 import * as z from "zod";
+import { partitionStates } from "../../protocol/cluster-status.ts";
 import { count, flag, moment, object, text } from "./wire-fields.ts";
 
 const listedNode = {
@@ -63,3 +64,36 @@ export const membersSchema = z
     }),
   )
   .meta({ description: "all members in join order, dead and leaving ones included" });
+
+const replicaSchema = object({
+  name: listedNode.name,
+  id: memberId,
+  role: z.enum(["leader", "voter", "learner"]).meta({ description: "a leader also votes" }),
+  up: flag("whether its member is heard"),
+  move: z
+    .enum(["arriving", "draining"])
+    .meta({ description: "set while it is being built, or being removed" })
+    .optional(),
+  percent: count({ description: "how much an arriving replica has", example: 40 }).optional(),
+});
+
+export const placementSchema = object({
+  mode: z.enum(["full", "spread"]).meta({ description: "full: every member holds all data" }),
+  nodes: z.array(
+    object({
+      name: listedNode.name,
+      id: memberId,
+      replicas: count({ description: "partitions that it holds", example: 8 }),
+      leaders: count({ description: "partitions that it leads", example: 3 }),
+      bytes: count({ description: "memory of its replicas, as last reported" }),
+    }),
+  ),
+  partitions: z.array(
+    object({
+      partition: count({ description: "its number" }),
+      state: z.enum(partitionStates).meta({ description: "the worst that applies" }),
+      replicas: z.array(replicaSchema).meta({ description: "the leader first" }),
+    }),
+  ),
+  warnings: z.array(text({ description: "about partitions that are not healthy" })),
+}).meta({ description: "absent in a cluster that has never been spread" });

@@ -1,11 +1,14 @@
-/** Metrics of the node, its log, partitions and data. Each scrape reads them from their source. */
+/** Metrics of the node, its log and its own replicas. Each scrape reads them from their source. */
 import { must } from "../../base/assert.ts";
 import { Histogram } from "../../base/histogram.ts";
 import { limits } from "../../base/limits.ts";
 import type { KnownNode } from "../../cluster/cluster-view.ts";
+import { totalsOf } from "../../cluster/partition-totals.ts";
 import { taskStates } from "../../machines/queues/delivery-row.ts";
 import type { Node } from "../../node/node.ts";
+import { queuesIn } from "../../node/routing/status-queries.ts";
 import type { Partition } from "../../partition/partition.ts";
+import { firstQueues, summedTotals } from "../cluster-status.ts";
 import { connectionMetrics } from "../database-state.ts";
 import { unready } from "../../node/readiness.ts";
 import { kindStatuses } from "../kind-status.ts";
@@ -14,7 +17,7 @@ import { failingSchedulesCount } from "../schedule-status.ts";
 import type { ServerContext } from "../server-context.ts";
 import { documentMetrics } from "./document-metrics.ts";
 import { type Metric, metric, metricsOfEach, samplesBy } from "./metrics-registry.ts";
-import { firstQueues, stateTotals } from "./node-status.ts";
+import { placementMetrics } from "./placement-metrics.ts";
 import { type MetricsSources, sum, surfaceMetrics } from "./surface-metrics.ts";
 
 export function nodeMetrics(sources: MetricsSources): readonly Metric[] {
@@ -35,6 +38,7 @@ export function databaseMetrics(
     ...pipelineMetrics(node),
     ...logMetrics(node, freeBytes),
     ...clusterMetrics(node),
+    ...placementMetrics(node),
     metric("truba_feature_level", "The cluster's feature level.", () => node.cluster.level),
     metric(
       "truba_feature_level_max",
@@ -70,15 +74,15 @@ function pipelineMetrics(node: Node): readonly Metric[] {
     metric(
       "truba_operations_accepted_total",
       "Operations that were sealed into batches by this run of the node.",
-      () => sum(node.partitions.map(({ batches }) => batches.sum)),
+      () => sum(node.replicas.map(({ batches }) => batches.sum)),
     ),
     metric(
       "truba_operations_applied_total",
       "Operations that the partitions here have applied, those of earlier runs included.",
-      () => sum(node.partitions.map(({ number }) => number)),
+      () => sum(node.replicas.map(({ number }) => number)),
     ),
     metric("truba_batch_operations", "Operations in one batch.", () =>
-      merged(node.partitions.map(({ batches }) => batches)),
+      merged(node.replicas.map(({ batches }) => batches)),
     ),
     metric(
       "truba_takers_waiting",
@@ -146,7 +150,7 @@ function logMetrics(node: Node, freeBytes: MetricsSources["freeBytes"]): readonl
 function partitionMetrics(node: Node): readonly Metric[] {
   const each = metricsOfEach(
     "truba_partition",
-    () => node.partitions,
+    () => node.replicas,
     ({ id }) => ({ partition: id }),
   );
   return [
@@ -185,7 +189,9 @@ function partitionMetrics(node: Node): readonly Metric[] {
 }
 
 function machineMetrics(node: Node): readonly Metric[] {
-  const total = (read: (partition: Partition) => number): number => sum(node.partitions.map(read));
+  const total = (read: (partition: Partition) => number): number => sum(node.replicas.map(read));
+  const totals = () => summedTotals(node.replicas.map(totalsOf));
+  const queues = () => firstQueues(node.replicas.flatMap(queuesIn));
   return [
     metric("truba_records", "Records.", () => total(({ stack }) => stack.records.count)),
     metric("truba_once_outcomes", "Outcomes that are remembered by their request ids.", () =>
@@ -198,13 +204,13 @@ function machineMetrics(node: Node): readonly Metric[] {
     ),
     metric("truba_queues", "Queues.", () => total(({ stack }) => stack.queues.totals.queues)),
     metric("truba_tasks", "Tasks of all queues, by state.", () =>
-      samplesBy("state", stateTotals(node).tasks),
+      samplesBy("state", totals().tasks),
     ),
     metric(
       "truba_queue_tasks",
       `Tasks of a queue, by state; of the first ${limits.queuesShownMaxCount} queues by name.`,
       () =>
-        firstQueues(node).flatMap((stats) =>
+        queues().flatMap((stats) =>
           taskStates.map((state) => ({
             labels: { queue: stats.queue, state },
             value: stats[state],
@@ -215,14 +221,12 @@ function machineMetrics(node: Node): readonly Metric[] {
       "truba_queue_payload_bytes",
       `Payloads of a queue's tasks; of the first ${limits.queuesShownMaxCount} queues by name.`,
       () =>
-        firstQueues(node).map(({ queue, payloadBytes }) => ({
+        queues().map(({ queue, payloadBytes }) => ({
           labels: { queue },
           value: payloadBytes,
         })),
     ),
-    metric("truba_sessions", "Sessions, by state.", () =>
-      samplesBy("state", stateTotals(node).sessions),
-    ),
+    metric("truba_sessions", "Sessions, by state.", () => samplesBy("state", totals().sessions)),
     metric("truba_schedules_failing", "Schedules whose last attempt to fire failed.", () =>
       failingSchedulesCount(node),
     ),
@@ -248,10 +252,8 @@ function clusterMetrics(node: Node): readonly Metric[] {
     ({ name }) => ({ member: name }),
   );
   return [
-    metric(
-      "truba_ready",
-      "1 if this node takes writes for all partitions, as leader or follower.",
-      () => (unready(node) === undefined ? 1 : 0),
+    metric("truba_ready", "1 if this node accepts writes, as /health/ready reports it.", () =>
+      unready(node) === undefined ? 1 : 0,
     ),
     metric(
       "truba_replication_factor",

@@ -1,18 +1,15 @@
-/** `/v1/status`: the node's status for people and pages. Answered locally. */
+/** `/v1/status`: the node's status for people and pages. It needs no majority. */
 import * as z from "zod";
-import { limits } from "../../base/limits.ts";
 import type { Node } from "../../node/node.ts";
 import { upgradeNotice } from "../../node/upgrade.ts";
-import type { QueueStats } from "../../protocol/requests.ts";
+import { clusterStatus } from "../cluster-status.ts";
 import { databaseStatus } from "../database-state.ts";
 import { addressText } from "../../client/addresses.ts";
 import { heartbeatOf } from "../heartbeat.ts";
-import { kindStatuses } from "../kind-status.ts";
 import { membersOf } from "../members.ts";
-import { failingSchedulesCount, firstFailingSchedules } from "../schedule-status.ts";
 import type { ServerContext } from "../server-context.ts";
 import { downVotersWarning } from "../voter-warnings.ts";
-import { clusterIdSchema, membersSchema } from "./cluster-schemas.ts";
+import { clusterIdSchema, membersSchema, placementSchema } from "./cluster-schemas.ts";
 import { kindName, verbSchemas } from "./verb-schemas.ts";
 import { count, flag, moment, object, text } from "./wire-fields.ts";
 
@@ -27,8 +24,9 @@ export const statusSchema = object({
   condition: z
     .enum(["serving", "diskfull", "draining", "stopped"])
     .meta({ description: "whether it takes requests" }),
-  ready: flag("whether it serves all its partitions"),
+  ready: flag("as /health/ready"),
   warning: text({ description: "what to know of the cluster" }).optional(),
+  advice: text({ description: "how the cluster could hold more data" }).optional(),
   level: numberOf("the cluster's feature level"),
   upgrade: text({ description: "the next step of an unfinished upgrade" }).optional(),
   startedAtMs: moment("when it started, by its clock"),
@@ -41,6 +39,7 @@ export const statusSchema = object({
   replicationFactor: numberOf("copies that the cluster is to keep of each partition"),
   clusterId: clusterIdSchema,
   nodes: membersSchema,
+  placement: placementSchema.optional(),
   database: object({
     name: text({
       description: "where the log is",
@@ -64,23 +63,26 @@ export const statusSchema = object({
     full: flag("whether new data gets MEMORYFULL, for this node's sake or another's"),
   }),
   logBytes: count({ description: "disk space of the log" }),
+  incomplete: flag("set while a partition is missing from the counts and lists").optional(),
   records: numberOf("records"),
   tasks: stateCounts(["waiting", "delayed", "leased", "dead"]),
   sessions: stateCounts(["active", "stored", "dead"]),
-  partitions: z.array(
-    object({
-      partition: numberOf("its number"),
-      role: z
-        .enum(["leader", "follower", "stopped"])
-        .meta({ description: "what its copy here is" }),
-      term: numberOf("Raft's term"),
-      position: numberOf("last entry that is applied"),
-      committed: numberOf("last entry that is confirmed"),
-      rows: numberOf("rows of its tables"),
-      bytes: numberOf("what they take in memory"),
-      checkpoint: numberOf("last entry that a durable checkpoint holds"),
-    }),
-  ),
+  partitions: z
+    .array(
+      object({
+        partition: numberOf("its number"),
+        role: z
+          .enum(["leader", "follower", "stopped"])
+          .meta({ description: "what its copy here is" }),
+        term: numberOf("Raft's term"),
+        position: numberOf("last entry that is applied"),
+        committed: numberOf("last entry that is confirmed"),
+        rows: numberOf("rows of its tables"),
+        bytes: numberOf("what they take in memory"),
+        checkpoint: numberOf("last entry that a durable checkpoint holds"),
+      }),
+    )
+    .meta({ description: "those with a replica on this node" }),
   documents: object({
     source: text({ description: "name under which the node writes documents", example: "node-1" }),
     count: numberOf("documents"),
@@ -125,49 +127,26 @@ export const statusSchema = object({
   ),
 });
 
-/** The queues that status and metrics show individually. */
-export function firstQueues(node: Node): readonly QueueStats[] {
-  const { queues } = node.requests.read("queue.list", { count: limits.queuesShownMaxCount }) as {
-    queues: readonly QueueStats[];
-  };
-  return queues;
-}
-
-/** Counts over all partitions. */
-export function stateTotals({ partitions }: Node) {
-  const tasks = { waiting: 0, delayed: 0, leased: 0, dead: 0 };
-  const sessions = { active: 0, stored: 0, dead: 0 };
-  let records = 0;
-  let queuesCount = 0;
-  for (const { stack } of partitions) {
-    const queued = stack.queues.totals;
-    for (const state of ["waiting", "delayed", "leased", "dead"] as const)
-      tasks[state] += queued[state];
-    for (const state of ["active", "stored", "dead"] as const)
-      sessions[state] += stack.sessions.totals[state];
-    records += stack.records.count;
-    queuesCount += queued.queues;
-  }
-  return { records, tasks, sessions, queuesCount };
-}
-
-export function statusOf(
+export async function statusOf(
   context: ServerContext,
   http: { readonly address: string; readonly connections: number },
-): object {
+): Promise<object> {
+  const { status, queues } = await clusterStatus(context);
   const { node, advertised, version } = context;
-  const { identity, partitions } = node;
+  const { identity, replicas } = node;
   const { warning, replicationFactor, clusterId, ready } = heartbeatOf(context);
   const nodes = membersOf(context);
   const database = databaseStatus(node.cluster);
-  const { records, tasks, sessions, queuesCount } = stateTotals(node);
+  const { placement, advice, incomplete, totals, kinds } = status;
+  const { records, tasks, sessions, queues: queuesCount } = totals;
   return {
     cluster: identity.clusterName,
     node: identity.name,
     version,
     condition: node.condition,
     ready,
-    warning: warning ?? downVotersWarning(nodes),
+    warning: warning ?? (placement ? placement.warnings[0] : downVotersWarning(nodes)),
+    advice,
     level: node.cluster.level,
     upgrade: upgradeNotice(node),
     startedAtMs: node.startedMs,
@@ -177,6 +156,7 @@ export function statusOf(
     replicationFactor,
     clusterId,
     nodes,
+    placement,
     database,
     connections: { client: context.sessions.size, http: http.connections },
     memoryBytes: context.processFacts?.memory().residentBytes ?? 0,
@@ -187,10 +167,11 @@ export function statusOf(
       full: node.memory.refuses,
     },
     logBytes: node.wal.statistics.diskBytes,
+    ...(incomplete ? { incomplete } : {}),
     records,
     tasks,
     sessions,
-    partitions: partitions.map(({ id, log, position, state, checkpointer }) => {
+    partitions: replicas.map(({ id, log, position, state, checkpointer }) => {
       const { role, term, committed } = log.status();
       return {
         partition: id,
@@ -205,10 +186,10 @@ export function statusOf(
     }),
     documents: documentsOf(node),
     queuesCount,
-    queues: firstQueues(node),
-    kinds: kindStatuses(node),
-    failingSchedulesCount: failingSchedulesCount(node),
-    failingSchedules: firstFailingSchedules(node),
+    queues,
+    kinds,
+    failingSchedulesCount: status.failingSchedulesCount,
+    failingSchedules: status.failingSchedules,
     handlers: context.deliveries?.status() ?? [],
   };
 }

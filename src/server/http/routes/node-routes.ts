@@ -3,7 +3,7 @@ import * as z from "zod";
 import { recordKey } from "../../../machines/records/record-request.ts";
 import { placeOfSlot } from "../../../node/key-place.ts";
 import type { BackupStream } from "../../../node/backup/online-backup.ts";
-import { unready } from "../../../node/readiness.ts";
+import { unhealthy, unready } from "../../../node/readiness.ts";
 import { heartbeatOf } from "../../heartbeat.ts";
 import type { ServerContext } from "../../server-context.ts";
 import { heartbeatSchema, placeSchema } from "../cluster-schemas.ts";
@@ -11,7 +11,7 @@ import type { MetricsRegistry } from "../metrics-registry.ts";
 import { statusOf, statusSchema } from "../node-status.ts";
 import { Refusal } from "../problem.ts";
 import { type Answer, type Route, bytesAnswer, jsonAnswer, streamAnswers } from "../route.ts";
-import { object, text } from "../wire-fields.ts";
+import { flag, object, text } from "../wire-fields.ts";
 
 export interface NodeRoutesParts {
   readonly context: ServerContext;
@@ -37,12 +37,18 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
       ...facts,
       path: "/health/ready",
       role: "public",
-      summary: "Whether the node serves all its partitions",
-      answers: { 200: { description: "it does", json: good("ready") } },
+      summary: "Whether the node is ready for requests",
+      description:
+        "In a spread cluster it is ready while any partition serves. A rollout asks with strict=true before it stops the next node.",
+      // Probes may add parameters of their own.
+      query: z.looseObject({
+        strict: flag("also requires a leader, and all voters up, in every partition").optional(),
+      }),
+      answers: { 200: { description: "it is", json: good("ready") } },
       problemStatus: 503,
       errors: ["SHUTTINGDOWN", "STOPPED", "DISKFULL", "NOTLEADER", "NOQUORUM", "LOADING"],
-      handle: () => {
-        const error = unready(node);
+      handle: ({ query }) => {
+        const error = query["strict"] === true ? unhealthy(node) : unready(node);
         if (error === undefined) return jsonAnswer({ status: "ready" });
         const { retryAfterMs } = error;
         throw new Refusal(error.code, error.message, { status: 503, retryAfterMs });
@@ -53,7 +59,7 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
       path: "/v1/status",
       summary: "The node, its partitions, queues and sessions",
       answers: { 200: { description: "as it is here now", json: statusSchema } },
-      handle: () => jsonAnswer(statusOf(context, http())),
+      handle: async () => jsonAnswer(await statusOf(context, http())),
     },
 
     {
@@ -71,7 +77,7 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
         key: text({ description: "a key, or a queue's name", example: "order:17" }),
       }),
       answers: { 200: { description: "whether the key exists or not", json: placeSchema } },
-      errors: ["BADKEY"],
+      errors: ["BADKEY", "NOQUORUM"],
       handle: ({ query, localHost }) => {
         const { slot } = recordKey(query["key"] as string);
         return jsonAnswer(placeOfSlot(context.node, slot, context.addressAt(localHost)));

@@ -1,0 +1,51 @@
+/** The queries of status: the details of a partition that its leader's reports leave out. */
+import { limits } from "../../base/limits.ts";
+import type { FailingSchedule } from "../../machines/schedules/schedule-table.ts";
+import type { Partition } from "../../partition/partition.ts";
+import type { KindStatus } from "../../protocol/cluster-status.ts";
+import type { QueueStats } from "../../protocol/requests.ts";
+
+export interface FailingSchedules {
+  readonly count: number;
+  /** The first of them, sorted by their keys. */
+  readonly first: readonly (readonly [key: string, schedule: FailingSchedule])[];
+}
+
+export interface PartitionDetails {
+  readonly kinds: readonly KindStatus[];
+  readonly failing: FailingSchedules;
+  readonly queues: readonly QueueStats[];
+}
+
+export const statusQueries = {
+  details: (partition: Partition, { nowMs }: { nowMs: number }): PartitionDetails => ({
+    kinds: kindsIn(partition, nowMs),
+    failing: failingIn(partition),
+    queues: queuesIn(partition),
+  }),
+};
+
+export function kindsIn({ stack: { sessions } }: Partition, nowMs: number): KindStatus[] {
+  const { kinds } = sessions.read("session.kinds", {});
+  // A name that has moved to another number stands for both.
+  return [...new Set(kinds.map(({ kind }) => kind))].map((kind) => {
+    const { active, stored, dead } = sessions.totalsOf(kind);
+    const closed = kinds.every((each) => each.kind !== kind || each.closed);
+    const due = sessions.dueCount(kind, nowMs);
+    const overdueMs = Math.max(0, nowMs - sessions.nextStored([kind]));
+    return { kind, closed, active, stored, dead, due, overdueMs };
+  });
+}
+
+export function failingIn({ stack }: Partition): FailingSchedules {
+  const { failing } = stack.schedules.table;
+  return { count: failing.size, first: firstSchedules([...failing]) };
+}
+
+export function firstSchedules(all: FailingSchedules["first"]): FailingSchedules["first"] {
+  return all.toSorted(([a], [b]) => (a < b ? -1 : 1)).slice(0, limits.schedulesShownMaxCount);
+}
+
+export function queuesIn({ stack }: Partition): readonly QueueStats[] {
+  return stack.queues.read("queue.list", { count: limits.queuesShownMaxCount }).queues;
+}

@@ -1,0 +1,21 @@
+/** Due sessions and failing schedules as lines of INFO. Names come last: they may hold commas. */
+import type { ClusterStatus } from "./cluster-status.ts";
+
+export type InfoLine = readonly [name: string, value: string | number];
+
+export function backlogLines(
+  backlog: Pick<ClusterStatus, "kinds" | "failingSchedulesCount" | "failingSchedules">,
+): readonly InfoLine[] {
+  const kinds = backlog.kinds.filter(({ due }) => due > 0);
+  return [
+    ...kinds.map(({ kind, due, overdueMs }, i): InfoLine => [
+      `truba_due${i}`,
+      `sessions=${due},overdue_ms=${overdueMs},kind=${kind}`,
+    ]),
+    ["truba_schedules_failing", backlog.failingSchedulesCount],
+    ...backlog.failingSchedules.map(({ schedule, queue, kind, error }, i): InfoLine => [
+      `truba_failing_schedule${i}`,
+      `error=${error},schedule=${schedule} of ${queue === null ? `kind ${kind}` : `queue ${queue}`}`,
+    ]),
+  ];
+}

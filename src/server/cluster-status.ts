@@ -1,0 +1,129 @@
+/**
+ * What the whole cluster holds, as any node reports it. It needs no majority: a partition that does
+ * not answer is left out, and the result is marked as incomplete.
+ */
+import { TrubaError } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
+import type { KnownNode, PartitionPlace } from "../cluster/cluster-view.ts";
+import type { PartitionTotals } from "../cluster/partition-totals.ts";
+import type { FailingSchedule } from "../machines/schedules/schedule-table.ts";
+import type { Node } from "../node/node.ts";
+import type { Route } from "../node/routing/route.ts";
+import { type PartitionDetails, firstSchedules } from "../node/routing/status-queries.ts";
+import type { KindStatus, PlacementStatus } from "../protocol/cluster-status.ts";
+import type { QueueStats } from "../protocol/requests.ts";
+import { summedKinds } from "./kind-status.ts";
+import { placementAdvice, placementStatus } from "./placement-status.ts";
+import type { ServerContext } from "./server-context.ts";
+
+/** The answer to TRUBA.STATUS. */
+export interface ClusterStatus {
+  /** Absent in a cluster that has never been spread. */
+  readonly placement: PlacementStatus | undefined;
+  /** How the cluster could hold more data. */
+  readonly advice: string | undefined;
+  /** Whether a partition is missing from the fields below. */
+  readonly incomplete: boolean;
+  readonly totals: PartitionTotals;
+  readonly kinds: readonly KindStatus[];
+  readonly failingSchedulesCount: number;
+  /** The first of them, by name. */
+  readonly failingSchedules: readonly FailingSchedule[];
+}
+
+/** Also resolves with the first queues, by name. */
+export async function clusterStatus(
+  context: ServerContext,
+): Promise<{ status: ClusterStatus; queues: readonly QueueStats[] }> {
+  const { node } = context;
+  const details = await detailsOf(context);
+  const places = node.cluster.places();
+  const { totals, incomplete } = clusterTotals(places);
+  const failing = firstSchedules(details.flatMap((part) => part.failing.first));
+  const status = {
+    placement: mayLackReplicas(node) ? placementStatus(node.cluster, places) : undefined,
+    advice: placementAdvice(node.cluster, places.length),
+    incomplete: incomplete || details.length < places.length,
+    totals,
+    kinds: summedKinds(details.flatMap(({ kinds }) => kinds)),
+    failingSchedulesCount: details.reduce((sum, part) => sum + part.failing.count, 0),
+    failingSchedules: failing.map(([, schedule]) => schedule),
+  };
+  return { status, queues: firstQueues(details.flatMap(({ queues }) => queues)) };
+}
+
+/** Whether the cluster is spread, or has been. */
+export function mayLackReplicas({ cluster, routes }: Node): boolean {
+  return cluster.placement === "spread" || routes[0]?.mayForward === true;
+}
+
+/** From memory. Partitions on other nodes count as their leaders last reported them. */
+export function clusterTotals(places: readonly PartitionPlace[]): {
+  totals: PartitionTotals;
+  incomplete: boolean;
+} {
+  const known = places.flatMap(({ totals }) => totals ?? []);
+  return { totals: summedTotals(known), incomplete: known.length < places.length };
+}
+
+export function summedTotals(parts: readonly PartitionTotals[]): PartitionTotals {
+  const sum = (read: (part: PartitionTotals) => number): number =>
+    parts.reduce((total, part) => total + read(part), 0);
+  return {
+    operations: sum(({ operations }) => operations),
+    records: sum(({ records }) => records),
+    expiringRecords: sum(({ expiringRecords }) => expiringRecords),
+    queues: sum(({ queues }) => queues),
+    tasks: {
+      waiting: sum(({ tasks }) => tasks.waiting),
+      delayed: sum(({ tasks }) => tasks.delayed),
+      leased: sum(({ tasks }) => tasks.leased),
+      dead: sum(({ tasks }) => tasks.dead),
+    },
+    sessions: {
+      active: sum(({ sessions }) => sessions.active),
+      stored: sum(({ sessions }) => sessions.stored),
+      dead: sum(({ sessions }) => sessions.dead),
+    },
+  };
+}
+
+/** The queues that status and metrics show individually. */
+export function firstQueues(all: readonly QueueStats[]): readonly QueueStats[] {
+  return all.toSorted((a, b) => (a.queue < b.queue ? -1 : 1)).slice(0, limits.queuesShownMaxCount);
+}
+
+/** The entries that a member's replicas have applied: the replication offset of Redis. */
+export function appliedEntries(node: Node, member?: KnownNode): number {
+  if (member === undefined || member.isSelf) return summedPositions(node.replicas);
+  if (!mayLackReplicas(node)) return summedPositions(node.replicas) - member.lag;
+  const all = node.cluster.places().flatMap(({ replicas }) => replicas);
+  return summedPositions(all.filter((replica) => replica.node === member.node));
+}
+
+function summedPositions(replicas: readonly { readonly position: number }[]): number {
+  return replicas.reduce((sum, { position }) => sum + position, 0);
+}
+
+/** Of the partitions that answer in time. */
+async function detailsOf({ node, clock }: ServerContext): Promise<PartitionDetails[]> {
+  const input = { nowMs: node.requests.logTimeMs };
+  const waits: AbortController[] = [];
+  const timer = clock.after(limits.statusWaitMaxMs, () => waits.forEach((wait) => wait.abort()));
+  const ask = async (route: Route): Promise<PartitionDetails[]> => {
+    // One for each query, because a signal warns of more than ten listeners.
+    const wait = new AbortController();
+    waits.push(wait);
+    try {
+      return [await route.query("details", input, { isLocal: true, signal: wait.signal })];
+    } catch (error) {
+      if (error instanceof TrubaError || wait.signal.aborted) return [];
+      throw error;
+    }
+  };
+  try {
+    return (await Promise.all(node.routes.map(ask))).flat();
+  } finally {
+    timer.cancel();
+  }
+}

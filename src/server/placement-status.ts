@@ -1,0 +1,96 @@
+/** The health of each partition, each member's share, and advice on the placement. From memory. */
+import { limits } from "../base/limits.ts";
+import type { ClusterView, PartitionPlace, ReplicaPlace } from "../cluster/cluster-view.ts";
+import type { PartitionState, PlacementStatus, ReplicaStatus } from "../protocol/cluster-status.ts";
+
+type Cluster = Pick<ClusterView, "placement" | "replicationFactor" | "nodes" | "database">;
+
+/** Partitions or members that one warning names. */
+const namedMaxCount = 8;
+
+export function placementStatus(
+  cluster: Cluster,
+  places: readonly PartitionPlace[],
+): PlacementStatus {
+  const all = places.flatMap(({ replicas }) => replicas);
+  const nodes = cluster.nodes().map(({ name, node: id }) => {
+    const own = all.filter(({ node }) => node === id);
+    const bytes = own.reduce((sum, replica) => sum + replica.bytes, 0);
+    return { name, id, replicas: own.length, leaders: own.filter(isLeading).length, bytes };
+  });
+  const partitions = places.map((place) => ({
+    partition: place.partition,
+    state: stateOf(place, cluster),
+    replicas: place.replicas.map(replicaStatus),
+  }));
+  const warnings = partitionWarnings(cluster, places);
+  return { mode: cluster.placement, nodes, partitions, warnings };
+}
+
+export function stateOf(place: PartitionPlace, cluster: Cluster): PartitionState {
+  const { replicas, wanted } = place;
+  // On PostgreSQL the replicas are caches, and the database has a warning of its own.
+  if (cluster.database !== undefined) return "healthy";
+  if (!replicas.some(({ isUp, move }) => isUp && move !== "arriving")) return "unreachable";
+  if (!replicas.some(isLeading)) return "leaderless";
+  const votersDue = Math.min(cluster.replicationFactor | 1, (wanted - 1) | 1);
+  return votersUp(place) < votersDue ? "under-replicated" : "healthy";
+}
+
+export function isUnavailable(state: PartitionState): boolean {
+  return state === "leaderless" || state === "unreachable";
+}
+
+export function votersUp({ replicas }: PartitionPlace): number {
+  return replicas.filter(({ isUp, role }) => isUp && role !== "learner").length;
+}
+
+/** One for each state but `healthy`, the worst first. */
+export function partitionWarnings(cluster: Cluster, places: readonly PartitionPlace[]): string[] {
+  const texts = [
+    ["unreachable", "no reachable replica", "requests for that data fail"],
+    ["leaderless", "no leader", "writes to that data fail"],
+    ["under-replicated", "too few replicas", "stop no other node"],
+  ] as const;
+  return texts.flatMap(([state, lack, consequence]) => {
+    const found = places.filter((place) => stateOf(place, cluster) === state);
+    if (found.length === 0) return [];
+    const numbers = listText(found.map(({ partition }) => String(partition)));
+    const subject = found.length === 1 ? `partition ${numbers} has` : `partitions ${numbers} have`;
+    const down = found.flatMap(({ replicas }) => replicas).filter(({ isUp }) => !isUp);
+    const names = listText([...new Set(down.map(({ name }) => name))].toSorted());
+    return [`${subject} ${lack}${names === "" ? "" : ` (down: ${names})`}; ${consequence}`];
+  });
+}
+
+/** How a cluster with more nodes than replicas could hold more data, if it could. */
+export function placementAdvice(cluster: Cluster, partitionsCount: number): string | undefined {
+  if (cluster.database !== undefined) return undefined;
+  const nodesCount = cluster.nodes().filter(({ removal }) => removal === undefined).length;
+  const replicasCount = cluster.replicationFactor | 1;
+  if (nodesCount <= replicasCount) return undefined;
+  if (cluster.placement === "full") {
+    // With one replica for each partition, spreading would delete the only spare data.
+    if (replicasCount === 1) return undefined;
+    return `each of the ${nodesCount} nodes holds all data; "truba set placement spread" keeps ${replicasCount} replicas of each partition, so that more nodes hold more`;
+  }
+  const perNode = (partitions: number): number => (partitions * replicasCount) / nodesCount;
+  if (perNode(partitionsCount) >= 2) return undefined;
+  let advised = partitionsCount;
+  while (perNode(advised) < 4 && 2 * advised <= limits.partitionsMaxCount) advised *= 2;
+  const subject = partitionsCount === 1 ? "1 partition is" : `${partitionsCount} partitions are`;
+  return `${subject} too few for ${nodesCount} nodes; to use all of them, restore a backup with "truba restore --partitions ${advised}"`;
+}
+
+function isLeading({ role, isUp }: ReplicaPlace): boolean {
+  return isUp && role === "leader";
+}
+
+function replicaStatus({ name, node, role, isUp, move, percent }: ReplicaPlace): ReplicaStatus {
+  return { name, id: node, role, up: isUp, move, percent };
+}
+
+function listText(words: readonly string[]): string {
+  const restCount = words.length - namedMaxCount;
+  return words.slice(0, namedMaxCount).join(", ") + (restCount > 0 ? ` and ${restCount} more` : "");
+}
