@@ -45,7 +45,10 @@ export class KnownNodes {
     return this.#hasSeveralNodes && this.#clusterId !== undefined;
   }
 
-  /** Takes the list of the node at the `reached` address. Gives its trusted part. */
+  /**
+   * Takes the list of the node in use, and returns the addresses that may be trusted. `reached` are
+   * the spellings of that node's address.
+   */
   learn(list: {
     clusterId: string | undefined;
     listed: readonly string[];
@@ -110,7 +113,7 @@ export class KnownNodes {
     }
   }
 
-  /** In the order in which to try them. */
+  /** All addresses, in the order in which to try them. */
   candidates(): readonly string[] {
     const all = new Set([...this.#given, ...this.#learned]);
     for (const address of this.#failed) if (!all.delete(address)) this.#failed.delete(address);

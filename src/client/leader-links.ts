@@ -24,13 +24,26 @@ export interface LeaderEvents {
   lost(link: RespLink, reason: string): void;
   push?(link: RespLink, items: readonly RespReply[]): void;
   answered?(): void;
+  /** The partitions that keep using this connection, even if another node leads them. */
+  partitionsOn?(link: RespLink): readonly number[];
 }
+
+/** The addresses of a partition's nodes. */
+interface PartitionNodes {
+  readonly leader: string | undefined;
+  /** The leader first. */
+  readonly all: readonly string[];
+}
+
+const noNodes: PartitionNodes = { leader: undefined, all: [] };
 
 /** How long requests wait for a node's connection before they go to the next node. */
 const dialWaitMs = 500;
 /** The pause before a node that has failed is dialed again; it doubles with each failure. */
 const redialMinMs = 1_000;
 const redialMaxMs = 30_000;
+/** Longer than an election: a node that misses a leader for so long is cut off from it. */
+const leaderlessMaxMs = 3_000;
 
 /** A node that has been dialed. */
 interface Dialed {
@@ -41,6 +54,11 @@ interface Dialed {
   failures: number;
   /** It is not dialed again before this moment of the monotonic clock. */
   retryAtMs: number;
+  /** The node's own table, and since when it lacks a leader that is needed. */
+  own?:
+    | { readonly version: number | undefined; readonly table: readonly PartitionNodes[] }
+    | undefined;
+  leaderlessSinceMs?: number | undefined;
 }
 
 export class LeaderLinks {
@@ -54,8 +72,7 @@ export class LeaderLinks {
   readonly #backoff: Backoff;
   readonly #dialed = new Map<string, Dialed>();
   readonly #closing = new AbortController();
-  /** Addresses by partition, the leader first. */
-  #table: readonly (readonly string[])[] = [];
+  #table: readonly PartitionNodes[] = [];
   /** The connection and the placement number that the table was asked for. */
   #asked: { readonly link: RespLink; readonly version: number } | undefined;
 
@@ -85,7 +102,7 @@ export class LeaderLinks {
     const version = this.#failover.trusted.size > 0 ? link.heartbeat?.placement : undefined;
     if (version === undefined) {
       this.#asked = undefined;
-      this.#table = this.#table.map(() => []);
+      this.#table = this.#table.map(() => noNodes);
     } else if (this.#asked?.link !== link || this.#asked.version !== version) {
       this.#asked = { link, version };
       this.fetched = link.ask(["TRUBA.PLACEMENT"]).then((reply) => this.#take(link, reply));
@@ -99,7 +116,7 @@ export class LeaderLinks {
    */
   best(partition: number): RespLink | undefined {
     const { link: first, trusted } = this.#failover;
-    for (const address of this.#table[partition] ?? []) {
+    for (const address of this.#table[partition]?.all ?? []) {
       if (first?.spellings.includes(address) === true) return first;
       if (!trusted.has(address)) continue;
       const { link, awaited } = this.#reach(address);
@@ -110,11 +127,11 @@ export class LeaderLinks {
 
   /** Closes the connections that are not in `used` and lead to no leader. */
   closeUnused(used: ReadonlySet<RespLink | undefined>): void {
-    const leaders = new Set(this.#table.map(([leader]) => leader));
+    const leaders = new Set(this.#table.map(({ leader }) => leader));
     for (const [address, { link, isDialing }] of this.#dialed) {
       if (leaders.has(address) || isDialing || (link !== undefined && used.has(link))) continue;
       // Its failures are remembered as long as the table names it.
-      if (link === undefined && this.#table.some((nodes) => nodes.includes(address))) continue;
+      if (link === undefined && this.#table.some(({ all }) => all.includes(address))) continue;
       this.#dialed.delete(address);
       if (link !== undefined) void this.#quit(link);
     }
@@ -129,7 +146,7 @@ export class LeaderLinks {
 
   #take(link: RespLink, reply: RespReply | undefined): void {
     if (this.#asked?.link !== link || this.#closing.signal.aborted) return;
-    const table = reply === undefined ? undefined : addressesIn(reply);
+    const table = tableIn(reply);
     if (table === undefined) {
       // The next heartbeat asks again.
       this.#asked = undefined;
@@ -169,6 +186,8 @@ export class LeaderLinks {
     if (link?.isOpen === true && !signal.aborted && !this.#cannotServe(link)) {
       node.link = link;
       node.failures = 0;
+      node.own = undefined;
+      node.leaderlessSinceMs = undefined;
       this.links.add(link);
       this.#events.connected?.(link);
     } else {
@@ -188,8 +207,10 @@ export class LeaderLinks {
         void this.#failover.link?.askTime();
       },
       beat: () => {
-        if (node.link !== undefined && this.#cannotServe(node.link))
+        if (node.link === undefined) return;
+        if (this.#cannotServe(node.link))
           node.link.lose("the node cannot serve, and another one can");
+        else void this.#checkLeaders(node, node.link);
       },
       lost: (reason) => {
         const { link } = node;
@@ -203,6 +224,28 @@ export class LeaderLinks {
         void this.#failover.link?.askTime();
       },
     };
+  }
+
+  /**
+   * Leases keep a partition on a node that no longer leads it. That node may be cut off from the new
+   * leader and still be ready for other partitions. Its workers would then wait for ever.
+   */
+  async #checkLeaders(node: Dialed, link: RespLink): Promise<void> {
+    const forwarded = (this.#events.partitionsOn?.(link) ?? []).filter((partition) => {
+      const leader = this.#table[partition]?.leader;
+      return leader !== undefined && !link.spellings.includes(leader);
+    });
+    const version = link.heartbeat?.placement;
+    if (forwarded.length > 0 && (node.own === undefined || node.own.version !== version)) {
+      const table = tableIn(await link.ask(["TRUBA.PLACEMENT"]));
+      if (table === undefined) return;
+      node.own = { version, table };
+    }
+    const nowMs = this.#clock.monotonicMs();
+    const isLeaderless = forwarded.some((at) => node.own?.table[at]?.leader === undefined);
+    node.leaderlessSinceMs = isLeaderless ? (node.leaderlessSinceMs ?? nowMs) : undefined;
+    if (nowMs - (node.leaderlessSinceMs ?? nowMs) >= leaderlessMaxMs)
+      link.lose("the node cannot reach a leader that another one can");
   }
 
   #cannotServe({ heartbeat }: RespLink): boolean {
@@ -221,12 +264,15 @@ export class LeaderLinks {
   }
 }
 
-/** `undefined` if the reply is an error, or is not a table. */
-function addressesIn(reply: RespReply): string[][] | undefined {
+/** `undefined` if the reply is missing, is an error, or is not a table. */
+function tableIn(reply: RespReply | undefined): PartitionNodes[] | undefined {
   try {
-    const { nodes, partitions } = responseIn(reply) as PlacementTable;
+    const { nodes, partitions } = responseIn(reply ?? null) as PlacementTable;
     if (nodes.length === 0 || nodes.length !== partitions) return undefined;
-    return nodes.map((replicas) => replicas.map(({ address }) => address));
+    return nodes.map((replicas) => ({
+      leader: replicas.find(({ role }) => role === "leader")?.address,
+      all: replicas.map(({ address }) => address),
+    }));
   } catch {
     return undefined;
   }

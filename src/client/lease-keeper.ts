@@ -63,6 +63,7 @@ export class LeaseKeeper {
     return this.#held.size + this.#underWay + this.#batches.length === 0;
   }
 
+  /** Takes note of a task that was delivered to this client. */
   hold(delivered: DeliveredTask, holder: TaskHolder | undefined): HeldTask {
     const { channel } = this.#caller;
     const { leaseEndsAtMs, leaseMs } = delivered;
@@ -170,6 +171,7 @@ export class LeaseKeeper {
       if (held.holder === holder) this.lose(held, leaseLost(this.queue, held, error.message));
   }
 
+  /** All that is held has gone back to the queue. */
   loseAll(error: Error): void {
     for (const held of this.#held) this.lose(held, error);
   }

@@ -110,6 +110,7 @@ export class RespChannel implements Channel {
     this.#leaders = new LeaderLinks(this.#failover, options, {
       ...ofEveryLink,
       changed: () => this.#router.changed(),
+      partitionsOn: (link) => this.#router.partitionsOn(link),
       connected: (link) => void link.ask(["SUBSCRIPTION.NOTICES"]),
       lost: (link, reason) => this.#lose(link, reason, false),
     });

@@ -75,6 +75,10 @@ export class Router {
     return this.#laneOf(slotOfName(queue)).link;
   }
 
+  partitionsOn(link: RespLink): number[] {
+    return this.#lanes.filter((lane) => lane.link === link).map(({ partition }) => partition);
+  }
+
   /** Sends at once, or when the invariants allow it. */
   send(unsent: Unsent, place: RequestPlace): void {
     if (this.#maybeSend(unsent, place, false)) return;

@@ -12,6 +12,7 @@ const library = [
   "atomic",
   "attempts",
   "session-turns",
+  "placement",
   "queues",
   "refusals",
   "sessions",

@@ -1,0 +1,214 @@
+/** A spread cluster with client ports in virtual time, which notes the commands that nodes get. */
+import assert from "node:assert/strict";
+import { ProcessClock } from "../../simulator/process-clock.ts";
+import { SimulatedClock } from "../../simulator/simulated-clock.ts";
+import { SimulatedNetwork } from "../../simulator/simulated-network.ts";
+import { must } from "../../src/base/assert.ts";
+import { type Clock, delay } from "../../src/base/clock.ts";
+import type { Address, Encryption, Network } from "../../src/base/network.ts";
+import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { RespChannel, type RespChannelOptions } from "../../src/client/resp-channel.ts";
+import { Truba } from "../../src/client/truba.ts";
+import type { Node } from "../../src/node/node.ts";
+import { partitionOfSlot, slotOfAscii } from "../../src/placement/slots.ts";
+import type { TokenSettings } from "../../src/server/access.ts";
+import type { Call } from "../../src/server/call.ts";
+import { ClientPort } from "../../src/server/client-port.ts";
+import { CommandIndex } from "../../src/server/command-index.ts";
+import { commandTable } from "../../src/server/command-table.ts";
+import type { Command } from "../../src/server/command.ts";
+import type { ServerContext } from "../../src/server/server-context.ts";
+import { type NodeSetup, openNode } from "../node-builder.ts";
+import { serverContext } from "../server/ports.ts";
+
+export const partitions = [0, 1, 2, 3];
+
+/** A key or queue name on the partition. */
+export function nameOn(partition: number, stem = "q"): string {
+  for (let number = 0; ; number++) {
+    const name = `${stem}${number}`;
+    if (partitionOfSlot(slotOfAscii(name), partitions.length) === partition) return name;
+  }
+}
+
+class NotingIndex extends CommandIndex {
+  readonly names: string[] = [];
+
+  override find(call: Call): Command | undefined {
+    const command = super.find(call);
+    this.names.push(command?.name ?? "");
+    return command;
+  }
+}
+
+export interface Member {
+  readonly node: Node;
+  readonly context: ServerContext;
+  readonly port: ClientPort;
+  /** The names of the commands that clients have sent. */
+  readonly got: string[];
+}
+
+interface MemberSetup extends NodeSetup {
+  readonly clock: Clock;
+  readonly network: Network;
+  readonly address: Address;
+  readonly join: readonly Address[];
+  readonly tokens?: readonly TokenSettings[];
+  readonly encryption?: Encryption;
+}
+
+/** As `truba serve --placement spread` does. */
+export async function startMember(setup: MemberSetup): Promise<Member> {
+  const { address, join, tokens = [], encryption, ...options } = setup;
+  const { clock, network } = options;
+  const credentials = { version: "1.0", secret: undefined, admits: () => true };
+  const times = { deadAfterMs: 10_000, rebalanceAfterMs: 300 };
+  const cluster = { ...credentials, ...times, join, network };
+  const node = await openNode({
+    placement: "spread",
+    walSegmentBytes: 65_536,
+    ...options,
+    cluster,
+  });
+  const context = serverContext(node, clock, { advertised: address, tokens });
+  const index = new NotingIndex(commandTable());
+  const port = new ClientPort(context, index, encryption);
+  await port.listen(network, address);
+  node.peers.start({ address, http: undefined });
+  await node.peers.settled(3_000);
+  return { node, context, port, got: index.names };
+}
+
+type WorldSetup = Pick<MemberSetup, "placement" | "tokens" | "kinds">;
+
+export class SpreadWorld {
+  readonly clock = new SimulatedClock();
+  readonly random = new SeededRandom(1);
+  readonly network = new SimulatedNetwork({ clock: this.clock, random: this.random });
+  readonly #setup: WorldSetup;
+  readonly #members = new Map<string, Member & { readonly clock: ProcessClock }>();
+
+  private constructor(setup: WorldSetup) {
+    this.#setup = setup;
+  }
+
+  /** Runs `body` while time passes. `hosts` has a letter for each node; the first one founds. */
+  static async run(
+    hosts: string,
+    body: (world: SpreadWorld) => Promise<void>,
+    setup: WorldSetup = {},
+  ): Promise<void> {
+    const world = new SpreadWorld(setup);
+    try {
+      await world.clock.drive(
+        world.grow(hosts).then(() => body(world)),
+        { maxMs: 120_000 },
+      );
+    } finally {
+      for (const host of world.hosts) world.kill(host);
+    }
+  }
+
+  get hosts(): string[] {
+    return [...this.#members.keys()];
+  }
+
+  member(host: string): Member {
+    return must(this.#members.get(host));
+  }
+
+  /** Adds nodes, and waits until replicas and leaders have stopped moving. */
+  async grow(hosts: string): Promise<void> {
+    for (const host of hosts) await this.start(host, this.hosts.slice(0, 1));
+    const { cluster } = this.member(must(this.hosts[0])).node;
+    for (let version = -1; version !== cluster.placementVersion; await this.pass(1_500))
+      version = cluster.placementVersion;
+  }
+
+  /** Without `join` it founds a cluster of its own. */
+  async start(host: string, join: readonly string[] = []): Promise<void> {
+    const clock = new ProcessClock(this.clock);
+    const member = await startMember({
+      ...this.#setup,
+      clock,
+      network: this.network.host(host, clock),
+      random: new SeededRandom(this.random.u32()),
+      name: host,
+      replicationFactor: 3,
+      address: { host, port: 1 },
+      join: join.map((other) => ({ host: other, port: 1 })),
+    });
+    this.#members.set(host, { ...member, clock });
+  }
+
+  kill(host: string): void {
+    const { clock, context } = must(this.#members.get(host));
+    this.network.host(host).kill();
+    clock.kill();
+    context.eventLoopDelay.stop();
+    this.#members.delete(host);
+  }
+
+  /** Cuts a host off from the other replicas of a partition, or from all nodes. */
+  cutOff(host: string, partition?: number): void {
+    for (const [other, { node }] of this.#members) {
+      const isSpared = partition !== undefined && must(node.partitions[partition]).isAbsent;
+      if (other !== host && !isSpared) this.network.partition(host, other);
+    }
+  }
+
+  /** The host that leads the partition, by its own account. */
+  leaderOf(partition: number): string {
+    const leads = (host: string): boolean =>
+      must(this.member(host).node.partitions[partition]).ledTerm > 0;
+    return this.hosts.find(leads) ?? "";
+  }
+
+  /** A partition that none of these hosts leads. */
+  ledElsewhere(...hosts: readonly string[]): number {
+    return must(partitions.find((partition) => !hosts.includes(this.leaderOf(partition))));
+  }
+
+  /** The hosts that have got a command, a letter for each time, since the last such question. */
+  whoGot(command: string): string {
+    let hosts = "";
+    for (const [host, { got }] of this.#members) {
+      const others = got.filter((name) => name !== command);
+      hosts += host.repeat(got.length - others.length);
+      got.splice(0, got.length, ...others);
+    }
+    return hosts;
+  }
+
+  /** The hosts that the client is connected to, a letter for each connection. */
+  get connections(): string {
+    const client = this.network.host("client");
+    return this.hosts.map((host) => host.repeat(client.connectionsTo(host).length)).join("");
+  }
+
+  clientOptions(host: string) {
+    const { clock, random } = this;
+    return { network: this.network.host("client"), clock, random, addresses: [{ host, port: 1 }] };
+  }
+
+  /** `refresh` brings a heartbeat now, and with it a new table. */
+  async connect(host: string, options: Partial<RespChannelOptions> = {}) {
+    const channel = new RespChannel({ ...this.clientOptions(host), timeoutMs: 30_000, ...options });
+    const db = new Truba(channel, this);
+    await channel.ready();
+    const refresh = (): Promise<void> => channel.askTime().then(() => this.pass(50));
+    return { db, refresh };
+  }
+
+  pass(ms: number): Promise<void> {
+    return delay(this.clock, ms);
+  }
+
+  async until(holds: () => boolean): Promise<void> {
+    for (let ms = 0; !holds(); ms += 10) {
+      assert.ok(ms < 20_000, `waited in vain for ${String(holds)}`);
+      await this.pass(10);
+    }
+  }
+}
