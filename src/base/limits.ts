@@ -244,7 +244,7 @@ export const limits = {
   /** Values in the answer to a read of several records; over it the command is refused. */
   answerMaxBytes: 33_554_432,
   /** Values that one connection's pipelined reads fetch from other nodes at once. */
-  recordQueryMaxBytes: 4_194_304,
+  recordQueryMaxBytes: 2_097_152,
   /** Keys that those reads ask for at once, unless one command has more. */
   recordQueryMaxKeys: 1_024,
   /** Unread answers of one client; over it the connection is closed. */

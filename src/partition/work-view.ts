@@ -28,13 +28,15 @@ export function localWork({ queues, sessions }: MachineStack): WorkView {
   return {
     isKnown: () => true,
     missing: (source) =>
-      "queue" in source && isMissing(queues, source.queue)
-        ? errorOutcome("NOQUEUE", `queue ${JSON.stringify(source.queue)} was deleted`)
-        : undefined,
+      "queue" in source && isMissing(queues, source.queue) ? queueDeleted(source.queue) : undefined,
     readyCount: (queue) => queues.readyCount(queue),
     mayPrefetchNext: (queue) => queues.mayPrefetchNext(queue),
     nextStored: (kinds) => sessions.nextStored(kinds),
   };
+}
+
+export function queueDeleted(queue: string): ErrorOutcome {
+  return errorOutcome("NOQUEUE", `queue ${JSON.stringify(queue)} was deleted`);
 }
 
 /** NOQUEUE or NOKIND, if the state lacks the source. */

@@ -269,9 +269,28 @@ export abstract class ClientConnection implements Reader, ListedClient {
           outcome = outcomeOf(error);
         }
       }
-      this.settleLate(tag, outcome);
+      if (outcome.kind === "error" || this.keepsTurn(() => void begin(tag)))
+        this.settleRead(tag, outcome);
+      else queried = undefined;
     };
     this.queue.expectInTurn((tag) => void begin(tag), answer);
+  }
+
+  /**
+   * Whether there is still room for the answer of a read that has waited in its turn. If not, the
+   * read must drop what it has fetched, which no limit counts, and `begin` is called later.
+   */
+  keepsTurn(begin: () => void): boolean {
+    if (!this.full) return true;
+    this.queue.beginAgain(begin);
+    this.flushSoon();
+    return false;
+  }
+
+  /** As {@link settleLate}. The answer counts at once, for the reads of other connections. */
+  settleRead(tag: number, outcome: Outcome): void {
+    this.settleLate(tag, outcome);
+    if (!this.#closed) this.context.unread.count(this);
   }
 
   /** Settles a place of the queue outside a turn of the node. */
@@ -309,8 +328,11 @@ export abstract class ClientConnection implements Reader, ListedClient {
       this.reply.flushTo(this.#connection);
       this.context.unread.count(this);
       this.#takes ||= sends && this.#connection.bufferedBytes === 0;
-      const isFull = this.#connection.bufferedBytes > limits.connectionOutputPauseBytes;
-      if (isFull || !this.queue.runnable) break;
+      if (!this.queue.runnable) break;
+      if (this.full) {
+        if (!this.#ending && this.unreadBytes > limits.connectionOutputPauseBytes) this.#pause();
+        break;
+      }
       this.queue.advance();
     }
     if (this.#connection.bufferedBytes > limits.connectionOutputMaxBytes) {

@@ -10,7 +10,7 @@ import { must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
 import { type ErrorOutcome, type Outcome, type ValueOutcome, done } from "../machines/outcome.ts";
 import type { Node } from "../node/node.ts";
-import { type RecordRead, queryTogether } from "./record-query.ts";
+import { type RecordAnswer, type RecordRead, queryTogether } from "./record-query.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
 import type { ReadScope, RequestOrder } from "./request-order.ts";
 
@@ -21,7 +21,9 @@ interface ReadingClient {
   readonly queue: ReplyQueue;
   readonly closed: boolean;
   writeError(failed: ErrorOutcome): void;
-  settleLate(tag: number, outcome: Outcome): void;
+  keepsTurn(begin: () => void): boolean;
+  settleRead(tag: number, outcome: Outcome): void;
+  flush(): void;
 }
 
 interface WaitingRead {
@@ -34,6 +36,13 @@ interface WaitingRead {
 export class ForwardedReads {
   readonly #client: ReadingClient;
   readonly #waiting: WaitingRead[] = [];
+  /** The first waiting read has its turn. */
+  #hasTurn = false;
+  #isRunning = false;
+  readonly #begin = (): void => {
+    this.#hasTurn = true;
+    if (!this.#isRunning) void this.#run();
+  };
 
   constructor(client: ReadingClient) {
     this.#client = client;
@@ -55,28 +64,37 @@ export class ForwardedReads {
     this.#waiting.push(waiting);
     order.writeAnywhere();
     order.beginWaits(scope);
-    waiting.tag = queue.expectInTurn(
-      // The round begins when the rest of the input that has arrived is taken.
-      () => void Promise.resolve().then(() => this.#round()),
-      (outcome) => {
-        order.readDone(scope);
-        if (outcome.kind === "error") this.#client.writeError(outcome);
-        else render(waiting.records);
-      },
-    );
+    waiting.tag = queue.expectInTurn(this.#begin, (outcome) => {
+      order.readDone(scope);
+      if (outcome.kind === "error") this.#client.writeError(outcome);
+      else render(waiting.records);
+    });
   }
 
-  async #round(): Promise<void> {
+  async #run(): Promise<void> {
+    this.#isRunning = true;
+    // The first round begins when the rest of the input that has arrived is taken.
+    await Promise.resolve();
+    while (this.#hasTurn && !this.#client.closed)
+      this.#answer(await queryTogether(this.#client.context.node, this.#ready()));
+    this.#isRunning = false;
+  }
+
+  /** Answers that the client has no room for are dropped, and asked for again later. */
+  #answer(answers: readonly RecordAnswer[]): void {
     const client = this.#client;
-    if (client.closed) return;
-    const answers = await queryTogether(client.context.node, this.#ready());
-    const answered = this.#waiting.splice(0, answers.length);
-    // The first is settled last: its answer gives the turn to the next, which would begin a round.
-    for (let i = answered.length - 1; i >= 0; i--) {
-      const [waiting, answer] = [must(answered[i]), must(answers[i])];
+    this.#hasTurn = client.keepsTurn(this.#begin);
+    let count = 0;
+    for (const answer of answers) {
+      if (!this.#hasTurn) break;
+      const waiting = must(this.#waiting[count++]);
       if (!("kind" in answer)) waiting.records = answer;
-      client.settleLate(waiting.tag, "kind" in answer ? answer : done);
+      this.#hasTurn = false;
+      // This gives the turn to the next read, if there is room.
+      client.settleRead(waiting.tag, "kind" in answer ? answer : done);
+      if (!this.#hasTurn && count < answers.length) client.flush();
     }
+    this.#waiting.splice(0, count);
   }
 
   /** The read that has its turn, and those that may go with it. */

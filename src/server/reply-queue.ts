@@ -65,12 +65,15 @@ export class ReplyQueue implements OutcomeSink {
     return this.#places[tag - this.#base]?.outcome !== undefined;
   }
 
-  /** A place of {@link expectInTurn} that is settled before its turn does not begin. */
+  /** The place that has its turn gives it back, and runs `begin` once there is room. */
+  beginAgain(begin: () => void): void {
+    must(this.#places[this.#head]).run = begin;
+  }
+
   settle(tag: number, outcome: Outcome): void {
     const index = tag - this.#base;
     const place = must(this.#places[index]);
     place.outcome = outcome;
-    place.run = undefined;
     if (index === this.#head) this.advance();
   }
 

@@ -156,6 +156,20 @@ suite("answers that are not read (P8)", () => {
     assert.equal(server.context.unread.bytes, 0);
   });
 
+  test("a read whose turn comes while others fill the bound waits for room", async () => {
+    await using server = await start();
+    const late = server.connect();
+    await late.deliver(request("QUEUE.POP", "default", "WAIT", "1") + get);
+    const sleepers = times(8, () => server.connect());
+    for (const wire of [late, ...sleepers]) wire.stalled = true;
+    for (const wire of sleepers) await wire.deliver(get);
+    await server.clock.advanceSettled(2_000);
+    assert.equal(late.take(), "*2\r\n$5\r\ntasks\r\n*0\r\n");
+    for (const wire of sleepers) wire.hangUp();
+    await server.clock.advanceSettled(1_000);
+    assert.equal(late.take().length, value.length + 12);
+  });
+
   test("a slow reader gets everything, in its order", async () => {
     await using server = await start();
     const slow = times(12, () => server.connect());

@@ -5,7 +5,7 @@
  * A hint that promises too much costs an empty pop, after which the host sends the next one.
  */
 import type { ErrorOutcome } from "../../machines/outcome.ts";
-import { type WorkSource, type WorkView, keyOf } from "../../partition/work-view.ts";
+import { type WorkSource, type WorkView, keyOf, queueDeleted } from "../../partition/work-view.ts";
 import { type ForwardLink, messageKinds, nextId } from "./forward-link.ts";
 import { writeValue } from "./value-codec.ts";
 
@@ -47,8 +47,11 @@ export class Hints implements WorkView {
   /** Returns the source of the hint, unless nobody is interested any more. */
   note(id: number, hint: Hint): WorkSource | undefined {
     const interest = this.#byId.get(id);
-    if (interest !== undefined) interest.hint = hint;
-    return interest?.source;
+    if (interest === undefined) return undefined;
+    const { source, hint: before } = interest;
+    const isDeleted = "queue" in source && hint.missing !== undefined && before !== undefined;
+    interest.hint = isDeleted ? { ...hint, missing: queueDeleted(source.queue) } : hint;
+    return source;
   }
 
   /** An interest outlasts its waiters for a while, since the next one would pay for a barrier. */
