@@ -193,6 +193,13 @@ const steps = {
     limitMinutes: 60,
     summary: /^(#|ℹ) (pass|fail) /,
   }),
+  gateway: () => ({
+    title: "The suites of the surfaces, through a node without any replica",
+    args: [...source, "test/all.ts", "server/", "client/", "cli/repl/", "delivery/"],
+    env: { TRUBA_TEST_GATEWAY: "1" },
+    limitMinutes: 60,
+    summary: /^(#|ℹ) (pass|fail|skipped) /,
+  }),
   mutants: () => ({
     title: "Planted bugs",
     args: [...source, "simulator/mutants-main.ts"],

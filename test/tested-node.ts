@@ -86,8 +86,8 @@ export class TestedNode {
     const { clock, ...setup } = this.#setup;
     // Without latency, an answer takes no virtual time, as on a lone node.
     if (clock instanceof SimulatedClock) {
-      const latencyMs = { min: 0, max: 0 };
-      this.#network = new SimulatedNetwork({ clock, random: new SeededRandom(2), latencyMs });
+      const way = { latencyMs: { min: 0, max: 0 }, splitProbability: 0, windowBytes: 4_194_304 };
+      this.#network = new SimulatedNetwork({ clock, random: new SeededRandom(2), ...way });
     }
     const own = { files: new MemoryFileSystem(), dataDirectory: "host", name: "host" };
     const spread = { placement: "spread", replicationFactor: 1, log: undefined } as const;
@@ -134,7 +134,6 @@ export class TestedNode {
     const accept = (connection: Connection): void => connection.bind(node.peers.accept(connection));
     const listener = await network.listen({ host: "127.0.0.1", port }, accept);
     node.peers.start({ address: listener.address, http: undefined });
-    await node.peers.settled(startMaxMs);
     return { node, listener };
   }
 }

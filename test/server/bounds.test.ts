@@ -6,6 +6,7 @@ import { limits } from "../../src/base/limits.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { TestServer, type Wire, keyOf, request } from "./test-server.ts";
+import { notThroughGateway } from "../tested-node.ts";
 
 const key = keyOf(1);
 
@@ -240,18 +241,22 @@ suite("slow and greedy clients (P8)", () => {
     }
   });
 
-  test("over the limit of connections a new one is told so, what it sends is not done, and it is closed", async () => {
-    await using server = await TestServer.start();
-    const wires = Array.from({ length: limits.connectionsMaxCount }, () => server.connect());
-    const refused = server.connect();
-    assert.match(refused.take(), /^-MAXCONNECTIONS .* the limit is 12000\r\n$/);
-    await refused.deliver(request("SET", key, "evil"));
-    assert.equal(await must(wires[0]).call("EXISTS", key), ":0\r\n");
-    await server.clock.advanceSettled(6_000);
-    assert.equal(refused.state, "destroyed");
-    wires[1]?.hangUp();
-    assert.equal(await server.connect().call("PING"), "+PONG\r\n");
-  });
+  test(
+    "over the limit of connections a new one is told so, what it sends is not done, and it is closed",
+    notThroughGateway("a member first reads whether a peer calls"),
+    async () => {
+      await using server = await TestServer.start();
+      const wires = Array.from({ length: limits.connectionsMaxCount }, () => server.connect());
+      const refused = server.connect();
+      assert.match(refused.take(), /^-MAXCONNECTIONS .* the limit is 12000\r\n$/);
+      await refused.deliver(request("SET", key, "evil"));
+      assert.equal(await must(wires[0]).call("EXISTS", key), ":0\r\n");
+      await server.clock.advanceSettled(6_000);
+      assert.equal(refused.state, "destroyed");
+      wires[1]?.hangUp();
+      assert.equal(await server.connect().call("PING"), "+PONG\r\n");
+    },
+  );
 
   test("what a peer or a browser sends behind its refusal is not done", async () => {
     await using server = await TestServer.start();

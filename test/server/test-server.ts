@@ -215,7 +215,9 @@ export class TestServer {
 
   async restart(): Promise<void> {
     const { port, tested } = must(this.#running);
+    const numbers = tested.host.partitions.map(({ number }) => number);
     await this.clock.drive(tested.restart(port));
+    continueNumbers(tested, numbers);
     await this.#serve(tested);
   }
 
@@ -226,6 +228,8 @@ export class TestServer {
     const world = { clock, files, random: this.#random, gateway };
     const tested = await clock.drive(TestedNode.open({ ...world, ...setup }));
     if (clock.wallMs() < beginMs) await clock.advanceSettled(beginMs - clock.wallMs());
+    // A lone node has applied one operation by now, which sets its kinds.
+    continueNumbers(tested, Array<number>(partitions).fill(1));
     return tested;
   }
 
@@ -236,6 +240,22 @@ export class TestServer {
     this.#running = { tested, context, port };
     const network = this.#options.network === "simulated" ? this.network : this.#wires;
     await clock.drive(port.listen(network, advertised));
+  }
+}
+
+/**
+ * Versions, task ids and leases are numbers of operations, and transcripts spell them out. The start
+ * of a gateway uses up numbers that a lone node does not, so its host counts on from these instead.
+ * The host is the only replica, and never replays its log.
+ */
+function continueNumbers({ node, host }: TestedNode, numbers: readonly number[]): void {
+  if (node === host) return;
+  for (const { id, stack } of host.partitions) {
+    stack.apply = (operation, moment, isReleased) => {
+      Reflect.deleteProperty(stack, "apply");
+      moment.number = must(numbers[id]);
+      return stack.apply(operation, moment, isReleased);
+    };
   }
 }
 

@@ -28,18 +28,12 @@ export interface Play {
   readonly pieces: (bytes: string) => Iterable<string>;
 }
 
-export interface TranscriptRun {
-  /** The transcript with the answers that came. */
-  readonly text: string;
-  /** Only the answers. */
-  readonly answers: readonly string[];
-}
-
+/** Returns the transcript with the answers that came. */
 export async function playTranscript(
   transcript: string,
   server: TestServer,
   { pipelined, pieces }: Play,
-): Promise<TranscriptRun> {
+): Promise<string> {
   const lines: string[] = [];
   const wires = new Map<string, Wire>();
   let mode: Mode = "resp";
@@ -89,8 +83,7 @@ export async function playTranscript(
     else if (line.startsWith("@")) await order(line);
   }
   await finish();
-  const answers = lines.filter((line) => /^[a-z]*< /.test(line));
-  return { text: lines.join("\n"), answers };
+  return lines.join("\n");
 }
 
 function requestBytes(text: string, mode: Mode): string {

@@ -7,8 +7,9 @@ import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { type KindSettings, kindDefaults } from "../../src/machines/sessions/kinds.ts";
+import { isGatewayRun, notThroughGateway } from "../tested-node.ts";
 import { TestServer } from "./test-server.ts";
-import { type Play, type TranscriptRun, playTranscript } from "./transcript.ts";
+import { type Play, playTranscript } from "./transcript.ts";
 
 /** Of which the transcripts about sessions tell. */
 const kinds: readonly KindSettings[] = [
@@ -28,32 +29,56 @@ const folder = join(import.meta.dirname, "transcripts");
 const rewrite = process.env["TRUBA_REWRITE_TRANSCRIPTS"] === "1";
 const files = readdirSync(folder).filter((file) => file.endsWith(".txt"));
 
+/** Requests whose answers describe the members or this node, of which a gateway has others. */
+const aboutNodes =
+  /^[a-z]*> (HEARTBEAT$|WAIT 1 100|LASTSAVE|"PEER |CLUSTER (SLOTS|SHARDS|NODES|INFO|MYID)).*\n([a-z]*< .*\n)*/gm;
+
+/** A gateway needs some time to find its host again, so times after a restart are left out. */
+function withoutLateTimes(text: string): string {
+  return text.replace(/^@restart$[^]*/m, (rest) =>
+    rest.replaceAll(/^[a-z]*< .*/gm, (answer) => answer.replaceAll(/\b\d{12,13}\b/g, "TIME")),
+  );
+}
+
+/** The transcript as it was played, and as it should have been. */
+async function play(golden: string, how: Play, gateway = isGatewayRun) {
+  const wanted = gateway ? golden.replaceAll(aboutNodes, "") : golden;
+  await using server = await TestServer.start({ kinds, gateway });
+  const text = await playTranscript(wanted, server, how);
+  return gateway
+    ? ([withoutLateTimes(text), withoutLateTimes(wanted)] as const)
+    : ([text, wanted] as const);
+}
+
+const whole: Play = { pipelined: false, pieces: (bytes) => [bytes] };
+const answersOf = (text: string) => text.match(/^[a-z]*< .*/gm);
+
 suite("golden transcripts", () => {
   for (const file of files) {
     const path = join(folder, file);
     const golden = readFileSync(path, "utf8");
 
-    const play = async (how: Play): Promise<TranscriptRun> => {
-      const server = await TestServer.start({ kinds });
-      const run = await playTranscript(golden, server, how);
-      await server.stop();
-      return run;
-    };
-
     test(`${file}: the answers are these bytes`, async () => {
-      const { text } = await play({ pipelined: false, pieces: (bytes) => [bytes] });
+      const [text, wanted] = await play(golden, whole, false);
       if (rewrite) writeFileSync(path, text);
-      assert.equal(text, rewrite ? text : golden);
+      assert.equal(text, rewrite ? text : wanted);
+    });
+
+    test(`${file}: the same through a node without any replica`, { skip: rewrite }, async () => {
+      const [text, wanted] = await play(golden, whole, true);
+      assert.equal(text, wanted);
     });
 
     test(`${file}: the same when every byte arrives alone`, { skip: rewrite }, async () => {
-      const { text } = await play({ pipelined: false, pieces: (bytes) => bytes });
-      assert.equal(text, golden);
+      const [text, wanted] = await play(golden, { pipelined: false, pieces: (bytes) => bytes });
+      assert.equal(text, wanted);
     });
 
-    test(`${file}: the same as pipelines`, { skip: rewrite }, async () => {
-      const whole = await play({ pipelined: true, pieces: (bytes) => [bytes] });
-      assert.deepEqual(whole.answers, golden.match(/^[a-z]*< .*/gm));
+    const { skip } = notThroughGateway("a pop on a stale hint is empty, and uses up a number");
+    const pipelined = { skip: rewrite || (file === "waiting.txt" && skip) };
+    test(`${file}: the same as pipelines`, pipelined, async () => {
+      const [text, wanted] = await play(golden, { ...whole, pipelined: true });
+      assert.deepEqual(answersOf(text), answersOf(wanted));
     });
   }
 
