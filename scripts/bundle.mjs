@@ -235,7 +235,7 @@ export async function bundle(root) {
     // The only line breaks left are in texts, whose spaces must stay. Code is indented by tabs.
     const { code: printed } = await transform(code.replaceAll("\n ", `\n${textMark} `));
     const indented = printed
-      .replace(/^ +/gm, (spaces) => "\t".repeat(spaces.length / 2))
+      .replace(/^ +/gm, (/** @type {string} */ spaces) => "\t".repeat(spaces.length / 2))
       .replaceAll(textMark, "");
     fs.writeFileSync(output, [indented, ...packages, ""].join("\n"));
   }
