@@ -63,7 +63,9 @@ export function clusterTotals(places: readonly PartitionPlace[]): {
   incomplete: boolean;
 } {
   const known = places.flatMap(({ totals }) => totals ?? []);
-  return { totals: summedTotals(known), incomplete: known.length < places.length };
+  // The last report of a partition that nobody reaches may be of any age.
+  const isUnheard = places.some(({ replicas }) => !replicas.some(({ isUp }) => isUp));
+  return { totals: summedTotals(known), incomplete: isUnheard || known.length < places.length };
 }
 
 export function summedTotals(parts: readonly PartitionTotals[]): PartitionTotals {

@@ -15,16 +15,31 @@ export class RequestOrder {
   readonly #partitions: number;
   /** The partition of all writes sent since the reply queue was last empty. */
   #writesOn: number | "several" = "several";
+  /** By partition: 1 if the connection has ever written to it. */
+  readonly #written: Uint8Array;
   readonly #waiting = new Map<ReadScope, number>();
 
   /** `partitions`: how many the node has. */
   constructor(partitions: number) {
     this.#partitions = partitions;
+    this.#written = new Uint8Array(partitions);
+  }
+
+  /** The partitions that WAIT counts. */
+  get writtenPartitions(): number[] {
+    return [...this.#written.keys()].filter((partition) => this.#written[partition] === 1);
+  }
+
+  /** Notes a write for {@link writtenPartitions}, if it does not go through {@link write}. */
+  noteWritten(scope: ReadScope): void {
+    if (scope === "all") this.#written.fill(1);
+    else this.#written[partitionOfSlot(scope, this.#partitions)] = 1;
   }
 
   /** A write to a slot goes out; `waiting` = answers that are waited for already. */
   write(slot: number, waiting: number): void {
     const partition = partitionOfSlot(slot, this.#partitions);
+    this.#written[partition] = 1;
     if (waiting === 0) this.#writesOn = partition;
     else if (this.#writesOn !== partition) this.#writesOn = "several";
   }

@@ -8,6 +8,8 @@ import { type Machine, Machines } from "../cluster/machines.ts";
 import { clientPort, serverContext } from "./ports.ts";
 import { Wire, WireNetwork, request } from "./test-server.ts";
 
+export type StartOptions = NonNullable<Parameters<Machine["start"]>[0]>;
+
 interface Running {
   readonly machine: Machine;
   readonly context: ServerContext;
@@ -25,8 +27,12 @@ export class MemberWorld extends Machines {
     return world;
   }
 
-  async add(host: string, { name = host, founds = false } = {}): Promise<void> {
-    const machine = await (founds ? this.machine(host).start({ name }) : this.join(host, { name }));
+  async add(
+    host: string,
+    { name = host, founds = false, ...more }: StartOptions & { founds?: boolean } = {},
+  ): Promise<void> {
+    const options = { name, ...more };
+    const machine = await (founds ? this.machine(host).start(options) : this.join(host, options));
     const context = serverContext(machine.node, machine.clock, { advertised: machine.address });
     this.#running.set(host, { machine, context });
   }

@@ -99,18 +99,28 @@ suite("the status of the placement", () => {
 
 suite("the advice on the placement", () => {
   test("suggests spread only where there are more nodes than replicas", () => {
-    const advice = (nodes: number, factor: number) =>
-      placementAdvice(clusterOf(nodes, factor, "full"), 4) ?? "none";
-    assert.match(advice(4, 2), /4 nodes .*"truba set placement spread" keeps 3 replicas/);
-    assert.deepEqual([advice(3, 2), advice(3, 3), advice(5, 4)], ["none", "none", "none"]);
-    assert.equal(advice(4, 1), "none", "at factor 1 the followers hold the only spare data");
+    assert.match(fullAdvice(4, 2), /4 nodes .*"truba set placement spread" keeps 3 replicas/);
+    assert.deepEqual(
+      [fullAdvice(3, 2), fullAdvice(3, 3), fullAdvice(5, 4)],
+      ["none", "none", "none"],
+    );
+    assert.equal(fullAdvice(4, 1), "none", "at factor 1 the followers hold the only spare data");
   });
 
   test("names a multiple of the partitions once a node has fewer than two replicas", () => {
-    const advice = (nodes: number, partitions: number) =>
-      placementAdvice(clusterOf(nodes), partitions) ?? "none";
-    assert.deepEqual([advice(6, 4), advice(3, 1), advice(24, 16)], ["none", "none", "none"]);
-    assert.match(advice(7, 4), /^4 partitions are too few for 7 nodes.* --partitions 16"$/);
-    assert.match(advice(20, 12), /"truba restore --partitions 48"$/);
+    assert.deepEqual(
+      [spreadAdvice(6, 4), spreadAdvice(3, 1), spreadAdvice(24, 16)],
+      ["none", "none", "none"],
+    );
+    assert.match(spreadAdvice(7, 4), /^4 partitions are too few for 7 nodes.* --partitions 16"$/);
+    assert.match(spreadAdvice(20, 12), /"truba restore --partitions 48"$/);
   });
 });
+
+function fullAdvice(nodes: number, factor: number): string {
+  return placementAdvice(clusterOf(nodes, factor, "full"), 4) ?? "none";
+}
+
+function spreadAdvice(nodes: number, partitions: number): string {
+  return placementAdvice(clusterOf(nodes), partitions) ?? "none";
+}

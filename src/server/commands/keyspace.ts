@@ -65,6 +65,7 @@ const flushAll: ControlCommand = {
   control(call, client) {
     const hasMode = call.count === 2 && (isWord(call, 1, "ASYNC") || isWord(call, 1, "SYNC"));
     checkSyntax(call.count === 1 || hasMode);
+    client.order.noteWritten("all");
     client.answerAlone(async () => {
       await deleteAll(client.context);
       return (reply) => reply.ok();

@@ -40,24 +40,29 @@ function wait(call: Call, client: RespClient): void {
 }
 
 async function holdersCount(
-  { context, gone }: RespClient,
+  { context, gone, order }: RespClient,
   wanted: { count: number; timeoutMs: number },
 ): Promise<number> {
   const { cluster } = context.node;
+  const written = order.writtenPartitions;
+  const partitions = written.length > 0 ? written : undefined;
   let held = cluster.replicas;
   for (let leftMs = wanted.timeoutMs; leftMs > 0 && !gone.aborted; leftMs -= waitSliceMs) {
-    const count = Math.min(wanted.count, reachableCount(cluster));
+    const count = Math.min(wanted.count, reachableCount(cluster, partitions));
     if (held >= count) break;
     const timeoutMs = Math.min(leftMs, waitSliceMs);
-    held = Math.max(held, await cluster.replicated({ count, timeoutMs }));
+    held = Math.max(held, await cluster.replicated({ count, timeoutMs, partitions }));
   }
   return held;
 }
 
-/** The running replicas of the partition that has the fewest. */
-function reachableCount(cluster: ClusterView): number {
+/** The running replicas of the partition that has the fewest; by default among all partitions. */
+function reachableCount(cluster: ClusterView, partitions: readonly number[] | undefined): number {
   if (cluster.placement === "full") return cluster.nodes().filter(({ isUp }) => isUp).length;
-  const counts = cluster.places().map(({ replicas }) => replicas.filter(({ isUp }) => isUp).length);
+  const counts = cluster
+    .places()
+    .filter(({ partition }) => partitions?.includes(partition) ?? true)
+    .map(({ replicas }) => replicas.filter(({ isUp }) => isUp).length);
   return Math.min(...counts);
 }
 
@@ -123,7 +128,7 @@ export const nodeCommands: readonly Command[] = [
     arity: 3,
     flags: ["noscript", "no_multi"],
     usage: "replicas timeout",
-    help: "Waits until so many other nodes hold this connection's writes, for timeout ms (0: no limit); answers their number. In a spread cluster it counts a partition's replicas beyond the first. Nodes that are down are not waited for.",
+    help: "Waits until so many other nodes hold this connection's writes, for timeout ms (0: no limit); answers their number. In a spread cluster it counts the replicas beyond the first, in the written partition that has the fewest. Nodes that are down are not waited for.",
     control: wait,
   },
 ];

@@ -61,6 +61,7 @@ export class LogRequests {
       const tag = queue.expect(answer);
       this.#begin(request, requestId, tag);
     }
+    if (request.onlyReads !== true) this.#client.order.noteWritten(request.scope);
     this.#client.order.writeAnywhere();
   }
 

@@ -159,6 +159,7 @@ export class RequestRunner {
       if (count === 1) scope = slot;
     }
     if (order.holds(scope)) return client.holdWrite(this.#retry(command, call));
+    order.noteWritten(scope);
     if (scope === "all") order.writeAnywhere();
     else order.write(scope, queue.length);
     const outcomes: Outcome[] = [];
