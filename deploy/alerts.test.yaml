@@ -221,3 +221,44 @@ tests:
             exp_annotations:
               summary: truba has dead sessions
               runbook: docs/runbook.md#tasks-or-sessions-are-dead
+  - interval: 1m
+    input_series:
+      - series: truba_partitions_unavailable{job="truba",instance="a"}
+        values: 0x9 1x2
+      - series: truba_partitions_unavailable{job="truba",instance="b"}
+        values: 4x9 4x2
+    alert_rule_test:
+      - { alertname: TrubaPartitionUnavailable, eval_time: 10m }
+      - alertname: TrubaPartitionUnavailable
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: { job: truba, severity: critical }
+            exp_annotations:
+              summary: Partitions of truba accept no writes
+              runbook: docs/runbook.md#a-partition-is-unavailable
+  - interval: 1m
+    input_series:
+      - series: truba_partitions_under_replicated{job="truba",instance="a"}
+        values: 0x9 2x16
+    alert_rule_test:
+      - { alertname: TrubaPartitionUnderReplicated, eval_time: 24m }
+      - alertname: TrubaPartitionUnderReplicated
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: { job: truba, severity: warning }
+            exp_annotations:
+              summary: Partitions of truba have too few replicas
+              runbook: docs/runbook.md#a-partition-is-under-replicated
+  - interval: 1m
+    input_series:
+      - series: truba_partition_moving{job="truba",instance="a",partition="3"}
+        values: 0x9 1x61
+    alert_rule_test:
+      - { alertname: TrubaMoveStuck, eval_time: 69m }
+      - alertname: TrubaMoveStuck
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: { job: truba, partition: "3", severity: warning }
+            exp_annotations:
+              summary: The move of partition 3 does not end
+              runbook: docs/runbook.md#a-move-is-stuck

@@ -37,6 +37,29 @@ groups:
         annotations:
           summary: The member {{ $labels.member }} does not catch up
           runbook: docs/runbook.md#a-node-is-not-ready-or-lags
+      # A node that is cut off sees no partition at all, so the best view counts.
+      - alert: TrubaPartitionUnavailable
+        expr: min by (job) (truba_partitions_unavailable) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Partitions of {{ $labels.job }} accept no writes
+          runbook: docs/runbook.md#a-partition-is-unavailable
+      # Longer than rebuild-after, which is 5 minutes.
+      - alert: TrubaPartitionUnderReplicated
+        expr: min by (job) (truba_partitions_under_replicated) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Partitions of {{ $labels.job }} have too few replicas
+          runbook: docs/runbook.md#a-partition-is-under-replicated
+      - alert: TrubaMoveStuck
+        expr: max by (job, partition) (truba_partition_moving) == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: The move of partition {{ $labels.partition }} does not end
+          runbook: docs/runbook.md#a-move-is-stuck
       - alert: TrubaRemovalStuck
         expr: max by (job, member) (truba_member_leaving) == 1
         for: 30m

@@ -14,11 +14,16 @@ x-node: &node
   tmpfs: [/tmp]
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
+  # Stricter than the image's check: a rollout may go on only when no partition lacks a voter.
+  healthcheck:
+    test: [CMD, node, -e, "fetch('http://127.0.0.1:8080/health/ready?strict=true').then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"]
   secrets: [truba.yaml, peer-token]
   environment:
     TRUBA_CONFIG: /run/secrets/truba.yaml
     TRUBA_PEER_TOKEN_FILE: /run/secrets/peer-token
     TRUBA_JOIN: truba-1:8765,truba-2:8765,truba-3:8765
+    TRUBA_PLACEMENT: spread
+    TRUBA_PARTITIONS: "16"
     TRUBA_MAX_MEMORY: 1800MiB
 
 services:

@@ -52,8 +52,8 @@ spec:
       labels:
         app.kubernetes.io/name: truba
     spec:
-      # More than shutdown-seconds, which is 10.
-      terminationGracePeriodSeconds: 30
+      # The wait of preStop, and more than shutdown-seconds, which is 10.
+      terminationGracePeriodSeconds: 330
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -88,6 +88,8 @@ spec:
               value: truba-0.truba-peers.$(NAMESPACE).svc:8765,truba-1.truba-peers.$(NAMESPACE).svc:8765,truba-2.truba-peers.$(NAMESPACE).svc:8765
             - { name: TRUBA_CONFIG, value: /etc/truba/truba.yaml }
             - { name: TRUBA_PEER_TOKEN_FILE, value: /etc/truba/peer-token }
+            - { name: TRUBA_PLACEMENT, value: spread }
+            - { name: TRUBA_PARTITIONS, value: "16" }
             - { name: TRUBA_MAX_MEMORY, value: 1800MiB }
           ports:
             - { name: client, containerPort: 8765 }
@@ -104,10 +106,23 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # Not strict=true: one dead pod would take all the others out of the Service.
           readinessProbe:
             httpGet: { path: /health/ready, port: http }
             periodSeconds: 2
             timeoutSeconds: 5
+          # A rollout stops this pod only when no partition lacks a voter, or after 5 minutes.
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - node
+                  - --input-type=module
+                  - -e
+                  - |
+                    const ok = (query) => fetch(`http://127.0.0.1:8080/health/ready${query}`).then((r) => r.ok, () => false);
+                    setTimeout(() => process.exit(0), 300000).unref();
+                    while ((await ok("")) && !(await ok("?strict=true"))) await new Promise((go) => setTimeout(go, 1000));
           resources:
             requests: { cpu: 500m, memory: 2Gi }
             limits: { memory: 2Gi }

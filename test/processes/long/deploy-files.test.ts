@@ -175,6 +175,12 @@ suite("as plain processes", { skip: notBuilt || missing("openssl", "curl", "floc
   test("the pods of the StatefulSet form a cluster, to which a wiped one returns", async () => {
     await using deployment = await Deployment.install(kubernetesNodes());
     await assertLifecycle(deployment);
+    // The second pod is down, so a rollout must not stop the first before it has returned.
+    const first = deployment.node(0);
+    const hook = first.run(must(first.plan.beforeStop));
+    assert.equal(await Promise.race([hook, sleep(3_000, "waits")]), "waits");
+    await deployment.start([deployment.node(1)]);
+    assert.equal((await hook).code, 0);
   });
 
   test("so do the nodes of the unit, which are not restarted when they are refused", async () => {

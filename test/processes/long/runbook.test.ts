@@ -66,6 +66,9 @@ suite("the runbook", { skip: notBuilt || missing("openssl", "curl") }, () => {
     await node.stop("SIGKILL");
     assert.equal((await run("A node is down")).match(/ up$/gm)?.length, 3);
     assert.match(await run("A node is not ready, or lags"), /"ready"/);
+    for (const title of ["A partition is under-replicated", "A partition is unavailable"])
+      assert.match(await run(title), /Placement +spread/);
+    assert.match(await run("A move is stuck"), /Placement +spread[^]* up$/m);
     await run("A disk is lost");
     await assertOrderKept(node);
 
