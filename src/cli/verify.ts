@@ -6,6 +6,7 @@
 import { TrubaError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import { documentsGroup } from "../documents/storage/journal.ts";
+import { isAssigned } from "../node/backup/folder-backup.ts";
 import { checkCheckpoints, type CheckpointReport } from "../state/checkpoint-check.ts";
 import { Replay } from "../wal/replay.ts";
 import { type Finding, scanWal } from "../wal/scan.ts";
@@ -105,10 +106,12 @@ function verifyLog(
   return false;
 }
 
-/** The partitions that the identity counts, or, without one, those that have a directory. */
+/** The partitions that the identity gives this node, or, without one, those with a directory. */
 function partitionsOf({ files, path, identity }: DataDirectory): number[] {
   if (!(identity instanceof TrubaError))
-    return Array.from({ length: identity.partitions }, (_, id) => id);
+    return Array.from({ length: identity.partitions }, (_, id) => id).filter((id) =>
+      isAssigned(identity, id),
+    );
   const parent = `${path}/partitions`;
   const names = files.existsSync(parent) ? files.listSync(parent) : [];
   return names.filter((name) => /^\d{4,}$/.test(name)).map(Number);
@@ -166,7 +169,7 @@ function bytesIn(files: FileSystem, directory: string, ending: string): number {
 
 /** Whether each partition's log goes on where its checkpoint ends. */
 function verifyMeeting(
-  { wal }: DataDirectory,
+  { wal, identity }: DataDirectory,
   replay: Replay,
   positions: ReadonlyMap<number, number>,
   { log, damage }: Verification,
@@ -180,6 +183,8 @@ function verifyMeeting(
   for (const { id, firstIndex, lastIndex } of replay.groups.values()) {
     // Documents have files of their own.
     if (id === documentsGroup) continue;
+    // A start removes the remains of a replica that has moved away.
+    if (!(identity instanceof TrubaError) && !isAssigned(identity, id)) continue;
     const position = positions.get(id) ?? 0;
     // The node makes the same check before it applies anything.
     if (firstIndex <= position + 1 && lastIndex >= position) continue;
