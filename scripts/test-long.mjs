@@ -153,6 +153,12 @@ const steps = {
   }),
   replace: () => replacements([]),
   "replace-kill": () => replacements(["--kill"]),
+  scale: () => ({
+    title: `From 3 nodes to 6 and back under load, two lost for good, ${rounds(5)} rounds`,
+    args: [...source, "scripts/scale-rounds.ts", "--rounds", rounds(5)],
+    limitMinutes: 45,
+    summary: /^All held/,
+  }),
   members: () =>
     simulation("Simulation of bootstraps, wipes, removals and recoveries", ["--members"], {
       seeds: 1_000,
