@@ -84,6 +84,7 @@ export class Node {
   readonly #turnEnded = new Set<() => void>();
   #fatal: (error: Error) => void = () => {};
   #failure: Error | undefined;
+  #drainEndMs: number | undefined;
 
   private constructor(environment: Environment, directory: OpenedDirectory, options: NodeOptions) {
     const { random, logger } = environment;
@@ -289,10 +290,12 @@ export class Node {
     const { owners, takes } = this.requests;
     owners.isStopping = true;
     takes.pause();
-    const endMs = clock.monotonicMs() + graceMs;
+    const over = new AbortController();
+    const timer = clock.after(graceMs, () => over.abort());
     // One wait in any case, for the pops that are in the log already.
     do await delay(clock, limits.finishWorkCheckMs);
-    while (this.#failure === undefined && clock.monotonicMs() < endMs && (await owners.holdAny()));
+    while (this.#failure === undefined && (await owners.holdAny(over.signal)));
+    timer.cancel();
   }
 
   /** Refuses new operations, waits for those in flight, and gives back the work that is held. */
@@ -306,8 +309,10 @@ export class Node {
       const { routes, hosting } = this.routing;
       return routes.every(({ idle }) => idle) && hosting.isIdle && this.#documents?.idle !== false;
     };
-    // Without a majority nothing is committed any more: `stop` gives it up.
-    const endMs = clock.monotonicMs() + (this.#replicated ? limits.peerSilenceMaxMs : Infinity);
+    // Without a majority nothing is committed any more: `stop` gives it up. A stop drains twice, and
+    // must not wait twice.
+    const maxMs = this.#replicated ? limits.peerSilenceMaxMs : Infinity;
+    const endMs = (this.#drainEndMs ??= clock.monotonicMs() + maxMs);
     while (this.#failure === undefined && !isIdle() && clock.monotonicMs() < endMs) {
       // A write that waits for space would wait for ever: `stop` gives it up.
       if (this.wal.statistics.waits && this.#logs.busy) return;

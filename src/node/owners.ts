@@ -40,11 +40,11 @@ export class Owners {
     this.#routes = routes;
   }
 
-  /** Whether a connection of this node holds a task or a session that it could still settle. */
-  async holdAny(): Promise<boolean> {
+  /** Whether this node's clients hold work that they could settle. False once `signal` aborts. */
+  async holdAny(signal: AbortSignal): Promise<boolean> {
     const counts = [...this.#everHeld].map((id) =>
       must(this.#routes[id])
-        .query("held", this.#self.node, { isLocal: true })
+        .query("held", this.#self.node, { isLocal: true, signal })
         .catch(() => 0),
     );
     return (await Promise.all(counts)).some((count) => count > 0);

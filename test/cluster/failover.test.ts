@@ -237,6 +237,16 @@ suite("cluster: failover", () => {
     assert.match(steps.join(" "), /gather frame write sync/);
   });
 
+  test("a stop without a majority waits for it only once", async () => {
+    const { world, a, b, c } = await threeNodes();
+    await lease(world, a);
+    for (const machine of [b, c]) machine.kill();
+    const startMs = world.time.monotonicMs();
+    await world.time.drive(a.node.drain());
+    await world.time.drive(a.node.drain());
+    assert.equal(Math.round(world.time.monotonicMs() - startMs), limits.peerSilenceMaxMs);
+  });
+
   test("a follower learns how many nodes hold its write", async () => {
     const { world, b, c } = await threeNodes();
     const holders = async (): Promise<number> => {

@@ -58,12 +58,15 @@ export async function fetchCuts(link: Link, host: string, ids: readonly number[]
   for (const partition of ids) {
     try {
       if (begun instanceof TrubaError) throw begun;
-      const { manifest, level, files } = readDescription(await ask(sectionKinds.manifest, partition));
+      const { manifest, level, files } = readDescription(
+        await ask(sectionKinds.manifest, partition),
+      );
       cuts.set(partition, {
         manifest: Buffer.from(manifest),
         level,
         files,
-        read: (name, offset, length) => ask(sectionKinds.piece, { partition, name, offset, length }),
+        read: (name, offset, length) =>
+          ask(sectionKinds.piece, { partition, name, offset, length }),
         release: () => release(partition),
       });
     } catch (error) {

@@ -136,6 +136,19 @@ describe("workers on a node without a replica", () => {
       assert.equal(await leasedCount(world), 0);
     });
 
+  it("get the grace of a stop to finish, but no more when the host is gone", async () => {
+    await using world = await GatewayWorld.open({ hosts: 1 });
+    await holdTask(world, "b");
+    const graceOf = async (graceMs: number): Promise<number> => {
+      const startMs = world.time.monotonicMs();
+      await world.time.drive(world.at("b").node.finishWork(graceMs));
+      return Math.round((world.time.monotonicMs() - startMs) / 100) * 100;
+    };
+    assert.equal(await graceOf(500), 500);
+    world.at("a").kill("powerOff");
+    assert.equal(await graceOf(500), 500);
+  });
+
   it("are cut off before the leader gives their tasks to others", async () => {
     await using world = await GatewayWorld.open({ hosts: 1 });
     const worker = await holdTask(world, "b");
