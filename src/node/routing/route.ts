@@ -245,7 +245,8 @@ export class Route implements Proposing {
 
   // For `Routing`.
 
-  tick(passedMs: number): void {
+  /** `stalledMs`: for how long the process has stood still since the last tick, if it has. */
+  tick(passedMs: number, stalledMs: number): void {
     const { directory, deadAfterMs } = this.#parts.node;
     this.steer();
     if (this.#own.hasFailed) this.wake();
@@ -255,7 +256,8 @@ export class Route implements Proposing {
     this.#hostlessMs = this.#link === undefined ? this.#hostlessMs + passedMs : 0;
     if (this.#isHostless) this.refuse(this.#noHost());
     const beforeMs = this.#leaderlessMs;
-    this.#leaderlessMs = directory.leaderOf(this.id) === undefined ? beforeMs + passedMs : 0;
+    const isUnheard = stalledMs > 0 || directory.leaderOf(this.id) === undefined;
+    this.#leaderlessMs = isUnheard ? beforeMs + passedMs + stalledMs : 0;
     // An ordinary election is over within two seconds.
     const cutOffMs = Math.max(2_000, deadAfterMs / 2);
     if (beforeMs < cutOffMs && this.#leaderlessMs >= cutOffMs) this.#parts.node.cutOff(this.id);

@@ -28,6 +28,7 @@ export class Routing {
   readonly #links = new Map<number, ForwardLink | undefined>();
   #marked = new Set<Route>();
   #ticks = 0;
+  #tickAtMs: number | undefined;
   #isFlushing = false;
   #isStopped = false;
 
@@ -52,7 +53,12 @@ export class Routing {
 
   /** Called with every tick of Raft. */
   tick(passedMs: number): void {
-    for (const route of this.routes) route.tick(passedMs);
+    const nowMs = this.#node.clock.monotonicMs();
+    const sinceMs = nowMs - (this.#tickAtMs ?? nowMs);
+    this.#tickAtMs = nowMs;
+    // After so long the other nodes have ended their links, and a leader has been counting.
+    const stalledMs = sinceMs > limits.peerSilenceMaxMs ? sinceMs : 0;
+    for (const route of this.routes) route.tick(passedMs, stalledMs);
     if (!this.#node.directory.forwards) return;
     this.hosting.tick();
     if (++this.#ticks % ticksPerSweep !== 0) return;

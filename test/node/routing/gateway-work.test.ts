@@ -149,6 +149,16 @@ describe("workers on a node without a replica", () => {
     assert.equal(await graceOf(500), 500);
   });
 
+  it("are cut off when their node goes on after a pause beyond dead-after", async () => {
+    await using world = await GatewayWorld.open({ hosts: 1 });
+    const worker = await holdTask(world, "b");
+    world.at("b").clock.pause();
+    await world.pass(15_000);
+    assert.equal(await leasedCount(world), 0);
+    world.at("b").clock.resume();
+    await world.within(200, () => worker.cutOffs === 1);
+  });
+
   it("are cut off before the leader gives their tasks to others", async () => {
     await using world = await GatewayWorld.open({ hosts: 1 });
     const worker = await holdTask(world, "b");
