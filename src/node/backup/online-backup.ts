@@ -20,6 +20,7 @@ export type BackupStream = AsyncGenerator<Buffer, void, void>;
 /** The node, as its backups see it. */
 interface BackupSource extends CuttingNode {
   readonly documents: Documents;
+  readonly routing: { readonly counters: { readonly writes: number } };
 }
 
 export class Backups {
@@ -108,7 +109,7 @@ export class Backups {
     yield* exportDocuments(this.#node.documents, this.#environment.files);
   }
 
-  /** While the node applies writes, the backup pauses between slices of its work. */
+  /** While the node applies or forwards writes, the backup pauses between slices of its work. */
   async *#paced(chunks: BackupStream): BackupStream {
     const { clock } = this.#environment;
     let sinceMs = clock.monotonicMs();
@@ -124,6 +125,7 @@ export class Backups {
   }
 
   get #applied(): number {
-    return this.#node.partitions.reduce((sum, { position }) => sum + position, 0);
+    const { partitions, routing } = this.#node;
+    return partitions.reduce((sum, { position }) => sum + position, routing.counters.writes);
   }
 }
