@@ -166,7 +166,7 @@ const table = {
     ...whole({ min: 1, max: limits.partitionsMaxCount }),
     argument: "N",
     default: "4",
-    help: "partitions of the cluster; fixed at its first start",
+    help: "partitions of a new cluster; later only a restore adds more",
   },
   clusterName: {
     ...humanName(),
