@@ -124,6 +124,7 @@ const steps = {
       "test/processes/long/deploy-files.test.ts",
       "test/processes/long/recover.test.ts",
       "test/processes/long/runbook.test.ts",
+      "test/processes/long/spread-backup.test.ts",
     ],
     limitMinutes: 30,
     summary: /^(#|ℹ) (pass|fail|skipped) |not installed: /,
