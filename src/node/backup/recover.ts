@@ -123,9 +123,11 @@ export async function recoverCluster(
 
 /** That of the folder with the latest roster. */
 export function newestIdentity(folders: readonly StoppedFolder[]): StoredIdentity {
-  const versionOf = ({ identity }: StoppedFolder): number =>
-    identity.membership?.roster.version ?? 0;
   return must(folders.toSorted((a, b) => versionOf(b) - versionOf(a))[0]).identity;
+}
+
+function versionOf({ identity }: StoppedFolder): number {
+  return identity.membership?.roster.version ?? 0;
 }
 
 interface Candidate {

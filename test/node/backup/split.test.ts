@@ -27,7 +27,7 @@ class Sample {
   readonly keys: string[] = [];
   readonly queues: string[] = [];
   readonly sessions: string[] = [];
-  readonly repeats: { send(to: RequestsWorld): Promise<unknown>; answer: unknown }[] = [];
+  readonly repeats: { send: (to: RequestsWorld) => Promise<unknown>; answer: unknown }[] = [];
   readonly #world: RequestsWorld;
   readonly #random: SeededRandom;
 
@@ -162,6 +162,8 @@ function rowsOf({ state }: Partition): string[] {
   return rows.toSorted();
 }
 
+const set = (key: string) =>
+  ({ verb: "record.set", request: { key, value: Buffer.of(1) } }) as const;
 const tableOf = (row: string): number => Number.parseInt(row, 10);
 const isCopied = (row: string): boolean =>
   copiedTables.includes(tableOf(row)) || row.startsWith(queueCounter);
@@ -249,8 +251,6 @@ suite("a restore into more partitions", () => {
     await using world = await filledWorld({ partitions: 1 });
     const backup = await bytesOf(world.node.backups.stream());
     await using split = await restored(backup, { partitions: 2 });
-    const set = (key: string) =>
-      ({ verb: "record.set", request: { key, value: Buffer.of(1) } }) as const;
     const group = (...keys: string[]) =>
       codeOf(split.node.requests.atomic(keys.map(set), { owner: detached }));
     assert.deepEqual([await group("a", "b"), await group("{t}a", "{t}b")], ["CROSSSLOT", "done"]);

@@ -31,7 +31,7 @@ suite("a spread cluster", { skip: notBuilt }, () => {
     await ends(restore, 0, /restored/);
 
     // Each partition is on three of the four nodes, so any two folders hold them all.
-    const recover = ["recover", "--data", place("b"), "--with", place("c"), "--to", place("heir")];
+    const recover = ["recover", "--data", place("b"), "--with", place("c"), "--to"];
     await Promise.all(cluster.nodes.map((node) => node.kill()));
     await ends(["backup", place("x"), "--data", place("b")], 2, /holds \d of the 8 partitions/);
     const members = [
@@ -42,9 +42,9 @@ suite("a spread cluster", { skip: notBuilt }, () => {
       "--cluster-id",
       "x",
     ];
-    const share = [...recover.with(-1, place("share")), ...members, "--accept-data-loss"];
+    const share = [...recover, place("share"), ...members, "--accept-data-loss"];
     await ends(share, 0, /x holds 4 of 8 partitions[^]*--listen 127\.0\.0\.1:1\n/);
-    await ends([...recover, "--accept-data-loss"], 0, /Recovered into/);
+    await ends([...recover, place("heir"), "--accept-data-loss"], 0, /Recovered into/);
     for (const folder of ["copy", "heir"]) {
       await using db = await open(place(folder));
       await assertAll(db, "new");
