@@ -165,6 +165,11 @@ const steps = {
       seeds: 1_000,
       limitMinutes: 240,
     }),
+  placement: () =>
+    simulation("Simulation of spread clusters", ["--placement"], {
+      seeds: 1_000,
+      limitMinutes: 240,
+    }),
   lifecycle: () =>
     simulation("Simulation of backups, restores and upgrades", ["--lifecycle"], {
       seeds: 300,

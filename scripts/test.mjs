@@ -54,6 +54,7 @@ const steps = {
       ["--seed", "1", "--seeds", "50"],
       ["--seed", "51", "--seeds", "50"],
       ["--members", "--seeds", "10"],
+      ["--placement", "--seeds", "6"],
     ].map((flags) => ({
       title: `Cluster simulation ${flags.join(" ")}`,
       args: [...simulation, "simulator/main.ts", ...flags],

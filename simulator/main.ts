@@ -10,6 +10,7 @@
  *     npm run simulate -- --handlers --seeds 50     the nodes deliver to a handler that misbehaves
  *     npm run simulate -- --attempts --seeds 50     poison, throttling, outages, orderly restarts
  *     npm run simulate -- --members --seeds 50      bootstraps, wipes, removals and recoveries
+ *     npm run simulate -- --placement --seeds 50    spread clusters grow, lose nodes and shrink
  *     npm run simulate -- --network streams         every run has this network, or `datagrams`
  *     npm run simulate -- --store --seeds 50        nodes on one database, in the place of Raft
  *
@@ -22,6 +23,7 @@ import { runSeed } from "./cluster/run.ts";
 import type { SeedReport } from "./cluster/run.ts";
 import type { Topic, TraceLine } from "./cluster/trace.ts";
 import { type MemberReport, runMemberSeed } from "./members/member-run.ts";
+import { type PlacementReport, runPlacementSeed } from "./placement/placement-run.ts";
 import { type StoreReport, runStoreSeed } from "./store/store-run.ts";
 
 const progressEveryMs = 15_000;
@@ -47,18 +49,24 @@ const { values } = parseArgs({
     attempts: { type: "boolean", default: false },
     lifecycle: { type: "boolean", default: false },
     members: { type: "boolean", default: false },
+    placement: { type: "boolean", default: false },
     store: { type: "boolean", default: false },
     documents: { type: "boolean", default: false },
   },
 });
 const first = Number(values.seed ?? 1);
 const count = values.seeds === undefined ? Infinity : Number(values.seeds);
-const { documents, handlers, attempts, lifecycle, members, store } = values;
+const { documents, handlers, attempts, lifecycle, members, placement, store } = values;
 const network = (["streams", "datagrams"] as const).find((one) => one === values.network);
 if (network !== values.network)
   throw new Error(`--network is streams or datagrams, not ${values.network}`);
-const run = store ? runStoreSeed : members ? runMemberSeed : runSeed;
-const wanted = `${documents ? " --documents" : ""}${handlers ? " --handlers" : ""}${attempts ? " --attempts" : ""}${lifecycle ? " --lifecycle" : ""}${members ? " --members" : ""}${store ? " --store" : ""}${network === undefined ? "" : ` --network ${network}`}`;
+const runOnOwnLog = placement ? runPlacementSeed : members ? runMemberSeed : runSeed;
+const run = store ? runStoreSeed : runOnOwnLog;
+const modes = { documents, handlers, attempts, lifecycle, members, placement, store };
+const wanted = [
+  ...Object.entries(modes).flatMap(([name, isOn]) => (isOn ? ` --${name}` : [])),
+  network === undefined ? "" : ` --network ${network}`,
+].join("");
 const minutes = values.minutes === undefined ? Infinity : Number(values.minutes);
 if (!Number.isSafeInteger(first)) throw new Error(`--seed is a whole number, not ${values.seed}`);
 if (!(count >= 1)) throw new Error(`--seeds is a number from 1 on, not ${values.seeds}`);
@@ -82,8 +90,21 @@ const numbers = [
   "wipes",
   "removals",
   "recoveries",
+  "joins",
+  "lostNodes",
+  "placementChanges",
+  "moves",
+  "rebuilds",
+  "routeSwitches",
+  "forwardedWrites",
+  "unknownOutcomes",
+  "lists",
+  "scans",
+  "wakeUps",
+  "leasesAcrossMoves",
+  "leasesOfDeadGateways",
   "undecided",
-] as const satisfies readonly (keyof SeedReport | keyof StoreReport | keyof MemberReport)[];
+] as const satisfies readonly (keyof (SeedReport & StoreReport & MemberReport & PlacementReport))[];
 const totals = new Map<string, number>();
 const clock = new SystemClock();
 const startedMs = clock.monotonicMs();

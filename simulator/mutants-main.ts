@@ -65,6 +65,7 @@ const modes: Readonly<Record<string, readonly string[]>> = {
   document: ["--documents"],
   handler: ["--handlers"],
   members: ["--members"],
+  placement: ["--placement"],
   store: ["--store"],
 };
 

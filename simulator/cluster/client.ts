@@ -10,6 +10,7 @@ import { chance, randomBelow } from "../../src/base/random.ts";
 import type { Random } from "../../src/base/random.ts";
 import { type Outcome, errorOutcome } from "../../src/machines/outcome.ts";
 import type { Node } from "../../src/node/node.ts";
+import { AbsentLog } from "../../src/partition/absent-log.ts";
 import type { Partition } from "../../src/partition/partition.ts";
 import { SimulationError } from "../node-state.ts";
 import type { ClusterPort } from "./cluster-port.ts";
@@ -199,7 +200,7 @@ class Exchange {
       this.#respond(attempt, errorOutcome("STOPPED", "nobody listens there"));
       return;
     }
-    if (request.way === "submit") {
+    if (request.way === "submit" || (cluster.forwards === true && "submit" in request)) {
       this.#submit(attempt, node, request);
       return;
     }
@@ -219,7 +220,7 @@ class Exchange {
     }
   }
 
-  #submit(attempt: Attempt, node: Node, request: NodeRequest): void {
+  #submit(attempt: Attempt, node: Node, request: NodeRequest | PartitionRequest): void {
     const { connection, open } = this.#parts;
     const sink = { settle: (_tag: number, outcome: Outcome) => this.#respond(attempt, outcome) };
     open.add(attempt);
@@ -256,6 +257,10 @@ class Exchange {
         if (surroundings.lives.of(attempt.host) !== attempt.life || node === undefined) return;
         // The state may be another object's by now.
         const now = must(node.partitions[request.partition]);
+        if (now.log instanceof AbsentLog) {
+          this.#respond(attempt, errorOutcome("NOTLEADER", "the replica has moved"));
+          return;
+        }
         if (oracle !== undefined) requireAll(oracle, attempt.host, now, committed);
         this.#respond(attempt, request.read(now));
       },
@@ -282,7 +287,10 @@ class Exchange {
       );
     attempt.result = resultOf(outcome, request);
     if (attempt.result === "answered") {
-      request.answered(outcome, surroundings.tick(), `${attempt.life}/${replica}`);
+      const moment = surroundings.tick();
+      // Each forwarded read may go to another replica.
+      const place = surroundings.cluster.forwards ? `${moment}` : `${attempt.life}/${replica}`;
+      request.answered(outcome, moment, place);
       answeredBy(attempt.host);
     }
     if (attempt.again) return;

@@ -6,7 +6,9 @@ import type { Node } from "../../src/node/node.ts";
 export interface ClusterPort {
   /** How many partitions there are; the same on every host. */
   readonly partitions: number;
-  /** The numbers of all hosts, up or down. */
+  /** Not every node has every replica, so requests for records take the way of the surfaces. */
+  readonly forwards?: true;
+  /** The numbers of the hosts in service, up or down. */
   readonly hosts: readonly number[];
   /** The node that runs on a host; `undefined` while the host is down or its node opens. */
   nodeOn(host: number): Node | undefined;
@@ -26,6 +28,8 @@ export interface ClusterPort {
    * leases.
    */
   onHostSuspected?(listener: (host: number) => void): void;
+  /** The process on a host stops in order, so the deliveries that it gives back do not count. */
+  onHostStopping?(listener: (host: number) => void): void;
   /** Facts that only the simulator knows, where available. */
   readonly oracle?: Oracle;
 }

@@ -1,11 +1,11 @@
 /** The lives of hosts: each process is a new life, and a dead life's answers do not count. */
-import { must } from "../../src/base/assert.ts";
 import type { ClusterPort } from "./cluster-port.ts";
 
 export class HostLives {
   readonly #lives = new Map<number, number>();
   /** Life → moment of its end. */
   readonly #ended = new Map<number, number>();
+  readonly #stopped = new Set<number>();
   #next = 1;
 
   /** `tick`: the next moment of the run. */
@@ -15,6 +15,7 @@ export class HostLives {
       if (!this.#ended.has(this.of(host))) this.#ended.set(this.of(host), tick());
     };
     cluster.onHostSuspected?.(end);
+    cluster.onHostStopping?.((host) => this.#stopped.add(this.of(host)));
     cluster.onHostDown((host) => {
       end(host);
       this.#lives.set(host, this.#next++);
@@ -26,7 +27,14 @@ export class HostLives {
     return this.#ended.get(life) ?? Infinity;
   }
 
+  /** Whether a life has begun an orderly stop. */
+  hasStopped(life: number): boolean {
+    return this.#stopped.has(life);
+  }
+
   of(host: number): number {
-    return must(this.#lives.get(host), `host ${host} is one of the cluster`);
+    const life = this.#lives.get(host) ?? this.#next++;
+    this.#lives.set(host, life);
+    return life;
   }
 }

@@ -3,6 +3,7 @@ import type { Random } from "../../src/base/random.ts";
 import type { Partition } from "../../src/partition/partition.ts";
 import type { Request } from "./request.ts";
 import type { LogTimes } from "./log-times.ts";
+import type { StateCall } from "./state-call.ts";
 
 export interface MachineWorkload {
   /**
@@ -28,6 +29,8 @@ export interface EndState {
   readonly times: LogTimes | undefined;
   /** Moment at which a life of a host ended; Infinity: it has not. */
   lifeEnded(life: number): number;
+  /** Whether the node of a call's connection stopped in order: then a delivery may not count. */
+  ownerStopped(call: StateCall): boolean;
   /**
    * When the connections of a client ended for the first time at a moment or later; Infinity:
    * never.

@@ -80,7 +80,10 @@ function checkFinal(facts: QueueFacts, task: Task): void {
       facts.world.evidence.didNot(one.call, "P4: acknowledged, and back", () => where);
   }
   const count = deliveries.at(-1)?.deliveries ?? 0;
-  const least = count - (settlings.some(({ uncounted }) => uncounted) ? 1 : 0);
+  const isUncounted =
+    settlings.some(({ uncounted }) => uncounted) ||
+    deliveries.slice(-1).some(({ call }) => facts.world.ownerStopped(call));
+  const least = count - (isUncounted ? 1 : 0);
   if (final.deliveries < least && !facts.revived.has(queue.name))
     throw new SimulationError(
       `P4: ${where}, after ${final.deliveries} deliveries; it was handed out as delivery ${count}`,

@@ -73,6 +73,8 @@ export interface QueueWorld {
   readonly evidence: Evidence;
   /** When the call's connection ended, for any cause; Infinity = it has not. */
   ownerEnded(call: StateCall): number;
+  /** Whether the node of a call's connection stopped in order: then a delivery may not count. */
+  ownerStopped(call: StateCall): boolean;
 }
 
 export class QueueFacts {

@@ -53,7 +53,9 @@ function checkCount(
       (one) =>
         one.verb === "queue.nack" && one.uncounted && one.lease === lease && one.verdict !== "lost",
     );
-  const counted = before === undefined || !given(before.lease) ? 1 : 0;
+  const isUncounted =
+    before !== undefined && (given(before.lease) || facts.world.ownerStopped(before.call));
+  const counted = isUncounted ? 0 : 1;
   const ghosts = facts.ghosts(task.queue.name, delivery.by).length;
   // A revived task counts as never delivered.
   const revived = facts.revived.has(task.queue.name);

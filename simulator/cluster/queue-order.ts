@@ -39,12 +39,12 @@ export function checkOrder(facts: QueueFacts): void {
 function windowsOf(facts: QueueFacts, task: Task): Window[] {
   const { number, push, deliveries, final, queue, settlings } = task;
   const windows: Window[] = [];
-  // An aborted waiting pop returns its tasks unseen, and a revived task is counted anew.
+  // An aborted waiting pop or an orderly stop returns tasks unseen. A revived task is counted anew.
   const haunted = (by: number): boolean =>
-    facts.ghosts(queue.name, by).some(({ steps }) => {
-      const [step] = steps;
+    facts.ghosts(queue.name, by).some((call) => {
+      const [step] = call.steps;
       const waits = step?.verb === "queue.pop" && (step.request.waitMs ?? 0) > 0;
-      return waits || facts.revived.has(queue.name);
+      return waits || facts.world.ownerStopped(call) || facts.revived.has(queue.name);
     });
   const add = (from: number, to: number): void => {
     if (from < to) windows.push({ task, from, to });

@@ -1,12 +1,18 @@
 /** One request for records, and its history for the checkers. */
-import { unreachable } from "../../src/base/assert.ts";
+import { must, unreachable } from "../../src/base/assert.ts";
+import { asBuffer } from "../../src/base/bytes.ts";
+import { TrubaError } from "../../src/base/errors.ts";
+import { formatUuid, uuidBytes } from "../../src/base/uuid.ts";
 import type { OperationWriter } from "../../src/machines/operation.ts";
-import type { Outcome } from "../../src/machines/outcome.ts";
+import { type Outcome, errorOutcome } from "../../src/machines/outcome.ts";
+import type { Node } from "../../src/node/node.ts";
+import type { OutcomeSink } from "../../src/partition/answer.ts";
 import type { Partition } from "../../src/partition/partition.ts";
+import type { AnyRequest } from "../../src/protocol/requests.ts";
 import { encodeOperation } from "../node-operations.ts";
 import type { PlainRecordOperation } from "../node-operations.ts";
 import { SimulationError } from "../node-state.ts";
-import type { PartitionRequest } from "./request.ts";
+import type { Connection, PartitionRequest } from "./request.ts";
 import type {
   ActionAnswer,
   CallAnswer,
@@ -77,6 +83,27 @@ export class RecordRequest implements PartitionRequest, RecordCall {
     else if (first !== undefined) encodeOperation(writer, first, this.requestId);
   }
 
+  submit({ requests }: Node, { owner }: Connection, sink: OutcomeSink): undefined {
+    const steps = this.actions.map(requestOf);
+    const { verb, request } = must(steps[0]);
+    const context = { owner, requestId: this.requestId };
+    if (this.group) requests.submitGroup(steps, context, sink, 0);
+    else if (this.way === "log") requests.submit(verb, request, context, sink, 0);
+    else {
+      const key = textOfKey(must(this.actions[0]).key);
+      const consistency = this.way === "local" ? "local" : "linearizable";
+      requests.call("record.get", { key }, { owner, consistency }).then(
+        ({ version, value }) =>
+          sink.settle(0, { kind: "value", version, value: value ? asBuffer(value) : undefined }),
+        (error: unknown) => {
+          if (!(error instanceof TrubaError)) throw error;
+          sink.settle(0, errorOutcome(error.code, error.message));
+        },
+      );
+    }
+    return undefined;
+  }
+
   read(partition: Partition): Outcome {
     const { records } = partition.stack;
     const key = Buffer.from(this.actions[0]?.key ?? "", "hex");
@@ -115,6 +142,32 @@ export class RecordRequest implements PartitionRequest, RecordCall {
       );
     return { kind: "done", answers: outcomes.map(answerOf) };
   }
+}
+
+/** A row's key in hexadecimal, a UUID and perhaps a tag, as a client writes it. */
+export function textOfKey(key: string): string {
+  const bytes = Buffer.from(key, "hex");
+  const tag = bytes.toString("latin1", uuidBytes);
+  return `${tag === "" ? "" : `{${tag}}`}${formatUuid(bytes.subarray(0, uuidBytes))}`;
+}
+
+function requestOf(action: PlannedAction): AnyRequest {
+  const key = textOfKey(action.key);
+  if (action.kind === "get") return { verb: "record.get", request: { key } };
+  if (action.kind === "delete") {
+    const condition = action.version === undefined ? {} : { ifVersion: action.version };
+    return { verb: "record.delete", request: { key, ...condition } };
+  }
+  const { condition, version, expires, expiryMs, stamp, valueBytes } = action;
+  const request = {
+    key,
+    value: stampedValue(stamp, valueBytes),
+    ifAbsent: condition === "nx",
+    ifPresent: condition === "xx",
+    ...(condition === "version" ? { ifVersion: version } : {}),
+    ...(expires ? { expiryMs } : {}),
+  };
+  return { verb: "record.set", request };
 }
 
 function answerOf(outcome: Outcome): ActionAnswer {

@@ -9,9 +9,10 @@ import type { Random } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { formatUuid, makeUuidV4, makeUuidV7 } from "../../src/base/uuid.ts";
 import { RequestIds } from "../../src/client/request-ids.ts";
+import { partitionOfSlot, slotOfAscii } from "../../src/placement/slots.ts";
 import { RecordChecks } from "./record-checks.ts";
 import type { RecordReport } from "./record-checks.ts";
-import { RecordRequest } from "./record-request.ts";
+import { RecordRequest, textOfKey } from "./record-request.ts";
 import type { PlannedAction, RecordPlan, RequestListener } from "./record-request.ts";
 import { drawRecordShape } from "./record-shape.ts";
 import type { RecordShape } from "./record-shape.ts";
@@ -145,12 +146,17 @@ export class RecordWorkload implements MachineWorkload {
     };
   }
 
-  /** Keys are not hashed here: the caller names the partition. Some have a tag after the UUID. */
+  /** Some keys have a tag after the UUID. A salt puts the key's slot on the partition. */
   #key(partition: number, random: Random): string {
     const { keys, skew } = this.shape;
     const number = Math.floor(keys * (random.u32() / 0x1_0000_0000) ** skew);
-    const uuid = `0000000000004000800000000${partition.toString(16).padStart(2, "0")}${number.toString(16).padStart(5, "0")}`;
-    return number % 5 === 3 ? `${uuid}${Buffer.from(`tag-${number}`).toString("hex")}` : uuid;
+    const end = `00000000400080000000${hex(partition, 3)}${hex(number, 5)}`;
+    for (let salt = 0; ; salt++) {
+      const tag = number % 5 === 3 ? Buffer.from(`${hex(salt, 4)}${number}`).toString("hex") : "";
+      const key = `${hex(salt, 4)}${end}${tag}`;
+      const slot = slotOfAscii(textOfKey(key));
+      if (partitionOfSlot(slot, this.#parts.partitions) === partition) return key;
+    }
   }
 
   #valueBytes(random: Random): number {
@@ -171,4 +177,8 @@ export class RecordWorkload implements MachineWorkload {
     const skewMs = chance(random, 0.05) ? randomBelow(random, 140_000) - 70_000 : 0;
     return formatUuid(makeUuidV7(this.#parts.clock.wallMs() + skewMs, random));
   }
+}
+
+function hex(number: number, digits: number): string {
+  return number.toString(16).padStart(digits, "0");
 }

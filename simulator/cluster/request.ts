@@ -41,6 +41,8 @@ export interface LookRequest extends RequestBase {
 export interface PartitionRequest extends RequestBase {
   readonly way: "log" | LookRequest["way"];
   encode(writer: OperationWriter): void;
+  /** As a surface does it, at a node that may have no replica. Throws TrubaError. */
+  submit(node: Node, connection: Connection, sink: OutcomeSink): undefined;
   read(partition: Partition): Outcome;
 }
 

@@ -120,7 +120,8 @@ function checkGivenOn(
   const text = (): string => `${textOfCall(before.call)}; then ${textOfCall(after.call)}`;
   const ghosts = facts.ghosts(kind.name, after.by);
   const revived = session.revivals.some(({ invoked }) => invoked < after.by);
-  const [least, most] = [revived ? 1 : before.repeats + 1, before.repeats + 1 + ghosts];
+  const counted = facts.world.ownerStopped(before.call) ? 0 : 1;
+  const [least, most] = [revived ? 1 : before.repeats + counted, before.repeats + 1 + ghosts];
   if (
     after.repeats < least ||
     after.repeats > most ||

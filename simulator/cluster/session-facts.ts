@@ -81,6 +81,8 @@ export interface SessionWorld {
   readonly evidence: Evidence;
   partitionOf(session: string): number;
   ownerEnded(call: StateCall): number;
+  /** Whether the node of a call's connection stopped in order: then a delivery may not count. */
+  ownerStopped(call: StateCall): boolean;
 }
 
 export class SessionFacts {

@@ -59,7 +59,7 @@ export class StateBook {
 }
 
 /** The first name for each partition whose slot is there. */
-function tagsOf(partitions: number): string[] {
+export function tagsOf(partitions: number): string[] {
   const tags: string[] = [];
   for (let found = 0, i = 0; found < partitions; i++) {
     const tag = `t${i}`;

@@ -38,6 +38,8 @@ export interface StateHistory {
   partitionOf(session: string): number;
   /** When the connection that a call was made on ended; Infinity = it has not. */
   ownerEnded(call: StateCall): number;
+  /** Whether the node of a call's connection stopped in order: then a delivery may not count. */
+  ownerStopped(call: StateCall): boolean;
 }
 
 /** Throws SimulationError. */
@@ -54,6 +56,7 @@ export function checkStates(history: StateHistory): void {
     evidence,
     partitionOf: (session: string) => history.partitionOf(session),
     ownerEnded: (call: StateCall) => history.ownerEnded(call),
+    ownerStopped: (call: StateCall) => history.ownerStopped(call),
   };
   const queues = new QueueFacts(calls, final.tasks, world);
   const sessions = new SessionFacts(calls, final.sessions, world);

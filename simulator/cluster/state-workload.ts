@@ -114,6 +114,7 @@ export class StateWorkload implements MachineWorkload {
         times: end.times ?? new LogTimes(),
         final: this.#final(end),
         partitionOf: (session) => this.#book.partitionOf(session),
+        ownerStopped: (call) => end.ownerStopped(call),
         ownerEnded: (call) =>
           Math.min(
             ...call.lives.map((life) => end.lifeEnded(life)),

@@ -27,14 +27,18 @@ export function checkTasks(
   plan: TaskPlan,
   calls: readonly StateCall[],
   queues: QueueMachine,
+  ownerStopped: (call: StateCall) => boolean,
 ): void {
   const { queue } = plan.settings;
   const events = eventsByTask(queues, queue);
   const deliveries: Delivery[] = [];
   for (const { call, index, step } of stepsOf(calls)) {
     const outcome = outcomeOf(call, index);
-    if (outcome?.kind === "tasks")
-      deliveries.push(...outcome.tasks.map((one) => deliveryOf(one, events.get(one.task))));
+    for (const task of outcome?.kind === "tasks" ? outcome.tasks : []) {
+      const delivery = deliveryOf(task, events.get(task.task));
+      // An uncounted return leaves no event, so it may have come at once.
+      deliveries.push(ownerStopped(call) ? { ...delivery, toMs: delivery.fromMs } : delivery);
+    }
     if (outcome?.kind === "pushed" && step.verb === "queue.pushmany")
       for (const i of step.request.payloads.keys()) checkKnown(queues, queue, outcome.task + i);
     if (outcome?.kind !== "settled" || step.verb !== "queue.ack") continue;

@@ -72,7 +72,8 @@ export class TaskWorkload implements MachineWorkload {
     for (const [partition, { plan, isMade }] of this.#queues.entries()) {
       if (!isMade) continue;
       const own = calls.filter((call) => call.partition === partition);
-      for (const { stack } of end.replicas(partition)) checkTasks(plan, own, stack.queues);
+      for (const { stack } of end.replicas(partition))
+        checkTasks(plan, own, stack.queues, (call) => end.ownerStopped(call));
     }
     const answered = calls.filter(({ fate }) => fate === "answered").length;
     const refused = calls.filter(({ fate }) => fate === "refused").length;

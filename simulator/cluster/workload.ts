@@ -246,6 +246,8 @@ export class Workload {
       replicas: (partition) => newestCopies(cluster, partition),
       times: cluster.oracle?.times,
       lifeEnded: (life) => this.#lives.endOf(life),
+      ownerStopped: ({ detached, lives }) =>
+        !detached && lives.some((life) => this.#lives.hasStopped(life)),
       leftAfter: (number, moment) =>
         this.#clients[number - 1]?.client.leftAfter(moment) ?? Infinity,
     };

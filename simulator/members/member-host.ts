@@ -25,6 +25,7 @@ export interface HostWorld {
   readonly network: SimulatedNetwork;
   /** The node has opened, and is about to meet the others. */
   opened(host: MemberHost, node: Node, environment: Environment): void;
+  stops(host: MemberHost): void;
   ended(host: MemberHost, how: Ending): void;
   /** The process has ended with an error that no configuration explains. */
   failed(host: MemberHost, error: unknown): void;
@@ -73,6 +74,11 @@ export class MemberHost {
     return this.#process !== undefined;
   }
 
+  /** It got SIGTERM, or its node is leaving the cluster and has begun to give back its work. */
+  get isStopping(): boolean {
+    return this.#process?.isStopping ?? this.node?.requests.owners.isStopping === true;
+  }
+
   get node(): Node | undefined {
     return this.#process?.node;
   }
@@ -107,6 +113,7 @@ export class MemberHost {
       const { node, clock } = process;
       process.isStopping = true;
       this.#say("stops in order");
+      this.#world.stops(this);
       const exit = (error?: unknown): void => this.#exit(process, error);
       const earlier = this.warnings.length;
       const stopped = (): void => {

@@ -20,7 +20,7 @@ export async function runMemberSeed(
   seed: number,
   { onLine }: Pick<RunOptions, "onLine"> = {},
 ): Promise<MemberReport> {
-  const world = new MemberWorld(seed, onLine);
+  const world = new MemberWorld(seed, { onLine });
   const fork = (): SeededRandom => new SeededRandom(world.random.u32());
   const outages = new Outages(world, fork());
   const parts = { world, random: fork(), outages, load: new MemberLoad(world, fork()) };

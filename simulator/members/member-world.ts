@@ -24,6 +24,13 @@ class CoarseNetwork extends SimulatedNetwork {
   }
 }
 
+interface WorldOptions {
+  readonly onLine?: ((line: TraceLine) => void) | undefined;
+  readonly hosts?: number;
+  /** One way. */
+  readonly latencyMaxMs?: number;
+}
+
 export class MemberWorld implements HostWorld {
   readonly time = new SimulatedClock();
   readonly random: Random;
@@ -31,15 +38,21 @@ export class MemberWorld implements HostWorld {
   readonly network: SimulatedNetwork;
   readonly hosts: readonly MemberHost[];
   readonly rosters: RosterChecks;
+  /** Run after each step; they throw Violation. */
+  readonly checks: (() => void)[] = [];
+  /** Told when the process on a host has ended. */
+  readonly endListeners = new Set<(host: MemberHost) => void>();
+  /** Told when the process on a host gets SIGTERM. */
+  readonly stopListeners = new Set<(host: MemberHost) => void>();
   deaths = 0;
   readonly #links: LinkNetwork;
   #violation: Violation | undefined;
 
-  constructor(seed: number, onLine?: (line: TraceLine) => void) {
+  constructor(seed: number, { onLine, hosts = 6, latencyMaxMs = 3 }: WorldOptions = {}) {
     const clock = this.time;
     this.random = new SeededRandom(seed);
     this.trace = new Trace(() => clock.monotonicMs(), onLine);
-    const latencyMs = { min: 0.1, max: 3 };
+    const latencyMs = { min: 0.1, max: latencyMaxMs };
     const random = new SeededRandom(this.random.u32());
     this.network = new CoarseNetwork({ clock, random, latencyMs, splitProbability: 0.05 });
     const paths = {
@@ -47,7 +60,7 @@ export class MemberWorld implements HostWorld {
       drawDelayMs: () => this.network.drawLatencyMs(),
     };
     this.#links = new LinkNetwork({ clock, random, trace: this.trace, paths });
-    this.hosts = Array.from({ length: 6 }, (_, number) => new MemberHost(this, number));
+    this.hosts = Array.from({ length: hosts }, (_, number) => new MemberHost(this, number));
     this.rosters = new RosterChecks(this.trace);
   }
 
@@ -71,9 +84,14 @@ export class MemberWorld implements HostWorld {
     this.rosters.opened(node);
   }
 
-  ended({ number }: MemberHost, how: Ending): void {
-    this.#links.gone(number, how === "powerLoss");
+  stops(host: MemberHost): void {
+    for (const listener of this.stopListeners) listener(host);
+  }
+
+  ended(host: MemberHost, how: Ending): void {
+    this.#links.gone(host.number, how === "powerLoss");
     this.deaths++;
+    for (const listener of this.endListeners) listener(host);
   }
 
   failed({ name }: MemberHost, cause: unknown): void {
@@ -91,6 +109,7 @@ export class MemberWorld implements HostWorld {
       await this.time.advanceSettled(stepMs);
       if (this.#violation !== undefined) throw this.#violation;
       for (const { name, node } of this.hosts) if (node) this.rosters.check(name, node);
+      for (const check of this.checks) check();
     }
   }
 

@@ -4,7 +4,6 @@
  */
 import { must } from "../../src/base/assert.ts";
 import { type Random, chance, randomBelow } from "../../src/base/random.ts";
-import { unready } from "../../src/node/readiness.ts";
 import { pick } from "../cluster/swarm.ts";
 import { Violation } from "../cluster/violation.ts";
 import type { MemberHost } from "./member-host.ts";
@@ -12,10 +11,6 @@ import type { MemberLoad } from "./member-load.ts";
 import type { MemberWorld } from "./member-world.ts";
 import type { Outages } from "./outages.ts";
 import { recoverOnto } from "./recovery.ts";
-
-/** A step gets this long under faults, then the second span without them. */
-const faultyMs = 6_000;
-const calmMs = 60_000;
 
 export interface OperatorParts {
   readonly world: MemberWorld;
@@ -36,8 +31,7 @@ export class Operator {
   }
 
   get members(): MemberHost[] {
-    const { world, outages } = this.#parts;
-    return world.hosts.filter((host) => outages.targets.has(host));
+    return this.#parts.outages.members;
   }
 
   /** Starts all nodes with one configuration, or the first without `--join`. */
@@ -84,28 +78,18 @@ export class Operator {
     await this.until("all members are ready", () => members.every(isSettled), 0);
   }
 
-  /** Throws Violation, also if a member is refused or has changed its cluster meanwhile. */
-  async until(goal: string, holds: () => boolean, underFaultsMs = faultyMs): Promise<void> {
-    const { world, outages, load } = this.#parts;
+  /** Throws Violation, also if a member has changed its cluster meanwhile. */
+  async until(goal: string, holds: () => boolean, underFaultsMs?: number): Promise<void> {
+    const { outages, load } = this.#parts;
     const checked = (): boolean => {
-      for (const { name, refusal, node } of this.members) {
-        if (refusal !== undefined) throw new Violation(-1, `Members: ${name} exits: ${refusal}`);
+      for (const { name, node } of this.members) {
         const clusterId = node?.identity.clusterId;
         if (clusterId !== undefined && clusterId !== (load.clusterId ?? clusterId))
           throw new Violation(-1, `Members: ${name} has founded a second cluster`);
       }
       return holds();
     };
-    if (await world.within(underFaultsMs, checked)) return;
-    const wasCalm = outages.isCalm;
-    outages.isCalm = true;
-    if (!(await world.within(calmMs, checked))) {
-      const why = this.members.map(
-        ({ name, node }) => `${name}: ${node && unready(node)?.message}`,
-      );
-      throw new Violation(-1, `liveness: waited in vain until ${goal}; ${why.join("; ")}`);
-    }
-    outages.isCalm = wasCalm;
+    await outages.until(goal, checked, underFaultsMs);
   }
 
   async #wipe(host: MemberHost, members: readonly MemberHost[]): Promise<void> {

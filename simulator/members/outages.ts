@@ -1,16 +1,28 @@
 /** Short faults that destroy no disk, while the operator changes the members. */
 import { type Random, chance, randomBelow } from "../../src/base/random.ts";
+import { unready } from "../../src/node/readiness.ts";
 import { drawInterval, pick } from "../cluster/swarm.ts";
+import { Violation } from "../cluster/violation.ts";
 import type { MemberHost } from "./member-host.ts";
 import type { MemberWorld } from "./member-world.ts";
 
 /** Beyond `dead-after`, so that votes move too. */
 const outageMaxMs = 3_000;
 
+/** A step gets this long under faults, then the second span without them. */
+const faultyMs = 6_000;
+const calmMs = 60_000;
+
+/** `isolate` cuts a host off from all others; `mute` blocks one direction of one path. */
+export type OutageKind = "end" | "pause" | "partition" | "cut" | "isolate" | "mute";
+
+const usualKinds: readonly OutageKind[] = ["end", "end", "pause", "partition", "cut"];
+
 export class Outages {
   /** The hosts in service. Faults strike only these, and they are started again. */
   readonly targets = new Set<MemberHost>();
   isCalm = false;
+  #endMs = -Infinity;
   readonly #world: MemberWorld;
   readonly #random: Random;
 
@@ -19,10 +31,51 @@ export class Outages {
     this.#random = random;
   }
 
-  start(everyMs: number): void {
+  get members(): MemberHost[] {
+    return this.#world.hosts.filter((host) => this.targets.has(host));
+  }
+
+  /** The time since the end of the last fault; negative while one lasts. */
+  get quietMs(): number {
+    return this.#world.time.monotonicMs() - this.#endMs;
+  }
+
+  /** A fault begins now. */
+  note(durationMs = 0): void {
+    this.#endMs = Math.max(this.#endMs, this.#world.time.monotonicMs() + durationMs);
+  }
+
+  /**
+   * Waits for a condition, and ends the faults meanwhile if it takes long. Throws Violation, also
+   * if a member is refused. `goal` may say what is still missing.
+   */
+  async until(
+    goal: string | (() => string),
+    holds: () => boolean,
+    underFaultsMs = faultyMs,
+  ): Promise<void> {
+    const checked = (): boolean => {
+      for (const { name, refusal } of this.targets)
+        if (refusal !== undefined) throw new Violation(-1, `Members: ${name} exits: ${refusal}`);
+      return holds();
+    };
+    if (await this.#world.within(underFaultsMs, checked)) return;
+    const wasCalm = this.isCalm;
+    this.isCalm = true;
+    if (!(await this.#world.within(calmMs, checked))) {
+      const why = this.members.map(
+        ({ name, node }) => `${name}: ${node && unready(node)?.message}`,
+      );
+      const text = typeof goal === "string" ? goal : goal();
+      throw new Violation(-1, `liveness: waited in vain until ${text}; ${why.join("; ")}`);
+    }
+    this.isCalm = wasCalm;
+  }
+
+  start(everyMs: number, kinds = usualKinds): void {
     this.#world.time.after(drawInterval(this.#random, everyMs), () => {
-      if (!this.isCalm && this.targets.size > 0) this.#strike();
-      this.start(everyMs);
+      if (!this.isCalm && this.targets.size > 0) this.#strike(kinds);
+      this.start(everyMs, kinds);
     });
   }
 
@@ -40,20 +93,27 @@ export class Outages {
     time.after(durationMs, () => network.heal(name, other.name));
   }
 
-  #strike(): void {
+  #strike(kinds: readonly OutageKind[]): void {
     const { network, time, trace } = this.#world;
     const random = this.#random;
     const host = pick(random, [...this.targets]);
     const other = pick(random, this.#world.hosts);
     const { name, clock } = host;
     const durationMs = randomBelow(random, outageMaxMs);
-    const kind = pick(random, ["end", "end", "pause", "partition", "cut"] as const);
+    const kind = pick(random, kinds);
+    this.note(kind === "cut" ? 0 : durationMs);
     trace.say("fault", -1, `${kind} of ${name} (${other.name}) for ${durationMs} ms`);
     if (kind === "end") this.interrupt(host, durationMs);
     else if (kind === "cut") network.cut(name, other.name);
     else if (kind === "pause") {
       clock?.pause();
       time.after(durationMs, () => clock?.resume());
+    } else if (kind === "isolate") {
+      for (const each of this.#world.hosts)
+        if (each !== host) this.partition(host, each, durationMs);
+    } else if (other !== host && kind === "mute") {
+      network.partitionOneWay(name, other.name);
+      time.after(durationMs, () => network.heal(name, other.name));
     } else if (other !== host) this.partition(host, other, durationMs);
   }
 }

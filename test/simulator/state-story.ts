@@ -245,6 +245,7 @@ export class StateStory {
         endMs: [200 * numberMs],
       },
       partitionOf: () => 0,
+      ownerStopped: () => false,
       ownerEnded: ({ invoked }) => (invoked < this.#left ? this.#left : Infinity),
     });
   }

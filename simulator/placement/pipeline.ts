@@ -1,0 +1,115 @@
+/**
+ * A connection pushes numbered tasks to one queue, without request ids and without waiting for the
+ * answers. Acknowledged pushes take effect in the order of sending, whatever happens to the route.
+ * No push takes effect twice, and no refused one at all.
+ */
+import { must } from "../../src/base/assert.ts";
+import { TrubaError } from "../../src/base/errors.ts";
+import { limits } from "../../src/base/limits.ts";
+import { randomBelow } from "../../src/base/random.ts";
+import { Violation } from "../cluster/violation.ts";
+import type { Connection } from "./connection.ts";
+import { type Scene, foreverMs } from "./placement-shape.ts";
+import { Probe } from "./probe.ts";
+
+interface Push {
+  readonly connection: Connection;
+  /** A number: the task that it was told. */
+  fate: "unknown" | "refused" | number;
+}
+
+/** So that the writes which have gathered fit one batch in the small segments of the log. */
+const inFlightMaxCount = 16;
+
+export class Pipeline extends Probe {
+  readonly goal = "all pipelined writes are answered";
+  readonly #partition: number;
+  readonly #queue: string;
+  readonly #pushes: Push[] = [];
+  readonly #answers: Promise<void>[] = [];
+  #inFlight = 0;
+
+  constructor(scene: Scene, number: number) {
+    super(scene);
+    this.#partition = randomBelow(this.random, scene.tags.length);
+    this.#queue = `{${scene.tags[this.#partition]}}pipeline${number}`;
+  }
+
+  protected async prepare(): Promise<void> {
+    await this.insist("queue.create", { queue: this.#queue, ifAbsent: true });
+  }
+
+  /** It writes fast only around the changes of its partition, since writes cost the most. */
+  protected async round(): Promise<void> {
+    const { world, shape } = this.scene;
+    const connection = await this.connect();
+    const endMs = world.time.monotonicMs() + 2_000 + randomBelow(this.random, 6_000);
+    let [seen, hurried] = [connection.node.cluster.placementVersion, 0];
+    for (let tick = 0; this.isRunning && connection.isOpen; tick++) {
+      if (world.time.monotonicMs() > endMs) break;
+      const { placementVersion } = connection.node.cluster;
+      if (placementVersion !== seen) [seen, hurried] = [placementVersion, 6];
+      const isDue = hurried-- > 0 || tick % 15 === 0;
+      if (isDue && this.#inFlight < inFlightMaxCount) this.#push(connection);
+      await this.pause(Math.max(10, shape.latencyMaxMs));
+    }
+    this.#answers.push(Promise.all(this.#answers).then(() => connection.close()));
+  }
+
+  protected async finish(): Promise<void> {
+    await Promise.all(this.#answers);
+    const found = new Map<number, number>();
+    for (;;) {
+      // The state `delayed` is listed by task, so in pages.
+      const after = Math.max(0, ...found.values());
+      const page = { state: "delayed", after, count: limits.listMaxCount } as const;
+      const { tasks } = await this.insist("queue.peek", { queue: this.#queue, ...page });
+      for (const { task, payload } of tasks) {
+        const number = Number(Buffer.from(payload).toString());
+        if (found.has(number))
+          this.#fail(number, `took effect twice, as tasks ${found.get(number)} and ${task}`);
+        found.set(number, task);
+      }
+      if (tasks.length < page.count) break;
+    }
+    const last = new Map<Connection, number>();
+    for (const [number, { connection, fate }] of this.#pushes.entries()) {
+      const task = found.get(number);
+      if (fate === "refused" && task !== undefined) this.#fail(number, "was refused, and is there");
+      if (typeof fate !== "number") continue;
+      if (task !== fate) this.#fail(number, `was acknowledged as task ${fate}, and is ${task}`);
+      if (fate < (last.get(connection) ?? 0))
+        this.#fail(number, `is task ${fate}, and has overtaken task ${last.get(connection)}`);
+      last.set(connection, fate);
+    }
+  }
+
+  #push(connection: Connection): void {
+    const { counts, world } = this.scene;
+    const push: Push = { connection, fate: "unknown" };
+    const number = this.#pushes.push(push) - 1;
+    const isForwarded = connection.node.routes[this.#partition]?.local === undefined;
+    // Large enough that logs are trimmed, and new replicas need checkpoints.
+    const payload = Buffer.from(`${number}`.padEnd(400));
+    const request = { queue: this.#queue, payload, delayMs: foreverMs };
+    this.#inFlight++;
+    const answered = connection.call("queue.push", request).then((answer) => {
+      this.#inFlight--;
+      if (!(answer instanceof TrubaError)) {
+        push.fate = answer.task;
+        counts.forwardedWrites += Number(isForwarded);
+      } else if (answer.code !== "UNKNOWNOUTCOME") push.fate = "refused";
+      else if (connection.isOpen) counts.unknownOutcomes++;
+      world.trace.say("client", this.#partition, `${this.#name(number)}: ${push.fate}`);
+    });
+    this.#answers.push(answered);
+  }
+
+  #name(number: number): string {
+    return `push ${number} to ${this.#queue} at ${must(this.#pushes[number]).connection.host.name}`;
+  }
+
+  #fail(number: number, text: string): never {
+    throw new Violation(this.#partition, `Placement: ${this.#name(number)} ${text}`);
+  }
+}
