@@ -10,7 +10,7 @@ import { RecordOperation } from "../../machines/records/record-request.ts";
 import { checkSyntax, isWord } from "../call.ts";
 import type { ControlCommand } from "../command.ts";
 import { globMatches } from "../glob.ts";
-import { keySlices } from "../record-scan.ts";
+import { keySlices } from "../../node/record-scan.ts";
 import { writeResponse } from "../resp/response-writer.ts";
 import type { ServerContext } from "../server-context.ts";
 

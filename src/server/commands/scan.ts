@@ -1,11 +1,11 @@
-/** SCAN over all partitions: see record-scan.ts. */
+/** SCAN over all partitions: see node/record-scan.ts. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { type Call, checkSyntax, integerOf, isWord, quoted } from "../call.ts";
 import type { PlainCommand } from "../command.ts";
 import { globMatches } from "../glob.ts";
-import { RecordScan, isCursor } from "../record-scan.ts";
+import { RecordScan, isCursor } from "../../node/record-scan.ts";
 import { writeResponse } from "../resp/response-writer.ts";
 import type { ServerContext } from "../server-context.ts";
 

@@ -6,7 +6,7 @@ import { slotsCount } from "../../placement/slots.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import { type Call, integerOf, quoted } from "../call.ts";
 import type { Subcommand } from "../command.ts";
-import { keySlices } from "../record-scan.ts";
+import { keySlices } from "../../node/record-scan.ts";
 import { writeResponse } from "../resp/response-writer.ts";
 
 interface SlotKeys {

@@ -10,7 +10,7 @@ import { detached } from "../../../machines/owner.ts";
 import type { Node } from "../../../node/node.ts";
 import type { Requests } from "../../../node/requests.ts";
 import type { RecordStatusResponse } from "../../../protocol/requests.ts";
-import { RecordScan, isCursor } from "../../record-scan.ts";
+import { RecordScan, isCursor } from "../../../node/record-scan.ts";
 import { Refusal } from "../problem.ts";
 import { recordConditions, writeRecordIf } from "../record-conditions.ts";
 import { type Answer, type Route, type RouteHeader, bytesAnswer, jsonAnswer } from "../route.ts";

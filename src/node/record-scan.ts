@@ -13,9 +13,9 @@
 import { must } from "../base/assert.ts";
 import { type Clock, nextTurn } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
-import type { Node } from "../node/node.ts";
-import { type KeysPage, type KeysWanted, recordQueries } from "../node/routing/record-queries.ts";
-import type { Route } from "../node/routing/route.ts";
+import type { Node } from "./node.ts";
+import { type KeysPage, type KeysWanted, recordQueries } from "./routing/record-queries.ts";
+import type { Route } from "./routing/route.ts";
 
 const hashes = 2 ** 32;
 const seeds = 2 ** 11;
