@@ -5,8 +5,9 @@
  */
 import { must } from "../../src/base/assert.ts";
 import { TrubaError } from "../../src/base/errors.ts";
-import { chance, randomBelow } from "../../src/base/random.ts";
+import { chance } from "../../src/base/random.ts";
 import type { AnyRequest } from "../../src/protocol/requests.ts";
+import { pick } from "../cluster/swarm.ts";
 import { Violation } from "../cluster/violation.ts";
 import type { MemberHost } from "../members/member-host.ts";
 import { type Connection, recoveryMs } from "./connection.ts";
@@ -84,7 +85,9 @@ export class Holder extends Probe {
     const sinceMs = world.time.monotonicMs() - (this.#suspectedAtMs.get(host.number) ?? -Infinity);
     const doubt = { connection, isSuspected: sinceMs < 1_000 };
     this.#doubts.set(host.number, doubt);
-    const partition = randomBelow(this.random, tags.length);
+    const forwarded = connection.node.routes.filter(({ local }) => local === undefined);
+    const prefersForwarded = forwarded.length > 0 && chance(this.random, 0.7);
+    const partition = pick(this.random, prefersForwarded ? forwarded : connection.node.routes).id;
     const check = await this.#hold(connection, must(tags[partition]));
     if (check === undefined) return connection.close();
     const voters = this.#votersOf({ partition });

@@ -163,9 +163,9 @@ export class PlacementOperator {
   #asking(command: (view: ClusterView) => Promise<unknown>): () => boolean {
     const { random } = this.#parts;
     let isDone = false;
-    let isPending = (): boolean => false;
+    let isPending: (() => boolean) | undefined;
     return () => {
-      if (isDone || isPending() || !chance(random, 0.1)) return isDone;
+      if (isDone || isPending?.() === true || !chance(random, 0.1)) return isDone;
       const host = pick(random, this.#scene.outages.members);
       const { node, clock } = host;
       if (node === undefined) return false;
