@@ -74,7 +74,7 @@ export class NodeCondition {
   /** See `Roster.expected`. A write to the founder alone would be lost with its disk. */
   setExpectedNodes(count: number | undefined): void {
     if ((count === undefined) === (this.#forming === undefined)) return;
-    const text = `the cluster is being created, and accepts writes once all ${count} of its nodes have joined and have their replicas`;
+    const text = `the cluster is being created, and accepts writes once all ${count} nodes have joined and have their replicas`;
     const outcome = errorOutcome("NOQUORUM", text, 250);
     this.#forming = count === undefined ? undefined : { outcome, admits: growths.none };
     this.#onChange();
