@@ -309,8 +309,8 @@ export class Node {
       const { routes, hosting } = this.routing;
       return routes.every(({ idle }) => idle) && hosting.isIdle && this.#documents?.idle !== false;
     };
-    // Without a majority nothing is committed any more: `stop` gives it up. A stop drains twice, and
-    // must not wait twice.
+    // Without a majority nothing is committed any more: `stop` gives it up. A stop drains twice,
+    // and must not wait twice.
     const maxMs = this.#replicated ? limits.peerSilenceMaxMs : Infinity;
     const endMs = (this.#drainEndMs ??= clock.monotonicMs() + maxMs);
     while (this.#failure === undefined && !isIdle() && clock.monotonicMs() < endMs) {
