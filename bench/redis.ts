@@ -38,6 +38,8 @@ export interface Load {
   readonly valueBytes: number;
   readonly connections: number;
   readonly pipeline: number;
+  /** Put before every key. A `{tag}` keeps them on one partition. */
+  readonly prefix?: string;
 }
 
 /** The report of redis-benchmark. Its latencies are for a whole pipeline, not one request. */
@@ -88,7 +90,7 @@ export async function runLoad(
   ];
   // The explicit command: `-t set` would choose keys of its own form, and Redis 7.0 knows no
   // placeholder for the value.
-  const command = [load.command, KEY_PATTERN];
+  const command = [load.command, (load.prefix ?? "") + KEY_PATTERN];
   if (load.command === "SET") command.push(benchmarkValue(load.valueBytes));
   const text = await new Promise<string>((resolve, reject) => {
     execFile(

@@ -17,19 +17,19 @@ export interface Store {
   connect(count: number): Promise<readonly StoreClient[]>;
 }
 
-export async function startTruba(arena: Arena, flags: readonly string[]): Promise<Store> {
-  const first = await arena.startWith("truba", flags);
+export async function startTruba(
+  arena: Arena,
+  flags: readonly string[],
+  build: "truba" | "earlier" = "truba",
+): Promise<Store & { readonly leader: RunningServer }> {
+  const first = await arena.startWith(build, flags);
   const join = [...flags, "--join", `127.0.0.1:${first.port}`];
-  const servers = [
-    first,
-    await arena.startWith("truba", join),
-    await arena.startWith("truba", join),
-  ];
+  const servers = [first, await arena.startWith(build, join), await arena.startWith(build, join)];
   await until("three voters", async () => (await info(first)).includes("truba_voters:3"));
   const leader = await until("a leader", () =>
     find(servers, async (server) => (await info(server)).includes("truba_role:leader")),
   );
-  return { servers, connect: (count) => respClients(leader.port, count, false) };
+  return { servers, leader, connect: (count) => respClients(leader.port, count, false) };
 }
 
 export async function startBare(arena: Arena): Promise<Store> {
