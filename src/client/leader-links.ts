@@ -227,8 +227,8 @@ export class LeaderLinks {
   }
 
   /**
-   * Leases keep a partition on a node that no longer leads it. That node may be cut off from the new
-   * leader and still be ready for other partitions. Its workers would then wait for ever.
+   * Leases keep a partition on a node that no longer leads it. That node may be cut off from the
+   * new leader and still be ready for other partitions. Its workers would then wait for ever.
    */
   async #checkLeaders(node: Dialed, link: RespLink): Promise<void> {
     const forwarded = (this.#events.partitionsOn?.(link) ?? []).filter((partition) => {

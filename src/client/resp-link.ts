@@ -122,18 +122,18 @@ export class RespLink {
     const attempt = new AbortController();
     let timer: Timer | undefined;
     let link: RespLink | undefined;
-    let giveUp = (): void => {};
+    let giveUp: (() => void) | undefined;
     const tooLate = new Promise<never>((_, reject) => {
       giveUp = () => {
         link?.destroy();
         reject(noConnection(address, "the client is closed"));
       };
+      onAbort(signal, giveUp);
       timer = afterSilence(clock, patience.connectMs, () => {
         void link?.close();
         reject(noConnection(address, `no answer within ${patience.connectMs} ms`));
       });
     });
-    onAbort(signal, giveUp);
     const connected = options.network.connect(address, attempt.signal).then(
       (connection) => {
         link = new RespLink(options, connection);
@@ -158,7 +158,7 @@ export class RespLink {
       throw error;
     } finally {
       timer?.cancel();
-      offAbort(signal, giveUp);
+      if (giveUp !== undefined) offAbort(signal, giveUp);
     }
   }
 

@@ -37,7 +37,7 @@ interface Lane {
   /** The connection of the last request, and its count of requests then. */
   lastLink: RespLink | undefined;
   lastCount: number;
-  /** Requests may follow one about a session on the first connection: a hop is faster than a wait. */
+  /** Requests may follow one about a session on the first connection: a hop beats a wait. */
   mayFollow: boolean;
   hasWaiting: boolean;
 }

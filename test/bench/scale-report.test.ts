@@ -12,6 +12,11 @@ function size(count: number, heldBytes: number, rounds: readonly number[], batch
   };
 }
 
+const runs = (perSecond: number, other: number) => [{ perSecond, microseconds: 1, other }];
+
+const verdictOf = (perSecond: number, other: number): string =>
+  judgeComparison({ name: "", of: runs(perSecond, 0), to: runs(100, other), atLeast: 0.6 }).verdict;
+
 const verdictsOf = (...larger: Size[]): string[] =>
   judgeSizes([size(3, 100, [10, 20, 10]), ...larger]).map(({ verdict }) => verdict);
 
@@ -27,10 +32,6 @@ suite("the verdicts on scale", () => {
   });
 
   test("a comparison on a busy machine neither meets nor misses its target", () => {
-    const runs = (perSecond: number, other: number) => [{ perSecond, microseconds: 1, other }];
-    const verdictOf = (perSecond: number, other: number): string =>
-      judgeComparison({ name: "", of: runs(perSecond, 0), to: runs(100, other), atLeast: 0.6 })
-        .verdict;
     assert.deepEqual(
       [verdictOf(60, 30), verdictOf(59, 30), verdictOf(60, 31)],
       ["met", "missed", "disturbed"],

@@ -1,8 +1,8 @@
 /**
  * Sends typed commands through the library's failover, with a person's patience. Commands have a
  * connection of their own, so that a pop that waits holds up neither heartbeats nor Tab. A write is
- * sent again under the same request id, so it is done once (P3). In a spread cluster, commands about
- * a record or a queue go to the leader of its partition.
+ * sent again under the same request id, so it is done once (P3). In a spread cluster, commands
+ * about a record or a queue go to the leader of its partition.
  */
 import type { TrubaError } from "../../base/errors.ts";
 import { pause } from "../../client/backoff.ts";

@@ -1,4 +1,4 @@
-/** The nodes of every partition, for clients that send requests to leaders. It needs no majority. */
+/** The nodes of every partition, for clients that route their requests. It needs no majority. */
 import type { Address } from "../../base/network.ts";
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import { listedNode } from "../../node/key-place.ts";
