@@ -40,6 +40,8 @@ export class Dispatcher<Item> {
   /** Items that the subscription may still bring. */
   #credit = 0;
   #retry: Timer | undefined;
+  /** A subscription that is not refused until then has been accepted. */
+  #probation: Timer | undefined;
   /** Work that has met a trouble before, taken in the search for a probe. */
   readonly #setAside: Delivery[] = [];
   #search: Timer | undefined;
@@ -107,17 +109,25 @@ export class Dispatcher<Item> {
     try {
       this.#subscription = this.#courier.subscribe(this.#credit, {
         items: (items) => {
+          this.#accepted();
           for (const item of items) this.#take(this.#courier.hold(item));
         },
         ended: (error) => this.#refused(error),
       });
-      this.handler.obstacle = undefined;
+      // The refusal of a partition on another node comes later, so the obstacle stays for a while.
+      if (this.handler.obstacle !== undefined)
+        this.#probation = this.#caller.clock.after(limits.probeMinMs, () => this.#accepted());
     } catch (error) {
       this.#refused(error);
     }
   }
 
+  #accepted(): void {
+    this.handler.obstacle = undefined;
+  }
+
   #unsubscribe(): void {
+    this.#probation?.cancel();
     this.#subscription?.close();
     this.#subscription = undefined;
     this.#credit = 0;
