@@ -14,6 +14,7 @@ import { NodeNetwork } from "../src/base/node-network.ts";
 import { SeededRandom } from "../src/base/seeded-random.ts";
 import { SystemClock } from "../src/base/system-clock.ts";
 import type { Node } from "../src/node/node.ts";
+import { unready } from "../src/node/readiness.ts";
 import { type NodeSetup, keepAlive, openNode, stopNode } from "./node-builder.ts";
 
 export const isGatewayRun = process.env["TRUBA_TEST_GATEWAY"] === "1";
@@ -40,6 +41,12 @@ interface Member {
 /** With a simulated clock, pass the promises of its methods to `clock.drive`. */
 export class TestedNode {
   readonly #setup: NodeSetup & { readonly clock: Clock };
+  /** The disk of the setup goes to the host, which has the data. */
+  readonly #gatewayDisk = {
+    files: new MemoryFileSystem(),
+    dataDirectory: "gateway",
+    log: undefined,
+  };
   #network: Network = new NodeNetwork();
   #tested: Member | undefined;
   #host: Member | undefined;
@@ -89,9 +96,8 @@ export class TestedNode {
       const way = { latencyMs: { min: 0, max: 0 }, splitProbability: 0, windowBytes: 4_194_304 };
       this.#network = new SimulatedNetwork({ clock, random: new SeededRandom(2), ...way });
     }
-    const own = { files: new MemoryFileSystem(), dataDirectory: "host", name: "host" };
     const spread = { placement: "spread", replicationFactor: 1, log: undefined } as const;
-    this.#host = await this.#startMember({ ...setup, clock, ...own, ...spread }, []);
+    this.#host = await this.#startMember({ ...setup, clock, name: "host", ...spread }, []);
   }
 
   async #start(): Promise<void> {
@@ -101,7 +107,7 @@ export class TestedNode {
     }
     using _ = keepAlive();
     const { clock } = this.#setup;
-    const setup = { random: new SeededRandom(3), ...this.#setup, log: undefined };
+    const setup = { random: new SeededRandom(3), ...this.#setup, ...this.#gatewayDisk };
     const join = [must(this.#host.listener).address];
     this.#tested = await this.#startMember(setup, join, this.#tested?.listener?.address.port);
     const { node } = this.#tested;
@@ -111,8 +117,8 @@ export class TestedNode {
         () => true,
         () => false,
       );
-    while (!(await reachesAll())) {
-      assert.ok(clock.monotonicMs() < endMs, "the gateway does not reach its host");
+    while (!(await reachesAll()) || unready(node) !== undefined) {
+      assert.ok(clock.monotonicMs() < endMs, "the gateway does not become ready");
       await delay(clock, 10);
     }
     assert.equal(node.replicas.length, 0, "the gateway has a replica");

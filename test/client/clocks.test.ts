@@ -16,6 +16,7 @@ import type { Task } from "../../src/client/task.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { open } from "../../src/embedded/open.ts";
 import { Gate } from "../checks.ts";
+import { notThroughGateway } from "../tested-node.ts";
 import { TestNode } from "./test-node.ts";
 import { noTasks, type Way, ways } from "./ways.ts";
 
@@ -69,8 +70,10 @@ function textOf(task: Task<Uint8Array> | undefined): string {
 
 const isLost = (error: unknown) => error instanceof TrubaError && error.code === "LEASELOST";
 
+const ownClock = notThroughGateway("the test moves the clock of one node by hand");
+
 for (const way of ways) {
-  suite(`clocks that jump, ${way}`, () => {
+  suite(`clocks that jump, ${way}`, ownClock, () => {
     test("after sleep or a clock set forward: leases and silence have ended, what was put off is due, writes are accepted", async () => {
       await using here = await machine(way);
       const { db } = here;

@@ -281,6 +281,7 @@ suite("handlers over HTTP: tasks", () => {
 
   test("a queue is waited for; its task is posted under one id until a 2xx acknowledges it", async () => {
     await using here = await deliveryWorld();
+    await until(() => here.warnings.length > 0, "the missing queue was reported");
     assert.match(here.warnings.join(), /queue "mails" waits: there is no queue/);
     assert.deepEqual(
       [here.deliveries.status()[1]?.up, here.deliveries.status()[1]?.reason],

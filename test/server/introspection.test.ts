@@ -4,6 +4,7 @@ import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { commandTable } from "../../src/server/command-table.ts";
 import { readUsage } from "../../src/server/command-usage.ts";
+import { notThroughGateway } from "../tested-node.ts";
 import { TestServer, type Wire, keyOf, request } from "./test-server.ts";
 
 async function info(wire: Wire, ...sections: readonly string[]): Promise<Map<string, string>> {
@@ -36,31 +37,36 @@ suite("INFO", () => {
     for (const [name, value] of found) assert.notEqual(value, "undefined", name);
   });
 
-  test("counts what happens", async () => {
-    await using server = await TestServer.start();
-    const wire = server.connect();
-    for (let i = 0; i < 10; i++) wire.send(request("SET", keyOf(i), "value", "REQUEST", `id-${i}`));
-    await server.clock.settle();
-    await wire.call("NONSENSE");
-    server.connect().send(request("PING"));
-    let found = await info(wire);
-    assert.equal(found.get("connected_clients"), "2");
-    assert.equal(found.get("total_connections_received"), "2");
-    assert.equal(found.get("total_commands_processed"), "13");
-    assert.equal(found.get("total_error_replies"), "1");
-    assert.equal(found.get("db0"), "keys=10,expires=0,avg_ttl=0");
-    assert.equal(found.get("truba_records"), "10");
-    assert.equal(found.get("truba_request_ids"), "10");
-    assert.equal(found.get("truba_pipeline_operations"), "0");
-    assert.equal(found.get("truba_checkpoint_changed_rows"), "24", "with 4 rows of levels");
-    assert.ok(Number(found.get("truba_log_bytes")) > 0);
-    assert.ok(Number(found.get("used_memory")) > 1_000_000);
-    assert.equal(await wire.call("SAVE"), "+OK\r\n");
-    found = await info(wire, "truba");
-    assert.equal(found.get("truba_checkpoint_changed_rows"), "0");
-    assert.ok(Number(found.get("truba_checkpoint_bytes")) > 0);
-    assert.equal(found.has("redis_version"), false);
-  });
+  test(
+    "counts what happens",
+    notThroughGateway("it describes the node's own replicas"),
+    async () => {
+      await using server = await TestServer.start();
+      const wire = server.connect();
+      for (let i = 0; i < 10; i++)
+        wire.send(request("SET", keyOf(i), "value", "REQUEST", `id-${i}`));
+      await server.clock.settle();
+      await wire.call("NONSENSE");
+      server.connect().send(request("PING"));
+      let found = await info(wire);
+      assert.equal(found.get("connected_clients"), "2");
+      assert.equal(found.get("total_connections_received"), "2");
+      assert.equal(found.get("total_commands_processed"), "13");
+      assert.equal(found.get("total_error_replies"), "1");
+      assert.equal(found.get("db0"), "keys=10,expires=0,avg_ttl=0");
+      assert.equal(found.get("truba_records"), "10");
+      assert.equal(found.get("truba_request_ids"), "10");
+      assert.equal(found.get("truba_pipeline_operations"), "0");
+      assert.equal(found.get("truba_checkpoint_changed_rows"), "24", "with 4 rows of levels");
+      assert.ok(Number(found.get("truba_log_bytes")) > 0);
+      assert.ok(Number(found.get("used_memory")) > 1_000_000);
+      assert.equal(await wire.call("SAVE"), "+OK\r\n");
+      found = await info(wire, "truba");
+      assert.equal(found.get("truba_checkpoint_changed_rows"), "0");
+      assert.ok(Number(found.get("truba_checkpoint_bytes")) > 0);
+      assert.equal(found.has("redis_version"), false);
+    },
+  );
 
   test("tells how late the event loop was since it was last asked", async () => {
     await using server = await TestServer.start();
@@ -79,27 +85,31 @@ suite("INFO", () => {
 });
 
 suite("TRUBA.DIGEST", () => {
-  test("is the same after a restart, and another after a change (P5)", async () => {
-    await using server = await TestServer.start({ partitions: 3 });
-    /** Partition, number and digest. The position is left out: a new leader's entry moves it. */
-    const digests = async (): Promise<readonly string[]> => {
-      const answer = await server.connect().call("TRUBA.DIGEST");
-      assert.match(answer, /^\*3\r\n(\*4\r\n:[0-2]\r\n:\d+\r\n:\d+\r\n:\d+\r\n){3}$/);
-      return answer
-        .split("*4\r\n")
-        .slice(1)
-        .map((partition) => partition.split("\r\n").toSpliced(1, 1).join(""));
-    };
-    const before = await digests();
-    const wire = server.connect();
-    for (let i = 0; i < 50; i++) wire.send(request("SET", keyOf(i), `value ${i}`));
-    await server.clock.settle();
-    wire.take();
-    const changed = await digests();
-    assert.notDeepEqual(changed, before);
-    await server.restart();
-    assert.deepEqual(await digests(), changed);
-  });
+  test(
+    "is the same after a restart, and another after a change (P5)",
+    notThroughGateway("it describes the node's own replicas"),
+    async () => {
+      await using server = await TestServer.start({ partitions: 3 });
+      /** Partition, number and digest. The position is left out: a new leader's entry moves it. */
+      const digests = async (): Promise<readonly string[]> => {
+        const answer = await server.connect().call("TRUBA.DIGEST");
+        assert.match(answer, /^\*3\r\n(\*4\r\n:[0-2]\r\n:\d+\r\n:\d+\r\n:\d+\r\n){3}$/);
+        return answer
+          .split("*4\r\n")
+          .slice(1)
+          .map((partition) => partition.split("\r\n").toSpliced(1, 1).join(""));
+      };
+      const before = await digests();
+      const wire = server.connect();
+      for (let i = 0; i < 50; i++) wire.send(request("SET", keyOf(i), `value ${i}`));
+      await server.clock.settle();
+      wire.take();
+      const changed = await digests();
+      assert.notDeepEqual(changed, before);
+      await server.restart();
+      assert.deepEqual(await digests(), changed);
+    },
+  );
 });
 
 suite("the command table", () => {

@@ -4,6 +4,7 @@ import { suite, test } from "node:test";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { limits } from "../../src/base/limits.ts";
+import { notThroughGateway } from "../tested-node.ts";
 import { TestServer, type Wire, keyOf, request } from "./test-server.ts";
 
 function bulk(found: string | undefined): string {
@@ -123,10 +124,20 @@ suite("pipelines", () => {
     assert.deepEqual(wire.writes.splice(0), ["+OK\r\n".repeat(500)]);
     await wire.deliver(keys.map((key) => request("GET", key)).join(""));
     assert.deepEqual(wire.writes.splice(0), ["$5\r\nvalue\r\n".repeat(500)]);
-    const mixed = keys.map((key) => request("SET", key, "x") + request("GET", key)).join("");
-    await wire.deliver(mixed);
-    assert.deepEqual(wire.writes.splice(0), ["+OK\r\n$1\r\nx\r\n".repeat(500)]);
   });
+
+  test(
+    "a pipeline of writes and reads is answered in one write",
+    notThroughGateway("a read is sent only after the answer to the write before it"),
+    async () => {
+      await using server = await TestServer.start({ partitions: 16 });
+      const wire = server.connect();
+      const keys = Array.from({ length: 500 }, (_, i) => keyOf(i));
+      const mixed = keys.map((key) => request("SET", key, "x") + request("GET", key)).join("");
+      await wire.deliver(mixed);
+      assert.deepEqual(wire.writes.splice(0), ["+OK\r\n$1\r\nx\r\n".repeat(500)]);
+    },
+  );
 
   test("cut in two at any byte, a pipeline is answered alike", async () => {
     await using server = await TestServer.start();

@@ -86,6 +86,7 @@ suite("habits of Redis' users", () => {
       assert.match(await server.connect().ask(text), answer);
       const slow = server.connect();
       for (const byte of text) slow.send(byte);
+      await server.clock.settle();
       assert.match(slow.take(), answer);
     }
     const wrong = server.connect();

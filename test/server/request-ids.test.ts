@@ -142,7 +142,7 @@ suite("request ids on every surface (P3)", () => {
       withNode(async ({ node, client, port, http }) => {
         const first = textOf(await client.call(...push("order-0")));
         let count = 1;
-        const { idRoom } = node.node.requests;
+        const { idRoom } = node.host.requests;
         for (; !idRoom.isFull("new"); count++) await client.call(...push(`order-${count}`));
         const began = performance.now();
         const replies = await Promise.all(

@@ -5,6 +5,7 @@ import { limits } from "../../src/base/limits.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { kindDefaults } from "../../src/machines/sessions/kinds.ts";
+import { notThroughGateway } from "../tested-node.ts";
 import { TestServer, type Wire, keyOf, request } from "./test-server.ts";
 
 const kinds = [{ ...kindDefaults, name: "payment", number: 1, spreadMs: 0 }];
@@ -146,7 +147,8 @@ suite("takes in a pipeline", () => {
     { title: "are answered as if they had come one by one", tag: "", waits: false },
     { title: "and those that wait too, as far as they are on one slot", tag: "{a}", waits: true },
   ]) {
-    test(title, async () => {
+    const staleHint = notThroughGateway("a pop on a stale hint is empty, and uses up a number");
+    test(title, waits ? staleHint : {}, async () => {
       for (let seed = 1; seed <= 10; seed++) await comparePipeline(seed, { tag, waits });
     });
   }

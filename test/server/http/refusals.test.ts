@@ -308,9 +308,9 @@ suite("HTTP: refusals", () => {
       status: 404,
       code: "NOQUEUE",
     });
-    world().node.setDiskSpace(short);
+    world().host.setDiskSpace(short);
     await check(push({}), "507 DISKFULL", { retryAfterMs: 1_000 }, { "retry-after": "1" });
-    world().node.setDiskSpace(enough);
+    world().host.setDiskSpace(enough);
   });
 
   test("the page that types point at is there, and has every code", async () => {

@@ -1,0 +1,92 @@
+/**
+ * A short round of each surface through a node without any replica. The whole suites run that way
+ * in `npm run test:long -- --only gateway`.
+ */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { must } from "../../src/base/assert.ts";
+import { limits } from "../../src/base/limits.ts";
+import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { ClusterNews } from "../../src/cli/repl/cluster-news.ts";
+import { CommandSender } from "../../src/cli/repl/command-sender.ts";
+import { LineRunner } from "../../src/cli/repl/line-runner.ts";
+import { pluck, until } from "../checks.ts";
+import { noTasks, ways, world } from "../client/ways.ts";
+import { deliveryWorld } from "../delivery/delivery-world.ts";
+import { EventReader } from "./http/event-reader.ts";
+import { get, post, put } from "./http/exchanges.ts";
+import { HttpWorld, base64 } from "./http/http-world.ts";
+import { advertised } from "./ports.ts";
+import { TestServer, keyOf } from "./test-server.ts";
+
+suite("through a node without any replica", () => {
+  test("HTTP: records, their list, and tasks as server-sent events", async () => {
+    await using http = await HttpWorld.start({ gateway: true });
+    await http.good({ method: "PUT", path: "/v1/records/Ёж", bytes: "value" }, 201);
+    assert.equal((await http.good(get("/v1/records/Ёж"))).bytes.toString(), "value");
+    assert.deepEqual((await http.good(get("/v1/records"))).json, { cursor: 0, keys: ["Ёж"] });
+    await http.problem(get("/v1/records/none?consistency=local"), "NOTFOUND", 404);
+    await http.problem(get("/v1/queues/jobs/tasks?credit=1"), "NOQUEUE", 404);
+    await http.problem(get("/v1/sessions/due?kinds=none&credit=1"), "NOKIND");
+    await http.good(put("/v1/queues/jobs"), 201);
+    const reader = await EventReader.open(await http.listen(), "/v1/queues/jobs/tasks?credit=1");
+    assert.equal((await reader.next()).event, "subscription");
+    await http.good(post("/v1/queues/jobs/tasks", { payload: base64("job") }), 201);
+    const tasks = (await reader.next()).data as { payload: string }[];
+    reader.close();
+    assert.deepEqual(pluck(tasks, "payload"), [base64("job")]);
+  });
+
+  for (const way of ways)
+    test(`the library ${way}: a waiting pop gets a task, and lists are whole`, async () => {
+      await using here = await world(way, { gateway: true });
+      const names = ["a", "b", "c", "d", "e"];
+      for (const name of names) await here.db.queue(name).create();
+      assert.deepEqual(pluck(await here.db.queues(), "queue"), names);
+      const jobs = here.db.queue("a");
+      const popped = jobs.pop({ wait: "10s" });
+      const { task } = await jobs.push("job");
+      assert.equal(must(await popped).task, task);
+      await must(await popped).ack();
+      assert.deepEqual(await jobs.count(), noTasks);
+    });
+
+  test("the REPL: the commands of Warehouse", async () => {
+    await using server = await TestServer.start({ gateway: true, network: "simulated" });
+    const { clock, network } = server;
+    const options = { clock, network, random: new SeededRandom(1), addresses: [advertised] };
+    const sender = new CommandSender({ ...options, token: undefined }, new ClusterNews());
+    await clock.drive(sender.connected);
+    const runner = new LineRunner(sender, { isTerminal: false, hasColors: false });
+    const key = keyOf(1);
+    const answers: string[] = [];
+    for (const line of [`SET ${key} v`, `GET ${key}`, `DELETE ${key}`, `GET ${key}`]) {
+      const result = await clock.drive(runner.run(Buffer.from(line)));
+      answers.push(result.kind === "answered" ? String(result.answer.text) : result.kind);
+    }
+    await clock.drive(sender.close());
+    assert.deepEqual(answers, ["Created (1 replicas)", "v", "Deleted (1 replicas)", "Not found"]);
+  });
+
+  test("handlers: the steps of a session are posted until it ends", async () => {
+    await using here = await deliveryWorld({ gateway: true });
+    await here.jobs.start("first");
+    (await here.next()).answer({ append: "second" });
+    const request = await here.next();
+    assert.deepEqual(request.data["records"], [{ text: "first" }, { text: "second" }]);
+    request.answer({ delete: true });
+    await here.finished();
+  });
+
+  test("handlers: a missing queue is reported once, until it is created", async () => {
+    await using here = await deliveryWorld({ gateway: true });
+    const isUp = (): boolean => must(here.deliveries.status()[1]).up;
+    const reports = (): string[] => here.warnings.filter((line) => line.includes("mails"));
+    await until(() => reports().length > 0, "the missing queue was reported");
+    await sleep(3 * limits.probeMinMs);
+    assert.deepEqual([reports().length, isUp()], [1, false]);
+    await here.db.queue("mails").create();
+    await until(isUp, "the handler is up");
+  });
+});
