@@ -12,7 +12,7 @@ import type { Address, Connection } from "../base/network.ts";
 import { type ErrorOutcome, type Outcome, done, outcomeOf } from "../machines/outcome.ts";
 import { Admission } from "./admission.ts";
 import { ForwardedReads } from "./forwarded-reads.ts";
-import { ReplyQueue } from "./reply-queue.ts";
+import { ReplyQueue, type TurnRead } from "./reply-queue.ts";
 import { type ReadScope, RequestOrder } from "./request-order.ts";
 import type { ListedClient, ServerContext } from "./server-context.ts";
 import type { Reader } from "./unread-answers.ts";
@@ -36,14 +36,6 @@ export interface ConnectionParts {
   readonly connection: Connection;
   /** Answers wait for {@link ClientConnection.flush} at the end of the turn. Told once a turn. */
   readonly answered: (client: ClientConnection) => void;
-}
-
-/** The two ways of a read. */
-export interface TurnRead {
-  /** Writes the answer from this node's replicas. */
-  read(): void;
-  /** Asks the replicas wherever they are. Resolves with a function that writes the answer. */
-  query(): Promise<() => void>;
 }
 
 /** A request that cannot be taken yet. */

@@ -9,6 +9,14 @@ import type { OutcomeSink } from "../partition/answer.ts";
 /** Writes the answer of an outcome. */
 export type Render = (outcome: Outcome) => void;
 
+/** The two ways of a read that has its turn. */
+export interface TurnRead {
+  /** Writes the answer from this node's replicas. */
+  read(): void;
+  /** Asks the replicas wherever they are. Resolves with a function that writes the answer. */
+  query(): Promise<() => void>;
+}
+
 interface ReplyPlace {
   /** Set when the outcome is there. */
   outcome: Outcome | undefined;

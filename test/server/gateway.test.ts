@@ -20,6 +20,8 @@ import { HttpWorld, base64 } from "./http/http-world.ts";
 import { advertised } from "./ports.ts";
 import { TestServer, keyOf } from "./test-server.ts";
 
+const patience = { beatMs: 20, silentBeats: 8, connectMs: 150, unreachableMs: 300, outcomeMs: 600 };
+
 suite("through a node without any replica", () => {
   test("HTTP: records, their list, and tasks as server-sent events", async () => {
     await using http = await HttpWorld.start({ gateway: true });
@@ -56,7 +58,7 @@ suite("through a node without any replica", () => {
     await using server = await TestServer.start({ gateway: true, network: "simulated" });
     const { clock, network } = server;
     const options = { clock, network, random: new SeededRandom(1), addresses: [advertised] };
-    const sender = new CommandSender({ ...options, token: undefined }, new ClusterNews());
+    const sender = new CommandSender({ ...options, token: undefined, patience }, new ClusterNews());
     await clock.drive(sender.connected);
     const runner = new LineRunner(sender, { isTerminal: false, hasColors: false });
     const key = keyOf(1);

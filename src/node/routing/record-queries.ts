@@ -1,4 +1,4 @@
-/** The queries about records: rows of the table in queries.ts. No answer shares the state's memory. */
+/** The rows of queries.ts about records. No answer shares memory with the state. */
 import { recordKey } from "../../machines/records/record-request.ts";
 import type { Partition } from "../../partition/partition.ts";
 import { slotOf } from "../../placement/slots.ts";
