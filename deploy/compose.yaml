@@ -16,7 +16,13 @@ x-node: &node
   security_opt: ["no-new-privileges:true"]
   # Stricter than the image's check: a rollout may go on only when no partition lacks a voter.
   healthcheck:
-    test: [CMD, node, -e, "fetch('http://127.0.0.1:8080/health/ready?strict=true').then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"]
+    test:
+      [
+        CMD,
+        node,
+        -e,
+        "fetch('http://127.0.0.1:8080/health/ready?strict=true').then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))",
+      ]
   secrets: [truba.yaml, peer-token]
   environment:
     TRUBA_CONFIG: /run/secrets/truba.yaml

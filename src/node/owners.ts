@@ -102,8 +102,9 @@ export class Owners {
 
   /** See `PartitionParts.onCutOff`. */
   cutOff(partition: number, isDone: boolean): void {
-    const { local } = must(this.#routes[partition]);
-    const stack = local?.isAbsent === false ? local.stack : undefined;
+    const { local, mayForward } = must(this.#routes[partition]);
+    // A node of a spread cluster stays ready, so nothing else would send its idle workers away.
+    const stack = !mayForward && local?.isAbsent === false ? local.stack : undefined;
     for (const [connection, listener] of this.#listeners) {
       if (this.#held.get(connection)?.has(partition) !== true) continue;
       if (isDone || stack?.heldBy({ ...this.#self, connection }) !== 0) listener.cutOff();

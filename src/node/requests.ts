@@ -326,9 +326,7 @@ export class Requests {
 
   /** Rejects with TrubaError NOQUEUE or NOKIND if the source of a subscription is missing. */
   checkSubscription(source: WorkSource): Promise<void> {
-    const slot = "queue" in source ? this.slot("queue.pop", source) : "all";
-    const routes = slot === "all" ? this.#node.routes : [this.routeOf(slot)];
-    return Promise.all(routes.map((route) => route.query("source", source))).then(() => {});
+    return this.takes.check(source);
   }
 
   /** The slot that a request touches. Throws TrubaError for a bad request. */

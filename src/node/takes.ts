@@ -10,6 +10,7 @@ import { type Owner, detached } from "../machines/owner.ts";
 import { popOperation } from "../machines/queues/queue-operation.ts";
 import { giveBackOperation } from "../machines/sessions/session-operation.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
+import type { WorkSource } from "../partition/work-view.ts";
 import { partitionOfSlot } from "../placement/slots.ts";
 import type { DeliveredSession, DeliveredTask, RequestOf } from "../protocol/requests.ts";
 import { operationOf } from "./request-operation.ts";
@@ -58,6 +59,13 @@ export class Takes {
   pause(): void {
     this.#isPaused = true;
     for (const { waiters } of this.#parts.routes) waiters.isPaused = true;
+  }
+
+  /** See `Requests.checkSubscription`. A lost partition must not stop the others' sessions. */
+  async check(source: WorkSource): Promise<void> {
+    const all = "queue" in source ? [this.#queue(source, detached).route] : this.#parts.routes;
+    const led = all.filter(({ lacksLeader }) => !lacksLeader);
+    await Promise.all((led.length > 0 ? led : all).map((route) => route.query("source", source)));
   }
 
   /** Returns how to give up waiting. Throws TrubaError for a bad request. */

@@ -12,7 +12,7 @@ import { LogAlarm } from "./log-alarm.ts";
 import type { LogClock } from "./log-clock.ts";
 import type { Silence } from "./silence.ts";
 import { WallDuties, type WallParts } from "./wall-duties.ts";
-import type { Silent, Writer } from "./writers.ts";
+import type { Silent } from "./writers.ts";
 
 interface LeadershipParts extends WallParts {
   readonly term: number;

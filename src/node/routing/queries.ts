@@ -102,10 +102,10 @@ export const queries = {
   },
 
   /** Of the first partition: the cluster's roster as JSON. */
-  roster: ({ stack }: Partition, _: undefined): string => stack.members.text,
+  roster: ({ stack }: Partition): string => stack.members.text,
 
   /** Of the last applied entry. */
-  position: ({ position }: Partition, _: undefined): number => position,
+  position: ({ position }: Partition): number => position,
 
   /** How many tasks and sessions the clients of a node hold. */
   held: ({ stack }: Partition, node: number): number => stack.heldOn(node),

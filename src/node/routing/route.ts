@@ -13,7 +13,7 @@ import { type Growth, growthOfGroup, growthOfOperation, growths } from "../../ma
 import {
   type Operation,
   type OperationGroup,
-  OperationWriter,
+  type OperationWriter,
   levelOfOperation,
   writeGroup,
 } from "../../machines/operation.ts";
@@ -94,6 +94,11 @@ export class Route implements Proposing {
   /** Whether the replica behind the route can ever change. */
   get mayForward(): boolean {
     return this.#parts.node.directory.forwards;
+  }
+
+  /** In a spread cluster: this node has no link to a leader of the partition. */
+  get lacksLeader(): boolean {
+    return this.mayForward && this.#parts.node.directory.leaderOf(this.id) === undefined;
   }
 
   get waiters(): Waiters {
@@ -247,7 +252,7 @@ export class Route implements Proposing {
 
   /** `stalledMs`: for how long the process has stood still since the last tick, if it has. */
   tick(passedMs: number, stalledMs: number): void {
-    const { directory, deadAfterMs } = this.#parts.node;
+    const { deadAfterMs } = this.#parts.node;
     this.steer();
     if (this.#own.hasFailed) this.wake();
     this.#own.hasFailed = false;
@@ -256,7 +261,7 @@ export class Route implements Proposing {
     this.#hostlessMs = this.#link === undefined ? this.#hostlessMs + passedMs : 0;
     if (this.#isHostless) this.refuse(this.#noHost());
     const beforeMs = this.#leaderlessMs;
-    const isUnheard = stalledMs > 0 || directory.leaderOf(this.id) === undefined;
+    const isUnheard = stalledMs > 0 || this.lacksLeader;
     this.#leaderlessMs = isUnheard ? beforeMs + passedMs + stalledMs : 0;
     // An ordinary election is over within two seconds.
     const cutOffMs = Math.max(2_000, deadAfterMs / 2);

@@ -8,6 +8,7 @@ import { pluck, refusal } from "../../checks.ts";
 import { kinds } from "../requests-world.ts";
 import { GatewayWorld, counted } from "./gateway-world.ts";
 
+const valueOf = (key: string): Buffer => Buffer.alloc(1_000_000, key);
 const isAnswered = (answers: Outcome[]) => () => answers.every(({ kind }) => kind !== "done");
 
 describe("a node without a replica", () => {
@@ -31,7 +32,6 @@ describe("a node without a replica", () => {
     await using world = await GatewayWorld.open({ hosts: 1 });
     const { requests, load } = world.at("b").node;
     const keys = Array.from({ length: 11 }, (_, at) => `key${at}`);
-    const valueOf = (key: string): Buffer => Buffer.alloc(1_000_000, key);
     const context = { owner: detached };
     const sets = keys.map((key) =>
       requests.call("record.set", { key, value: valueOf(key) }, context),

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import type { Owner } from "../../../src/machines/owner.ts";
+import { slotOfAscii } from "../../../src/placement/slots.ts";
 import type { Notice } from "../../../src/protocol/notice.ts";
 import type { DeliveredTask } from "../../../src/protocol/requests.ts";
 import { refusal } from "../../checks.ts";
@@ -165,6 +166,39 @@ describe("workers on a node without a replica", () => {
     world.at("b").cutOff = true;
     await world.within(9_500, () => worker.cutOffs === 1);
     assert.equal(await leasedCount(world), 1);
+  });
+});
+
+describe("a partition without a leader in a spread cluster", () => {
+  it("ends the connection of an idle worker at a replica that is cut off from the others", async () => {
+    await using world = await GatewayWorld.open({ hosts: 3 });
+    await world.call("c", "queue.create", { queue });
+    const worker = subscribe(world, "c", 1);
+    for (const other of "ab") world.network.partition("c", other);
+    await world.within(10_000, () => worker.cutOffs === 1);
+  });
+
+  it("lets a worker subscribe to the sessions of the other partitions", async () => {
+    await using world = await GatewayWorld.open({ hosts: 1 }, { kinds, partitions: 2 }, 3_000);
+    const { requests, replicas: before, routes } = world.at("a").node;
+    await world.within(20_000, () => world.at("a").node.replicas.length < before.length);
+    world.at("b").kill();
+    await world.pass(5_000);
+    await world.time.drive(requests.checkSubscription({ kinds: ["job"] }));
+    const unknown = requests.checkSubscription({ kinds: ["none"] });
+    assert.equal((await refusal(world.time.drive(unknown))).code, "NOKIND");
+    let takenCount = 0;
+    const sink = { items: () => takenCount++, ended: assert.fail };
+    const taking = requests.takes.sessions(
+      { kinds: ["job"], credit: 1 },
+      requests.openOwner(),
+      sink,
+    );
+    const tag = ["a", "b"].find((each) => requests.isLocal(slotOfAscii(each)));
+    assert.equal(routes.filter(({ local }) => local).length, 1);
+    await world.call("a", "session.new", { kind: "job", tag: must(tag), afterMs: 0 });
+    await world.within(100, () => takenCount === 1);
+    taking.close();
   });
 });
 
