@@ -6,8 +6,9 @@
 import { must } from "../../src/base/assert.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import { limits } from "../../src/base/limits.ts";
-import { randomBelow } from "../../src/base/random.ts";
+import { chance, randomBelow } from "../../src/base/random.ts";
 import { Violation } from "../cluster/violation.ts";
+import type { MemberHost } from "../members/member-host.ts";
 import type { Connection } from "./connection.ts";
 import { type Scene, foreverMs } from "./placement-shape.ts";
 import { Probe } from "./probe.ts";
@@ -103,6 +104,25 @@ export class Pipeline extends Probe {
       world.trace.say("client", this.#partition, `${this.#name(number)}: ${push.fate}`);
     });
     this.#answers.push(answered);
+    if (isForwarded) this.#maybeDisturb(connection.host);
+  }
+
+  /** Random faults seldom hit the one link on which a write is in flight. */
+  #maybeDisturb(gateway: MemberHost): void {
+    const { world, outages, shape } = this.scene;
+    if (shape.faultEveryMs === 0 || outages.isCalm || !chance(this.random, 0.03)) return;
+    const leader = world.hosts.find(({ node }) => node?.partitions[this.#partition]?.ledTerm);
+    if (leader === undefined || leader === gateway) return;
+    const afterMs = randomBelow(this.random, 3 * shape.latencyMaxMs);
+    // Long enough that the gateway prefers another host, and too short to break the link.
+    const heldMs = chance(this.random, 0.5) ? 1_500 + randomBelow(this.random, 1_000) : 0;
+    const text = `${heldMs > 0 ? "partition" : "cut"} of ${gateway.name} (${leader.name})`;
+    world.trace.say("fault", this.#partition, `${text} for ${heldMs} ms`);
+    outages.note(afterMs + heldMs);
+    world.time.after(afterMs, () => {
+      if (heldMs > 0) outages.partition(gateway, leader, heldMs);
+      else world.network.cut(gateway.name, leader.name);
+    });
   }
 
   #name(number: number): string {
