@@ -10,7 +10,6 @@ import { chance, randomBelow } from "../../src/base/random.ts";
 import type { Random } from "../../src/base/random.ts";
 import { type Outcome, errorOutcome } from "../../src/machines/outcome.ts";
 import type { Node } from "../../src/node/node.ts";
-import { AbsentLog } from "../../src/partition/absent-log.ts";
 import type { Partition } from "../../src/partition/partition.ts";
 import { SimulationError } from "../node-state.ts";
 import type { ClusterPort } from "./cluster-port.ts";
@@ -29,6 +28,8 @@ import type {
 
 /** So long after its answer a request may come once more. */
 export const repeatMaxMs = 3_000;
+
+const noReplica = errorOutcome("NOTLEADER", "the node has no replica of the partition");
 
 /** How clients reach hosts and how patient they are. */
 export interface ClientShape {
@@ -205,6 +206,10 @@ class Exchange {
       return;
     }
     const partition = must(node.partitions[request.partition]);
+    if (partition.isAbsent) {
+      this.#respond(attempt, noReplica);
+      return;
+    }
     switch (request.way) {
       case "log":
         this.#propose(attempt, partition, request);
@@ -257,8 +262,8 @@ class Exchange {
         if (surroundings.lives.of(attempt.host) !== attempt.life || node === undefined) return;
         // The state may be another object's by now.
         const now = must(node.partitions[request.partition]);
-        if (now.log instanceof AbsentLog) {
-          this.#respond(attempt, errorOutcome("NOTLEADER", "the replica has moved"));
+        if (now.isAbsent) {
+          this.#respond(attempt, noReplica);
           return;
         }
         if (oracle !== undefined) requireAll(oracle, attempt.host, now, committed);
