@@ -292,7 +292,12 @@ export class Waiters implements OutcomeSink {
 
   #serve(waitQueue: WaitQueue, nowMs: number): void {
     const partition = this.#partition;
-    if (!partition.mayPropose || this.isPaused) return;
+    if (this.isPaused) return;
+    if (!partition.mayPropose) {
+      // Tasks that are ready already cause no further note, so the source must stay noted.
+      this.#noted.add(waitQueue);
+      return;
+    }
     let available = this.#available(waitQueue, nowMs);
     for (let turns = waitQueue.waiters.size; turns > 0 && available > 0; turns--) {
       // To the end of the wait queue, whatever its turn brings.

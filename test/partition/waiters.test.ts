@@ -25,6 +25,21 @@ suite("waiters of a node with a full disk (P8)", () => {
       [session.session],
     );
   });
+
+  test("a pop that begins to wait meanwhile gets a task that was ready before", async () => {
+    await using world = await RequestsWorld.open();
+    const queue = "default";
+    const { task } = await world.call("queue.push", { queue, payload: Buffer.from("x") }, detached);
+    world.node.setDiskSpace(none);
+    const popped = world.call("queue.pop", { queue, waitMs: 5_000 }, detached);
+    await world.clock.advance(100);
+    world.node.setDiskSpace(enough);
+    await world.clock.advance(5_000);
+    assert.deepEqual(
+      (await popped).tasks.map((each) => each.task),
+      [task],
+    );
+  });
 });
 
 suite("a partition without a leader", () => {
