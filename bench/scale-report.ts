@@ -81,7 +81,7 @@ function judgeBusiest(nine: Size, three: Size): Finding {
   const ratios = nine.runs.map((run, round) => busiest(run) / busiest(must(three.runs[round])));
   const batches = median(nine.runs, "batch") / median(three.runs, "batch");
   const finding = {
-    name: "CPU for a write, busiest of 9 / of 3",
+    name: `CPU for a write, busiest of 9 / of 3, batches of ${Math.round(median(three.runs, "batch"))}`,
     measured: spreadText(ratios, 2),
     target: `<= ${BUSIEST_RATIO}`,
   };

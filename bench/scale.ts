@@ -2,7 +2,7 @@
  * What more nodes bring, and what they cost. Ends with code 1 when a target is missed.
  *
  *     node --import tsx bench/scale.ts [--only sizes,forward,earlier] [--against CHECKOUT]
- *       [--quick] [--rounds N] [--seconds N] [--batch N] [--dir DIR]
+ *       [--quick] [--rounds N] [--seconds N] [--batch N,N] [--dir DIR]
  *
  * - `sizes`: bytes and processor time of each node in spread clusters of 3, 6 and 9 nodes.
  * - `forward`: SETs at a node without the replica, to SETs at the leader.
@@ -31,7 +31,7 @@ import {
   sizesReport,
 } from "./scale-report.ts";
 import { Arena, type RunningServer, unavailable } from "./servers.ts";
-import { PARTITIONS, SpreadCluster } from "./spread-cluster.ts";
+import { FACTOR, PARTITIONS, SpreadCluster } from "./spread-cluster.ts";
 import { machineReport } from "./table.ts";
 
 const PARTS = ["sizes", "forward", "earlier"];
@@ -50,7 +50,7 @@ interface Play {
   readonly seconds: number;
   readonly warmSeconds: number;
   /** Writes to each partition in one step of the lockstep. */
-  readonly batch: number;
+  readonly batches: readonly number[];
   readonly records: RecordSet;
 }
 
@@ -60,27 +60,37 @@ interface Side {
   readonly servers: readonly RunningServer[];
 }
 
+/** Only the cluster that is measured runs: the heartbeats of 18 nodes would take most of a core. */
 async function measureSizes(arena: Arena, play: Play): Promise<Finding[]> {
-  const clusters: SpreadCluster[] = [];
+  const grown: { cluster: SpreadCluster; nodes: Size["nodes"] }[] = [];
   for (const count of [3, 6, 9]) {
     progress(`growing a cluster to ${count} nodes`);
-    clusters.push(await SpreadCluster.grow(arena, count, play.records));
+    const cluster = await SpreadCluster.grow(arena, count, play.records);
+    grown.push({ cluster, nodes: await nodeFacts(cluster) });
+    cluster.signal("SIGSTOP");
   }
-  const sizes: Size[] = [];
-  for (const cluster of clusters) sizes.push({ nodes: await nodeFacts(cluster), runs: [] });
-  const steps = lockstepWrites(play);
-  progress("writing in lockstep");
-  for (const cluster of clusters) await runLockstep(cluster, steps, play.batch, play.warmSeconds);
-  for (let round = 0; round < play.rounds; round++)
-    for (let turn = 0; turn < clusters.length; turn++) {
-      const at = (round + turn) % clusters.length;
-      const run = await runLockstep(must(clusters[at]), steps, play.batch, play.seconds);
-      must(sizes[at]).runs.push(run);
-    }
-  for (const cluster of clusters) await cluster.checkUnmoved();
-  for (const cluster of clusters) await cluster.remove(arena);
-  console.log(`${sizesReport(sizes)}\n`);
-  return judgeSizes(sizes);
+  const findings = new Map<string, Finding>();
+  for (const batch of play.batches) {
+    progress(`writing in lockstep, ${batch} to a batch`);
+    const steps = lockstepWrites(play.records, batch);
+    const run = (at: number, seconds: number): Promise<LockstepRun> => {
+      const { cluster } = must(grown[at]);
+      return cluster.resumed(() => runLockstep(cluster, steps, batch, seconds));
+    };
+    const sizes = grown.map(({ nodes }): Size => ({ nodes, runs: [] }));
+    // A node of a larger cluster gets fewer calls, and its code takes longer to be compiled.
+    for (const [at, { nodes }] of grown.entries())
+      await run(at, (play.warmSeconds * nodes.length) / FACTOR);
+    for (let round = 0; round < play.rounds; round++)
+      for (let turn = 0; turn < grown.length; turn++) {
+        const at = (round + turn) % grown.length;
+        must(sizes[at]).runs.push(await run(at, play.seconds));
+      }
+    console.log(`${sizesReport(sizes)}\n`);
+    for (const finding of judgeSizes(sizes)) findings.set(finding.name, finding);
+  }
+  for (const { cluster } of grown) await cluster.remove(arena);
+  return [...findings.values()];
 }
 
 async function nodeFacts(cluster: SpreadCluster): Promise<Size["nodes"]> {
@@ -94,7 +104,7 @@ async function nodeFacts(cluster: SpreadCluster): Promise<Size["nodes"]> {
 }
 
 /** For each partition its pipelines, which overwrite the records. */
-function lockstepWrites({ records, batch }: Play): string[][] {
+function lockstepWrites(records: RecordSet, batch: number): string[][] {
   const commands = Array.from({ length: PARTITIONS }, (): string[] => []);
   for (let index = 0; index < records.count; index++) {
     const key = recordKey(records, index);
@@ -292,10 +302,12 @@ if (parts.includes("earlier") && (against === undefined || !existsSync(earlier))
 const missing = unavailable("truba");
 if (missing !== undefined) throw new Error(missing);
 const play: Play = {
-  rounds: positive("rounds", values.rounds, quick ? 1 : 7),
+  rounds: positive("rounds", values.rounds, quick ? 1 : 5),
   seconds: positive("seconds", values.seconds, quick ? 0.5 : 1.5),
   warmSeconds: quick ? 0.3 : 5,
-  batch: positive("batch", values.batch, 64),
+  batches: (values.batch ?? (quick ? "64" : "64,512"))
+    .split(",")
+    .map((given) => positive("batch", given, 0)),
   records: { seed: 25, count: quick ? 6_000 : 120_000, valueBytes: VALUE_BYTES },
 };
 

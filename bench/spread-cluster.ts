@@ -43,6 +43,19 @@ export class SpreadCluster {
     return must(this.replicas[partition]?.[0]);
   }
 
+  signal(name: "SIGSTOP" | "SIGCONT"): void {
+    for (const { pid } of this.servers) process.kill(pid, name);
+  }
+
+  /** Lets a stopped cluster run for the time of `work`. Nodes that stop together elect nobody. */
+  async resumed<Result>(work: () => Promise<Result>): Promise<Result> {
+    this.signal("SIGCONT");
+    const result = await work();
+    await this.checkUnmoved();
+    this.signal("SIGSTOP");
+    return result;
+  }
+
   /** Throws if a replica or a leader has moved: requests were then not where they should be. */
   async checkUnmoved(): Promise<void> {
     const { version } = await placementOf(this.servers);
