@@ -21,7 +21,7 @@ const simulation = ["--import", "tsx", "--enable-source-maps"];
 const tests = [...simulation, "--test-reporter=spec"];
 
 /** The unit suite runs in so many parts, so that neither processor waits long for the other. */
-const unitParts = 4;
+const unitParts = 6;
 
 /** Process suites of half a minute or more start first, and the short ones fill the end. */
 const longSuites =
