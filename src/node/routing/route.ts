@@ -168,13 +168,12 @@ export class Route implements Proposing {
   /** Throws TrubaError NOTLEADER unless the route is local. */
   mustBeLocal(): Partition {
     if (this.#isLocal) return this.#partition;
-    const text = `partition ${this.id} is not served by a replica on this node`;
-    throw new TrubaError("NOTLEADER", text, { retryAfterMs: limits.notLeaderRetryAfterMs });
+    throw this.#notLocal();
   }
 
   /** As `Partition.barrier`, for synchronous reads of the local replica. */
-  async barrier(): Promise<void> {
-    await this.mustBeLocal().barrier();
+  barrier(): Promise<void> {
+    return this.#isLocal ? this.#partition.barrier() : Promise.reject(this.#notLocal());
   }
 
   /** Runs a row of queries.ts at a replica. Rejects with a TrubaError, or the signal's reason. */
@@ -378,6 +377,11 @@ export class Route implements Proposing {
 
   get #isHostless(): boolean {
     return this.#hostlessMs >= limits.hostlessMaxMs;
+  }
+
+  #notLocal(): TrubaError {
+    const text = `partition ${this.id} is not served by a replica on this node`;
+    return new TrubaError("NOTLEADER", text, { retryAfterMs: limits.notLeaderRetryAfterMs });
   }
 
   #noHost(): ErrorOutcome {
