@@ -9,11 +9,10 @@ import type {
   LogAnswer,
   LogRequest,
   NodeRow,
-  PiecePlace,
   StoreCluster,
   StoreEntry,
-  StoredCheckpoint,
 } from "../../src/log/log-store.ts";
+import type { PiecePlace, StoredCheckpoint } from "../../src/log/stored-checkpoints.ts";
 
 interface LogTables {
   /** By position, from 0. Those below `first` count as deleted. */

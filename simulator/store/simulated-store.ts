@@ -10,10 +10,9 @@ import type {
   ExchangeAnswer,
   LogStore,
   NodeRow,
-  PiecePlace,
   StoreCluster,
-  StoredCheckpoint,
 } from "../../src/log/log-store.ts";
+import type { PiecePlace, StoredCheckpoint } from "../../src/log/stored-checkpoints.ts";
 import type { SimulatedDatabase } from "./simulated-database.ts";
 
 /** Shared by all connections; the run changes it. */
@@ -42,6 +41,7 @@ const lateMaxMs = 3_000;
 
 export class SimulatedStore implements LogStore {
   readonly name = "the simulated database";
+  readonly checkpoints = this;
   /** No call gets through. */
   isCut = false;
   readonly #parts: SimulatedStoreParts;

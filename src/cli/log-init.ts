@@ -1,7 +1,8 @@
 /** `truba log init`: makes the tables of a log in PostgreSQL, or prints the SQL for an owner. */
 import { errorText, TrubaError } from "../base/errors.ts";
 import { SystemClock } from "../base/system-clock.ts";
-import { connectPrimary, ensureSchema, type PostgresOptions } from "../postgres/primary.ts";
+import { ensureSchema } from "../postgres/migration.ts";
+import { connectPrimary, type PostgresOptions } from "../postgres/primary.ts";
 import { grantsSql, quoted, schemaSql } from "../postgres/schema.ts";
 import { badUsage, CommandFailure } from "./command-failure.ts";
 import { badConfigurationExitCode, processConfiguration } from "./configuration.ts";

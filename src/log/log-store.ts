@@ -7,6 +7,7 @@
  * The next call connects again.
  */
 import type { LogEntry, Position } from "./shared-log.ts";
+import type { CheckpointTarget, StoredCheckpoints } from "./stored-checkpoints.ts";
 
 /** Names one entry. After a failover its position may hold another entry, with another mark. */
 export interface Cursor {
@@ -77,23 +78,10 @@ export interface NodeRow {
   readonly ageMs: number;
 }
 
-export interface StoredCheckpoint {
-  readonly position: Position;
-  readonly mark: number;
-  readonly manifest: Buffer;
-  /** The runs, in the manifest's order. Equal keys mean equal content. */
-  readonly files: readonly { readonly key: string; readonly bytes: number }[];
-}
-
-export interface PiecePlace {
-  readonly log: number;
-  readonly key: string;
-  readonly offset: number;
-}
-
 export interface LogStore {
   /** For messages; it holds no secret. */
   readonly name: string;
+  readonly checkpoints: StoredCheckpoints;
   /** Whether {@link onNews} works at present; otherwise the node polls. */
   readonly notifies: boolean;
   /**
@@ -112,21 +100,9 @@ export interface LogStore {
   beat(node: number, facts: string): Promise<readonly NodeRow[]>;
   /** Removes a node's row. */
   leave(node: number): Promise<void>;
-  checkpoint(log: number): Promise<StoredCheckpoint | undefined>;
-  /** `undefined` once a newer checkpoint has dropped the file. */
-  readPiece(place: PiecePlace): Promise<Buffer | undefined>;
-  writePiece(place: PiecePlace, bytes: Buffer): Promise<void>;
-  /**
-   * In one step: replaces the log's checkpoint, drops all other files, and deletes the entries
-   * below the replaced checkpoint. Resolves with `false`, and changes nothing, unless the
-   * checkpoint is newer, its entry is in the log, and its files are whole.
-   */
-  commitCheckpoint(log: number, checkpoint: StoredCheckpoint): Promise<boolean>;
   /** Calls under way and later ones reject. */
   close(): void;
 }
-
-export type CheckpointTarget = Pick<LogStore, "writePiece" | "commitCheckpoint">;
 
 /**
  * Fills an empty store with a cluster whose logs begin at their checkpoints. Nothing of it is

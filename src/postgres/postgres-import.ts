@@ -2,8 +2,10 @@
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
-import type { PiecePlace, StoreCluster, StoreImport, StoredCheckpoint } from "../log/log-store.ts";
-import { type PostgresOptions, type Primary, connectPrimary, ensureSchema } from "./primary.ts";
+import type { StoreCluster, StoreImport } from "../log/log-store.ts";
+import type { PiecePlace, StoredCheckpoint } from "../log/stored-checkpoints.ts";
+import { ensureSchema } from "./migration.ts";
+import { type PostgresOptions, type Primary, connectPrimary } from "./primary.ts";
 import { quoted } from "./schema.ts";
 
 export class PostgresImport implements StoreImport {

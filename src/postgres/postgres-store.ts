@@ -13,23 +13,22 @@ import type {
   ExchangeAnswer,
   LogStore,
   NodeRow,
-  PiecePlace,
   StoreCluster,
-  StoredCheckpoint,
 } from "../log/log-store.ts";
+import { CheckpointTables } from "./checkpoint-tables.ts";
 import { exchangeAnswer, exchangeArguments } from "./exchange-call.ts";
 import { Lane } from "./lane.ts";
-import { type PostgresOptions, type Primary, connectPrimary, ensureSchema } from "./primary.ts";
-import { quoted, wallMsSql } from "./schema.ts";
-import { type PostgresSession, bytesOf, jsonOf } from "./session.ts";
+import { ensureSchema } from "./migration.ts";
+import { type PostgresOptions, type Primary, connectPrimary } from "./primary.ts";
+import { quoted, unsynced, wallMsSql } from "./schema.ts";
+import type { PostgresSession } from "./session.ts";
 
 /** Every beat sends an empty notification. They count as working for so long after one has come. */
 const notifiedMs = 2_500;
-/** For writes that may be lost: they must not wait for a standby. */
-const unsynced = "set_config('synchronous_commit', 'off', true)";
 
 export class PostgresStore implements LogStore {
   readonly name: string;
+  readonly checkpoints: CheckpointTables;
   readonly #options: PostgresOptions;
   readonly #schema: string;
   readonly #clock: Clock;
@@ -45,6 +44,7 @@ export class PostgresStore implements LogStore {
 
   constructor(options: PostgresOptions, { clock, logger }: { clock: Clock; logger: Logger }) {
     this.name = `schema ${options.schema} of ${options.address.text}`;
+    this.checkpoints = new CheckpointTables(this.#side, options.schema);
     this.#options = options;
     this.#schema = quoted(options.schema);
     this.#clock = clock;
@@ -120,46 +120,6 @@ export class PostgresStore implements LogStore {
   async leave(node: number): Promise<void> {
     const text = `DELETE FROM ${this.#schema}.nodes USING ${unsynced} WHERE node = $1`;
     await this.#side.query(text, [node]);
-  }
-
-  async checkpoint(log: number): Promise<StoredCheckpoint | undefined> {
-    const [row] = await this.#side.query(
-      `SELECT position, mark, encode(manifest, 'hex'), files FROM ${this.#schema}.checkpoints
-       WHERE log = $1 AND position > 0`,
-      [log],
-    );
-    if (row === undefined) return undefined;
-    const [position, mark, manifest, files] = row;
-    return {
-      position: Number(position),
-      mark: Number(mark),
-      manifest: bytesOf(manifest),
-      files: jsonOf(files) as StoredCheckpoint["files"],
-    };
-  }
-
-  async readPiece({ log, key, offset }: PiecePlace): Promise<Buffer | undefined> {
-    const [row] = await this.#side.query(
-      `SELECT encode(piece, 'hex') FROM ${this.#schema}.runs WHERE (log, key, start) = ($1, $2, $3)`,
-      [log, key, offset],
-    );
-    return row && bytesOf(row[0]);
-  }
-
-  async writePiece({ log, key, offset }: PiecePlace, bytes: Buffer): Promise<void> {
-    await this.#side.query(
-      `INSERT INTO ${this.#schema}.runs SELECT $1, $2, $3, $4 FROM ${unsynced} ON CONFLICT DO NOTHING`,
-      [log, key, offset, bytes],
-    );
-  }
-
-  async commitCheckpoint(log: number, checkpoint: StoredCheckpoint): Promise<boolean> {
-    const { position, mark, manifest, files } = checkpoint;
-    const [[stored] = []] = await this.#side.query(
-      `CALL ${this.#schema}.commit_checkpoint($1, $2, $3, $4, $5, NULL)`,
-      [log, position, mark, manifest, JSON.stringify(files)],
-    );
-    return stored === "t";
   }
 
   close(): void {

@@ -32,6 +32,9 @@ GRANT EXECUTE
   ON ROUTINE ${s}.log_format, ${s}.append, ${s}.exchange, ${s}.commit_checkpoint ${to}`;
 }
 
+/** For writes that may be lost: they must not wait for a standby. */
+export const unsynced = "set_config('synchronous_commit', 'off', true)";
+
 export const wallMsSql = "floor(date_part('epoch', clock_timestamp()) * 1000)";
 
 /** Plans are cached, and a plan made for a nearly empty table would scan all of it for ever. */

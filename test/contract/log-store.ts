@@ -6,7 +6,8 @@ import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { SystemClock } from "../../src/base/system-clock.ts";
-import type { Exchange, LogRequest, LogStore, StoredCheckpoint } from "../../src/log/log-store.ts";
+import type { Exchange, LogRequest, LogStore } from "../../src/log/log-store.ts";
+import type { StoredCheckpoint } from "../../src/log/stored-checkpoints.ts";
 import { StoreLogs } from "../../src/log/store-logs.ts";
 import { type LogUnderTest, batch, sharedLogContract, textsOf } from "./shared-log.ts";
 
@@ -106,29 +107,35 @@ export function logStoreContract(name: string, make: MakeStore): void {
     test("a checkpoint deletes the entries below the one before it, and all other files", async (t) => {
       const store = await opened(t);
       await ask(store, { batches: [1, 2, 3, 4, 5].map(batch) });
-      assert.equal(await store.checkpoint(0), undefined);
-      assert.ok(await store.commitCheckpoint(0, await uploaded(store, 2)));
+      assert.equal(await store.checkpoints.checkpoint(0), undefined);
+      assert.ok(await store.checkpoints.commitCheckpoint(0, await uploaded(store, 2)));
       assert.equal((await ask(store)).entries.length, 5);
       const second = await uploaded(store, 5);
-      assert.ok(await store.commitCheckpoint(0, second));
-      assert.deepEqual(await store.checkpoint(0), second);
+      assert.ok(await store.checkpoints.commitCheckpoint(0, second));
+      assert.deepEqual(await store.checkpoints.checkpoint(0), second);
       assert.equal((await ask(store, { cursor: { position: 1, mark: 7 } })).cursor, "trimmed");
       assert.equal((await ask(store, { cursor: { position: 2, mark: 7 } })).entries.length, 3);
       assert.equal((await ask(store, { log: 1 })).cursor, "found");
-      assert.equal(await store.readPiece({ log: 0, key: "run 2", offset: 0 }), undefined);
-      assert.deepEqual(await store.readPiece({ log: 0, key: "run 5", offset: 7 }), batch(7));
+      assert.equal(
+        await store.checkpoints.readPiece({ log: 0, key: "run 2", offset: 0 }),
+        undefined,
+      );
+      assert.deepEqual(
+        await store.checkpoints.readPiece({ log: 0, key: "run 5", offset: 7 }),
+        batch(7),
+      );
     });
 
     test("a checkpoint that is older, of lost entries, or incomplete changes nothing", async (t) => {
       const store = await opened(t);
       await ask(store, { batches: [1, 2, 3].map(batch) });
       const stored = await uploaded(store, 2);
-      await store.commitCheckpoint(0, stored);
+      await store.checkpoints.commitCheckpoint(0, stored);
       const next = await uploaded(store, 3);
       const incomplete = ["run 3", "none"].map((key) => ({ files: [{ key, bytes: 21 }] }));
       for (const fault of [{ position: 2 }, { position: 4 }, { mark: 8 }, ...incomplete])
-        assert.equal(await store.commitCheckpoint(0, { ...next, ...fault }), false);
-      assert.deepEqual(await store.checkpoint(0), stored);
+        assert.equal(await store.checkpoints.commitCheckpoint(0, { ...next, ...fault }), false);
+      assert.deepEqual(await store.checkpoints.checkpoint(0), stored);
       assert.equal((await ask(store)).entries.length, 3);
     });
 
@@ -152,7 +159,8 @@ export function logStoreContract(name: string, make: MakeStore): void {
 
 async function uploaded(store: LogStore, position: number): Promise<StoredCheckpoint> {
   const key = `run ${position}`;
-  for (const offset of [0, 7, 7]) await store.writePiece({ log: 0, key, offset }, batch(offset));
+  for (const offset of [0, 7, 7])
+    await store.checkpoints.writePiece({ log: 0, key, offset }, batch(offset));
   return {
     position,
     mark: 7,

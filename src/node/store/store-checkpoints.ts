@@ -80,11 +80,18 @@ export class StoreCheckpoints {
     const checkpointer = this.#checkpointer;
     if ((this.#hasGrown && !(await checkpointer.run())) || this.#holdsBack()) return this.#rest();
     const { position } = checkpointer;
-    const stored = await store.checkpoint(log.id);
+    const stored = await store.checkpoints.checkpoint(log.id);
     const isOldest = view.nodes().find(({ isUp }) => isUp)?.isSelf === true;
     const wanted = isOldest ? position : (this.#offered[patienceCount - 1] ?? 0);
     if ((stored?.position ?? 0) < wanted)
-      await upload({ store, log: log.id, node, disk: disk.store(log.id), checkpointer, stored });
+      await upload({
+        store: store.checkpoints,
+        log: log.id,
+        node,
+        disk: disk.store(log.id),
+        checkpointer,
+        stored,
+      });
     this.#offered = [position, ...this.#offered].slice(0, patienceCount);
   }
 

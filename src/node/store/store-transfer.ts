@@ -1,7 +1,8 @@
 /** A checkpoint on its way between a node's disk and the store, in pieces. */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
-import type { CheckpointTarget, LogStore, StoredCheckpoint } from "../../log/log-store.ts";
+import type { LogStore } from "../../log/log-store.ts";
+import type { CheckpointTarget, StoredCheckpoint } from "../../log/stored-checkpoints.ts";
 import { markOfToken } from "../../log/store-token.ts";
 import type { Checkpointer } from "../../partition/checkpointer.ts";
 import { readManifestState } from "../../partition/manifest-state.ts";
@@ -62,15 +63,15 @@ export async function download(
   log: number,
   receiver: CheckpointReceiver,
 ): Promise<ReceivedCheckpoint | undefined> {
-  const stored = await store.checkpoint(log);
+  const stored = await store.checkpoints.checkpoint(log);
   if (stored === undefined) return undefined;
   const { runs } = decodeManifest(stored.manifest, `the checkpoint in ${store.name}`, log);
   await receiver.begin(stored.manifest);
   for (const [index, { key, bytes }] of stored.files.entries()) {
     for (let offset = 0; offset < bytes;) {
-      const piece = await store.readPiece({ log, key, offset });
+      const piece = await store.checkpoints.readPiece({ log, key, offset });
       if (piece === undefined) {
-        const isReplaced = (await store.checkpoint(log))?.position !== stored.position;
+        const isReplaced = (await store.checkpoints.checkpoint(log))?.position !== stored.position;
         if (isReplaced) throw new Error("a newer checkpoint has replaced it");
         // The receiver names the missing bytes.
         return receiver.finish();

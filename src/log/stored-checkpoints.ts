@@ -1,0 +1,31 @@
+/** The checkpoints of a `LogStore`, one for each log. Calls may reject as the store's do. */
+import type { Position } from "./shared-log.ts";
+
+export interface StoredCheckpoint {
+  readonly position: Position;
+  readonly mark: number;
+  readonly manifest: Buffer;
+  /** The runs, in the manifest's order. Equal keys mean equal content. */
+  readonly files: readonly { readonly key: string; readonly bytes: number }[];
+}
+
+export interface PiecePlace {
+  readonly log: number;
+  readonly key: string;
+  readonly offset: number;
+}
+
+export interface StoredCheckpoints {
+  checkpoint(log: number): Promise<StoredCheckpoint | undefined>;
+  /** `undefined` once a newer checkpoint has dropped the file. */
+  readPiece(place: PiecePlace): Promise<Buffer | undefined>;
+  writePiece(place: PiecePlace, bytes: Buffer): Promise<void>;
+  /**
+   * In one step: replaces the log's checkpoint, drops all other files, and deletes the entries
+   * below the replaced checkpoint. Resolves with `false`, and changes nothing, unless the
+   * checkpoint is newer, its entry is in the log, and its files are whole.
+   */
+  commitCheckpoint(log: number, checkpoint: StoredCheckpoint): Promise<boolean>;
+}
+
+export type CheckpointTarget = Pick<StoredCheckpoints, "writePiece" | "commitCheckpoint">;
