@@ -22,8 +22,26 @@ const require = requireOf(import.meta.url);`;
 const node = { platform: "node", target: "node20.19", minifySyntax: true, external: ["pg"] };
 
 /**
+ * The words in the sources that browsers load, except for the table of limits.
+ * @param {import("esbuild").PluginBuild} build
+ */
+async function wordsForBrowsers({ esbuild, initialOptions: { absWorkingDir = "." } }) {
+  const { metafile } = await esbuild.build({
+    entryPoints: ["src/browser.ts"],
+    absWorkingDir,
+    bundle: true,
+    metafile: true,
+    write: false,
+  });
+  const sources = Object.keys(metafile.inputs)
+    .filter((file) => file !== "src/base/limits.ts")
+    .map((file) => fs.readFileSync(path.join(absWorkingDir, file), "utf8"));
+  return new Set(sources.join().match(/\w+/g));
+}
+
+/**
  * Evaluates three tables now, so that browsers load neither the help of verbs, the meanings of
- * errors, nor the comments on limits.
+ * errors, nor the limits that only a node applies.
  * @type {import("esbuild").Plugin}
  */
 const withoutHelp = {
@@ -39,8 +57,11 @@ const withoutHelp = {
       const source = encodeURIComponent(made.outputFiles[0]?.text ?? "");
       /** @type {unknown} */
       const exported = await import(`data:text/javascript,${source}`);
+      const used = file.endsWith("limits.ts") ? await wordsForBrowsers(build) : undefined;
       const contents = JSON.stringify(exported, (name, /** @type {unknown} */ value) =>
-        name === "meaning" ? undefined : value,
+        name === "meaning" || (typeof value === "number" && used?.has(name) === false)
+          ? undefined
+          : value,
       );
       return { contents, loader: "json" };
     });
@@ -56,8 +77,6 @@ const browser = {
   inject: ["scripts/async-dispose.js"],
   plugins: [withoutHelp],
 };
-
-const textMark = "@@text@@";
 
 const ports = "cli/embedded-ports";
 const commandLine = { "cli/main": "src/cli/main.ts", [ports]: "src/server/embedded-ports.ts" };
@@ -232,18 +251,11 @@ export async function bundle(root) {
       whole.match(/^\/\/ node_modules\/(.*\/node_modules\/)?(@[^/]+\/)?[^/]+/gm),
     );
     const { code } = await transform(whole, { minifyWhitespace: true });
-    // The only line breaks left are in texts, whose spaces must stay. Code is indented by tabs.
-    const { code: printed } = await transform(code.replaceAll("\n ", `\n${textMark} `));
-    const indented = printed
-      .replace(/^ +/gm, (/** @type {string} */ spaces) => "\t".repeat(spaces.length / 2))
-      .replaceAll(textMark, "");
-    fs.writeFileSync(output, [indented, ...packages, ""].join("\n"));
+    const { code: printed } = await transform(code);
+    const compact = withoutSpaces(file === "dist/index.js" ? withConstants(printed) : printed);
+    await transform(compact, { logOverride: { "assign-to-constant": "error" } });
+    fs.writeFileSync(output, [compact, ...packages, ""].join("\n"));
   }
-  // esbuild makes a `var` of each top-level constant and class, which V8 looks up at every use.
-  const door = path.join(root, "dist", "index.js");
-  const code = fs.readFileSync(door, "utf8").replace(/^var (?=[\w$]+ = )/gm, "const ");
-  await transform(code, { logOverride: { "assign-to-constant": "error" } });
-  fs.writeFileSync(door, code);
   const files = made.flatMap(({ metafile }) => Object.keys(metafile.inputs));
   const folders = new Set(
     files.flatMap(
@@ -253,6 +265,40 @@ export async function bundle(root) {
   // Only its types are in the package.
   folders.add("node_modules/@standard-schema/spec");
   fs.writeFileSync(path.join(root, "dist", "licences.md"), licences(root, [...folders].sort()));
+}
+
+/**
+ * esbuild makes a `var` of each top-level constant and class, which V8 looks up at every use.
+ * @param {string} code
+ */
+function withConstants(code) {
+  return code.replace(/^var (?=[\w$]+ = )/gm, "const ");
+}
+
+/**
+ * Drops the spaces around operators and after commas, and indents by tabs. Names and lines stay.
+ * @param {string} code As esbuild prints it, without comments.
+ */
+function withoutSpaces(code) {
+  /** @type {typeof import("oxc-parser")} */
+  const { parseSync, Visitor } = createRequire(import.meta.url)("oxc-parser");
+  const { program } = parseSync("bundle.mjs", code);
+  /** @type {{ start: number, end: number }[]} */
+  const texts = program.hashbang === null ? [] : [program.hashbang];
+  new Visitor({
+    Literal: (literal) => void (/["'/]/.test(code.charAt(literal.start)) && texts.push(literal)),
+    TemplateElement: (element) => void texts.push(element),
+  }).visit(program);
+  texts.sort((a, b) => a.start - b.start);
+  let next = 0;
+  return code.replace(/ +/g, (spaces, /** @type {number} */ at) => {
+    while ((texts[next]?.end ?? Infinity) <= at) next++;
+    if ((texts[next]?.start ?? Infinity) <= at) return spaces;
+    const neighbours = code.charAt(at - 1) + code.charAt(at + spaces.length);
+    if (neighbours.startsWith("\n")) return "\t".repeat(spaces.length / 2);
+    // These would become one token, or the start of a comment.
+    return /^([\w$#\\]{2}|\+\+|--|<!|->|\/.|.\/|\d\.)$/.test(neighbours) ? " " : "";
+  });
 }
 
 /**

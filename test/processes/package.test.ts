@@ -328,6 +328,17 @@ suite("the package", { skip: notBuilt }, () => {
     }
   });
 
+  test("the file for browsers has every limit that it reads", () => {
+    const code = readFileSync(join(packageRoot, "dist", "browser.js"), "utf8");
+    const table = /^var limits = .*/m.exec(code)?.[0] ?? "";
+    const read = [...code.matchAll(/(?<![/\w])limits\.(\w+)/g)].map(([, name]) => name);
+    assert.ok(read.length > 20, `${read.length} limits are read`);
+    assert.deepEqual(
+      read.filter((name) => !table.includes(` ${name}: `)),
+      [],
+    );
+  });
+
   test("the licences of all packages in it come with it", () => {
     const listed = readFileSync(join(packageRoot, "dist", "licences.md"), "utf8");
     const inside = new Set<string>();
