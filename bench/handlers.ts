@@ -14,7 +14,7 @@ import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
-import { connect } from "../src/client/connect.ts";
+import { connect } from "../src/embedded/connect.ts";
 import type { Truba } from "../src/client/truba.ts";
 import { webhookPost } from "../src/delivery/webhook.ts";
 import { HttpEndpoint } from "../src/server/http-endpoint.ts";

@@ -10,7 +10,7 @@ export type {
   ListenOptions,
   ListenToken,
 } from "./embedded/embedded-truba.ts";
-export { connect, type ConnectOptions } from "./client/connect.ts";
+export { connect, type ConnectOptions } from "./embedded/connect.ts";
 export type { TlsTrust } from "./base/node-tls-network.ts";
 export type { Clock, Timer } from "./base/clock.ts";
 export { VirtualClock } from "./base/virtual-clock.ts";

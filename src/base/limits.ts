@@ -553,6 +553,20 @@ export const limits = {
   storeAnswerMaxMs: 10_000,
   /** How long a dead node stays in the list of nodes. */
   storeNodeKeptMs: 600_000,
+  /** Rows of the inbox that one round trip reads. */
+  inboxReadMaxCount: 500,
+  /** Their payloads; at least one row is read. */
+  inboxReadBytes: 1_048_576,
+  /** A row that commits after so many later ones is found by the next summary, not at once. */
+  inboxLookBackCount: 1_000,
+  /** Longest pause between two summaries of the inbox. Only slow ones are over a second apart. */
+  inboxSummaryMaxMs: 30_000,
+  /** A node takes over when the first row of the inbox has not moved for so long. */
+  inboxStalledMs: 200,
+  /** How long pushes send no notifications after a read has found several rows. */
+  inboxQuietMs: 25,
+  /** The error that a refused row keeps. */
+  inboxErrorMaxBytes: 500,
 
   // Configuration
   /** Largest configuration file. */

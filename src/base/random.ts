@@ -25,3 +25,8 @@ export function randomHex(random: Random, bytes: number): string {
   for (let i = 0; i < bytes; i++) text += (random.u32() & 0xff).toString(16).padStart(2, "0");
   return text;
 }
+
+/** A UUID of version 4. */
+export function randomUuid(random: Random): string {
+  return randomHex(random, 16).replace(/^(.{8})(.{4}).(.{3}).(.{3})/, "$1-$2-4$3-8$4-");
+}

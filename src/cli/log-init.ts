@@ -1,17 +1,20 @@
-/** `truba log init`: makes the tables of a log in PostgreSQL, or prints the SQL for an owner. */
+/** `truba log init`: creates or migrates a schema in PostgreSQL, or prints the SQL for that. */
 import { errorText, TrubaError } from "../base/errors.ts";
 import { SystemClock } from "../base/system-clock.ts";
-import { ensureSchema } from "../postgres/migration.ts";
+import { ensureSchema, migrationScript } from "../postgres/migration.ts";
 import { connectPrimary, type PostgresOptions } from "../postgres/primary.ts";
-import { grantsSql, quoted, schemaSql } from "../postgres/schema.ts";
 import { badUsage, CommandFailure } from "./command-failure.ts";
 import { badConfigurationExitCode, processConfiguration } from "./configuration.ts";
+
+const results = { created: "is made", migrated: "is migrated", current: "was there already" };
 
 export async function runLogInit(flags: { readonly print: boolean }): Promise<void> {
   const { values, postgres } = processConfiguration(flags);
   if (values === undefined) return;
   if (flags.print) {
-    process.stdout.write(script({ schema: values.logSchema, role: postgres?.address.role ?? "" }));
+    process.stdout.write(
+      migrationScript({ schema: values.logSchema, role: postgres?.address.role ?? "" }),
+    );
   } else if (postgres === undefined) {
     throw badUsage("name the database: --log postgres://USER@HOST/DATABASE");
   } else {
@@ -22,19 +25,16 @@ export async function runLogInit(flags: { readonly print: boolean }): Promise<vo
   }
 }
 
-function script({ schema, role }: { schema: string; role: string }): string {
-  const grants =
-    role === ""
-      ? "-- With --log postgres://ROLE@HOST/DATABASE the rights of that role follow here."
-      : grantsSql({ schema, role });
-  return `BEGIN;\nCREATE SCHEMA IF NOT EXISTS ${quoted(schema)};\n${schemaSql(schema)}\n\n${grants}\nCOMMIT;\n`;
-}
-
 async function create(options: PostgresOptions): Promise<void> {
   const primary = await connectPrimary(options, new SystemClock());
   try {
-    const result = (await ensureSchema(primary, options.schema)) ? "is made" : "was there already";
-    process.stdout.write(`schema ${options.schema} of ${options.address.text} ${result}\n`);
+    const result = await ensureSchema(primary, options.schema);
+    const name = `schema ${options.schema} of ${options.address.text}`;
+    if (result === "outdated") {
+      const text = `role ${primary.facts.role} may not add the inbox to ${name}; let an owner run what "truba log init --print" prints`;
+      throw new TrubaError("BADCONFIG", text);
+    }
+    process.stdout.write(`${name} ${results[result]}\n`);
   } finally {
     primary.session.end();
   }

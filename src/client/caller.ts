@@ -11,7 +11,7 @@ import { Fifo } from "../base/fifo.ts";
 import { limits } from "../base/limits.ts";
 import { type Logger, unfailingLogger } from "../base/logger.ts";
 import type { ProcessHold } from "../base/process-hold.ts";
-import type { Random } from "../base/random.ts";
+import { type Random, randomUuid } from "../base/random.ts";
 import { shown } from "../base/shown-value.ts";
 import type {
   DocumentRequestOf,
@@ -26,6 +26,7 @@ import type { CallOptions, Channel, GroupRefusal } from "./channel.ts";
 import { findChange, markedPatch } from "./marked-change.ts";
 import type { NamesOf } from "./options.ts";
 import { RequestIds } from "./request-ids.ts";
+import { type InboxReceipt, type SqlTransaction, noInbox } from "./transaction.ts";
 import { readError, repeatable, saysNothing, unknownOutcome } from "./unknown-outcome.ts";
 
 /** How one call may be limited. */
@@ -173,6 +174,14 @@ export class Caller {
     limited: WriteOptions = noLimits,
   ): Promise<readonly unknown[]> {
     return this.#once((options) => this.channel.atomic(requests, options), limited);
+  }
+
+  /** As {@link Channel.insert}. It is never retried: only the caller can repeat a transaction. */
+  async insert(tx: SqlTransaction, asked: AnyRequest): Promise<InboxReceipt> {
+    if (this.channel.insert === undefined) throw noInbox();
+    const id = randomUuid(this.random);
+    await this.channel.insert({ tx, asked, id });
+    return { inboxId: id };
   }
 
   /** Retries a write under one id. A write without an id is retried only after a refusal. */

@@ -19,6 +19,7 @@ import type {
   ResponseOf,
   Verb,
 } from "../protocol/requests.ts";
+import type { Insertion } from "./transaction.ts";
 
 export interface CallOptions {
   /** Makes a write exactly once (P3): the same id with the same request has the same outcome. */
@@ -96,6 +97,8 @@ export interface Channel {
    * EXECABORT if the group was not applied; the cause is then a {@link GroupRefusal}.
    */
   atomic(requests: readonly AnyRequest[], options?: CallOptions): Promise<readonly unknown[]>;
+  /** Writes a push into the inbox of a log in PostgreSQL, within the transaction. */
+  insert?(insertion: Insertion): Promise<void>;
   /** Brings tasks of a queue as they come, as far as there is credit; each is leased. */
   tasks(request: TaskDemand, sink: SubscriptionSink<DeliveredTask>): Subscription;
   /** Brings due sessions of these kinds, as far as there is credit. */

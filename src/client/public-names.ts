@@ -99,3 +99,4 @@ export type {
   TaskState,
 } from "../protocol/requests.ts";
 export type { ScheduleInfo } from "../protocol/schedule-verbs.ts";
+export type { InboxReceipt, InTransaction, ResultIn, SqlTransaction } from "./transaction.ts";

@@ -3,6 +3,7 @@ import type { Int64, RequestOf, TaskState } from "../protocol/requests.ts";
 import { type CallLimits, limitNames, writeNames, type WriteOptions } from "./caller.ts";
 import { type Duration, momentMs, optionalDelayMs, optionalMs } from "./duration.ts";
 import { nameGiven, type NamesOf } from "./options.ts";
+import type { InTransaction } from "./transaction.ts";
 
 /** Options of `push`. */
 export interface PushOptions extends WriteOptions {
@@ -34,7 +35,11 @@ export const taskNames: NamesOf<TaskOptions> = {
   group: true,
   traceparent: true,
 };
-export const pushNames: NamesOf<PushOptions> = { ...taskNames, ...writeNames };
+export const pushNames: NamesOf<PushOptions & InTransaction> = {
+  ...taskNames,
+  ...writeNames,
+  tx: true,
+};
 
 /** The result of `push`. */
 export interface Pushed {

@@ -38,6 +38,13 @@ import { Schedules } from "./schedules.ts";
 import { decoded, resultOf, type SeenTask, type TaskStatus } from "./seen-task.ts";
 import { Task, taskOf } from "./task.ts";
 import type { ResultOptions } from "./task-ends.ts";
+import {
+  type InboxReceipt,
+  type InTransaction,
+  type ResultIn,
+  type SqlTransaction,
+  transactionOf,
+} from "./transaction.ts";
 import { pooledBytes } from "./values.ts";
 import { type TaskHandler, Worker, workNames, type WorkOptions } from "./worker.ts";
 
@@ -114,17 +121,39 @@ export class Queue<In, Out, Result = unknown> {
     return (await this.#caller.call("queue.delete", { queue: this.name }, limited)).deleted;
   }
 
+  /** Adds a task when the SQL transaction `tx` commits: see {@link InTransaction}. */
+  push<Tx extends SqlTransaction | undefined>(
+    value: In,
+    options: PushOptions & InTransaction<Tx>,
+  ): Promise<ResultIn<Tx, Pushed>>;
   /** Adds a task exactly once, even if the request is resent. Resolves when it is durable. */
-  async push(value: In, options?: PushOptions): Promise<Pushed> {
+  push(value: In, options?: PushOptions): Promise<Pushed>;
+  async push(
+    value: In,
+    options?: PushOptions & Partial<InTransaction>,
+  ): Promise<Pushed | InboxReceipt> {
     const given = optionsOf(options, pushNames, "push");
+    const tx = transactionOf(given);
     const encoded = this.#definition.values.encode(value, pooledBytes);
     const payload = encoded instanceof Promise ? await encoded : encoded;
-    return await this.#caller.call("queue.push", pushRequest(this.name, payload, given), given);
+    const request = pushRequest(this.name, payload, given);
+    if (tx !== undefined) return await this.#caller.insert(tx, { verb: "queue.push", request });
+    return await this.#caller.call("queue.push", request, given);
   }
 
+  /** Adds the tasks when `tx` commits. They share one row of the inbox, and so one receipt. */
+  pushMany<Tx extends SqlTransaction | undefined>(
+    values: readonly In[],
+    options: PushOptions & InTransaction<Tx>,
+  ): Promise<ResultIn<Tx, Pushed>[]>;
   /** Atomically adds up to 5,000 tasks (4 MiB) with the same options. A dedup id covers all. */
-  async pushMany(values: readonly In[], options?: PushOptions): Promise<Pushed[]> {
+  pushMany(values: readonly In[], options?: PushOptions): Promise<Pushed[]>;
+  async pushMany(
+    values: readonly In[],
+    options?: PushOptions & Partial<InTransaction>,
+  ): Promise<(Pushed | InboxReceipt)[]> {
     const given = optionsOf(options, pushNames, "pushMany");
+    const tx = transactionOf(given);
     if (!Array.isArray(values) || values.length > limits.pushMaxCount) {
       const got = Array.isArray(values) ? `${values.length} values` : shown(values);
       throw new TrubaError(
@@ -143,6 +172,10 @@ export class Queue<In, Out, Result = unknown> {
         `the values are ${bytes} bytes; pushMany takes ${limits.pushMaxBytes}`,
       );
     const request = pushFields({ queue: this.name, payloads }, given);
+    if (tx !== undefined) {
+      const receipt = await this.#caller.insert(tx, { verb: "queue.pushmany", request });
+      return payloads.map(() => receipt);
+    }
     const { task, duplicate } = await this.#caller.call("queue.pushmany", request, given);
     return payloads.map((_, i) => ({ task: task + i, duplicate }));
   }

@@ -13,7 +13,7 @@ import type {
   DocumentResponseOf,
   DocumentVerb,
 } from "../protocol/document-requests.ts";
-import type { KeyPlace } from "../protocol/heartbeat.ts";
+import type { Heartbeat, KeyPlace } from "../protocol/heartbeat.ts";
 import type { Notice } from "../protocol/notice.ts";
 import type {
   AnyRequest,
@@ -58,10 +58,13 @@ import {
   RespSubscriptions,
 } from "./resp-subscription.ts";
 import { Router } from "./router.ts";
+import { type Insertion, noInbox } from "./transaction.ts";
 
 export interface RespChannelOptions extends FailoverOptions {
   /** How long a request may take. Default: as long as its connection lasts. */
   readonly timeoutMs?: number;
+  /** Does {@link Channel.insert} for the cluster that the heartbeat describes. */
+  readonly insert?: (at: Heartbeat, insertion: Insertion) => Promise<void>;
 }
 
 export class RespChannel implements Channel {
@@ -73,7 +76,8 @@ export class RespChannel implements Channel {
   readonly #unsent: Unsent[] = [];
   readonly #lossListeners: { listener: () => void; leases: QueueLeases | undefined }[] = [];
   readonly #noticeListeners: ((notice: Notice) => void)[] = [];
-  #level = 1;
+  /** The last one, kept while no node is reachable. */
+  #heartbeat: Heartbeat | undefined;
   #closed = false;
   /** Why no node was reached in the last round, while there is no connection. */
   #unreachable: TrubaError | undefined;
@@ -91,7 +95,7 @@ export class RespChannel implements Channel {
       connected: (link) => {
         const level = link.heartbeat?.level;
         this.#unreachable = undefined;
-        this.#level = level ?? 1;
+        this.#heartbeat = link.heartbeat;
         // A node that reports no level has no notices either.
         if (level !== undefined) void link.ask(["SUBSCRIPTION.NOTICES"]);
         this.#leaders.follow(link);
@@ -103,7 +107,7 @@ export class RespChannel implements Channel {
         this.#refuseUnsent(error);
       },
       beat: (link) => {
-        this.#level = link.heartbeat?.level ?? 1;
+        this.#heartbeat = link.heartbeat;
         this.#leaders.follow(link);
       },
     });
@@ -123,7 +127,7 @@ export class RespChannel implements Channel {
   }
 
   get level(): number {
-    return this.#level;
+    return this.#heartbeat?.level ?? 1;
   }
 
   call<V extends Verb>(
@@ -161,6 +165,12 @@ export class RespChannel implements Channel {
     if (requests.length === 0) return Promise.resolve([]);
     const place = this.#router.isActive ? placeOfGroup(requests) : undefined;
     return this.#ask(options, groupExchange(requests, options.requestId), place);
+  }
+
+  insert(insertion: Insertion): Promise<void> {
+    if (this.#closed) throw channelClosed();
+    if (this.#heartbeat === undefined || this.#options.insert === undefined) throw noInbox();
+    return this.#options.insert(this.#heartbeat, insertion);
   }
 
   tasks(demand: TaskDemand, sink: SubscriptionSink<DeliveredTask>): RespSubscription {

@@ -25,6 +25,13 @@ import type { SessionKeeper } from "./held-session.ts";
 import { handlerGiven, nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { Schedules } from "./schedules.ts";
 import { Session, type SessionSignal } from "./session.ts";
+import {
+  type InboxReceipt,
+  type InTransaction,
+  type ResultIn,
+  type SqlTransaction,
+  transactionOf,
+} from "./transaction.ts";
 import { withValue } from "./values.ts";
 
 /** Options of `new`. */
@@ -178,11 +185,23 @@ export class Sessions<In, Out> {
     return new Session({ held, keeper: this.#keeper, values }, facts);
   }
 
+  /** Starts a session when the SQL transaction `tx` commits: see {@link InTransaction}. */
+  start<Tx extends SqlTransaction | undefined>(
+    data: In | undefined,
+    options: StartOptions & WriteOptions & InTransaction<Tx>,
+  ): Promise<ResultIn<Tx, string>>;
   /** Opens a session and hands it to its handler, in one write. Resolves with its id. */
-  async start(data?: In, options?: StartOptions & WriteOptions): Promise<string> {
-    const given = optionsOf(options, { ...startNames, ...writeNames }, "start");
+  start(data?: In, options?: StartOptions & WriteOptions): Promise<string>;
+  async start(
+    data?: In,
+    options?: StartOptions & WriteOptions & Partial<InTransaction>,
+  ): Promise<string | InboxReceipt> {
+    const given = optionsOf(options, { ...startNames, ...writeNames, tx: true }, "start");
+    const tx = transactionOf(given);
     const request = { ...startRequest(this.kind, given), ...(await this.#dataOf(data)) };
-    return (await this.#keeper.caller.call("session.new", request, given)).session;
+    const { caller } = this.#keeper;
+    if (tx !== undefined) return caller.insert(tx, { verb: "session.new", request });
+    return (await caller.call("session.new", request, given)).session;
   }
 
   /**

@@ -9,6 +9,7 @@ import { reasonOf } from "../protocol/reason.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
 import { isTraceparent } from "../protocol/traceparent.ts";
 import { Caller, type WriteOptions } from "./caller.ts";
+import type { InboxReceipt, SqlTransaction } from "./transaction.ts";
 
 interface SpanContext {
   readonly traceId: string;
@@ -89,13 +90,20 @@ export class TracedCaller extends Caller {
   ): Promise<ResponseOf<V>> {
     if (!producing.has(verb) && !stepping.has(verb)) return super.call(verb, request, options);
     const { queue, kind, session } = request as { queue?: string; kind?: string; session?: string };
-    const operation = verb.slice(verb.indexOf(".") + 1);
-    const facts = { operation, destination: queue ?? kind, id: session };
+    const facts = { operation: operationName(verb), destination: queue ?? kind, id: session };
     const spanKind = producing.has(verb) ? "producer" : "client";
     return this.#inSpan(spanKind, facts, this.#parentIn(options), async (trace) => {
       const response = await super.call(verb, sentIn(trace, verb, request), options);
       return answeredIn(trace, verb, response);
     });
+  }
+
+  override insert(tx: SqlTransaction, { verb, request }: AnyRequest): Promise<InboxReceipt> {
+    const { queue, kind } = request as { queue?: string; kind?: string };
+    const facts = { operation: operationName(verb), destination: queue ?? kind };
+    return this.#inSpan("producer", facts, this.#api.context.active(), (trace) =>
+      super.insert(tx, { verb, request: sentIn(trace, verb, request) } as AnyRequest),
+    );
   }
 
   override atomic(
@@ -179,6 +187,10 @@ export function checkedOpenTelemetry(api: OpenTelemetry): OpenTelemetry {
     "BADVALUE",
     `opentelemetry is ${shown(api)}; it must be the whole package: import * as opentelemetry from "@opentelemetry/api"`,
   );
+}
+
+function operationName(verb: Verb): string {
+  return verb.slice(verb.indexOf(".") + 1);
 }
 
 /** A traceparent that the program has named goes first. */

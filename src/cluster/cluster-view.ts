@@ -1,6 +1,7 @@
 /** A node's view of the nodes sharing its log, on any engine: from memory, without a quorum. */
 import type { Build } from "../base/feature-level.ts";
 import type { Address } from "../base/network.ts";
+import type { InboxSummary } from "../log/inbox.ts";
 import type { PartitionTotals } from "./partition-totals.ts";
 
 /** `full`: every member holds every partition. `spread`: only as many as the factor needs. */
@@ -83,6 +84,9 @@ export interface Replication {
 /** A node's connection to the database that holds its log. */
 export interface DatabaseState {
   readonly name: string;
+  readonly schema?: string | undefined;
+  /** Up to a second old. `undefined`: the schema has no inbox that this node can use. */
+  readonly inbox?: InboxSummary | undefined;
   /** The reason why it is unavailable; `undefined`: it answers. */
   readonly trouble: string | undefined;
   /** Whether notifications arrive; otherwise the node polls. */

@@ -6,6 +6,7 @@
  * Every call may reject. Its effects may then have happened wholly or in part, or may happen later.
  * The next call connects again.
  */
+import type { InboxAnswer, InboxRequest, StoreInbox } from "./inbox.ts";
 import type { LogEntry, Position } from "./shared-log.ts";
 import type { CheckpointTarget, StoredCheckpoints } from "./stored-checkpoints.ts";
 
@@ -42,6 +43,8 @@ export interface Exchange {
   readonly isBarrier: boolean;
   /** In rising order of `log`. */
   readonly logs: readonly LogRequest[];
+  /** Its entries come before those of `logs`, and are read back like those of other nodes. */
+  readonly inbox?: InboxRequest | undefined;
 }
 
 export interface LogAnswer {
@@ -60,6 +63,8 @@ export interface ExchangeAnswer {
   readonly wallMs: number;
   /** One for each request. */
   readonly logs: readonly LogAnswer[];
+  /** Absent if there was no request, or if the store has no usable inbox. */
+  readonly inbox?: InboxAnswer | undefined;
 }
 
 export interface StoreCluster {
@@ -82,13 +87,18 @@ export interface LogStore {
   /** For messages; it holds no secret. */
   readonly name: string;
   readonly checkpoints: StoredCheckpoints;
+  readonly inbox?: StoreInbox;
   /** Whether {@link onNews} works at present; otherwise the node polls. */
   readonly notifies: boolean;
   /**
    * Connects and checks the service. An empty store takes `founded` as its cluster. Resolves with
    * the store's cluster and clock. Rejects with TrubaError BADCONFIG, DATAVERSION or NOQUORUM.
+   * `check` sees the store's cluster before anything is written, and may throw to refuse it.
    */
-  open(founded: StoreCluster): Promise<StoreCluster & { readonly wallMs: number }>;
+  open(
+    founded: StoreCluster,
+    check?: (found: StoreCluster | undefined) => void,
+  ): Promise<StoreCluster & { readonly wallMs: number }>;
   /**
    * Appends and reads in one round trip; one call at a time. Every entry of the answer is as
    * durable as the store can make it. Rejects with TrubaError DATADAMAGED for an unreadable entry.

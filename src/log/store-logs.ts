@@ -11,6 +11,7 @@ import { TrubaError, errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import { type Random, randomSafeInteger } from "../base/random.ts";
+import type { InboxAnswer, InboxRequest } from "./inbox.ts";
 import type { Exchange, ExchangeAnswer, LogStore, StoreEntry } from "./log-store.ts";
 import { StoreLog } from "./store-log.ts";
 
@@ -27,6 +28,12 @@ export interface StoreLogsParts {
   onTime(wallMs: number): void;
   /** Sees each entry before its log does. `isOwn`: this very exchange has appended it. */
   onEntry(log: number, entry: StoreEntry, isOwn: boolean): void;
+  readonly inbox?:
+    | {
+        request(): InboxRequest | undefined;
+        answered(request: InboxRequest, answer: InboxAnswer): void;
+      }
+    | undefined;
   /** Asks for a call of {@link StoreLogs.flush} soon. */
   wake(): void;
   /** The node cannot go on. */
@@ -47,7 +54,7 @@ export class StoreLogs {
 
   constructor(parts: StoreLogsParts) {
     this.#parts = parts;
-    const host = { want: () => this.#want(), outage: () => this.#outage() };
+    const host = { want: () => this.want(), outage: () => this.#outage() };
     this.logs = Array.from({ length: parts.partitions }, (_, id) => new StoreLog(id, host));
     parts.store.onNews(host.want);
   }
@@ -75,6 +82,7 @@ export class StoreLogs {
       floorMs: this.#parts.now(),
       isBarrier: this.#trouble !== undefined || logs.some(({ hasBarriers }) => hasBarriers),
       logs: logs.map((log) => log.request(maxBytes)),
+      inbox: this.#parts.inbox?.request(),
     };
     store
       .exchange(exchange)
@@ -88,7 +96,7 @@ export class StoreLogs {
   /** Called every second. Its exchange finds a dead connection, and entries that came untold. */
   look(): void {
     for (const log of this.logs) log.look();
-    this.#want();
+    this.want();
   }
 
   /** An exchange under way may or may not commit. */
@@ -98,7 +106,8 @@ export class StoreLogs {
     for (const log of this.logs) log.fail(error);
   }
 
-  #want(): void {
+  /** Asks for an exchange. */
+  want(): void {
     this.#isWanted = true;
     if (!this.#busy) this.#parts.wake();
   }
@@ -119,10 +128,12 @@ export class StoreLogs {
         this.#parts.onEntry(request.log, entry, entry.mark === exchange.mark);
       must(this.logs[request.log]).answered(request, part);
     }
+    if (exchange.inbox !== undefined && answer.inbox !== undefined)
+      this.#parts.inbox?.answered(exchange.inbox, answer.inbox);
     if (!store.notifies) {
       this.#poll ??= clock.after(limits.storePollMs, () => {
         this.#poll = undefined;
-        this.#want();
+        this.want();
       });
     }
     this.#busy = false;
@@ -139,7 +150,7 @@ export class StoreLogs {
     for (const log of this.logs) log.endTerm();
     clock.after(Math.min(this.#failures++ * limits.storePollMs, limits.storeRetryMaxMs), () => {
       this.#busy = false;
-      this.#want();
+      this.want();
     });
   }
 

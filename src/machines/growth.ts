@@ -24,6 +24,7 @@ const addingNothing = [
   codes.forget,
   codes.ended,
   codes.writerLeft,
+  codes.inboxForget,
   codes.digestSaid,
   codes.levelSet,
   codes.recordDelete,

@@ -75,6 +75,8 @@ export const operationCodes = {
   sessionSignalOfKind: 133,
   sessionCreateKind: 134,
   writerLeft: 135,
+  inboxPush: 136,
+  inboxForget: 137,
 } as const;
 
 /** The feature level that an operation needs. The codes from 128 on belong to level 2. */

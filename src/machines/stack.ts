@@ -4,6 +4,7 @@ import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { mapEntryBytes } from "../state/ordered-map.ts";
 import type { State } from "../state/state.ts";
+import { InboxMachine } from "./inbox/inbox.ts";
 import type { Machine, Moment } from "./machine.ts";
 import { LevelMachine } from "./members/level.ts";
 import { RosterMachine } from "./members/members.ts";
@@ -41,6 +42,7 @@ export class MachineStack {
   readonly members: RosterMachine;
   readonly level: LevelMachine;
   readonly schedules: ScheduleMachine;
+  readonly inbox: InboxMachine;
   readonly once: Once;
   /** The remembered outcomes of batches of format 1. */
   readonly releasedOnce: ReleasedOutcomes;
@@ -63,6 +65,7 @@ export class MachineStack {
     this.members = new RosterMachine(state);
     this.level = new LevelMachine(state);
     this.schedules = new ScheduleMachine(state, this.queues, this.sessions);
+    this.inbox = new InboxMachine(state, (push, at) => this.#applyOne(push, at));
     this.#machines = [
       this.level,
       this.members,
@@ -70,6 +73,7 @@ export class MachineStack {
       this.queues,
       this.sessions,
       this.schedules,
+      this.inbox,
     ];
     this.#holders = [this.queues, this.sessions];
     for (const machine of this.#machines) {
@@ -155,6 +159,7 @@ export class MachineStack {
   detach(moment: Moment): void {
     // With the old roster, the restored node would count as a newcomer and drop its replicas.
     this.members.clear();
+    this.inbox.clear();
     this.queues.releaseAll(moment);
     this.sessions.releaseAll(moment);
     this.sessions.forgetNodes();

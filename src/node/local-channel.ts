@@ -12,6 +12,7 @@ import type {
   Watching,
   WatchSink,
 } from "../client/channel.ts";
+import type { Insertion } from "../client/transaction.ts";
 import type { DocumentService } from "../documents/vocabulary.ts";
 import type { Owner } from "../machines/owner.ts";
 import { recordKey } from "../machines/records/record-request.ts";
@@ -34,6 +35,7 @@ import type {
 import { callDocument } from "./document-call.ts";
 import { placeOfSlot, type PlacingNode } from "./key-place.ts";
 import type { Requests } from "./requests.ts";
+import { insertIntoInbox } from "./store/inbox-insert.ts";
 import type { TakeSubscription } from "./takes.ts";
 
 /** Calls after which the event loop gets a turn. */
@@ -41,12 +43,13 @@ const turnCalls = 1_024;
 
 /** The node, as the channel to it sees it. */
 export interface LocalNode extends PlacingNode {
+  readonly identity: { readonly clusterId: string };
   readonly requests: Requests;
   readonly documents: DocumentService;
 }
 
 export class LocalChannel implements Channel {
-  readonly #node: PlacingNode;
+  readonly #node: LocalNode;
   readonly #requests: Requests;
   readonly #documents: DocumentService;
   readonly #clock: Clock;
@@ -111,6 +114,17 @@ export class LocalChannel implements Channel {
       if (isLast) await nextTurn(this.#clock);
       this.#hold?.give();
     }
+  }
+
+  insert(insertion: Insertion): Promise<void> {
+    this.#mustBeOpen();
+    const { cluster, identity } = this.#node;
+    const at = {
+      schema: cluster.database?.schema,
+      clusterId: identity.clusterId,
+      level: this.level,
+    };
+    return insertIntoInbox(at, insertion);
   }
 
   #do<V extends Verb>(

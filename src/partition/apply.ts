@@ -76,10 +76,11 @@ export class Apply {
     if (header.format > 2) {
       if (header.writer === 0) {
         this.#reader.open(batch, batchHeaderBytes);
-        this.#writers.begin(this.#reader, moment.position);
-        return;
-      }
-      if (!this.#writers.take(header.writer, header.sequence)) {
+        if (this.#reader.code === operationCodes.begin) {
+          this.#writers.begin(this.#reader, moment.position);
+          return;
+        }
+      } else if (!this.#writers.take(header.writer, header.sequence)) {
         own.passedOver(header);
         return;
       }

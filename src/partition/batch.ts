@@ -12,6 +12,9 @@
  *     36  u32  how often its writer has begun to send anew
  *     40       operations (machines/operation.ts)
  *
+ * From feature level 2 on, the entries of an inbox have writer 0 too (log/inbox.ts). They are
+ * always applied: the database appends each of them once.
+ *
  * Formats 1 and 2 have the same bytes. Their writer is a run of a node, not registered in the log,
  * so they are always applied. Operations of format 1 (version 0.3.0 and earlier) are remembered by
  * other rules (machines/once).

@@ -5,24 +5,21 @@
 import { must } from "../base/assert.ts";
 import { checksum } from "../base/checksum.ts";
 import { TrubaError } from "../base/errors.ts";
+import type { InboxAnswer } from "../log/inbox.ts";
 import type { Exchange, ExchangeAnswer, LogAnswer, StoreEntry } from "../log/log-store.ts";
-import { type Row, bytesOf, jsonOf } from "./session.ts";
+import { type Row, jsonOf } from "./session.ts";
 
 const sumBytes = 4;
 
 type Head = [state: LogAnswer["cursor"], oldEnd: number, newEnd: number, stampMs: number];
 /** The list has five numbers per entry: index of its request, position, mark, stamp, length. */
 type Answer = [server: number, isStandby: boolean, wallMs: number, heads: Head[], list: number[]];
+type Listed = [number, string, string, string, string, payload: string | null, boolean];
+type InboxColumn = [positions: number[], first: number | null, Listed[] | null, isQuiet: boolean];
 
+/** For `exchange`; `exchange_2` also takes {@link inboxArguments}. */
 export function exchangeArguments({ node, mark, floorMs, isBarrier, logs }: Exchange): unknown[] {
-  const batches = logs.flatMap((request) => request.batches);
-  const lengths = batches.map(({ length }) => sumBytes + length);
-  const sent = Buffer.allocUnsafe(lengths.reduce((sum, length) => sum + length, 0));
-  let at = 0;
-  for (const batch of batches) {
-    at = sent.writeUInt32LE(checksum(batch), at);
-    at += batch.copy(sent, at);
-  }
+  const { sent, lengths } = packed(logs.flatMap((request) => request.batches));
   const arrays = [
     logs.map(({ log }) => log),
     logs.map(({ cursor }) => cursor.position),
@@ -34,12 +31,54 @@ export function exchangeArguments({ node, mark, floorMs, isBarrier, logs }: Exch
   return [node, mark, floorMs, isBarrier, ...arrays.map((items) => `{${items.join(",")}}`), sent];
 }
 
+export function inboxArguments({ inbox }: Exchange): unknown[] {
+  if (inbox === undefined) return [null, null];
+  const { settlements, invalid, claims, read } = inbox;
+  const appending = [...settlements, ...claims].filter(({ batch }) => batch !== undefined);
+  const { sent } = packed(appending.map(({ batch }) => must(batch)));
+  let end = 1;
+  const place = (batch: Buffer | undefined): { start: number; length: number } => {
+    const length = batch === undefined ? 0 : sumBytes + batch.length;
+    end += length;
+    return { start: end - length, length };
+  };
+  const settling = settlements.map(({ log, position, numbers, errors, batch }) => {
+    const refused = new Set(errors.map(([number]) => number));
+    return {
+      log,
+      position,
+      numbers: numbers.filter((number) => !refused.has(number)),
+      errors: errors.map(([number, error]) => ({ number, error })),
+      ...place(batch),
+    };
+  });
+  const claiming = claims.map(({ log, rows, batch }) => ({
+    log,
+    numbers: rows.map(({ number }) => number),
+    ids: rows.map(({ id }) => id),
+    ...place(batch),
+  }));
+  const request = {
+    appending: appending.map(({ log }) => log),
+    invalid,
+    steps: [...settling, ...claiming],
+    above: read.after,
+    wanted: read.count,
+    retries: read.retries.map(([name, count]) => ({ name, count })),
+  };
+  return [JSON.stringify(request), sent];
+}
+
 /** Throws TrubaError DATADAMAGED, or an Error when a standby has answered. */
-export function exchangeAnswer(exchange: Exchange, [answer, fetched]: Row): ExchangeAnswer {
+export function exchangeAnswer(
+  exchange: Exchange,
+  [answer, fetched, inbox]: Row,
+  encoding: "hex" | "base64",
+): ExchangeAnswer {
   const [server, isStandby, wallMs, heads, list] = jsonOf(answer) as Answer;
   // A pooler can change the server under a connection.
   if (isStandby) throw new Error("a read-only standby has answered");
-  const entries = fetchedEntries(exchange, list, bytesOf(fetched));
+  const entries = fetchedEntries(exchange, list, Buffer.from(fetched ?? "", encoding));
   const logs = exchange.logs.map(({ cursor, batches, maxBytes }, index): LogAnswer => {
     const [state, oldEnd, last, stampMs] = must(heads[index]);
     const read = must(entries[index]);
@@ -49,7 +88,28 @@ export function exchangeAnswer(exchange: Exchange, [answer, fetched]: Row): Exch
         read.push({ position: oldEnd + n + 1, mark: exchange.mark, stampMs, batch });
     return { cursor: state, last, entries: read };
   });
-  return { server: String(server), wallMs, logs };
+  return { server: String(server), wallMs, logs, inbox: inboxAnswer(inbox) };
+}
+
+function packed(batches: readonly Buffer[]): { sent: Buffer; lengths: number[] } {
+  const lengths = batches.map(({ length }) => sumBytes + length);
+  const sent = Buffer.allocUnsafe(lengths.reduce((sum, length) => sum + length, 0));
+  let at = 0;
+  for (const batch of batches) {
+    at = sent.writeUInt32LE(checksum(batch), at);
+    at += batch.copy(sent, at);
+  }
+  return { sent, lengths };
+}
+
+function inboxAnswer(column: string | null | undefined): InboxAnswer | undefined {
+  if (typeof column !== "string") return undefined;
+  const [positions, first, listed, isQuiet] = jsonOf(column) as InboxColumn;
+  const rows = (listed ?? []).map(([number, id, verb, target, options, bytes, wasRefused]) => {
+    const payload = bytes === null ? undefined : Buffer.from(bytes, "base64");
+    return { number, id, verb, target, options, payload, wasRefused };
+  });
+  return { positions, first: first ?? 0, rows, isQuiet };
 }
 
 function fetchedEntries({ logs }: Exchange, list: number[], bytes: Buffer): StoreEntry[][] {

@@ -1,35 +1,88 @@
-/** Creates the schema. */
+/**
+ * Creates the schema, and adds to one of an earlier version. Nothing is ever changed or removed, so
+ * instances of that version keep running and starting.
+ */
 import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
+import { inboxGrantsSql, inboxSql } from "./inbox-schema.ts";
 import { type Primary, readFacts } from "./primary.ts";
-import { quoted, schemaFormat, schemaSql } from "./schema.ts";
+import { grantsSql, quoted, schemaFormat, schemaSql } from "./schema.ts";
+
+/** Each part is created as a whole, unless its routine is there. */
+const parts = [
+  { routine: "log_format", sql: schemaSql, grants: grantsSql },
+  { routine: "exchange_2", sql: inboxSql, grants: inboxGrantsSql },
+] as const;
+
+/** For an owner to run. It fits an empty database, and a schema of any version. */
+export function migrationScript({ schema, role }: { schema: string; role: string }): string {
+  const s = quoted(schema);
+  const blocks = parts.map(
+    ({ routine, sql }) =>
+      `DO $part$ BEGIN\nIF to_regproc('${s}.${routine}') IS NOT NULL THEN RETURN; END IF;\n${sql(schema)}\nEND $part$;`,
+  );
+  const grants =
+    role === ""
+      ? "-- With --log postgres://ROLE@HOST/DATABASE the rights of that role follow here."
+      : parts.map((part) => part.grants({ schema, role })).join("\n");
+  return `BEGIN;\nCREATE SCHEMA IF NOT EXISTS ${s};\n${blocks.join("\n\n")}\n\n${grants}\nCOMMIT;\n`;
+}
 
 /**
- * Makes the tables unless they are there, and says whether it did. Rejects with TrubaError
+ * Says what it did; `outdated`: the role may not add the missing parts. Rejects with TrubaError
  * BADCONFIG or DATAVERSION.
  */
-export async function ensureSchema({ session, facts }: Primary, schema: string): Promise<boolean> {
-  try {
-    const isMade = !facts.hasTables && (await maybeCreate({ session, facts }, schema));
-    const [[format] = []] = await session.query(`SELECT ${quoted(schema)}.log_format()`);
-    if (Number(format) === schemaFormat) return isMade;
-    const text = `schema ${schema} has format ${format}; this version of Truba reads format ${schemaFormat}`;
-    throw new TrubaError("DATAVERSION", text);
-  } catch (cause) {
-    // Class 42: a missing right, or a name that is taken.
+export function ensureSchema(
+  primary: Primary,
+  schema: string,
+): Promise<"created" | "migrated" | "current" | "outdated"> {
+  const { facts } = primary;
+  return withRights(primary, schema, async () => {
+    if (!facts.hasTables && (await maybeCreate(primary, schema))) return "created";
+    await checkFormat(primary, schema);
+    if (await hasInbox(primary, schema)) return "current";
+    if (!facts.mayCreate) return "outdated";
+    await primary.session.query(inboxSql(schema)).catch(async (error: unknown) => {
+      if (primary.session.isBroken || !(await hasInbox(primary, schema))) throw error;
+    });
+    return "migrated";
+  });
+}
+
+/** Rejects with TrubaError DATAVERSION. */
+export async function checkFormat({ session }: Primary, schema: string): Promise<void> {
+  const [[format] = []] = await session.query(`SELECT ${quoted(schema)}.log_format()`);
+  if (Number(format) === schemaFormat) return;
+  const text = `schema ${schema} has format ${format}; this version of Truba reads format ${schemaFormat}`;
+  throw new TrubaError("DATAVERSION", text);
+}
+
+/** Turns a missing right, or a name that is taken, into TrubaError BADCONFIG. */
+export function withRights<T>(
+  { facts }: Primary,
+  schema: string,
+  work: () => Promise<T>,
+): Promise<T> {
+  return work().catch((cause: unknown) => {
     if (systemErrorCode(cause)?.startsWith("42") !== true) throw cause;
     const text = `role ${facts.role} cannot use schema ${schema} in ${facts.database}: ${errorText(cause)}`;
     throw new TrubaError("BADCONFIG", text, { cause });
-  }
+  });
 }
 
 /** Of several nodes that start together one succeeds; the others find its tables. */
 async function maybeCreate({ session, facts }: Primary, schema: string): Promise<boolean> {
   const create = facts.hasSchema ? "" : `CREATE SCHEMA ${quoted(schema)};`;
   try {
-    await session.query(create + schemaSql(schema));
+    await session.query(create + parts.map(({ sql }) => sql(schema)).join("\n"));
     return true;
   } catch (error) {
     if (session.isBroken || !(await readFacts(session, schema)).hasTables) throw error;
     return false;
   }
+}
+
+async function hasInbox({ session }: Primary, schema: string): Promise<boolean> {
+  const name = `${quoted(schema)}.exchange_2`;
+  const [[found] = []] = await session.query("SELECT to_regproc($1) IS NOT NULL", [name]);
+  return found === "t";
 }

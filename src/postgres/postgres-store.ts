@@ -16,10 +16,12 @@ import type {
   StoreCluster,
 } from "../log/log-store.ts";
 import { CheckpointTables } from "./checkpoint-tables.ts";
-import { exchangeAnswer, exchangeArguments } from "./exchange-call.ts";
+import { exchangeAnswer, exchangeArguments, inboxArguments } from "./exchange-call.ts";
+import { inboxNews } from "./inbox-schema.ts";
+import { InboxTable } from "./inbox-table.ts";
 import { Lane } from "./lane.ts";
-import { ensureSchema } from "./migration.ts";
-import { type PostgresOptions, type Primary, connectPrimary } from "./primary.ts";
+import { checkFormat, ensureSchema, withRights } from "./migration.ts";
+import { type PostgresOptions, type Primary, connectPrimary, readFacts } from "./primary.ts";
 import { quoted, unsynced, wallMsSql } from "./schema.ts";
 import type { PostgresSession } from "./session.ts";
 
@@ -29,6 +31,7 @@ const notifiedMs = 2_500;
 export class PostgresStore implements LogStore {
   readonly name: string;
   readonly checkpoints: CheckpointTables;
+  readonly inbox: InboxTable;
   readonly #options: PostgresOptions;
   readonly #schema: string;
   readonly #clock: Clock;
@@ -45,6 +48,7 @@ export class PostgresStore implements LogStore {
   constructor(options: PostgresOptions, { clock, logger }: { clock: Clock; logger: Logger }) {
     this.name = `schema ${options.schema} of ${options.address.text}`;
     this.checkpoints = new CheckpointTables(this.#side, options.schema);
+    this.inbox = new InboxTable(this.#side, options.schema);
     this.#options = options;
     this.#schema = quoted(options.schema);
     this.#clock = clock;
@@ -55,37 +59,41 @@ export class PostgresStore implements LogStore {
     return this.#clock.monotonicMs() - this.#notifiedAtMs < notifiedMs;
   }
 
-  /** Entry 0 is never applied. Its batch holds the level, so all first instances agree on it. */
-  async open(founded: StoreCluster): Promise<StoreCluster & { wallMs: number }> {
-    const s = this.#schema;
-    await this.#side.query(
-      `WITH founded AS (
-         INSERT INTO ${s}.cluster VALUES (true, $1, $2, $3) ON CONFLICT DO NOTHING RETURNING partitions),
-       logs AS (SELECT generate_series(0, partitions - 1) AS log FROM founded),
-       begun AS (INSERT INTO ${s}.entries SELECT log, 0, 0, 0, $4::bytea FROM logs)
-       INSERT INTO ${s}.checkpoints SELECT log, 0 FROM logs`,
-      [
-        founded.clusterId,
-        founded.clusterName,
-        founded.partitions,
-        Buffer.of(founded.level ?? firstLevel),
-      ],
-    );
-    const cluster = await this.#side.run((session) => this.#readCluster(session));
-    this.#clusterId = cluster.clusterId;
-    return cluster;
+  open(
+    founded: StoreCluster,
+    check: (found: StoreCluster | undefined) => void = () => {},
+  ): Promise<StoreCluster & { wallMs: number }> {
+    const { schema } = this.#options;
+    return this.#side.run(async (session) => {
+      const primary = { session, facts: await readFacts(session, schema) };
+      const found = await withRights(primary, schema, () => this.#findCluster(primary));
+      check(found);
+      await ensureSchema(primary, schema);
+      const cluster =
+        found ?? (await withRights(primary, schema, () => this.#found(session, founded)));
+      this.#clusterId = cluster.clusterId;
+      await this.inbox.detect(session);
+      this.#warn(primary);
+      return cluster;
+    });
   }
 
   exchange(exchange: Exchange): Promise<ExchangeAnswer> {
     this.#own = String(exchange.node);
     return this.#main.run(async (session) => {
-      const [row] = await session.query(
-        `CALL ${this.#schema}.exchange($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, NULL, NULL)`,
-        exchangeArguments(exchange),
-      );
+      const { isUsable: isMigrated } = this.inbox;
+      const common = "$1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11";
+      const call = isMigrated
+        ? `exchange_2(${common}, $12, $13, NULL, NULL, NULL)`
+        : `exchange(${common}, NULL, NULL)`;
+      const values = [
+        ...exchangeArguments(exchange),
+        ...(isMigrated ? inboxArguments(exchange) : []),
+      ];
+      const [row] = await session.query(`CALL ${this.#schema}.${call}`, values);
       // A cancelled wait for the standby succeeds, with nothing but a warning.
       if (session.warning !== undefined) throw new TrubaError("UNKNOWNOUTCOME", session.warning);
-      const answer = exchangeAnswer(exchange, must(row));
+      const answer = exchangeAnswer(exchange, must(row), isMigrated ? "base64" : "hex");
       // The other connection may still lead to a deposed primary.
       if (answer.server !== (this.#server ?? answer.server)) this.#side.disconnect();
       this.#server = answer.server;
@@ -128,11 +136,12 @@ export class PostgresStore implements LogStore {
   }
 
   async #connect(listens: boolean): Promise<PostgresSession> {
-    const primary = await connectPrimary(this.#options, this.#clock);
-    const { session, facts } = primary;
+    const { session, facts } = await connectPrimary(this.#options, this.#clock);
     try {
-      if (this.#clusterId === undefined) await this.#prepare(primary);
-      else await this.#checkCluster(session, this.#clusterId);
+      if (this.#clusterId !== undefined) {
+        await this.#checkCluster(session, this.#clusterId);
+        await this.inbox.detect(session);
+      }
       // Behind a pooler LISTEN succeeds, and the notifications go to other clients or to none.
       if (listens && facts.pid === session.announcedPid) await this.#listen(session);
       return session;
@@ -149,9 +158,36 @@ export class PostgresStore implements LogStore {
     throw new TrubaError("BADCONFIG", text);
   }
 
-  async #prepare(primary: Primary): Promise<void> {
-    await ensureSchema(primary, this.#options.schema);
-    if (primary.facts.settings["synchronous_standby_names"] !== "") return;
+  async #findCluster(primary: Primary): Promise<(StoreCluster & { wallMs: number }) | undefined> {
+    if (!primary.facts.hasTables) return undefined;
+    await checkFormat(primary, this.#options.schema);
+    const cluster = await this.#readCluster(primary.session);
+    return cluster.clusterId === "" ? undefined : cluster;
+  }
+
+  /** Entry 0 is never applied. Its batch holds the level, so all first instances agree on it. */
+  async #found(
+    session: PostgresSession,
+    { clusterId, clusterName, partitions, level = firstLevel }: StoreCluster,
+  ): Promise<StoreCluster & { wallMs: number }> {
+    const s = this.#schema;
+    await session.query(
+      `WITH founded AS (
+         INSERT INTO ${s}.cluster VALUES (true, $1, $2, $3) ON CONFLICT DO NOTHING RETURNING partitions),
+       logs AS (SELECT generate_series(0, partitions - 1) AS log FROM founded),
+       begun AS (INSERT INTO ${s}.entries SELECT log, 0, 0, 0, $4::bytea FROM logs)
+       INSERT INTO ${s}.checkpoints SELECT log, 0 FROM logs`,
+      [clusterId, clusterName, partitions, Buffer.of(level)],
+    );
+    return this.#readCluster(session);
+  }
+
+  #warn({ facts }: Primary): void {
+    if (!this.inbox.isUsable) {
+      const text = `role ${facts.role} may not add or use the inbox of ${this.name}, which pushes with tx need; let an owner run what "truba log init --print" prints`;
+      this.#logger.warn({}, text);
+    }
+    if (facts.settings["synchronous_standby_names"] !== "") return;
     this.#logger.warn(
       {},
       "the database names no synchronous standby: unless its storage is replicated, a failover can lose acknowledged writes",
@@ -161,7 +197,8 @@ export class PostgresStore implements LogStore {
   async #listen(session: PostgresSession): Promise<void> {
     session.onNotification((payload) => {
       this.#notifiedAtMs = this.#clock.monotonicMs();
-      if (payload !== "" && payload !== this.#own) this.#listener();
+      if (payload === inboxNews) this.inbox.listener();
+      else if (payload !== "" && payload !== this.#own) this.#listener();
     });
     await session.query(`LISTEN ${this.#schema}`);
   }

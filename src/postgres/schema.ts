@@ -7,7 +7,7 @@
  * - Settings are local to a transaction, as a pooler in transaction mode requires.
  */
 
-/** The version of all that stands here. */
+/** The version of all that is defined here. Later parts only add to it (migration.ts). */
 export const schemaFormat = 1;
 
 export function quoted(name: string): string {
@@ -38,7 +38,7 @@ export const unsynced = "set_config('synchronous_commit', 'off', true)";
 export const wallMsSql = "floor(date_part('epoch', clock_timestamp()) * 1000)";
 
 /** Plans are cached, and a plan made for a nearly empty table would scan all of it for ever. */
-const byIndex = `set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
+export const byIndex = `set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
     set_config('plan_cache_mode', 'force_generic_plan', true), set_config('jit', 'off', true)`;
 
 function tables(s: string): string {

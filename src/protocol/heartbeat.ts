@@ -43,6 +43,8 @@ export interface Heartbeat {
   readonly ready?: boolean;
   /** The feature level that this node has applied. Version 0.4.0 does not send it. */
   readonly level?: number;
+  /** Only with a log in PostgreSQL: the schema whose inbox accepts pushes with `tx`. */
+  readonly schema?: string;
   /** Only in a spread cluster. It changes whenever replicas or leaders do. */
   readonly placement?: number;
   readonly warning?: string;

@@ -1,4 +1,5 @@
 /** A node's answers about its cluster: from memory, without a majority. */
+import { present } from "../base/present.ts";
 import type { ClusterView, KnownNode } from "../cluster/cluster-view.ts";
 import { listedNode } from "../node/key-place.ts";
 import { unready } from "../node/readiness.ts";
@@ -27,6 +28,7 @@ export function heartbeatOf({ node, advertised }: ServerContext, own = advertise
     clusterId: node.identity.clusterId,
     ready: unready(node) === undefined,
     level: node.requests.level,
+    ...present({ schema: node.cluster.database?.schema }),
     ...(node.cluster.placement === "spread" ? { placement: node.cluster.placementVersion } : {}),
   };
 }

@@ -7,7 +7,7 @@ import { must } from "../../src/base/assert.ts";
 import type { TrubaError } from "../../src/base/errors.ts";
 import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
 import { isNodeFull } from "../../src/client/caller.ts";
-import { connect } from "../../src/client/connect.ts";
+import { connect } from "../../src/embedded/connect.ts";
 import { json, queue, session } from "../../src/client/definitions.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import { Gate, refusal, until } from "../checks.ts";

@@ -98,6 +98,6 @@ suite("the browser's door", () => {
   });
 
   test("Node's door, for comparison, does import parts of Node", () => {
-    assert.ok([...load("src/client/connect.ts").outside.keys()].some(isBuiltin));
+    assert.ok([...load("src/embedded/connect.ts").outside.keys()].some(isBuiltin));
   });
 });

@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { limits } from "../../src/base/limits.ts";
 import { connect as connectHttp } from "../../src/client/connect-http.ts";
-import { connect } from "../../src/client/connect.ts";
+import { connect } from "../../src/embedded/connect.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import { ScriptedCluster, ScriptedNode } from "../cli/repl/scripted-node.ts";
 

@@ -6,7 +6,7 @@ import type { TrubaError } from "../../src/base/errors.ts";
 import { SystemRandom } from "../../src/base/system-random.ts";
 import { parseAddress } from "../../src/client/addresses.ts";
 import { connect as connectHttp } from "../../src/client/connect-http.ts";
-import { connect } from "../../src/client/connect.ts";
+import { connect } from "../../src/embedded/connect.ts";
 import { EventStreamDecoder } from "../../src/client/event-stream.ts";
 import { RequestIds } from "../../src/client/request-ids.ts";
 import { Certificates, noOpenssl } from "../certificates.ts";

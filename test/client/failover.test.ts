@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { connect as connectHttp } from "../../src/client/connect-http.ts";
-import { connect } from "../../src/client/connect.ts";
+import { connect } from "../../src/embedded/connect.ts";
 import { HttpFailover } from "../../src/client/http-failover.ts";
 import { KnownNodes } from "../../src/client/known-nodes.ts";
 import { open } from "../../src/embedded/open.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { connect as connectHttp } from "../../src/client/connect-http.ts";
-import { connect } from "../../src/client/connect.ts";
+import { connect } from "../../src/embedded/connect.ts";
 import { queue, records, session } from "../../src/client/definitions.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import { open } from "../../src/embedded/open.ts";

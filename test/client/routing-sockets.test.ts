@@ -8,7 +8,7 @@ import { NodeNetwork } from "../../src/base/node-network.ts";
 import { NodeTls } from "../../src/base/node-tls.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { SystemClock } from "../../src/base/system-clock.ts";
-import { connect } from "../../src/client/connect.ts";
+import { connect } from "../../src/embedded/connect.ts";
 import { Certificates, noOpenssl } from "../certificates.ts";
 import { until } from "../checks.ts";
 import { keepAlive, stopNode } from "../node-builder.ts";

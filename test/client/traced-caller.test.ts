@@ -4,7 +4,7 @@ import { after, before, beforeEach, suite, test } from "node:test";
 import * as opentelemetry from "@opentelemetry/api";
 import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
 import * as sdk from "@opentelemetry/sdk-trace-base";
-import { connect } from "../../src/client/connect.ts";
+import { connect } from "../../src/embedded/connect.ts";
 import { session } from "../../src/client/definitions.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import { open } from "../../src/embedded/open.ts";

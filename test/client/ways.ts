@@ -3,7 +3,7 @@ import { after, before } from "node:test";
 import { SystemClock } from "../../src/base/system-clock.ts";
 import { SystemRandom } from "../../src/base/system-random.ts";
 import { connect as connectHttp } from "../../src/client/connect-http.ts";
-import { connect } from "../../src/client/connect.ts";
+import { connect } from "../../src/embedded/connect.ts";
 import type { QueueDefinition, SessionDefinition } from "../../src/client/definitions.ts";
 import { Truba, type TrubaOptions } from "../../src/client/truba.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";

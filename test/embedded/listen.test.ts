@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { createServer } from "node:net";
 import { suite, test } from "node:test";
 import { connect as connectHttp } from "../../src/client/connect-http.ts";
-import { connect } from "../../src/client/connect.ts";
+import { connect } from "../../src/embedded/connect.ts";
 import type { ListenOptions } from "../../src/embedded/embedded-truba.ts";
 import { open } from "../../src/embedded/open.ts";
 import { refusal } from "../checks.ts";

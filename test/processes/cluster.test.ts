@@ -6,7 +6,7 @@ import { after, before, suite, test } from "node:test";
 import { brotliDecompressSync } from "node:zlib";
 import { must } from "../../src/base/assert.ts";
 import { connect as connectHttp } from "../../src/client/connect-http.ts";
-import { connect } from "../../src/client/connect.ts";
+import { connect } from "../../src/embedded/connect.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import type { Heartbeat } from "../../src/protocol/heartbeat.ts";
 import { Certificates, noOpenssl } from "../certificates.ts";

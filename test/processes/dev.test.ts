@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { NodeNetwork } from "../../src/base/node-network.ts";
-import { connect } from "../../src/client/connect.ts";
+import { connect } from "../../src/embedded/connect.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { freePort, notBuilt, run, TemporaryDirectory } from "./fixtures/program.ts";
 import { noTerminal, PseudoTerminal } from "./fixtures/pseudo-terminal.ts";

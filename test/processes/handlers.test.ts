@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { connect } from "../../src/client/connect.ts";
+import { connect } from "../../src/embedded/connect.ts";
 import { handlerSecret } from "./fixtures/delivering-nodes.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { handlerRounds } from "./fixtures/handler-rounds.ts";

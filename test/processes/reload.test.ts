@@ -7,7 +7,7 @@ import type { AddressInfo } from "node:net";
 import { suite, test } from "node:test";
 import { connect as connectTls } from "node:tls";
 import { Webhook } from "standardwebhooks";
-import { connect } from "../../src/client/connect.ts";
+import { connect } from "../../src/embedded/connect.ts";
 import { Certificates, type Issued, noOpenssl } from "../certificates.ts";
 import { textOf } from "./fixtures/client.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";

@@ -1,7 +1,7 @@
 /** Schedules on real nodes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { connect } from "../../src/client/connect.ts";
+import { connect } from "../../src/embedded/connect.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { ServerProcess, anyPort, run } from "./fixtures/program.ts";

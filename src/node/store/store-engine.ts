@@ -13,6 +13,7 @@ import type { LogClock } from "../../partition/log-clock.ts";
 import { ended } from "../../partition/own-operations.ts";
 import type { Replicas } from "../replicas.ts";
 import type { DiskReplicas } from "../disk-replicas.ts";
+import { InboxReader } from "./inbox-reader.ts";
 import { LostWrites } from "./lost-writes.ts";
 import { StoreCheckpoints } from "./store-checkpoints.ts";
 import { type StoreNodeFacts, StoreNodes } from "./store-nodes.ts";
@@ -41,6 +42,7 @@ export class StoreEngine {
   readonly #opened: OpenedStore;
   readonly #host: StoreHost;
   readonly #logs: StoreLogs;
+  readonly #inbox: InboxReader | undefined;
   readonly #lost: readonly LostWrites[];
   readonly #checkpoints: readonly StoreCheckpoints[];
   readonly #startedMs: number;
@@ -58,8 +60,20 @@ export class StoreEngine {
     this.#startedMs = clock.wallMs();
     if (opened.keepsDocuments !== true)
       this.documentRefusal = new TrubaError("DOCUMENTSOFF", noDocuments);
+    this.#inbox =
+      store.inbox &&
+      new InboxReader({
+        ...shared,
+        inbox: store.inbox,
+        random,
+        partitions: () => replicas().partitions,
+        isOldest: () => this.nodes.nodes().find(isCaughtUp)?.isSelf === true,
+        notifies: () => store.notifies,
+        want: () => this.#logs.want(),
+      });
     this.#logs = new StoreLogs({
       ...shared,
+      inbox: this.#inbox,
       partitions: identity.partitions,
       random,
       wake,
@@ -107,6 +121,7 @@ export class StoreEngine {
   look(): void {
     this.#logs.look();
     void this.nodes.beat();
+    void this.#inbox?.check();
   }
 
   /** Resolves when every partition serves. Rejects with TrubaError NOQUORUM after a long outage. */
@@ -122,6 +137,7 @@ export class StoreEngine {
       await delay(clock, 2);
     }
     await this.#endUnlisted();
+    void this.#inbox?.check();
   }
 
   /** Tells the other nodes where this one listens. */
@@ -144,6 +160,7 @@ export class StoreEngine {
   fail(error: Error): void {
     this.#failure ??= error;
     this.#logs.fail(error);
+    this.#inbox?.stop();
     for (const checkpoints of this.#checkpoints) void checkpoints.stop();
     this.#opened.store.close();
   }
@@ -173,13 +190,19 @@ export class StoreEngine {
   }
 
   #database(): DatabaseState {
-    const { name, notifies } = this.#opened.store;
+    const { name, notifies, inbox } = this.#opened.store;
     return {
       name,
       notifies,
+      schema: inbox?.schema,
+      inbox: this.#inbox?.summary,
       trouble: this.#logs.trouble,
       losses: this.#lost.reduce((sum, { losses }) => sum + losses, 0),
       lostOperations: this.#lost.reduce((sum, { operations }) => sum + operations, 0),
     };
   }
+}
+
+function isCaughtUp({ isUp, role }: KnownNode): boolean {
+  return isUp && role === "leader";
 }

@@ -4,7 +4,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { type Build, firstLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { randomHex } from "../../base/random.ts";
-import type { LogStore } from "../../log/log-store.ts";
+import type { LogStore, StoreCluster } from "../../log/log-store.ts";
 import {
   type BootstrapOptions,
   type StoredIdentity,
@@ -48,30 +48,50 @@ export async function openStore(
     const text = `the data directory ${path} has a log of its own, which does not move into a database; name an empty directory`;
     throw new TrubaError("BADCONFIG", text);
   }
-  const {
-    wallMs,
-    level = firstLevel,
-    ...cluster
-  } = await store.open({
+  const check = (found: StoreCluster | undefined): void => {
+    const problem = mismatch(found, { options, known, name: store.name });
+    if (problem !== undefined) throw new TrubaError("BADCONFIG", problem);
+  };
+  const founded = {
     clusterId: randomHex(environment.random, 16),
     clusterName: options.clusterName ?? identityDefaults.clusterName,
     partitions: options.partitions ?? identityDefaults.partitions,
     level: options.maxLevel,
-  });
-  const holds = `${store.name} holds the cluster ${JSON.stringify(cluster.clusterName)} with ${cluster.partitions} partitions`;
-  for (const name of ["clusterName", "partitions"] as const) {
-    if ((options[name] ?? cluster[name]) === cluster[name]) continue;
-    throw new TrubaError("BADCONFIG", `${holds}; this node wants ${JSON.stringify(options[name])}`);
-  }
-  if (known !== undefined && known.clusterId !== cluster.clusterId) {
-    const text = `the data directory ${path} belongs to another log than the one in ${store.name}; name that database, or an empty directory`;
-    throw new TrubaError("BADCONFIG", text);
-  }
+  };
+  const { wallMs, level = firstLevel, ...cluster } = await store.open(founded, check);
+  // Another node may have founded it meanwhile.
+  check(cluster);
   warnOfClock(environment, wallMs);
   const clock = new StoreClock(environment.clock, wallMs);
   const identity =
     known ?? readOrMakeIdentity(environment, path, options, { ...cluster, log: "store" });
   return { ...log, identity, clock, level };
+}
+
+interface Expected {
+  readonly options: BootstrapOptions & { readonly dataDirectory: string };
+  readonly known: StoredIdentity | undefined;
+  /** Of the store. */
+  readonly name: string;
+}
+
+/** A used directory never founds a cluster: the database may be waiting for its dump. */
+function mismatch(
+  found: StoreCluster | undefined,
+  { options, known, name }: Expected,
+): string | undefined {
+  const belongs = `the data directory ${options.dataDirectory} belongs to`;
+  if (found === undefined)
+    return (
+      known &&
+      `${belongs} another log, and ${name} holds none; restore that log first, or name its database. An empty directory begins a new log`
+    );
+  for (const option of ["clusterName", "partitions"] as const) {
+    if ((options[option] ?? found[option]) === found[option]) continue;
+    return `${name} holds the cluster ${JSON.stringify(found.clusterName)} with ${found.partitions} partitions; this node wants ${JSON.stringify(options[option])}`;
+  }
+  if (known === undefined || known.clusterId === found.clusterId) return undefined;
+  return `${belongs} another log than the one in ${name}; name that database, or an empty directory`;
 }
 
 function warnOfClock({ clock, logger }: Environment, storeMs: number): void {

@@ -3,10 +3,11 @@ import { NodeNetwork } from "../base/node-network.ts";
 import { NodeTlsNetwork, type TlsTrust } from "../base/node-tls-network.ts";
 import { SystemClock } from "../base/system-clock.ts";
 import { SystemRandom } from "../base/system-random.ts";
-import { addressList, parseAddress } from "./addresses.ts";
-import { type NamesOf, optionsOf } from "./options.ts";
-import { RespChannel } from "./resp-channel.ts";
-import { clientTimeoutMs, Truba, trubaNames, type TrubaOptions } from "./truba.ts";
+import { addressList, parseAddress } from "../client/addresses.ts";
+import { type NamesOf, optionsOf } from "../client/options.ts";
+import { RespChannel } from "../client/resp-channel.ts";
+import { clientTimeoutMs, Truba, trubaNames, type TrubaOptions } from "../client/truba.ts";
+import { insertIntoInbox } from "../node/store/inbox-insert.ts";
 
 /** Options of `connect`. */
 export interface ConnectOptions extends TrubaOptions {
@@ -64,6 +65,7 @@ export async function connect(
     discover: options.discover,
     token: options.token,
     name: options.name,
+    insert: insertIntoInbox,
   });
   const db = new Truba(channel, { clock, random }, options);
   return Truba.reached(db, (untilMs) => channel.ready(untilMs));

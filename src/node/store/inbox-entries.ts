@@ -1,0 +1,63 @@
+/** The log entries of the inbox. They have no writer, so no replica ever skips them (batch.ts). */
+import { TrubaError } from "../../base/errors.ts";
+import type { Random } from "../../base/random.ts";
+import type { ClaimedRows, InboxRequest, InboxRow, InboxSettlement } from "../../log/inbox.ts";
+import {
+  type InboxMachine,
+  inboxError,
+  inboxForgetOperation,
+  inboxPushOperation,
+} from "../../machines/inbox/inbox.ts";
+import { type Operation, OperationWriter } from "../../machines/operation.ts";
+import { batchHeaderBytes, writeBatchHeader } from "../../partition/batch.ts";
+import { partitionOfSlot } from "../../placement/slots.ts";
+import { operationOfPush } from "./inbox-row.ts";
+
+/** One claim for each partition that has rows. A row that cannot be encoded delays no other. */
+export function claimsOf(
+  rows: readonly InboxRow[],
+  { partitions, random }: { partitions: number; random: Random },
+): Pick<InboxRequest, "claims" | "invalid"> {
+  const byLog = new Map<number, { number: number; id: string; operation: Operation }[]>();
+  const invalid: InboxRequest["invalid"][number][] = [];
+  for (const row of rows) {
+    const { number, id } = row;
+    try {
+      const operation = operationOfPush(row);
+      const log = partitionOfSlot(operation.slot, partitions);
+      const pushes = byLog.get(log) ?? [];
+      pushes.push({ number, id, operation });
+      byLog.set(log, pushes);
+    } catch (error) {
+      if (!(error instanceof TrubaError)) throw error;
+      invalid.push({ number, id, error: inboxError({ code: error.code, text: error.message }) });
+    }
+  }
+  const claims = [...byLog].map(([log, pushes]) => ({
+    log,
+    rows: pushes,
+    batch: batchOf(inboxPushOperation(pushes), random.u32()),
+  }));
+  return { claims, invalid };
+}
+
+/**
+ * `machine` must have applied the claim's entry. Its refusals are forgotten in the commit that
+ * writes them to their rows: a claimed row without a refusal in the state counts as accepted.
+ */
+export function settlementOf(claim: ClaimedRows, machine: InboxMachine): InboxSettlement {
+  const { log, position } = claim;
+  const errors = machine.refusalsAt(position);
+  if (errors.length === 0) return { ...claim, errors, batch: undefined };
+  const numbers = [...new Set([...claim.numbers, ...errors.map(([number]) => number)])];
+  return { log, position, numbers, errors, batch: batchOf(inboxForgetOperation(position), 0) };
+}
+
+function batchOf(operation: Pick<Operation, "code" | "encode">, seed: number): Buffer {
+  const writer = new OperationWriter();
+  writer.reserve(batchHeaderBytes);
+  writer.write(operation, undefined);
+  const batch = writer.take();
+  writeBatchHeader(batch, { writer: 0, sequence: 0, timestamp: 0, seed, sending: 0 }, 1);
+  return batch;
+}

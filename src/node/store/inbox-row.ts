@@ -1,0 +1,103 @@
+/**
+ * A push as a row of the inbox, and a row as an operation. The SQL function `push` writes the same
+ * form (postgres/inbox-schema.ts).
+ *
+ *     verb             target   payload
+ *     queue.push       queue    the task's
+ *     queue.pushmany   queue    for each task: u32 bytes (little-endian), then the bytes
+ *     session.new      kind     the first record, if any
+ *
+ * The options are the other fields of the request, as JSON. A priority is text: it has 64 bits.
+ */
+import { asBuffer } from "../../base/bytes.ts";
+import { TrubaError, errorText } from "../../base/errors.ts";
+import { shown } from "../../base/shown-value.ts";
+import type { InboxPush } from "../../log/inbox.ts";
+import type { Operation } from "../../machines/operation.ts";
+import { detached } from "../../machines/owner.ts";
+import type { AnyRequest } from "../../protocol/requests.ts";
+import { operationOf } from "../request-operation.ts";
+
+const lengthBytes = 4;
+
+/** Throws TrubaError for a bad request, as the same request without a transaction would. */
+export function inboxPushOf(asked: AnyRequest, id: string): InboxPush {
+  operationFor(asked, id);
+  const row = (target: string, options: object, payload: Uint8Array | undefined): InboxPush => ({
+    id,
+    verb: asked.verb,
+    target,
+    options: JSON.stringify(options, (name, value: unknown) =>
+      name === "priority" ? String(value) : value,
+    ),
+    payload: payload && asBuffer(payload),
+  });
+  if (asked.verb === "queue.push") {
+    const { queue, payload, ...options } = asked.request;
+    return row(queue, options, payload);
+  }
+  if (asked.verb === "queue.pushmany") {
+    const { queue, payloads, ...options } = asked.request;
+    return row(queue, options, joined(payloads));
+  }
+  if (asked.verb !== "session.new") throw unknownVerb(asked.verb);
+  const { kind, data, ...options } = asked.request;
+  return row(kind, options, data);
+}
+
+/** Any role with the right to insert can write a row, so it is checked again. Throws TrubaError. */
+export function operationOfPush(push: InboxPush): Operation {
+  try {
+    return operationFor(requestOf(push), push.id);
+  } catch (cause) {
+    if (cause instanceof TrubaError) throw cause;
+    throw new TrubaError("BADVALUE", `the row is malformed: ${errorText(cause)}`, { cause });
+  }
+}
+
+/** A session's default tag comes from the id, so that every node picks the same partition. */
+function operationFor(asked: AnyRequest, id: string): Operation {
+  return operationOf(asked, { owner: detached, tag: id.slice(0, 8) });
+}
+
+function requestOf({ verb, target, options, payload }: InboxPush): AnyRequest {
+  const given: object = JSON.parse(options, (name, value: unknown) =>
+    name === "priority" ? BigInt(String(value)) : value,
+  ) as object;
+  if (verb === "session.new")
+    return {
+      verb,
+      request: { afterMs: 0, ...given, kind: target, ...(payload && { data: payload }) },
+    };
+  if (verb !== "queue.push" && verb !== "queue.pushmany") throw unknownVerb(verb);
+  if (payload === undefined) throw new Error("it has no payload");
+  if (verb === "queue.push") return { verb, request: { ...given, queue: target, payload } };
+  return { verb, request: { ...given, queue: target, payloads: split(payload) } };
+}
+
+function joined(payloads: readonly Uint8Array[]): Buffer {
+  const bytes = payloads.reduce((sum, { length }) => sum + lengthBytes + length, 0);
+  const all = Buffer.allocUnsafe(bytes);
+  let at = 0;
+  for (const payload of payloads) {
+    all.set(payload, all.writeUInt32LE(payload.length, at));
+    at += lengthBytes + payload.length;
+  }
+  return all;
+}
+
+function split(all: Buffer): Buffer[] {
+  const payloads: Buffer[] = [];
+  for (let at = 0; at < all.length;) {
+    const start = at + lengthBytes;
+    at = start + all.readUInt32LE(at);
+    if (at > all.length) throw new Error("a payload is cut short");
+    payloads.push(all.subarray(start, at));
+  }
+  return payloads;
+}
+
+function unknownVerb(verb: string): TrubaError {
+  const text = `verb is ${shown(verb)}; the inbox accepts queue.push, queue.pushmany and session.new`;
+  return new TrubaError("NOTSUPPORTED", text);
+}

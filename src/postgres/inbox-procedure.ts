@@ -1,0 +1,111 @@
+/**
+ * The exchange of a migrated schema: it settles and claims rows of the inbox in the commit of the
+ * plain exchange, and then reads the next rows (log/inbox.ts). exchange-call.ts has its arguments.
+ * It never waits for a row lock, so an operator's open transaction cannot stop the log.
+ */
+import { limits } from "../base/limits.ts";
+import { byIndex, unsynced, wallMsSql } from "./schema.ts";
+
+export function exchangeProcedure(s: string, channel: string): string {
+  return `-- As exchange, with entries in base64, and with the inbox's part if there is a request.
+CREATE PROCEDURE ${s}.exchange_2(
+  node bigint, new_mark bigint, floor_ms bigint, is_barrier boolean, logs int[], seen bigint[],
+  seen_marks bigint[], max_bytes int[], counts int[], lengths int[], sent bytea,
+  request json, inbox_sent bytea, INOUT answer json, INOUT fetched text, INOUT inbox_answer json
+) LANGUAGE plpgsql AS $$
+DECLARE
+  step record; r record; a record; at int; batches bytea[]; positions bigint[] := '{}';
+  appending int[]; above bigint; wanted int; lowest bigint; listed json; is_quiet boolean;
+BEGIN
+  IF request IS NOT NULL THEN
+    SELECT x.appending, x.above, x.wanted INTO appending, above, wanted
+      FROM json_to_record(request) x(appending int[], above bigint, wanted int);
+    -- All locks first, in the order in which exchange takes them.
+    PERFORM ${byIndex},
+      set_config('lock_timeout', '5s', true),
+      pg_advisory_xact_lock('${s}.nodes'::regclass::int, (node % 2147483647)::int);
+    -- A restore locks inbox before entries; the other order could make it a deadlock's victim.
+    LOCK TABLE ${s}.inbox IN ROW EXCLUSIVE MODE;
+    FOR i IN 1..cardinality(logs) LOOP
+      CONTINUE WHEN counts[i] = 0 AND logs[i] <> ALL(appending);
+      PERFORM pg_advisory_xact_lock('${s}.entries'::regclass::int, logs[i]);
+    END LOOP;
+${steps(s)}
+  END IF;
+  CALL ${s}.exchange(node, new_mark, floor_ms, is_barrier, logs, seen, seen_marks, max_bytes,
+    counts, lengths, sent, answer, fetched);
+  fetched := encode(decode(fetched, 'hex'), 'base64');
+  IF request IS NULL THEN RETURN; END IF;
+  PERFORM ${byIndex},
+    set_config('lock_timeout', '5s', true), ${unsynced};
+  IF cardinality(appending) > 0 THEN PERFORM pg_notify('${channel}', node::text); END IF;
+${read(s)}
+  IF is_quiet THEN PERFORM setval('${s}.inbox_quiet', ${wallMsSql}::bigint + ${limits.inboxQuietMs}); END IF;
+  inbox_answer := json_build_array(positions, lowest, listed, is_quiet);
+END $$;`;
+}
+
+/** A step with a position is a settlement, and a step with ids is a claim. */
+function steps(s: string): string {
+  const append = (batches: string): string =>
+    `${s}.append(step.log, seen[at], seen_marks[at], ${batches}, new_mark, floor_ms)`;
+  const refuse = (which: string): string => `UPDATE ${s}.inbox SET log = NULL, position = NULL,
+          error = r.error, retry_order = CASE WHEN r.error ~ '^NO(QUEUE|KIND) ' THEN 0 ELSE ${wallMsSql} END
+        WHERE number = (SELECT number FROM ${s}.inbox
+          WHERE number = r.number AND ${which} FOR UPDATE SKIP LOCKED)`;
+  const isClaimed = "(log, position) = (step.log, step.position)";
+  return `    FOR r IN SELECT * FROM json_to_recordset(request->'invalid') x(number bigint, id uuid, error text) LOOP
+      ${refuse("id = r.id AND position IS NULL")};
+    END LOOP;
+    FOR step IN SELECT * FROM json_to_recordset(request->'steps')
+      x(log int, position bigint, numbers bigint[], ids uuid[], errors json, start int, length int)
+    LOOP
+      at := array_position(logs, step.log);
+      batches := ARRAY[substring(inbox_sent FROM step.start FOR step.length)];
+      IF step.position IS NULL THEN
+        positions := array_append(positions, 0::bigint);
+        CONTINUE WHEN at IS NULL OR step.ids <> ARRAY(SELECT id FROM ${s}.inbox
+          WHERE number = ANY(step.numbers) AND position IS NULL ORDER BY number FOR UPDATE SKIP LOCKED);
+        a := ${append("batches")};
+        CONTINUE WHEN a.state <> 'found';
+        UPDATE ${s}.inbox SET log = step.log, position = a.new_end WHERE number = ANY(step.numbers);
+        positions[cardinality(positions)] := a.new_end;
+        CONTINUE;
+      END IF;
+      -- The node's verdicts hold only if its state comes from this very log.
+      CONTINUE WHEN at IS NULL;
+      a := ${append("'{}'")};
+      CONTINUE WHEN a.state <> 'found';
+      DELETE FROM ${s}.inbox WHERE number = ANY(ARRAY(SELECT number FROM ${s}.inbox
+        WHERE number = ANY(step.numbers) AND ${isClaimed} FOR UPDATE SKIP LOCKED));
+      CONTINUE WHEN step.length = 0;
+      FOR r IN SELECT * FROM json_to_recordset(step.errors) x(number bigint, error text) LOOP
+        ${refuse(isClaimed)};
+        IF EXISTS (SELECT FROM ${s}.inbox WHERE number = r.number AND ${isClaimed}) THEN
+          batches := '{}';
+        END IF;
+      END LOOP;
+      a := ${append("batches")};
+    END LOOP;`;
+}
+
+/** Several waiting rows at once are a sign of concurrent transactions. */
+function read(s: string): string {
+  const waiting = `${s}.inbox WHERE number > above AND error IS NULL AND position IS NULL ORDER BY number`;
+  return `  SELECT number INTO lowest FROM ${waiting} LIMIT 1;
+  SELECT json_agg(json_build_array(
+      number, id, verb, target, options::text, encode(payload, 'base64'), error IS NOT NULL) ORDER BY number),
+      count(*) FILTER (WHERE error IS NULL) > 1
+    INTO listed, is_quiet
+    FROM (
+      SELECT *, sum(length(payload)) OVER (
+        ORDER BY number ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS before
+      FROM (
+        (SELECT * FROM ${waiting} LIMIT wanted)
+        UNION ALL
+        SELECT again.* FROM json_to_recordset(request->'retries') x(name text, count int), LATERAL (
+          SELECT * FROM ${s}.inbox WHERE target = x.name AND error IS NOT NULL AND position IS NULL
+          ORDER BY retry_order, number LIMIT x.count FOR UPDATE SKIP LOCKED) again
+      ) due ORDER BY number LIMIT ${limits.inboxReadMaxCount}
+    ) sized WHERE coalesce(before, 0) < ${limits.inboxReadBytes};`;
+}

@@ -1,0 +1,65 @@
+/**
+ * What the migration adds to a schema: the inbox (log/inbox.ts), the functions that fill it, and
+ * the exchange that empties it. Instances of version 0.4.0 use none of it, and keep working.
+ *
+ * A push only inserts a row. It holds no lock that another push or a node needs.
+ */
+import { exchangeProcedure } from "./inbox-procedure.ts";
+import { pushFunctions, pushSignatures } from "./push-function.ts";
+import { quoted, wallMsSql } from "./schema.ts";
+
+/** The payload of a push's notification. */
+export const inboxNews = "inbox";
+
+/** The name has passed `readSchemaName`. */
+export function inboxSql(schema: string): string {
+  const s = quoted(schema);
+  return [table(s), add(s, schema), ...pushFunctions(s), exchangeProcedure(s, schema)].join("\n\n");
+}
+
+export function inboxGrantsSql({ schema, role }: { schema: string; role: string }): string {
+  const s = quoted(schema);
+  const to = `TO ${quoted(role)};`;
+  return `GRANT SELECT, INSERT, UPDATE, DELETE ON ${s}.inbox ${to}
+GRANT SELECT, UPDATE ON SEQUENCE ${s}.inbox_quiet ${to}
+GRANT EXECUTE ON ROUTINE ${s}.inbox_add, ${s}.exchange_2,
+  ${pushSignatures(s).join(",\n  ")} ${to}`;
+}
+
+/** Parameters: id, cluster id, verb, target, options, payload. The casts suit every driver. */
+export function inboxAddCall(schema: string): string {
+  return `SELECT ${quoted(schema)}.inbox_add($1::text::uuid, $2::text, $3::text, $4::text, $5::text::json, $6::bytea)`;
+}
+
+/** Half of each page stays free, so that a claim updates no index. */
+function table(s: string): string {
+  return `CREATE TABLE ${s}.inbox (
+  number bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, id uuid NOT NULL,
+  created timestamptz NOT NULL DEFAULT clock_timestamp(),
+  verb text NOT NULL, target text NOT NULL, options json NOT NULL, payload bytea,
+  log int, position bigint, error text, retry_order bigint
+) WITH (fillfactor = 50, autovacuum_vacuum_scale_factor = 0.05);
+ALTER TABLE ${s}.inbox ALTER payload SET STORAGE EXTERNAL;
+CREATE INDEX inbox_refused ON ${s}.inbox (target, retry_order, number) WHERE error IS NOT NULL;
+CREATE SEQUENCE ${s}.inbox_quiet;`;
+}
+
+function add(s: string, channel: string): string {
+  return `-- Transactions that notify commit one at a time. So they do not notify while a busy node polls,
+-- which it does until the time in inbox_quiet.
+CREATE FUNCTION ${s}.inbox_add(
+  new_id uuid, cluster_id text, new_verb text, new_target text, new_options json, new_payload bytea
+) RETURNS uuid LANGUAGE plpgsql AS $$
+BEGIN
+  INSERT INTO ${s}.inbox (id, verb, target, options, payload)
+    SELECT new_id, new_verb, new_target, new_options, new_payload
+    WHERE cluster_id IS NULL OR cluster_id = (SELECT id FROM ${s}.cluster);
+  IF NOT FOUND THEN
+    RAISE invalid_catalog_name
+      USING MESSAGE = format('the schema in database %s holds another log', current_database());
+  END IF;
+  PERFORM pg_notify('${channel}', '${inboxNews}') FROM ${s}.inbox_quiet
+    WHERE last_value - ${wallMsSql} NOT BETWEEN 0 AND 1000;
+  RETURN new_id;
+END $$;`;
+}

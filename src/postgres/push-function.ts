@@ -1,0 +1,77 @@
+/** The SQL function `push`, for triggers, ORMs and other languages: one for each payload type. */
+import { limits } from "../base/limits.ts";
+
+/** How each overload of `push` turns its payload into bytes. */
+const payloadTypes = {
+  bytea: "payload",
+  text: "convert_to(payload, 'UTF8')",
+  json: "convert_to(payload::text, 'UTF8')",
+  jsonb: "convert_to(payload::text, 'UTF8')",
+} as const;
+
+const pushOptions = [
+  ["priority", "bigint"],
+  ["delay", "interval"],
+  ["run_at", "timestamptz"],
+  ["expiry", "interval"],
+  ["dedup", "text"],
+  ["task_group", "text"],
+] as const;
+
+/** As GRANT needs them. */
+export function pushSignatures(s: string): string[] {
+  const options = pushOptions.map(([, type]) => type).join(", ");
+  return Object.keys(payloadTypes).map((type) => `${s}.push(text, ${type}, ${options})`);
+}
+
+export function pushFunctions(s: string): string[] {
+  const options = pushOptions.map(([name, type]) => `${name} ${type} = NULL`).join(", ");
+  const names = pushOptions.map(([name]) => name).join(", ");
+  return Object.entries(payloadTypes).map(([type, bytes]) => {
+    const body =
+      type === "bytea" ? pushBody(s) : `BEGIN RETURN ${s}.push(queue, ${bytes}, ${names}); END`;
+    return `CREATE FUNCTION ${s}.push(queue text, payload ${type},
+  ${options}
+) RETURNS uuid LANGUAGE plpgsql AS $$\n${body} $$;`;
+  });
+}
+
+/** A row beyond a fixed limit would stay refused for ever, so its transaction fails instead. */
+function pushBody(s: string): string {
+  const { queueNameMaxBytes, valueMaxBytes, dedupIdMaxBytes, taskGroupMaxBytes } = limits;
+  return `DECLARE problem text := CASE
+    WHEN queue IS NULL OR length(queue) NOT BETWEEN 1 AND ${queueNameMaxBytes} OR queue ~ '[^!-~]'
+      THEN format('queue is %L; it must be 1 to ${queueNameMaxBytes} printable ASCII characters without spaces', left(queue, 300))
+    WHEN payload IS NULL THEN 'payload is NULL; it must be text, json, jsonb or bytea'
+    WHEN length(payload) > ${valueMaxBytes}
+      THEN format('payload is %s bytes; the limit is ${valueMaxBytes}', length(payload))
+    WHEN delay IS NOT NULL AND run_at IS NOT NULL THEN 'delay and run_at are given; use one of them'
+    WHEN run_at < '1974-01-01Z' OR run_at >= '10000-01-01Z'
+      THEN format('run_at is %s; it must be in the years 1974 to 9999', run_at)
+    ${checkInterval("delay", 0)}
+    ${checkInterval("expiry", 1)}
+    ${checkLabel("dedup", dedupIdMaxBytes)}
+    ${checkLabel("task_group", taskGroupMaxBytes)}
+  END;
+BEGIN
+  IF problem IS NOT NULL THEN RAISE invalid_parameter_value USING MESSAGE = problem; END IF;
+  RETURN ${s}.inbox_add(gen_random_uuid(), NULL, 'queue.push', queue, json_strip_nulls(json_build_object(
+    'priority', priority::text, 'delayMs', ${ms("delay")},
+    'atMs', ${ms("run_at")}, 'expiryMs', ${ms("expiry")},
+    'dedup', dedup, 'group', task_group)), payload);
+END`;
+}
+
+function ms(name: string): string {
+  return `round(date_part('epoch', ${name}) * 1000)`;
+}
+
+function checkInterval(name: string, minMs: number): string {
+  return `WHEN ${ms(name)} NOT BETWEEN ${minMs} AND ${limits.delayMaxMs}
+      THEN format('${name} is %s; it must be from ${minMs} ms to 10 years', ${name})`;
+}
+
+function checkLabel(name: string, maxBytes: number): string {
+  return `WHEN length(convert_to(${name}, 'UTF8')) NOT BETWEEN 1 AND ${maxBytes}
+      THEN format('${name} is %L; it must be 1 to ${maxBytes} bytes', left(${name}, 200))`;
+}

@@ -1,0 +1,38 @@
+/** SQL transactions for tests, and a view of the inbox. */
+import { Client } from "pg";
+import { eventually } from "../processes/fixtures/eventually.ts";
+import type { Log } from "./instances.ts";
+import { sql } from "./postgres-server.ts";
+
+/** A connection that has begun a transaction. Disposing it rolls back what is uncommitted. */
+export async function begun({ url }: { readonly url: string }): Promise<Client & AsyncDisposable> {
+  const client = new Client(url).on("error", () => {});
+  await client.connect();
+  await client.query("BEGIN");
+  return Object.assign(client, { [Symbol.asyncDispose]: () => client.end() });
+}
+
+export async function committed<T>(
+  log: { readonly url: string },
+  work: (tx: Client) => Promise<T>,
+): Promise<T> {
+  await using tx = await begun(log);
+  const result = await work(tx);
+  await tx.query("COMMIT");
+  return result;
+}
+
+/** Waits until the inbox has so many rows that meet the condition. */
+export async function untilRows(
+  { url, schema }: Log,
+  count: number,
+  where = "true",
+): Promise<void> {
+  let found = "";
+  await eventually(
+    async () =>
+      (found = await sql(url, `SELECT count(*) FROM ${schema}.inbox WHERE ${where}`)) ===
+      String(count),
+    () => `the inbox has ${found} rows where ${where}, not ${count}`,
+  );
+}

@@ -1,0 +1,235 @@
+/** Pushes inside SQL transactions, against a real PostgreSQL. */
+import assert from "node:assert/strict";
+import { after, before, describe, test } from "node:test";
+import { type Truba, queue, session } from "../../src/index.ts";
+import { type Instance, type Log, freshLog, instance } from "../postgres/instances.ts";
+import { PostgresServer, noPostgres, sql } from "../postgres/postgres-server.ts";
+import { begun, committed, untilRows } from "../postgres/transactions.ts";
+import { eventually } from "./fixtures/eventually.ts";
+
+/** The payloads of a queue's tasks in this state, in order. */
+async function texts(db: Truba, name: string, state?: "delayed"): Promise<string[]> {
+  const tasks = await db.queue(name).peek({ count: 1_000, ...(state && { state }) });
+  return tasks.map(({ value }) => Buffer.from(value).toString());
+}
+
+function numbers(count: number): string[] {
+  return Array.from({ length: count }, (_, n) => String(n));
+}
+
+describe("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
+  let server: PostgresServer;
+  before(async () => (server = await PostgresServer.create()));
+  after(() => server[Symbol.asyncDispose]());
+
+  async function started(): Promise<Instance & { log: Log }> {
+    const log = freshLog(server);
+    const made = await instance(log);
+    await made.db.queue("jobs").create();
+    return { ...made, log };
+  }
+
+  test("commits and rolls back with the transaction and its savepoints", async () => {
+    await using it = await started();
+    const jobs = it.db.queue("jobs");
+    await using tx = await begun(server);
+    await jobs.push("rolled back", { tx });
+    await tx.query("ROLLBACK; BEGIN");
+    const { inboxId } = await jobs.push("first", { tx });
+    await tx.query("SAVEPOINT s");
+    await jobs.push("after the savepoint", { tx });
+    await tx.query("ROLLBACK TO s");
+    await jobs.pushMany(["", "x".repeat(50_000), "é\0"], { tx });
+    const { rows } = await tx.query(`SELECT id FROM ${it.log.schema}.inbox ORDER BY number`);
+    assert.equal(rows[0].id, inboxId);
+    assert.deepEqual(await texts(it.db, "jobs"), []);
+    await tx.query("COMMIT");
+    await untilRows(it.log, 0);
+    assert.deepEqual(await texts(it.db, "jobs"), ["first", "", "x".repeat(50_000), "é\0"]);
+    assert.equal((await jobs.push("plain", { tx: undefined })).duplicate, false);
+  });
+
+  test("keeps the options of a task, as the SQL function does", async () => {
+    await using it = await started();
+    const jobs = it.db.queue(queue("ranked", { priorities: "any" }));
+    await jobs.create();
+    const lowest = -(2n ** 63n);
+    const at = new Date(Date.now() + 3_600_000);
+    const push = `SELECT ${it.log.schema}.push('ranked'`;
+    await committed(server, async (tx) => {
+      await jobs.push("low", { tx, priority: lowest, group: "g\0é", dedup: "d" });
+      await jobs.push("duplicate", { tx, dedup: "d" });
+      await jobs.push("at", { tx, at });
+      await jobs.push("delay", { tx, delay: "1h", expiry: "2h" });
+      await tx.query(`${push}, 'sql é', priority => $1, task_group => 'h')`, [String(lowest)]);
+      await tx.query(`${push}, 'sql duplicate', dedup => 'd')`);
+      await tx.query(`${push}, json_build_object('at', 1), run_at => $1)`, [at]);
+      await tx.query(`${push}, '{"b":2}'::jsonb, delay => '1 hour', expiry => '2 hours')`);
+    });
+    await untilRows(it.log, 0);
+    const waiting = await jobs.peek({ state: "waiting", count: 10 });
+    assert.deepEqual(
+      waiting.map(({ value, priority, group }) => [Buffer.from(value).toString(), priority, group]),
+      [
+        ["low", lowest, "g\0é"],
+        ["sql é", lowest, "h"],
+      ],
+    );
+    const delayed = ["at", "delay", '{"at" : 1}', '{"b": 2}'];
+    assert.deepEqual(await texts(it.db, "ranked", "delayed"), delayed);
+  });
+
+  test("starts a session for its handler", async () => {
+    await using it = await started();
+    const orders = it.db.sessions(session("orders"));
+    await orders.create();
+    await committed(server, async (tx) => {
+      await orders.start("order 7", { tx, tag: "shop" });
+      await orders.start(undefined, { tx });
+    });
+    const seen: string[][] = [];
+    await using _ = orders.handle(({ records }) => {
+      seen.push(records.map((record) => Buffer.from(record).toString()));
+      return { delete: true };
+    });
+    await eventually(
+      () => seen.length === 2,
+      () => `the handler saw ${JSON.stringify(seen)}`,
+    );
+    assert.deepEqual(
+      seen.sort((a, b) => a.length - b.length),
+      [[], ["order 7"]],
+    );
+  });
+
+  test("refuses bad input before it uses the transaction", async () => {
+    await using it = await started();
+    const jobs = it.db.queue("jobs");
+    await using tx = await begun(server);
+    await assert.rejects(jobs.push("x", { tx, priority: 0.5 }), /priority is 0.5/);
+    await assert.rejects(jobs.push("x".repeat(2 ** 20 + 1), { tx }), { code: "PAYLOADTOOLARGE" });
+    await assert.rejects(jobs.push("x", { tx, requestId: "a" }), /requestId cannot go with tx/);
+    await assert.rejects(jobs.push("x", { tx: {} as never }), /tx is an object without query/);
+    await assert.rejects(jobs.push("x", { tx: null as never }), /tx is null/);
+    await assert.rejects(jobs.push("x", { tx, signal: AbortSignal.abort("stop") }), /stop/);
+    await jobs.push("good", { tx });
+    await tx.query("COMMIT");
+    await untilRows(it.log, 0);
+    assert.deepEqual(await texts(it.db, "jobs"), ["good"]);
+  });
+
+  test("the SQL function names the argument, its value and its limit", async () => {
+    await using it = await started();
+    for (const [given, message] of [
+      ["'a b', 'x'", /queue is 'a b'; it must be 1 to 255 printable/],
+      ["NULL, 'x'", /queue is NULL/],
+      ["'q', NULL", /payload is NULL/],
+      ["'q', repeat('x', 1048577)", /payload is 1048577 bytes; the limit is 1048576/],
+      ["'q', 'x', delay => '-1s'", /delay is -00:00:01; it must be from 0 ms to 10 years/],
+      ["'q', 'x', expiry => '0s'", /expiry is 00:00:00; it must be from 1 ms/],
+      ["'q', 'x', run_at => 'infinity'", /run_at is infinity; it must be in the years/],
+      ["'q', 'x', delay => '1s', run_at => now()", /use one of them/],
+      ["'q', 'x', dedup => ''", /dedup is ''; it must be 1 to 128 bytes/],
+      ["'q', 'x', task_group => repeat('é', 65)", /task_group is 'é+'; it must be 1 to 128/],
+    ] as const) {
+      const call = sql(server.url, `SELECT ${it.log.schema}.push(${given})`);
+      await assert.rejects(call, { code: "22023", message });
+    }
+  });
+
+  test("refuses a transaction in another database, or on another log", async () => {
+    await using it = await started();
+    const jobs = it.db.queue("jobs");
+    await server.sql(`CREATE DATABASE ${it.log.schema}`);
+    const other = { ...it.log, url: server.url.replace(/\/postgres(?=\?|$)/, `/${it.log.schema}`) };
+    const push = () => committed(other, (tx) => jobs.push("x", { tx }));
+    await assert.rejects(push(), { code: "BADCONFIG", message: /schema .* does not exist/ });
+    await using _ = await instance(other);
+    await assert.rejects(push(), { code: "BADCONFIG", message: /holds another log/ });
+    await using tx = await begun(server);
+    await assert.rejects(tx.query("SELECT 1 / 0"));
+    await assert.rejects(jobs.push("x", { tx }), { code: "25P02" });
+  });
+
+  test("an open transaction delays nobody, and its row is found after thousands of others", async () => {
+    await using it = await started();
+    const jobs = it.db.queue("jobs");
+    await using slow = await begun(server);
+    await jobs.push("slow", { tx: slow });
+    for (let round = 0; round < 3; round++)
+      await server.sql(`SELECT ${it.log.schema}.push('jobs', 'x') FROM generate_series(1, 900)`);
+    await jobs.push("plain");
+    await untilRows(it.log, 0);
+    assert.equal((await jobs.count()).waiting, 2_701);
+    await slow.query("COMMIT");
+    await untilRows(it.log, 0);
+    assert.equal((await jobs.count()).waiting, 2_702);
+  });
+
+  test("rows wait while no instance runs, and three instances push each once, in order", async () => {
+    const first = await started();
+    const { log } = first;
+    await first.db.close();
+    await server.sql(`SELECT ${log.schema}.push('jobs', n::text) FROM generate_series(0, 899) n`);
+    const all = await Promise.all([instance(log), instance(log), instance(log)]);
+    try {
+      await untilRows(log, 0);
+      for (const { db } of all) assert.deepEqual(await texts(db, "jobs"), numbers(900));
+    } finally {
+      await Promise.all(all.map(({ db }) => db.close()));
+    }
+  });
+
+  test("refused rows keep their error, delay no other, and enter in order once the queue exists", async () => {
+    await using it = await started();
+    const { schema } = it.log;
+    await committed(server, async (tx) => {
+      await tx.query(`SELECT ${schema}.push('later', n::text) FROM generate_series(0, 49) n`);
+      await tx.query(`INSERT INTO ${schema}.inbox (id, verb, target, options, payload)
+        VALUES (gen_random_uuid(), 'queue.push', 'jobs', '{"priority": "é"}', '')`);
+      await it.db.queue("jobs").push("good", { tx });
+    });
+    await untilRows(it.log, 50, `error LIKE 'NOQUEUE %later%' AND position IS NULL`);
+    await untilRows(it.log, 1, `error LIKE 'BADVALUE the row is malformed%'`);
+    assert.deepEqual(await texts(it.db, "jobs"), ["good"]);
+    await eventually(
+      () => it.said.some((line) => /push to later was refused.*NOQUEUE/.test(line)),
+      () => it.said.join("\n"),
+    );
+    await it.db.queue("later").create();
+    await untilRows(it.log, 1);
+    assert.deepEqual(await texts(it.db, "later"), numbers(50));
+    assert.deepEqual(it.node.partitions[0]?.stack.inbox.positions(), []);
+  });
+
+  test("rows enter a full queue as it drains, past one that never fits", async () => {
+    await using it = await started();
+    const small = it.db.queue(queue("small", { maxSize: 5 }));
+    await small.create();
+    await committed(server, async (tx) => {
+      await small.pushMany(numbers(6), { tx });
+      for (const text of numbers(12)) await small.push(text, { tx });
+    });
+    await untilRows(it.log, 8, "error LIKE 'QUEUEFULL %'");
+    const done: number[] = [];
+    await using _ = small.work(({ value }) => void done.push(Number(Buffer.from(value))));
+    await untilRows(it.log, 1);
+    await eventually(
+      () => done.length === 12,
+      () => `done: ${done.join()}`,
+    );
+    assert.deepEqual(done.sort((a, b) => a - b).map(String), numbers(12));
+  });
+
+  test("a refused row that an operator has locked delays no other", async () => {
+    await using it = await started();
+    await server.sql(`SELECT ${it.log.schema}.push('later', n::text) FROM generate_series(0, 2) n`);
+    await untilRows(it.log, 3, "error IS NOT NULL");
+    await using operator = await begun(server);
+    await operator.query(`DELETE FROM ${it.log.schema}.inbox WHERE payload = '0'`);
+    await it.db.queue("later").create();
+    await untilRows(it.log, 1);
+    await operator.query("COMMIT");
+    assert.deepEqual(await texts(it.db, "later"), ["1", "2"]);
+  });
+});
