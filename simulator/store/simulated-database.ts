@@ -30,6 +30,9 @@ export class SimulatedDatabase {
   server = 1;
   /** Its clock is wrong by so much. */
   offsetMs = 0;
+  /** Of all pieces that it was sent. */
+  writtenBytes = 0;
+  onViolation: (text: string) => void = () => {};
   /** Of the connected nodes, for notifications. */
   readonly listeners = new Set<() => void>();
   readonly #time: Clock;
@@ -107,6 +110,15 @@ export class SimulatedDatabase {
     for (const log of this.#logs) log.entries.length = log.replicated + 1;
   }
 
+  /** Returns the restore of a dump that is made now. The rows of the nodes stay as they are. */
+  dump(): () => void {
+    const dumped = this.#logs.map(restored);
+    return () => {
+      this.server++;
+      for (const [id, log] of dumped.entries()) this.#logs[id] = restored(log);
+    };
+  }
+
   beat(node: number, facts: string): NodeRow[] {
     const rows = [...this.#nodes].map(([each, row]) => ({
       node: each,
@@ -123,7 +135,22 @@ export class SimulatedDatabase {
 
   writePiece({ log, key, offset }: PiecePlace, bytes: Buffer): void {
     const { files } = this.tables(log);
+    this.writtenBytes += bytes.length;
+    if (files.get(key)?.get(offset)?.equals(bytes) === false)
+      this.onViolation(`the key ${key} names two different runs`);
     files.set(key, (files.get(key) ?? new Map<number, Buffer>()).set(offset, Buffer.from(bytes)));
+  }
+
+  pieces(log: number): PiecePlace[] {
+    return [...this.tables(log).files].flatMap(([key, pieces]) =>
+      [...pieces.keys()].map((offset) => ({ log, key, offset })),
+    );
+  }
+
+  dropFiles(log: number, keys: readonly string[]): void {
+    const { files, checkpoint } = this.tables(log);
+    for (const key of keys)
+      if (checkpoint?.files.some((file) => file.key === key) !== true) files.delete(key);
   }
 
   commitCheckpoint(id: number, checkpoint: StoredCheckpoint): boolean {
@@ -137,8 +164,17 @@ export class SimulatedDatabase {
     for (const key of log.files.keys())
       if (!files.some((file) => file.key === key)) log.files.delete(key);
     log.checkpoint = checkpoint;
-    log.first = replaced;
+    log.first = Math.max(replaced, 1);
     log.replicated = Math.max(log.replicated, position);
     return true;
   }
+}
+
+function restored(log: LogTables): LogTables {
+  return {
+    ...log,
+    entries: [...log.entries],
+    replicated: log.entries.length - 1,
+    files: new Map([...log.files].map(([key, pieces]) => [key, new Map(pieces)])),
+  };
 }

@@ -116,6 +116,14 @@ export class SimulatedStore implements LogStore {
     return this.#call(() => this.#database.writePiece(place, bytes));
   }
 
+  pieces(log: number): Promise<PiecePlace[]> {
+    return this.#call(() => this.#database.pieces(log));
+  }
+
+  dropFiles(log: number, keys: readonly string[]): Promise<void> {
+    return this.#call(() => this.#database.dropFiles(log, keys));
+  }
+
   commitCheckpoint(log: number, checkpoint: StoredCheckpoint): Promise<boolean> {
     return this.#call(() => this.#database.commitCheckpoint(log, checkpoint));
   }

@@ -50,6 +50,7 @@ export class StoreCluster implements ClusterPort, StoreWorld {
     this.swarm = swarm;
     this.weather = { ...swarm.weather };
     this.database = new SimulatedDatabase(time);
+    this.database.onViolation = (text) => this.violate(new Violation(-1, text));
     this.partitions = swarm.partitions;
     this.hosts = Array.from({ length: swarm.hosts }, (_, host) => host);
     this.machines = this.hosts.map((number) => new StoreHost(number, this));
@@ -152,6 +153,13 @@ export class StoreCluster implements ClusterPort, StoreWorld {
     });
   }
 
+  #restoreAfter(delayMs: number): void {
+    const restore = this.database.dump();
+    this.time.after(delayMs, () => {
+      if (!this.#isHealed) restore();
+    });
+  }
+
   #strike(fault: StoreFault): void {
     const { random, time, database } = this;
     const host = pick(random, this.machines);
@@ -167,6 +175,8 @@ export class StoreCluster implements ClusterPort, StoreWorld {
       store.isCut = true;
       time.after(forMs, () => (store.isCut = false));
     } else if (fault === "failover") database.failOver();
+    else if (fault === "restore") this.#restoreAfter(forMs);
+    else if (fault === "redeploy") host.redeploy();
     else if (fault === "nodeClock") clock.jumpWall(offBy(86_400_000));
     else if (fault === "databaseClock") database.offsetMs = offBy(databaseOffMaxMs);
     else host.die(fault);

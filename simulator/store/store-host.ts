@@ -31,7 +31,7 @@ export interface StoreWorld {
 export class StoreHost {
   readonly number: number;
   /** `node` is there once it has opened. */
-  process: { clock: HostClock; store: SimulatedStore; node?: Node } | undefined;
+  process: { clock: HostClock; store: SimulatedStore; node?: Node; isStopping?: true } | undefined;
   readonly #world: StoreWorld;
   #files: SimulatedFileSystem;
 
@@ -90,6 +90,17 @@ export class StoreHost {
       process.node = node;
       node.onFatal(ended);
     }, ended);
+  }
+
+  /** A stop that may finish an upload; the next process has an empty disk. */
+  redeploy(): void {
+    const { process } = this;
+    const node = process?.node;
+    if (process === undefined || node === undefined || process.isStopping) return;
+    process.isStopping = true;
+    process.clock.soon(() => {
+      void node.stop().then(() => this.process === process && this.die("wipe"));
+    });
   }
 
   die(how: "kill" | "powerLoss" | "wipe"): void {

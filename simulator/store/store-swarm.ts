@@ -10,9 +10,11 @@ const faultNames = [
   "kill",
   "powerLoss",
   "wipe",
+  "redeploy",
   "pause",
   "cut",
   "failover",
+  "restore",
   "nodeClock",
   "databaseClock",
 ] as const;
@@ -53,6 +55,7 @@ export function drawStoreSwarm(random: Random): StoreSwarm {
     },
     faults: faultNames
       .filter((name) => chance(random, 0.5) || (name === "failover" && !isSynchronous))
+      .filter((name) => name !== "restore" || !isSynchronous)
       .map((name) => [name, pick(random, [2_000, 5_000, 10_000])]),
     wallOffsetMaxMs: pick(random, [0, 5_000, 3_600_000]),
     deadAfterMs: pick(random, [2_000, 3_600_000]),

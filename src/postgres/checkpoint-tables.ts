@@ -1,55 +1,110 @@
-/** The checkpoints in PostgreSQL: one row for each log, and the pieces of their runs. */
+/**
+ * The checkpoints in PostgreSQL: one row for each log, and the pieces of their runs.
+ *
+ * A restore may run between any two statements. So reads check that the schema is complete, writes
+ * fail without their primary key, and tables are locked in the order of a restore.
+ */
 import type { PiecePlace, StoredCheckpoint, StoredCheckpoints } from "../log/stored-checkpoints.ts";
 import type { Lane } from "./lane.ts";
 import { quoted, unsynced } from "./schema.ts";
-import { bytesOf, jsonOf } from "./session.ts";
+import { type Row, jsonOf } from "./session.ts";
+import { incompleteTablesSql, refuseIncomplete } from "./whole-schema.ts";
 
 export class CheckpointTables implements StoredCheckpoints {
   readonly #side: Lane;
+  readonly #name: string;
   readonly #schema: string;
 
   constructor(side: Lane, schema: string) {
     this.#side = side;
+    this.#name = schema;
     this.#schema = quoted(schema);
   }
 
   async checkpoint(log: number): Promise<StoredCheckpoint | undefined> {
-    const [row] = await this.#side.query(
-      `SELECT position, mark, encode(manifest, 'hex'), files FROM ${this.#schema}.checkpoints
+    const [position, mark, manifest, files] = await this.#readRow(
+      `SELECT position, mark, encode(manifest, 'base64'), files FROM ${this.#schema}.checkpoints
        WHERE log = $1 AND position > 0`,
       [log],
     );
-    if (row === undefined) return undefined;
-    const [position, mark, manifest, files] = row;
+    if (position === null) return undefined;
     return {
       position: Number(position),
       mark: Number(mark),
-      manifest: bytesOf(manifest),
+      manifest: Buffer.from(manifest ?? "", "base64"),
       files: jsonOf(files) as StoredCheckpoint["files"],
     };
   }
 
   async readPiece({ log, key, offset }: PiecePlace): Promise<Buffer | undefined> {
-    const [row] = await this.#side.query(
-      `SELECT encode(piece, 'hex') FROM ${this.#schema}.runs WHERE (log, key, start) = ($1, $2, $3)`,
+    const [piece] = await this.#readRow(
+      `SELECT encode(piece, 'base64') FROM ${this.#schema}.runs
+       WHERE (log, key, start) = ($1, $2, $3)`,
       [log, key, offset],
     );
-    return row && bytesOf(row[0]);
+    return typeof piece === "string" ? Buffer.from(piece, "base64") : undefined;
   }
 
   async writePiece({ log, key, offset }: PiecePlace, bytes: Buffer): Promise<void> {
     await this.#side.query(
-      `INSERT INTO ${this.#schema}.runs SELECT $1, $2, $3, $4 FROM ${unsynced} ON CONFLICT DO NOTHING`,
+      `INSERT INTO ${this.#schema}.runs SELECT $1, $2, $3, $4 FROM ${unsynced}
+       ON CONFLICT (log, key, start) DO NOTHING`,
       [log, key, offset, bytes],
     );
   }
 
+  async pieces(log: number): Promise<PiecePlace[]> {
+    const text = `SELECT key, start FROM ${this.#schema}.runs WHERE log = $1`;
+    const rows = await this.#side.query(text, [log]);
+    return rows.map(([key, start]) => ({ log, key: key ?? "", offset: Number(start) }));
+  }
+
+  /** The row lock orders it with `commit_checkpoint`, which may be about to name these files. */
+  async dropFiles(log: number, keys: readonly string[]): Promise<void> {
+    await this.#side.query(
+      `DELETE FROM ${this.#schema}.runs USING ${unsynced}, (
+         SELECT files FROM ${this.#schema}.checkpoints WHERE log = $1 FOR UPDATE) stored
+       WHERE log = $1 AND key = ANY ($2)
+         AND key NOT IN (SELECT f.key FROM json_to_recordset(stored.files) f(key text))`,
+      [log, keys],
+    );
+    await this.#vacuum();
+  }
+
   async commitCheckpoint(log: number, checkpoint: StoredCheckpoint): Promise<boolean> {
     const { position, mark, manifest, files } = checkpoint;
+    const s = this.#schema;
     const [[stored] = []] = await this.#side.query(
-      `CALL ${this.#schema}.commit_checkpoint($1, $2, $3, $4, $5, NULL)`,
+      `CALL ${s}.commit_checkpoint($1, $2, $3, $4, $5, NULL)`,
       [log, position, mark, manifest, JSON.stringify(files)],
     );
-    return stored === "t";
+    if (stored !== "t") return false;
+    await this.#side.query(
+      `DELETE FROM ${s}.entries USING ${unsynced} WHERE (log, position) = ($1, 0)
+       AND EXISTS (SELECT FROM ${s}.checkpoints WHERE log = $1 AND position > 0)`,
+      [log],
+    );
+    await this.#vacuum();
+    return true;
+  }
+
+  /** All columns are NULL where the query finds no row. */
+  async #readRow(query: string, values: unknown[]): Promise<Row> {
+    const [[incomplete, ...row] = []] = await this.#side.query(
+      `SELECT * FROM (SELECT ${incompleteTablesSql(this.#name)}) i LEFT JOIN (${query}) q ON true`,
+      values,
+    );
+    refuseIncomplete(this.#name, incomplete);
+    return row;
+  }
+
+  /**
+   * Frees deleted rows for the next upload. Autovacuum comes once a minute at best, and the tables
+   * would grow by all that is written meanwhile. PostgreSQL skips tables that the role does not
+   * own. Truncation would need a lock that stops appends.
+   */
+  async #vacuum(): Promise<void> {
+    const s = this.#schema;
+    await this.#side.query(`VACUUM (SKIP_LOCKED, TRUNCATE false) ${s}.runs, ${s}.entries`, []);
   }
 }

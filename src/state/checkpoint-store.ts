@@ -223,14 +223,14 @@ export class CheckpointStore {
     return Promise.resolve(exported);
   }
 
-  /** Receives another copy's checkpoint, kept beside this store's own until it is adopted. */
-  receive(): CheckpointReceiver {
+  /** Receives a checkpoint, kept apart until it is adopted. Run ids go on from `minRun` or more. */
+  receive(minRun = 0): CheckpointReceiver {
     assert(!this.#closed, "a closed checkpoint store receives nothing");
     const receiver = new CheckpointReceiver({
       files: this.#files,
       directory: this.#directory,
       partition: this.#partition,
-      nextRun: () => this.#nextRun++,
+      nextRun: () => (this.#nextRun = Math.max(this.#nextRun, minRun) + 1) - 1,
       remove: (path) => this.#strays.remove(path),
       received: (checkpoint) => this.#receivers.set(receiver, checkpoint),
       ended: () => this.#receivers.delete(receiver),

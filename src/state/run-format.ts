@@ -68,6 +68,8 @@ export interface RunInfo {
   readonly bytes: number;
   /** The checksum that ends the file; it covers, through those below it, every byte of rows. */
   readonly checksum: number;
+  /** Of a run that was loaded from a database: its key there. */
+  readonly key?: string;
 }
 
 /** The partition's subdirectory for runs that arrive from another copy. */

@@ -21,6 +21,7 @@ const fromStart: LogRequest = {
   batches: [],
   maxBytes: 1e6,
 };
+const afterFirst = { cursor: { position: 1, mark: 7 } };
 const plain = { node: 1, mark: 7, floorMs: 0, isBarrier: false };
 
 /** An exchange for one log; by default it reads log 0 from its start. */
@@ -109,11 +110,12 @@ export function logStoreContract(name: string, make: MakeStore): void {
       await ask(store, { batches: [1, 2, 3, 4, 5].map(batch) });
       assert.equal(await store.checkpoints.checkpoint(0), undefined);
       assert.ok(await store.checkpoints.commitCheckpoint(0, await uploaded(store, 2)));
-      assert.equal((await ask(store)).entries.length, 5);
+      assert.equal((await ask(store)).cursor, "trimmed", "a new node loads the checkpoint");
+      assert.equal((await ask(store, afterFirst)).entries.length, 4);
       const second = await uploaded(store, 5);
       assert.ok(await store.checkpoints.commitCheckpoint(0, second));
       assert.deepEqual(await store.checkpoints.checkpoint(0), second);
-      assert.equal((await ask(store, { cursor: { position: 1, mark: 7 } })).cursor, "trimmed");
+      assert.equal((await ask(store, afterFirst)).cursor, "trimmed");
       assert.equal((await ask(store, { cursor: { position: 2, mark: 7 } })).entries.length, 3);
       assert.equal((await ask(store, { log: 1 })).cursor, "found");
       assert.equal(
@@ -136,7 +138,23 @@ export function logStoreContract(name: string, make: MakeStore): void {
       for (const fault of [{ position: 2 }, { position: 4 }, { mark: 8 }, ...incomplete])
         assert.equal(await store.checkpoints.commitCheckpoint(0, { ...next, ...fault }), false);
       assert.deepEqual(await store.checkpoints.checkpoint(0), stored);
-      assert.equal((await ask(store)).entries.length, 3);
+      assert.equal((await ask(store, afterFirst)).entries.length, 2);
+    });
+
+    test("files can be listed and dropped, but not those of the checkpoint", async (t) => {
+      const store = await opened(t);
+      const { checkpoints } = store;
+      const listed = async (): Promise<string[]> =>
+        (await checkpoints.pieces(0)).map(({ key, offset }) => `${key} at ${offset}`).sort();
+      await ask(store, { batches: [1, 2].map(batch) });
+      await uploaded(store, 1);
+      await checkpoints.dropFiles(0, ["run 1"]);
+      assert.deepEqual(await listed(), []);
+      await checkpoints.commitCheckpoint(0, await uploaded(store, 2));
+      for (const position of [3, 4]) await uploaded(store, position);
+      await checkpoints.dropFiles(0, ["run 2", "run 3"]);
+      await checkpoints.dropFiles(1, ["run 4"]);
+      assert.deepEqual(await listed(), ["run 2 at 0", "run 2 at 7", "run 4 at 0", "run 4 at 7"]);
     });
 
     test("a beat reads the rows as they were; a closed store rejects", async (t) => {

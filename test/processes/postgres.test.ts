@@ -51,7 +51,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
       await using b = await instance(log);
       await eventually(async () => {
         await Promise.all([a, b].map((each) => tasksOf(each).push("a task")));
-        return (await firstEntry(log)) !== "0";
+        return Number(await firstEntry(log)) > 1;
       });
       assert.doesNotMatch([...a.said, ...b.said].join("\n"), /copies differ/);
     }));
@@ -69,7 +69,7 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
         }
       }
       const older = await checkpoint(a, log);
-      assert.equal(await firstEntry(log), "0");
+      await server.until(`SELECT min(position) FROM ${log.schema}.entries`, "1");
       await checkpoint(a, log);
       assert.equal(await firstEntry(log), older);
       const folder = "data/partitions/0000";

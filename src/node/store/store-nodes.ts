@@ -91,6 +91,12 @@ export class StoreNodes implements ClusterView, NodeWatch {
     return this.#sinceReadMs <= overdueMs && this.nodes().every((known) => known.node !== node);
   }
 
+  /** Whether another node was writing its row at the last read, even if over a slow connection. */
+  mayBeRunning(node: number): boolean {
+    const { storeAnswerMaxMs } = limits;
+    return this.#others.some((other) => other.node === node && other.ageMs <= storeAnswerMaxMs);
+  }
+
   /** A store has no roster: the partition with the highest level stands for the cluster. */
   get level(): number {
     return this.#parts.level();

@@ -1,14 +1,24 @@
-/** A checkpoint on its way between a node's disk and the store, in pieces. */
+/**
+ * A checkpoint on its way between a node's disk and the store, in pieces.
+ *
+ * A run is stored under a key that begins with its node's id. A node that loads the run gives it a
+ * new run id, but records the key in its manifest. Its own checkpoints then name the stored file.
+ */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { LogStore } from "../../log/log-store.ts";
-import type { CheckpointTarget, StoredCheckpoint } from "../../log/stored-checkpoints.ts";
+import type {
+  CheckpointTarget,
+  PiecePlace,
+  StoredCheckpoint,
+  StoredCheckpoints,
+} from "../../log/stored-checkpoints.ts";
 import { markOfToken } from "../../log/store-token.ts";
 import type { Checkpointer } from "../../partition/checkpointer.ts";
 import { readManifestState } from "../../partition/manifest-state.ts";
 import type { CheckpointStore } from "../../state/checkpoint-store.ts";
 import type { CheckpointReceiver, ReceivedCheckpoint } from "../../state/checkpoint-transfer.ts";
-import { decodeManifest } from "../../state/manifest.ts";
+import { type Manifest, decodeManifest, encodeManifest } from "../../state/manifest.ts";
 import { type RunInfo, runFileName } from "../../state/run-format.ts";
 
 interface Upload {
@@ -20,35 +30,63 @@ interface Upload {
   readonly checkpointer?: Checkpointer;
   /** The store's present checkpoint: its runs are not sent again. */
   readonly stored?: StoredCheckpoint | undefined;
+  /** Pieces that an earlier attempt has sent. */
+  readonly present?: readonly PiecePlace[];
+}
+
+interface Download {
+  readonly store: LogStore;
+  readonly log: number;
+  readonly disk: CheckpointStore;
+}
+
+type KeyedRun = Required<RunInfo>;
+
+/**
+ * Drops the files of unfinished uploads, except those that this node or a running one may still
+ * finish. Resolves with the unfinished pieces that stay, and the number of dropped ones.
+ */
+export async function sweep(
+  { store, log, node, disk, stored }: Upload & { readonly store: StoredCheckpoints },
+  isRunning: (node: number) => boolean,
+): Promise<{ present: PiecePlace[]; dropped: number }> {
+  const named = new Set(stored?.files.map(({ key }) => key));
+  const unfinished = (await store.pieces(log)).filter(({ key }) => !named.has(key));
+  const own = new Set(disk.runs.map((run) => ownKey(node, run)));
+  const present = unfinished.filter(({ key }) => own.has(key) || isRunning(Number.parseInt(key)));
+  const keys = new Set(unfinished.map(({ key }) => key));
+  for (const { key } of present) keys.delete(key);
+  if (keys.size > 0) await store.dropFiles(log, [...keys]);
+  return { present, dropped: unfinished.length - present.length };
 }
 
 /** Sends the newest checkpoint on the disk. Resolves with whether the store has taken it. */
-export async function upload({
-  store,
-  log,
-  node,
-  disk,
-  checkpointer,
-  stored,
-}: Upload): Promise<boolean> {
-  const keyOf = ({ id, bytes, checksum }: RunInfo): string => `${node}-${id}-${bytes}-${checksum}`;
-  const isNew = (run: RunInfo): boolean =>
-    stored?.files.some(({ key }) => key === keyOf(run)) !== true;
+export async function upload(given: Upload): Promise<boolean> {
+  const { store, log, node, disk, checkpointer, stored, present = [] } = given;
+  const known = new Map(stored && keyed(stored, log).runs.map((run) => [run.key, run]));
+  const asStored = (run: RunInfo): KeyedRun =>
+    known.get(run.key ?? "") ?? { ...run, key: ownKey(node, run) };
+  const isNew = (run: RunInfo): boolean => !known.has(asStored(run).key);
+  const sent = new Set(present.map(({ key, offset }) => `${key} ${offset}`));
   // The entries go for good, so a run that has rotted here must not take their place.
   await checkpointer?.check(isNew);
   const exported = await disk.exportFiles();
   try {
-    const { manifest } = exported;
-    const { runs, state } = decodeManifest(manifest, "the manifest to store", log);
-    for (const run of runs.filter(isNew)) {
+    const own = decodeManifest(exported.manifest, "the manifest to store", log);
+    for (const run of own.runs.filter(isNew)) {
+      const key = ownKey(node, run);
       for (let offset = 0; offset < run.bytes; offset += limits.storePieceBytes) {
+        if (sent.has(`${key} ${offset}`)) continue;
         const piece = await exported.read(runFileName(run.id), offset, limits.storePieceBytes);
-        await store.writePiece({ log, key: keyOf(run), offset }, piece);
+        await store.writePiece({ log, key, offset }, piece);
       }
     }
+    const runs = own.runs.map(asStored);
+    const manifest = encodeManifest({ ...own, runs: runs.map(withoutKey) });
+    const { state } = decodeManifest(manifest, "the manifest to store", log);
     const { position, token } = readManifestState(must(state), log);
     const mark = markOfToken(Buffer.from(token, "hex"));
-    const files = runs.map((run) => ({ key: keyOf(run), bytes: run.bytes }));
+    const files = runs.map(({ key, bytes }) => ({ key, bytes }));
     return await store.commitCheckpoint(log, { position, mark, manifest, files });
   } finally {
     exported.release();
@@ -56,29 +94,67 @@ export async function upload({
 }
 
 /**
- * `undefined`: no checkpoint, so the store has the whole log. Rejects with TrubaError DATADAMAGED.
+ * Loads the stored checkpoint and passes it to `adopt`; `undefined` if there is none, so that the
+ * store has the whole log. Rejects with TrubaError DATADAMAGED.
  */
 export async function download(
-  store: LogStore,
-  log: number,
-  receiver: CheckpointReceiver,
-): Promise<ReceivedCheckpoint | undefined> {
+  given: Download,
+  adopt: (received: ReceivedCheckpoint | undefined) => Promise<void>,
+): Promise<void> {
+  const { store, log, disk } = given;
   const stored = await store.checkpoints.checkpoint(log);
-  if (stored === undefined) return undefined;
-  const { runs } = decodeManifest(stored.manifest, `the checkpoint in ${store.name}`, log);
-  await receiver.begin(stored.manifest);
-  for (const [index, { key, bytes }] of stored.files.entries()) {
+  if (stored === undefined) return adopt(undefined);
+  const manifest = keyed(stored, log, store.name);
+  // This node's later runs will share a manifest with the stored ones, so their ids must differ.
+  const receiver = disk.receive(manifest.nextRun);
+  try {
+    await receiver.begin(encodeManifest(manifest));
+    if (!(await copyRuns(given, manifest.runs, receiver))) {
+      const now = await store.checkpoints.checkpoint(log);
+      if (now?.manifest.equals(stored.manifest) !== true)
+        throw new Error("another checkpoint has replaced it");
+    }
+    // The receiver names any missing bytes.
+    await adopt(await receiver.finish());
+  } finally {
+    await receiver.abandon();
+  }
+}
+
+/** Resolves with `false` at the first missing piece. */
+async function copyRuns(
+  { store, log }: Download,
+  runs: readonly KeyedRun[],
+  receiver: CheckpointReceiver,
+): Promise<boolean> {
+  for (const { id, key, bytes } of runs) {
     for (let offset = 0; offset < bytes;) {
       const piece = await store.checkpoints.readPiece({ log, key, offset });
-      if (piece === undefined) {
-        const isReplaced = (await store.checkpoints.checkpoint(log))?.position !== stored.position;
-        if (isReplaced) throw new Error("a newer checkpoint has replaced it");
-        // The receiver names the missing bytes.
-        return receiver.finish();
-      }
-      await receiver.write(runFileName(must(runs[index]).id), piece);
+      if (piece === undefined || piece.length === 0) return false;
+      await receiver.write(runFileName(id), piece);
       offset += piece.length;
     }
   }
-  return receiver.finish();
+  return true;
+}
+
+/** The manifest of a stored checkpoint, each run with its key. */
+function keyed(
+  { manifest, files }: StoredCheckpoint,
+  log: number,
+  place = "the database",
+): Omit<Manifest, "runs"> & { readonly runs: readonly KeyedRun[] } {
+  const decoded = decodeManifest(manifest, `the checkpoint in ${place}`, log);
+  return {
+    ...decoded,
+    runs: decoded.runs.map((run, at) => ({ ...run, key: must(files[at]).key })),
+  };
+}
+
+function withoutKey({ id, kind, rows, bytes, checksum }: RunInfo): RunInfo {
+  return { id, kind, rows, bytes, checksum };
+}
+
+function ownKey(node: number, { id, bytes, checksum }: RunInfo): string {
+  return `${node}-${id}-${bytes}-${checksum}`;
 }
