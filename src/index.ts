@@ -3,6 +3,7 @@
  * give a {@link Truba} and take the same definitions. Browsers get `browser.ts`.
  */
 export { open, type MemoryOptions, type OpenOptions } from "./embedded/open.ts";
+export type { LogConnection } from "./embedded/log-connection.ts";
 export type {
   BackupResult,
   EmbeddedTruba,

@@ -84,6 +84,7 @@ suite("the doors", () => {
       "ListenOptions",
       "ListenToken",
       "Listening",
+      "LogConnection",
       "MemoryOptions",
       "OpenOptions",
       "Timer",

@@ -549,8 +549,10 @@ export const limits = {
   storeRetryMaxMs: 500,
   /** Longest wait for a connection to one host. */
   storeConnectMaxMs: 5_000,
-  /** Longest wait for an answer; then the node connects anew. */
+  /** Longest silence of the database during a query; then the node connects anew. */
   storeAnswerMaxMs: 10_000,
+  /** Largest query that a connection sends before it has measured the speed of its line. */
+  storeUnmeasuredBytes: 131_072,
   /** How long a dead node stays in the list of nodes. */
   storeNodeKeptMs: 600_000,
   /** Rows of the inbox that one round trip reads. */

@@ -12,6 +12,7 @@ export function addBackupCommands(program: Command): void {
     .option("--log <URL>", "read postgres://USER@HOST[,HOST]/DATABASE instead")
     .option("--log-schema <NAME>", "its schema; without it, truba")
     .option("--log-password-file <FILE>", "file with its password")
+    .option("--log-durable-storage", "accept a database with fsync or full_page_writes off")
     .option("--config <FILE>", "configuration file; without it, truba.yaml if that exists");
   withReachFlags(backup).action(async (file, options) => {
     const { runBackup } = await import("./backup.ts");
@@ -35,6 +36,7 @@ export function addBackupCommands(program: Command): void {
     .option("--log <URL>", "put the log into postgres://USER@HOST[,HOST]/DATABASE")
     .option("--log-schema <NAME>", "an empty or missing schema; without it, truba")
     .option("--log-password-file <FILE>", "file with the password")
+    .option("--log-durable-storage", "accept a database with fsync or full_page_writes off")
     .option("--config <FILE>", "configuration file; without it, truba.yaml if that exists")
     .option("--without-documents", "leave the documents out", false);
   withShapeFlags(restore).action(async (file, options) => {

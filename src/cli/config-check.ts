@@ -1,6 +1,6 @@
 /**
  * `truba config check`: prints the problems (exit code 2), or `ok` and each effective value with
- * its source. The configuration holds no secrets.
+ * its source. It shows no secrets.
  */
 import { addressText } from "../client/addresses.ts";
 import type { KindSettings } from "../machines/sessions/kinds.ts";
@@ -21,11 +21,12 @@ export function runConfigCheck(flags: { readonly config?: string; readonly json:
 type Effective = ReturnType<typeof effective>;
 
 /** The effective configuration; empty if there are problems. */
-function effective({ values, sources, sections }: LoadedConfiguration) {
+function effective({ values, sources, sections, postgres }: LoadedConfiguration) {
   if (values === undefined) return { settings: [], tokens: [], sessions: [], handlers: [] };
+  const log = postgres?.address.hasPassword === true ? postgres.address.text : values.log;
   const settings = optionNames.map((name) => ({
     name: keyOf(name),
-    value: valueText(values[name]),
+    value: name === "log" ? log : valueText(values[name]),
     source: sources.get(name) ?? `not set (${environmentNameOf(name)})`,
   }));
   const tokens = sections.tokens.map(({ name, role }) => ({ name, role }));

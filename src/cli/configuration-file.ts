@@ -2,7 +2,7 @@
  * The YAML configuration file. Its top level maps options to plain values, and sections to lists
  * and maps. Each part keeps its line number.
  */
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import {
   isMap,
   isNode,
@@ -35,6 +35,15 @@ export const systemConfigurationFiles: ConfigurationFiles = {
       if (systemErrorCode(error) === "ENOENT") return undefined;
       throw error;
     }
+  },
+};
+
+/** For reading again. A pipe was emptied at the start, and could now block the node for ever. */
+export const regularFiles: ConfigurationFiles = {
+  read(path) {
+    if (statSync(path, { throwIfNoEntry: false })?.isFile() === false)
+      throw new Error("it is not a regular file");
+    return systemConfigurationFiles.read(path);
   },
 };
 

@@ -31,6 +31,7 @@ import {
   optionNames,
   options,
 } from "./options.ts";
+import { passwordReader } from "./password-file.ts";
 import { tokenVariable } from "./reach.ts";
 import { readSecrets } from "./secret.ts";
 import { type ValueKind, refusalOf } from "./value-kinds.ts";
@@ -109,6 +110,7 @@ export function loadConfiguration(given: ConfigurationSources): LoadedConfigurat
   const files = new NamedFiles(given.files, layers.problems, variables);
   const sections = readSections(readFile(layers, given.files, configuredFile, variables), files);
   readEnvironment(layers, given.environment, variables.used);
+  checkLogFlag(layers, flags.get("log"));
   for (const [name, text] of flags) layers.set(name, text, `--${keyOf(name)}`);
   layers.problems.push(...unplacedProblems(given.unplaced ?? []));
   checkReach(layers, sections);
@@ -314,8 +316,18 @@ function checkReach(layers: Layers, { tokens }: Sections): void {
   }
 }
 
+/** Every user of the machine can read a command line, unlike the environment or a file. */
+function checkLogFlag(layers: Layers, flag = ""): void {
+  const address = readPostgresAddress(bareText(flag));
+  if ("problem" in address || !address.hasPassword) return;
+  layers.problems.push({
+    source: "--log",
+    text: "log has a password, which must not stand in the address on the command line, where other programs see it; use TRUBA_LOG, --log-password-file or PGPASSWORD",
+  });
+}
+
 function loadPostgres(layers: Layers, files: NamedFiles): PostgresOptions | undefined {
-  const { log, logSchema: schema } = layers.all();
+  const { log, logSchema: schema, logDurableStorage: hasDurableStorage } = layers.all();
   const address = readPostgresAddress(log);
   if ("problem" in address) return undefined;
   for (const name of ["join", "replicationFactor", "placement"] as const) {
@@ -323,12 +335,8 @@ function loadPostgres(layers: Layers, files: NamedFiles): PostgresOptions | unde
     const text = `${keyOf(name)} is for the own log; in PostgreSQL the database connects the nodes and keeps the copies`;
     if (source !== undefined) layers.problems.push({ source, text });
   }
-  const password = files.secret(layers.file("logPasswordFile"), (text) => {
-    // Blanks and quotes may be part of a password.
-    const secret = text.replace(/[\r\n]+$/, "");
-    return secret === "" ? { problem: "is empty" } : { secret };
-  });
-  return { address, schema, password };
+  const password = passwordReader(layers.file("logPasswordFile"), files);
+  return { address, schema, password, hasDurableStorage };
 }
 
 /** Reads the TLS files, if TLS is configured. */

@@ -146,6 +146,7 @@ log
   .option("--log <URL>", "postgres://USER@HOST[,HOST]/DATABASE")
   .option("--log-schema <NAME>", "their schema; without it, truba")
   .option("--log-password-file <FILE>", "file with the password")
+  .option("--log-durable-storage", "accept a database with fsync or full_page_writes off")
   .option("--config <FILE>", "configuration file; without it, truba.yaml if that exists")
   .option("--print", "print the SQL, with the rights of USER, and connect to nothing", false)
   .action(async (options) => {

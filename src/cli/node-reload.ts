@@ -1,9 +1,8 @@
 /** The reload of a served node: rereads its configuration, and applies all of it or nothing. */
-import { statSync } from "node:fs";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError } from "../base/errors.ts";
 import type { ReloadReport } from "../protocol/reload-report.ts";
-import { type ConfigurationFiles, systemConfigurationFiles } from "./configuration-file.ts";
+import { type ConfigurationFiles, regularFiles } from "./configuration-file.ts";
 import type { LoadedConfiguration } from "./configuration.ts";
 import type { NodeCredentials } from "./node-credentials.ts";
 import { planReload } from "./reload-plan.ts";
@@ -20,15 +19,6 @@ export interface ReloadParts {
 
 /** Problems in one refusal, which is a single line. */
 const problemsShownMaxCount = 5;
-
-/** A pipe was emptied at the start, and reading it again could block the node for ever. */
-const regularFiles: ConfigurationFiles = {
-  read(path) {
-    if (statSync(path, { throwIfNoEntry: false })?.isFile() === false)
-      throw new Error("it is not a regular file");
-    return systemConfigurationFiles.read(path);
-  },
-};
 
 /** Synchronous, so no request sees half of it. Throws TrubaError BADCONFIG before any change. */
 export function reloadNode(parts: ReloadParts): ReloadReport {

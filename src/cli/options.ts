@@ -70,7 +70,13 @@ const table = {
   logPasswordFile: {
     ...path(),
     argument: "FILE",
-    help: "file with the password for PostgreSQL; without it, PGPASSWORD or ~/.pgpass",
+    help: "file with the password for PostgreSQL, read for each new connection; without it, PGPASSWORD or ~/.pgpass",
+    advanced: true,
+  },
+  logDurableStorage: {
+    ...trueOrFalse(),
+    default: "false",
+    help: "state that PostgreSQL's commits are durable although fsync or full_page_writes is off",
     advanced: true,
   },
   waitForData: {

@@ -35,7 +35,6 @@ const fileOptions: ReadonlySet<OptionName> = new Set([
   "tlsClientCa",
   "peerTokenFile",
   "documentPeerTokenFile",
-  "logPasswordFile",
 ] as const);
 
 export function planReload(facts: ReloadFacts): ReloadPlan {
@@ -136,8 +135,6 @@ class Comparison {
       if (!isDeepStrictEqual(current.values?.[name], reread.values?.[name]))
         this.needsRestart.push(keyOf(name));
     }
-    if (current.postgres?.password !== reread.postgres?.password)
-      this.needsRestart.push(keyOf("logPasswordFile"));
     if (!isDeepStrictEqual(current.sections.sessions, reread.sections.sessions))
       this.needsRestart.push("sessions");
   }

@@ -88,6 +88,7 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
   const environment = systemEnvironment(logger);
   const chosen = <Name extends keyof OptionValues>(name: Name): OptionValues[Name] | undefined =>
     sources.get(name) === "default" ? undefined : values[name];
+  warnOfOwnLog(logger, loaded);
   try {
     const credentials = new NodeCredentials(loaded);
     const node = await Node.open(environment, {
@@ -255,6 +256,17 @@ function optionHint(error: unknown): string {
   const option = optionNames.find((name) => name === fact);
   if (option === undefined) return "";
   return `\nLeave --${keyOf(option)} out (${environmentNameOf(option)}, ${keyOf(option)} in truba.yaml), or name another folder by --data`;
+}
+
+/** Options for PostgreSQL without an address suggest that TRUBA_LOG was forgotten. */
+function warnOfOwnLog(logger: Logger, { sources }: LoadedConfiguration): void {
+  if (sources.get("log") !== "default") return;
+  for (const name of ["logSchema", "logPasswordFile", "logDurableStorage"] as const) {
+    const source = sources.get(name) ?? "default";
+    if (source === "default") continue;
+    const text = `${keyOf(name)} is set, but no database is, so this node has a log of its own; set --log to the address of the database, or to own`;
+    logger.warn({ source }, text);
+  }
 }
 
 /** Next steps for a running node: commands to paste into another terminal, and the page. */

@@ -212,19 +212,12 @@ export function peerAddresses() {
   };
 }
 
-const passwordInAddress =
-  "has a password, which must not stand in the address, where other programs see it; use --log-password-file or PGPASSWORD";
-
 export function logAddress(): ValueKind<string> {
-  const checked = checkedText(
-    "own or postgres://USER@HOST/DATABASE, without a password",
-    (text) => {
-      if (text === "own") return undefined;
-      const database = readPostgresAddress(text);
-      if ("problem" in database) return database.problem;
-      return database.hasPassword ? passwordInAddress : undefined;
-    },
-  );
+  const checked = checkedText("own or postgres://USER@HOST/DATABASE", (text) => {
+    if (text === "own") return undefined;
+    const database = readPostgresAddress(text);
+    return "problem" in database ? database.problem : undefined;
+  });
   // An empty variable must not fall back to a log on a disk that may not last.
   return { ...checked, named: true, hidden: true };
 }

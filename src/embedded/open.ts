@@ -4,7 +4,6 @@ import { consoleLogger } from "../base/console-logger.ts";
 import { unitsMs } from "../base/duration.ts";
 import { TrubaError } from "../base/errors.ts";
 import { readPath } from "../base/given-path.ts";
-import { bareText } from "../base/given-text.ts";
 import { limits } from "../base/limits.ts";
 import { type Logger, silentLogger, unfailingLogger } from "../base/logger.ts";
 import { machineBytes } from "../base/machine-memory.ts";
@@ -26,10 +25,12 @@ import { LocalChannel } from "../node/local-channel.ts";
 import { Node } from "../node/node.ts";
 import type { StoreOptions } from "../node/store/store-start.ts";
 import { warnOfUpgrade } from "../node/upgrade.ts";
-import { defaultSchema, readPostgresAddress, readSchemaName } from "../postgres/address.ts";
+import { defaultSchema, readSchemaName } from "../postgres/address.ts";
 import { PostgresStore } from "../postgres/postgres-store.ts";
 import { administration } from "./administration.ts";
 import { EmbeddedTruba } from "./embedded-truba.ts";
+import type { LogConnection } from "./log-connection.ts";
+import { readLogOption } from "./log-option.ts";
 import { Ports } from "./ports.ts";
 
 /** The default size of a log segment, smaller than a server's. */
@@ -49,13 +50,16 @@ export interface OpenOptions extends TrubaOptions {
    */
   readonly sessions?: readonly SessionKind[];
   /**
-   * Where the log is: `"own"` (default), in the directory, or
-   * `postgres://USER@HOST[,HOST]/DATABASE`, which needs the package `pg`. Instances on one database
-   * share their state; the directory is a cache.
+   * Where the log is: `"own"` (default), in the directory, or in PostgreSQL, which needs the
+   * package `pg`. That is `postgres://USER@HOST[,HOST]/DATABASE`, or the connection options of
+   * `pg`. Instances on one database share their state; the directory is a cache. An explicit
+   * `undefined`, as from a missing variable, opens the own log with a warning.
    */
-  readonly log?: string | undefined;
+  readonly log?: string | LogConnection | undefined;
   /** The schema of a log in PostgreSQL. Default `truba`. */
   readonly logSchema?: string;
+  /** States that the database's commits are durable with `fsync` or `full_page_writes` off. */
+  readonly logDurableStorage?: boolean;
   /** An instance silent for so long is dead, and its work returns. 1 s to 1 day; default 10 s. */
   readonly deadAfter?: Duration;
   /** Allows documents beside a log in PostgreSQL. They stay in this instance's directory. */
@@ -100,6 +104,7 @@ const openNames: NamesOf<MemoryOptions> = {
   sessions: true,
   log: true,
   logSchema: true,
+  logDurableStorage: true,
   deadAfter: true,
   documents: true,
   partitions: true,
@@ -172,6 +177,7 @@ export async function open(
       },
     );
     warnOfUpgrade(node, logger);
+    warnOfOwnLog(options);
     const ports = new Ports({ node, logger, freeBytes: () => files.freeBytesSync(directory) });
     const stop = async (): Promise<void> => {
       await Promise.all([ports.close(), node.drain()]);
@@ -250,13 +256,35 @@ function storeOptionsOf(
     refuse(`deadAfter is ${deadAfterMs} ms; it must be from 1s to 1d`);
   const schema = readSchemaName(typeof logSchema === "string" ? logSchema : "");
   if (typeof schema !== "string") refuse(`logSchema is ${shown(logSchema)}; it ${schema.problem}`);
+  const { logDurableStorage: hasDurableStorage = false } = given;
+  if (typeof hasDurableStorage !== "boolean")
+    refuse(`logDurableStorage is ${shown(hasDurableStorage)}; it must be true or false`);
   if (log === "own") return undefined;
-  const address = readPostgresAddress(bareText(String(log)));
-  if ("problem" in address) refuse(`log ${address.problem}`);
+  const connection = readLogOption(log);
   if (given.clock !== undefined)
     refuse("clock cannot go with a log in PostgreSQL: the database keeps the time");
-  const store = new PostgresStore({ address, schema }, parts);
+  const store = new PostgresStore({ ...connection, schema, hasDurableStorage }, parts);
   return { store, deadAfterMs, keepsDocuments: keep === "disk" };
+}
+
+const postgresNames = ["logSchema", "logDurableStorage", "deadAfter", "documents"] as const;
+
+/** A missing address must not go unnoticed: no other instance would see this one's writes. */
+function warnOfOwnLog(options: Partial<MemoryOptions>): void {
+  if ((options.log ?? "own") !== "own") return;
+  const logger = unfailingLogger(options.logger ?? consoleLogger);
+  const unused = postgresNames.filter((name) => options[name] !== undefined).join(", ");
+  const result = "this instance has a log of its own, which no other instance shares";
+  if ("log" in options && options.log === undefined) {
+    const remedy = 'give the address of the database, or log: "own" if that is meant';
+    logger.warn({}, `log is undefined, so ${result}; ${remedy}`);
+  } else if (unused !== "") {
+    const remedy = "give the address of the database as log, or leave them out";
+    logger.warn(
+      {},
+      `options for a log in PostgreSQL are set (${unused}), but ${result}; ${remedy}`,
+    );
+  }
 }
 
 function refuse(text: string): never {

@@ -1,39 +1,62 @@
-/** `postgres://USER@HOST[:PORT][,HOST]/DB[?sslmode=…]`, and the name of a schema. */
+/**
+ * `postgres://USER@HOST[:PORT][,HOST]/DATABASE?PARAMETERS`, of which every part is optional, and
+ * the name of a schema. Only the list of hosts is split here: `pg` reads each resulting address,
+ * and takes what it lacks from PGHOST, PGPORT and the like.
+ */
 
 export interface PostgresAddress {
-  /** The address without password and parameters, for messages. */
+  /** For messages: without the password, and without parameters other than host and port. */
   readonly text: string;
   /** Empty: the driver's default. */
   readonly role: string;
   readonly hasPassword: boolean;
-  /** One for each host, with the port. */
-  readonly urls: readonly URL[];
+  /** A connection string for each host. Empty text leaves everything to the driver's options. */
+  readonly urls: readonly string[];
 }
 
 export const defaultSchema = "truba";
 
-const form = /^postgres(?:ql)?:\/\/([^/?#]*@)?([^/?#@]+)(\/[^/?#@]+)(\?[^#]*)?$/;
-const malformed = { problem: "must be own or postgres://USER@HOST[:PORT][,HOST]/DATABASE" };
+/** An `@` in the database or in the first parameter's name is the rest of an unencoded password. */
+const form = /^postgres(?:ql)?:\/\/([^/?#]*@)?([^/?#@]*)(\/[^/?#@]*)?(\?(?![^=]*@)[^#]*)?$/;
+const malformed = "must be own or postgres://USER@HOST[:PORT][,HOST]/DATABASE";
 
 /** The problem never repeats the text, which may hold a password. */
 export function readPostgresAddress(text: string): PostgresAddress | { readonly problem: string } {
-  const [, login = "", hosts = "", database = "", query = ""] = form.exec(text) ?? [];
+  // A space makes `pg` encode the whole address, and so some of its escapes twice.
+  const parts = form.exec(text.replaceAll(" ", "%20"));
+  if (parts === null) {
+    const hint = "; in a password, write / as %2F, ? as %3F and # as %23";
+    return { problem: malformed + (/^postgres(ql)?:\/\/.*[/?#].*@/.test(text) ? hint : "") };
+  }
+  const [, login = "", hosts = "", database = "", query = ""] = parts;
+  const list = hosts.split(",");
+  if (hosts !== "" && !list.every((host) => host !== "" && URL.canParse(`postgres://${host}`)))
+    return { problem: malformed };
+  const { username, password, searchParams } = new URL(`postgres://${login}host${query}`);
+  const place = query.match(/(?<=[?&])(host|port)=[^&]*/g)?.join("&");
+  const rest = (database || "/") + withPlainSslMode(query, searchParams);
+  return {
+    text: `postgres://${username && `${username}@`}${hosts}${database}${place === undefined ? "" : `?${place}`}`,
+    role: searchParams.get("user") ?? decoded(username),
+    hasPassword: password !== "" || searchParams.has("password"),
+    urls: list.map((host) => `postgres://${login}${host}${rest}`),
+  };
+}
+
+/**
+ * `pg` 8 takes three modes for `verify-full`, and warns on the console that version 9 will check
+ * less. Naming the mode keeps the check with every version, and leaves nothing to warn of.
+ */
+function withPlainSslMode(query: string, parameters: URLSearchParams): string {
+  if (parameters.get("uselibpqcompat") === "true") return query;
+  return query.replaceAll(/(?<=[?&]sslmode=)(prefer|require|verify-ca)(?=&|$)/g, "verify-full");
+}
+
+function decoded(text: string): string {
   try {
-    const urls = hosts
-      .split(",")
-      .map((host) => new URL(`postgres://${login}${host}${database}${query}`));
-    const [first] = urls;
-    if (first === undefined || urls.some(({ hostname }) => hostname === "")) return malformed;
-    for (const url of urls) url.port ||= "5432";
-    const { username, password, searchParams } = first;
-    return {
-      text: `postgres://${username === "" ? "" : `${username}@`}${hosts}${database}`,
-      role: decodeURIComponent(username),
-      hasPassword: password !== "" || searchParams.has("password"),
-      urls,
-    };
+    return decodeURIComponent(text);
   } catch {
-    return malformed;
+    return text;
   }
 }
 

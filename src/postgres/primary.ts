@@ -2,14 +2,16 @@
 import type { Clock } from "../base/clock.ts";
 import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import type { PostgresAddress } from "./address.ts";
+import { type DriverOptions, hostOf, newClient } from "./driver.ts";
 import { quoted } from "./schema.ts";
 import { PostgresSession, jsonOf } from "./session.ts";
+import { tlsAdvice } from "./tls-advice.ts";
 
-export interface PostgresOptions {
+export interface PostgresOptions extends DriverOptions {
   readonly address: PostgresAddress;
   readonly schema: string;
-  /** Absent: from the address, PGPASSWORD or ~/.pgpass. */
-  readonly password?: string | undefined;
+  /** The operator states that commits are durable without `fsync` and `full_page_writes`. */
+  readonly hasDurableStorage?: boolean | undefined;
 }
 
 interface ServerFacts {
@@ -21,7 +23,7 @@ interface ServerFacts {
   readonly hasSchema: boolean;
   readonly hasTables: boolean;
   readonly mayCreate: boolean;
-  readonly settings: Readonly<Record<string, string>>;
+  readonly settings: Readonly<Record<string, string | null>>;
 }
 
 export interface Primary {
@@ -36,36 +38,38 @@ const factsSql = `SELECT json_build_object(
   'mayCreate', coalesce(has_schema_privilege(s, 'CREATE'), has_database_privilege(current_database(), 'CREATE')),
   'settings', (SELECT json_object_agg(name, current_setting(name, true)) FROM unnest(ARRAY[
     'server_version_num', 'fsync', 'full_page_writes', 'default_transaction_isolation',
-    'default_transaction_read_only', 'synchronous_standby_names']) name))
+    'default_transaction_read_only', 'synchronous_standby_names', 'neon.timeline_id']) name))
   FROM (SELECT (SELECT oid FROM pg_namespace WHERE nspname = $1) AS s) n`;
 
-/** A wrong role, password or database; the driver's own complaint about a password has no code. */
-const refusedLogin = /^(28...|3D000|42501|SASL: .*)$/;
+/** A wrong role, password, database or port; pg's complaint about a password has no code. */
+const refusedLogin = /^(28...|3D000|42501|ERR_SOCKET_BAD_PORT|SASL: .*)$/;
 
 /**
  * Connects to the first host that is a primary. Rejects with TrubaError BADCONFIG, which names all
- * problems, or with NOQUORUM when a host that may be the primary is out of reach.
+ * problems, or with NOQUORUM when a host that may be the primary is out of reach, or the password
+ * function fails.
  */
 export async function connectPrimary(options: PostgresOptions, clock: Clock): Promise<Primary> {
   const reasons: string[] = [];
   let isOutOfReach = false;
-  for (const given of options.address.urls) {
-    const url = new URL(given);
-    if (options.password !== undefined) url.password = encodeURIComponent(options.password);
+  for (const url of options.address.urls) {
+    const client = await newClient(url, options, clock);
+    const host = hostOf(client);
     let session: PostgresSession | undefined;
     try {
-      session = await PostgresSession.open(url, clock);
+      session = await PostgresSession.open(client, clock);
       const primary = { session, facts: await readFacts(session, options.schema) };
-      if (!primary.facts.isStandby) return checked(primary, options.schema);
-      reasons.push(`${url.host} is a read-only standby; name the primary, or all hosts`);
+      if (!primary.facts.isStandby) return checked(primary, options);
+      reasons.push(`${host} is a read-only standby; name the primary, or all hosts`);
       session.end();
     } catch (error) {
       session?.end();
       if (error instanceof TrubaError) throw error;
       const code = systemErrorCode(error);
-      isOutOfReach ||= !refusedLogin.test(code ?? errorText(error));
+      const advice = tlsAdvice(error, url, options);
+      isOutOfReach ||= advice === undefined && !refusedLogin.test(code ?? errorText(error));
       const text = errorText(error).replace(/^SASL: .*password must be.*/, "a password is needed");
-      reasons.push(`${url.host}: ${text || code}`);
+      reasons.push(`${host}: ${text.trim() || code}${advice === undefined ? "" : `; ${advice}`}`);
     }
   }
   throw new TrubaError(isOutOfReach ? "NOQUORUM" : "BADCONFIG", reasons.join("; "));
@@ -76,17 +80,23 @@ export async function readFacts(session: PostgresSession, schema: string): Promi
   return jsonOf(facts) as ServerFacts;
 }
 
-function checked(primary: Primary, schema: string): Primary {
+function checked(primary: Primary, { schema, hasDurableStorage }: PostgresOptions): Primary {
   const { host } = primary.session;
   const { version, role, database, hasTables, mayCreate, settings } = primary.facts;
   const problems: string[] = [];
   // Other systems speak the protocol, and their advisory locks may do nothing.
   if (!/^PostgreSQL (?!.*-YB-)/.test(version) || Number(settings["server_version_num"]) < 130_000)
     problems.push(`${host} runs ${version}; the log needs PostgreSQL 13 or newer`);
+  // At Neon a commit waits for a quorum of its storage nodes, which pose as this standby.
+  const isNeon =
+    Boolean(settings["neon.timeline_id"]) &&
+    settings["synchronous_standby_names"] === "walproposer";
   for (const name of ["fsync", "full_page_writes"]) {
-    if (settings[name] === "on") continue;
+    if (settings[name] === "on" || isNeon || hasDurableStorage === true) continue;
+    const remedy =
+      "turn it on, or if the storage makes that unnecessary, set --log-durable-storage (logDurableStorage: true)";
     problems.push(
-      `${host} runs with ${name} = off: a power cut takes back what it has acknowledged`,
+      `${host} runs with ${name} = off: a power cut takes back what it has acknowledged; ${remedy}`,
     );
   }
   for (const [name, needed] of [

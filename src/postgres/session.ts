@@ -1,57 +1,51 @@
 /**
- * One connection of the package `pg`, with a deadline for each query. Statements are unnamed, for
- * poolers. Results come as text: the driver's binary mode damages bytes.
+ * One connection of the package `pg`, which counts as broken when it stays silent during a query.
+ * Statements are unnamed, for poolers. Results come as text: the driver's binary mode damages
+ * bytes.
  */
-import type { Client } from "pg";
 import { type Clock, afterSilence } from "../base/clock.ts";
-import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
+import { type DriverClient, hostOf } from "./driver.ts";
+import { UploadSpeed } from "./upload-speed.ts";
 
-/** Parts of the driver's client that its types leave out. */
-type DriverClient = Client & { readonly processID: number; ref(): void; unref(): void };
-
-/** Columns as text; the parsers that the program may have set for its own queries do not apply. */
+/** Columns as text. */
 export type Row = readonly (string | null)[];
-const asText = { getTypeParser: () => (text: string) => text };
+
+/** A stream that the program has made may lack these methods of a socket. */
+type Holder = Partial<Record<"ref" | "unref", () => void>>;
 
 export class PostgresSession {
   /** `HOST:PORT`. */
   readonly host: string;
   readonly #client: DriverClient;
   readonly #clock: Clock;
+  readonly #upload: UploadSpeed;
+  /** When bytes last arrived, not counting notifications. */
+  #heardAtMs = 0;
   #warning: string | undefined;
   #isBroken = false;
 
-  private constructor(client: DriverClient, host: string, clock: Clock) {
+  private constructor(client: DriverClient, clock: Clock) {
     this.#client = client;
-    this.host = host;
+    this.host = hostOf(client);
     this.#clock = clock;
+    this.#upload = new UploadSpeed(clock);
     client.on("error", () => this.destroy());
     client.on("notice", ({ code, message }) => {
       if (code?.startsWith("00") !== true) this.#warning = message;
     });
   }
 
-  /** Rejects with the driver's error, or with TrubaError BADCONFIG when `pg` is not installed. */
-  static async open(url: URL, clock: Clock): Promise<PostgresSession> {
-    const driver = await import("pg").catch((cause: unknown) => {
-      if (systemErrorCode(cause)?.endsWith("MODULE_NOT_FOUND") !== true) throw cause;
-      const text = "--log postgres:// needs the package pg: npm install pg";
-      throw new TrubaError("BADCONFIG", text, { cause });
-    });
-    const client = new driver.default.Client({
-      connectionString: url.href,
-      fallback_application_name: "truba",
-      connectionTimeoutMillis: limits.storeConnectMaxMs,
-      types: asText,
-    });
-    const session = new PostgresSession(client as DriverClient, url.host, clock);
+  /** Connects the client. Rejects with the driver's error. */
+  static async open(client: DriverClient, clock: Clock): Promise<PostgresSession> {
+    const session = new PostgresSession(client, clock);
     try {
       await client.connect();
     } catch (error) {
       session.destroy();
       throw error;
     }
+    session.#watchInput();
     return session;
   }
 
@@ -75,18 +69,12 @@ export class PostgresSession {
 
   /** One at a time. Only a query under way keeps the process alive. */
   async query(text: string, values: unknown[] = []): Promise<Row[]> {
-    const { storeAnswerMaxMs } = limits;
-    const deadline = afterSilence(this.#clock, storeAnswerMaxMs, () =>
-      this.destroy(new Error(`${this.host} gave no answer within ${storeAnswerMaxMs} ms`)),
-    );
-    this.#warning = undefined;
-    this.#client.ref();
-    try {
-      return (await this.#client.query<(string | null)[]>({ text, values, rowMode: "array" })).rows;
-    } finally {
-      deadline.cancel();
-      this.#client.unref();
-    }
+    const bytes = sizeOf(values);
+    while (!this.#upload.isKnownFor(bytes))
+      await this.#upload.measure(bytes, (sample) =>
+        this.#send("SELECT length($1::bytea)", [sample]),
+      );
+    return this.#send(text, values, bytes);
   }
 
   /** Says goodbye without waiting for an answer. A query under way rejects. */
@@ -99,6 +87,43 @@ export class PostgresSession {
     this.#isBroken = true;
     this.#client.connection.stream.destroy(cause);
   }
+
+  async #send(text: string, values: unknown[], bytes = sizeOf(values)): Promise<Row[]> {
+    const { storeAnswerMaxMs } = limits;
+    const clock = this.#clock;
+    const sentAtMs = clock.monotonicMs() + this.#upload.allowedMs(bytes);
+    const check = (): void => {
+      const leftMs = Math.max(sentAtMs, this.#heardAtMs) + storeAnswerMaxMs - clock.monotonicMs();
+      if (leftMs > 0) deadline = afterSilence(clock, leftMs, check);
+      else this.destroy(new Error(`${this.host} gave no answer within ${storeAnswerMaxMs} ms`));
+    };
+    let deadline = afterSilence(clock, storeAnswerMaxMs, check);
+    const socket = this.#client.connection.stream as Holder;
+    this.#warning = undefined;
+    socket.ref?.();
+    try {
+      return (await this.#client.query<(string | null)[]>({ text, values, rowMode: "array" })).rows;
+    } finally {
+      deadline.cancel();
+      socket.unref?.();
+    }
+  }
+
+  /** Notifications keep coming when only the way to the database is cut, so they prove nothing. */
+  #watchInput(): void {
+    let beforeMs = 0;
+    this.#client.connection.stream.prependListener("data", () => {
+      beforeMs = this.#heardAtMs;
+      this.#heardAtMs = this.#clock.monotonicMs();
+    });
+    this.#client.on("notification", () => (this.#heardAtMs = beforeMs));
+  }
+}
+
+/** About the bytes that a parameter takes on the wire. */
+function sizeOf(value: unknown): number {
+  if (typeof value === "string" || value instanceof Uint8Array) return value.length;
+  return Array.isArray(value) ? value.reduce((sum: number, item) => sum + sizeOf(item), 0) : 0;
 }
 
 /** A column that `encode(…, 'hex')` has made; unlike `bytea` it depends on no setting. */

@@ -40,6 +40,7 @@ suite("configuration", () => {
       logSchema: "truba",
       maxMemory: undefined,
       logPasswordFile: undefined,
+      logDurableStorage: false,
       documentKeep: undefined,
       logLevel: "info",
       shutdownSeconds: 10,

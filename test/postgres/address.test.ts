@@ -16,7 +16,7 @@ suite("a PostgreSQL address", () => {
       [text, role, hasPassword],
       ["postgres://a%40b@one:6432,two:5433/db", "a@b", false],
     );
-    assert.deepEqual(urls.map(String), [
+    assert.deepEqual(urls, [
       "postgres://a%40b@one:6432/db?x=1",
       "postgres://a%40b@two:5433/db?x=1",
     ]);
@@ -34,10 +34,41 @@ suite("a PostgreSQL address", () => {
     });
   }
 
-  test("is rejected without a host or database, by a text that repeats no password", () => {
-    for (const rest of ["@/db", "@host", "@host,/db", "@host:port/db", "@host/db#part"]) {
-      const address = readPostgresAddress(`postgres://app:secret${rest}`);
+  test("may leave out any part, which then is the driver's to choose", () => {
+    for (const [given, url] of [
+      ["postgres://app@host/db", "postgres://app@host/db"],
+      ["postgres://app@host:1?x=1", "postgres://app@host:1/?x=1"],
+      ["postgres://app:k%zz=9@[::1]/db", "postgres://app:k%zz=9@[::1]/db"],
+      ["postgres://app@?host=/run", "postgres://app@/?host=/run"],
+      ["postgres:///db", "postgres:///db"],
+    ] as const)
+      assert.deepEqual(read(given).urls, [url]);
+  });
+
+  test("names its socket and its role when they are parameters", () => {
+    const { text, role } = read("postgres:///db?password=secret&host=/run&user=app&port=1");
+    assert.deepEqual([text, role], ["postgres:///db?host=/run&port=1", "app"]);
+  });
+
+  test("keeps checking the certificate with sslmode=require, unless libpq's modes are asked for", () => {
+    const [base, libpq] = ["postgres://host/db?sslmode=", "require&uselibpqcompat=true"];
+    assert.deepEqual(read(`${base}require&x=1`).urls, [`${base}verify-full&x=1`]);
+    assert.deepEqual(read(base + libpq).urls, [base + libpq]);
+  });
+
+  test("is rejected with a bad host or an unencoded password, by a text that repeats no password", () => {
+    for (const rest of [
+      "secret",
+      "secret@host,/db",
+      "secret@host:port/db",
+      "secret@host/db#part",
+    ]) {
+      const address = readPostgresAddress(`postgres://app:${rest}`);
       assert.ok("problem" in address && !address.problem.includes("secret"), rest);
+    }
+    for (const mark of "/?#") {
+      const address = readPostgresAddress(`postgres://app:123${mark}secret@host/db`);
+      assert.match("problem" in address ? address.problem : "", /^(?!.*secret).*write \/ as %2F/);
     }
   });
 });

@@ -1,7 +1,14 @@
-/** A PostgreSQL of a test's own: in a temporary folder, on a free port of loopback. */
+/**
+ * A PostgreSQL of a test's own: in a temporary folder, on a free port of loopback. Two variables
+ * change every such server; scripts/postgres-newest.ts sets them.
+ *
+ *     TRUBA_TEST_POSTGRES_BIN   the folder of PostgreSQL's programs
+ *     TRUBA_TEST_POSTGRES_TLS   a folder of test/certificates.ts; the server then demands TLS
+ */
 import { type ChildProcess, execFile, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import {
+  appendFileSync,
   chownSync,
   existsSync,
   mkdtempSync,
@@ -24,9 +31,11 @@ const folders = [
   ...(existsSync(debian) ? readdirSync(debian).map((version) => join(debian, version, "bin")) : []),
   "/usr/sbin",
 ];
-const binaries = folders.find((folder) =>
-  ["initdb", "postgres", "pg_basebackup"].every((name) => existsSync(join(folder, name))),
-);
+const binaries =
+  process.env["TRUBA_TEST_POSTGRES_BIN"] ??
+  folders.find((folder) =>
+    ["initdb", "postgres", "pg_basebackup"].every((name) => existsSync(join(folder, name))),
+  );
 const pgbouncer = folders
   .map((folder) => join(folder, "pgbouncer"))
   .find((path) => existsSync(path));
@@ -65,24 +74,36 @@ export class PostgresServer implements AsyncDisposable {
   readonly url: string;
   readonly folder = mkdtempSync(join(tmpdir(), "truba-postgres-"));
   readonly #as = { ...account(), cwd: this.folder };
+  readonly #certificates: string | false;
+  #sockets = "";
   #child: ChildProcess | undefined;
 
-  private constructor(port: number) {
+  private constructor(port: number, certificates: string | false) {
+    this.#certificates = certificates;
     this.port = port;
     this.url = urlOf([port]);
     chownSync(this.folder, this.#as.uid ?? -1, this.#as.gid ?? -1);
   }
 
-  static async create(): Promise<PostgresServer> {
-    const server = new PostgresServer(await freePort());
+  /**
+   * `tls`: a folder of test/certificates.ts, with which the server demands TLS. `hasSocket`: it
+   * also listens on a Unix socket in its folder.
+   */
+  static async create({
+    tls = process.env["TRUBA_TEST_POSTGRES_TLS"] ?? false,
+    hasSocket = false,
+  }: { tls?: string | false; hasSocket?: boolean } = {}): Promise<PostgresServer> {
+    const server = new PostgresServer(await freePort(), tls);
+    if (hasSocket) server.#sockets = server.folder;
     await server.tool("initdb", `-D data -U postgres -A trust -E UTF8 --no-locale --no-sync`);
+    if (tls !== false) server.#demandTls(tls);
     await server.start();
     return server;
   }
 
   /** A standby that streams from this server. */
   async standby(): Promise<PostgresServer> {
-    const standby = new PostgresServer(await freePort());
+    const standby = new PostgresServer(await freePort(), this.#certificates);
     await standby.tool(
       "pg_basebackup",
       `-D data -d ${this.url} -R -c fast --no-sync --no-manifest`,
@@ -97,7 +118,11 @@ export class PostgresServer implements AsyncDisposable {
     const settings = `[databases]\npostgres = host=127.0.0.1 port=${this.port} user=postgres\n[pgbouncer]
 listen_addr = 127.0.0.1\nlisten_port = ${port}\nunix_socket_dir =\nauth_type = any
 pool_mode = transaction\ndefault_pool_size = 3\nserver_round_robin = 1\n`;
-    writeFileSync(join(this.folder, "pooler.ini"), settings);
+    const tls = `client_tls_sslmode = require\nclient_tls_cert_file = data/server.crt
+client_tls_key_file = data/server.key\nserver_tls_sslmode = verify-ca
+server_tls_ca_file = data/authority.crt\n`;
+    const all = this.#certificates === false ? settings : settings + tls;
+    writeFileSync(join(this.folder, "pooler.ini"), all);
     const child = spawn(must(pgbouncer), ["pooler.ini"], { ...this.#as, stdio: "ignore" });
     const url = urlOf([port]);
     await eventually(
@@ -115,20 +140,37 @@ pool_mode = transaction\ndefault_pool_size = 3\nserver_round_robin = 1\n`;
 
   /** After a kill the first attempts may fail, until the last of its processes has gone. */
   async start(): Promise<void> {
-    const words = `-D data -p ${this.port} -h 127.0.0.1 --unix_socket_directories= --dynamic_shared_memory_type=mmap`;
+    const words = `-D data -p ${this.port} -h 127.0.0.1 --unix_socket_directories=${this.#sockets} --dynamic_shared_memory_type=mmap`;
     let output = "";
     const isUp = (): Promise<boolean> => {
       if (!runs(this.#child)) {
         this.#child = spawn(join(must(binaries), "postgres"), words.split(" "), this.#as);
         this.#child.stderr?.on("data", (chunk: Buffer) => (output = chunk.toString()));
       }
-      return answers(this.url);
+      return answers(this.checkedUrl);
     };
     await eventually(isUp, () => `PostgreSQL does not start: ${output}`, 60_000);
   }
 
   sql(text: string): Promise<string> {
-    return sql(this.url, text);
+    return sql(this.checkedUrl, text);
+  }
+
+  /** As `url`, with the TLS parameters that this server needs, whatever PGSSLMODE says. */
+  get checkedUrl(): string {
+    if (this.#certificates === false) return `${this.url}?sslmode=disable`;
+    return `${this.url}?sslmode=verify-full&sslrootcert=${this.#certificates}/authority.crt`;
+  }
+
+  /** Makes a role that must give its password. */
+  async addRole(name: string, password: string): Promise<void> {
+    await this.sql(`CREATE ROLE "${name}" LOGIN SUPERUSER PASSWORD '${password}'`);
+    const rules = join(this.folder, "data", "pg_hba.conf");
+    const kind = this.#certificates === false ? "host" : "hostssl";
+    const rule = `${kind} all "${name}" 127.0.0.1/32 scram-sha-256\n`;
+    writeFileSync(rules, rule + readFileSync(rules, "utf8"));
+    // The setting shows when the rules have been read.
+    await this.set("log_line_prefix", name);
   }
 
   /** Waits until a query gives this value. */
@@ -164,6 +206,17 @@ pool_mode = transaction\ndefault_pool_size = 3\nserver_round_robin = 1\n`;
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
     rmSync(this.folder, { recursive: true, force: true });
+  }
+
+  #demandTls(certificates: string): void {
+    const data = join(this.folder, "data");
+    for (const name of ["server.crt", "server.key", "authority.crt"]) {
+      writeFileSync(join(data, name), readFileSync(join(certificates, name)), { mode: 0o600 });
+      chownSync(join(data, name), this.#as.uid ?? -1, this.#as.gid ?? -1);
+    }
+    appendFileSync(join(data, "postgresql.conf"), "ssl = on\nssl_ca_file = 'authority.crt'\n");
+    const rules = ["all", "replication"].map((name) => `hostssl ${name} all 127.0.0.1/32 trust\n`);
+    writeFileSync(join(data, "pg_hba.conf"), `local all all trust\n${rules.join("")}`);
   }
 }
 

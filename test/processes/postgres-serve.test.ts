@@ -66,6 +66,24 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
     assert.doesNotMatch(stderr, /hunter2/);
   });
 
+  test("the environment may hold a password, which config check does not show", async () => {
+    const environment = { TRUBA_LOG: `${urlOf([server.port], "app:hunter2")}?password=hunter2` };
+    for (const flags of [[], ["--json"]]) {
+      const { stdout } = await run(["config", "check", ...flags], { environment });
+      assert.match(stdout, /postgres:\/\/app@127\S+ *.*TRUBA_LOG/);
+      assert.doesNotMatch(stdout, /hunter2/);
+    }
+  });
+
+  test("a server warns of options for PostgreSQL when no database is named", async () => {
+    await using node = await ServerProcess.start({
+      data: place(),
+      flags: ["--log-schema", "jobs"],
+    });
+    const { stdout, stderr } = await node.end("SIGTERM");
+    assert.match(stdout + stderr, /log-schema is set, but no database is/);
+  });
+
   test("a role without rights works after an owner has run the printed SQL, with its password in a file", async () => {
     const password = " p@ss/%41 ö";
     await server.sql(`CREATE ROLE "App" LOGIN PASSWORD '${password}'`);
@@ -106,7 +124,7 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
         /holds the cluster "Truba" with 4 partitions; this node wants 32/,
       ],
       [place(), { log: `${server.url}_not` }, /database "postgres_not" does not exist/],
-      [place(), { log: "" }, /^log must be own or postgres:/],
+      [place(), { log: "" }, /^log is empty; it must be "own" or the address/],
       [place(), { log: "postgres://app:hunter2@127.0.0.1:99999/db" }, /^log must be own or \S+$/],
       [place(), { ...first, logSchema: "$$" }, /^logSchema is "\$\$"/],
       [place(), { ...first, deadAfter: 10 }, /^deadAfter is 10 ms/],
@@ -190,5 +208,7 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
       stderr,
       /fsync = off.*\n.*full_page_writes = off.*\n.*need read committed.*\nrole app may not make schema other in postgres/,
     );
+    const init = await run(["log", "init", "--log", own.url, "--log-durable-storage"]);
+    assert.match(init.stdout, /was there already/);
   });
 });

@@ -1,0 +1,43 @@
+/** The options of a log in PostgreSQL: where a password may be, and its file. */
+import assert from "node:assert/strict";
+import { rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { suite, test } from "node:test";
+import { TemporaryDirectory } from "../resources.ts";
+import { load, problems } from "./configuration-fixture.ts";
+
+suite("options of a log in PostgreSQL", () => {
+  test("a password may be in the environment and the file, but not in the flag", () => {
+    for (const log of ["postgres://app:hunter2@db/shop", "postgres://db/shop?password=hunter2"]) {
+      assert.deepEqual(problems({ environment: { TRUBA_LOG: log }, file: `log: ${log}` }), []);
+      const found = problems({ flags: { log: ` "${log}"` } }).join();
+      assert.match(found, /^--log: (?!.*hunter2).*use TRUBA_LOG/);
+    }
+  });
+
+  test("the password file is read at every call, and its last password outlasts a gap", () => {
+    using directory = new TemporaryDirectory();
+    const path = join(directory.path, "password");
+    const flags = { log: "postgres://app@db/shop", logPasswordFile: path };
+    const password = load({ flags, others: { [path]: "pear\n" } }).postgres?.password;
+    assert.ok(typeof password === "function");
+    assert.equal(password({}), "pear");
+    writeFileSync(path, "plum\n");
+    assert.equal(password({}), "plum");
+    writeFileSync(path, "");
+    assert.equal(password({}), "plum");
+    rmSync(path);
+    assert.equal(password({}), "plum");
+  });
+
+  test("durable storage can be stated in every source", () => {
+    const log = "postgres://app@db/shop";
+    for (const given of [
+      { flags: { log, logDurableStorage: true } },
+      { environment: { TRUBA_LOG: log, TRUBA_LOG_DURABLE_STORAGE: "true" } },
+      { file: `log: ${log}\nlog-durable-storage: true` },
+    ])
+      assert.equal(load(given).postgres?.hasDurableStorage, true);
+    assert.equal(load({ flags: { log } }).postgres?.hasDurableStorage, false);
+  });
+});

@@ -1,0 +1,105 @@
+/**
+ * Only silence breaks a connection. The database is real, and the session's time is virtual: it
+ * passes as a proxy carries bytes, so the line can be slow while the test is not.
+ */
+import assert from "node:assert/strict";
+import { type AddressInfo, type Socket, connect, createServer } from "node:net";
+import { after, before, suite, test, type TestContext } from "node:test";
+import { VirtualClock } from "../../src/base/virtual-clock.ts";
+import { newClient } from "../../src/postgres/driver.ts";
+import { PostgresSession } from "../../src/postgres/session.ts";
+import { Certificates, noOpenssl } from "../certificates.ts";
+import { eventually } from "../processes/fixtures/eventually.ts";
+import { listenLocally } from "../resources.ts";
+import { PostgresServer, noPostgres } from "./postgres-server.ts";
+
+const large = 2_000_000;
+const silence = { message: /gave no answer within 10000 ms/ };
+
+/** A session behind a line of so many bytes a millisecond. `isCut` drops what the session sends. */
+async function behindLine(t: TestContext, server: PostgresServer, bytesPerMs: number) {
+  const clock = new VirtualClock();
+  const line = { isCut: false, droppedBytes: 0 };
+  let turn = Promise.resolve();
+  const carry = async (from: Socket, to: Socket, isUp: boolean): Promise<void> => {
+    for await (const chunk of from as AsyncIterable<Buffer>) {
+      if (isUp && line.isCut) {
+        line.droppedBytes += chunk.length;
+        continue;
+      }
+      await (turn = turn.then(() => clock.advance(Math.floor(chunk.length / bytesPerMs))));
+      to.write(chunk);
+    }
+  };
+  const proxy = createServer({ noDelay: true }, (near) => {
+    const far = connect({ port: server.port, host: "127.0.0.1", noDelay: true });
+    const end = (): void => [near, far].forEach((socket) => socket.destroy());
+    for (const way of [carry(near, far, true), carry(far, near, false)]) way.then(end, end);
+  });
+  await listenLocally(proxy);
+  const { port } = proxy.address() as AddressInfo;
+  const url = server.checkedUrl.replace(`:${server.port}/`, `:${port}/`);
+  const session = await PostgresSession.open(await newClient(url, {}, clock), clock);
+  t.after(() => {
+    session.destroy();
+    proxy.close();
+  });
+  return { clock, line, session };
+}
+
+for (const hasTls of [false, true]) {
+  const skip = noPostgres || (hasTls && noOpenssl);
+  suite(`a connection ${hasTls ? "with" : "without"} TLS`, { skip }, () => {
+    let certificates: Certificates | undefined;
+    let server: PostgresServer;
+    before(async () => {
+      certificates = hasTls ? new Certificates() : undefined;
+      server = await PostgresServer.create({ tls: certificates?.directory ?? false });
+    });
+    after(async () => {
+      await server[Symbol.asyncDispose]();
+      certificates?.[Symbol.dispose]();
+    });
+
+    test("receives an answer that takes 40 seconds", async (t) => {
+      const { session } = await behindLine(t, server, 50);
+      const [[text] = []] = await session.query("SELECT repeat('x', $1)", [large]);
+      assert.equal(text?.length, large);
+    });
+
+    test("sends a query that takes 40 seconds", async (t) => {
+      const { session } = await behindLine(t, server, 50);
+      const rows = await session.query("SELECT length($1::bytea)", [Buffer.alloc(large)]);
+      assert.deepEqual(rows, [[String(large)]]);
+    });
+
+    test("on a fast line breaks after ten seconds of silence, also during a large query", async (t) => {
+      const { clock, line, session } = await behindLine(t, server, Infinity);
+      const send = () => session.query("SELECT length($1::bytea)", [Buffer.alloc(large)]);
+      await send();
+      line.isCut = true;
+      const broken = assert.rejects(send(), silence);
+      await eventually(() => line.droppedBytes >= large);
+      await clock.advance(9_999);
+      assert.equal(session.isBroken, false);
+      await clock.advance(1);
+      assert.equal(session.isBroken, true);
+      await broken;
+    });
+
+    test("breaks when only notifications arrive", async (t) => {
+      const { clock, line, session } = await behindLine(t, server, Infinity);
+      let isNotified = false;
+      session.onNotification(() => (isNotified = true));
+      await session.query("LISTEN news");
+      line.isCut = true;
+      const broken = assert.rejects(session.query("SELECT 1"), silence);
+      await clock.advance("6s");
+      await server.sql("NOTIFY news");
+      await eventually(() => isNotified);
+      await clock.advance("4s");
+      assert.equal(session.isBroken, true);
+      await broken;
+    });
+  });
+}
