@@ -146,6 +146,12 @@ const steps = {
     limitMinutes: 60,
     summary: /^skipped: |^\d+ tasks /,
   }),
+  "postgres-newest": () => ({
+    title: "The PostgreSQL suites on its newest version, with TLS",
+    args: [...source, "scripts/postgres-newest.ts"],
+    limitMinutes: 30,
+    summary: /^(skipped|failed): |^On postgres /,
+  }),
   upgrade: () => ({
     title: "A rolling upgrade from the last release, on both engines",
     args: [...source, "scripts/upgrade-rounds.ts"],

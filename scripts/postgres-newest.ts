@@ -1,0 +1,63 @@
+/**
+ * Runs the PostgreSQL suites on the newest PostgreSQL, which demands TLS; clients check its
+ * certificate. TRUBA_TEST_POSTGRES_BIN names the folder of its programs. Without it, micromamba
+ * installs them from conda-forge into a temporary folder. The package must have been built.
+ *
+ *     node --import tsx scripts/postgres-newest.ts [WORD…]     only the runs with one of the words
+ */
+import { execFileSync, spawnSync } from "node:child_process";
+import { chmodSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { Certificates, noOpenssl } from "../test/certificates.ts";
+import { TemporaryDirectory } from "../test/processes/fixtures/program.ts";
+
+const root = join(import.meta.dirname, "..");
+const words = process.argv.slice(2);
+const runs = [
+  ["test/all.ts", "postgres/"],
+  ["test/postgres/suites.ts"],
+  ...readdirSync(join(root, "test", "processes"))
+    .filter((name) => /^postgres.*\.test\.ts$/.test(name))
+    .map((name) => [`test/processes/${name}`]),
+].filter((run) => words.length === 0 || words.some((word) => run.join(" ").includes(word)));
+
+using folder = new TemporaryDirectory();
+const binaries = noOpenssl ? undefined : (process.env["TRUBA_TEST_POSTGRES_BIN"] ?? install());
+if (binaries === undefined) {
+  const reason = noOpenssl || "not installed: micromamba; or set TRUBA_TEST_POSTGRES_BIN";
+  console.log(`skipped: the suites on the newest PostgreSQL # ${reason}`);
+} else runAll(binaries);
+
+/** The folder of the programs, or `undefined` without micromamba. */
+function install(): string | undefined {
+  if (spawnSync("micromamba", ["--version"]).status !== 0) return undefined;
+  // Under root, the server runs as another user.
+  chmodSync(folder.path, 0o755);
+  const prefix = join(folder.path, "postgres");
+  const args = ["create", "-y", "-q", "-p", prefix, "-c", "conda-forge", "postgresql"];
+  execFileSync("micromamba", args, { stdio: "inherit" });
+  return join(prefix, "bin");
+}
+
+function runAll(programs: string): void {
+  const version = execFileSync(join(programs, "postgres"), ["--version"], { encoding: "utf8" });
+  console.log(`On ${version.trim()}, with TLS`);
+  using certificates = new Certificates();
+  // PostgreSQL's own programs read the authority's file. The keys remain private.
+  chmodSync(certificates.directory, 0o755);
+  const { certificateFile } = certificates.authority;
+  const env = {
+    ...process.env,
+    TRUBA_TEST_POSTGRES_BIN: programs,
+    TRUBA_TEST_POSTGRES_TLS: certificates.directory,
+    PGSSLMODE: "verify-full",
+    PGSSLROOTCERT: certificateFile,
+    NODE_EXTRA_CA_CERTS: certificateFile,
+  };
+  for (const run of runs) {
+    const args = [...process.execArgv, "--test-reporter=spec", ...run];
+    const { status } = spawnSync(process.execPath, args, { cwd: root, env, stdio: "inherit" });
+    console.log(`${status === 0 ? "passed" : "failed"}: ${run.join(" ")}`);
+    if (status !== 0) process.exitCode = 1;
+  }
+}
