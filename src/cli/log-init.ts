@@ -3,6 +3,7 @@ import { errorText, TrubaError } from "../base/errors.ts";
 import { SystemClock } from "../base/system-clock.ts";
 import { ensureSchema, migrationScript } from "../postgres/migration.ts";
 import { connectPrimary, type PostgresOptions } from "../postgres/primary.ts";
+import { checkWholeSchema } from "../postgres/whole-schema.ts";
 import { badUsage, CommandFailure } from "./command-failure.ts";
 import { badConfigurationExitCode, processConfiguration } from "./configuration.ts";
 
@@ -28,6 +29,7 @@ export async function runLogInit(flags: { readonly print: boolean }): Promise<vo
 async function create(options: PostgresOptions): Promise<void> {
   const primary = await connectPrimary(options, new SystemClock());
   try {
+    await checkWholeSchema(primary.session, { schema: options.schema, mayBeNew: true });
     const result = await ensureSchema(primary, options.schema);
     const name = `schema ${options.schema} of ${options.address.text}`;
     if (result === "outdated") {

@@ -7,6 +7,7 @@ import type { PiecePlace, StoredCheckpoint } from "../log/stored-checkpoints.ts"
 import { ensureSchema } from "./migration.ts";
 import { type PostgresOptions, type Primary, connectPrimary } from "./primary.ts";
 import { quoted } from "./schema.ts";
+import { checkWholeSchema } from "./whole-schema.ts";
 
 export class PostgresImport implements StoreImport {
   readonly #options: PostgresOptions;
@@ -23,6 +24,7 @@ export class PostgresImport implements StoreImport {
 
   async begin({ clusterId, clusterName, partitions }: StoreCluster): Promise<void> {
     this.#primary = await connectPrimary(this.#options, this.#clock);
+    await checkWholeSchema(this.#primary.session, { schema: this.#options.schema, mayBeNew: true });
     await this.#query("BEGIN; SET LOCAL synchronous_commit = on");
     await ensureSchema(this.#primary, this.#options.schema);
     const founded = await this.#query(

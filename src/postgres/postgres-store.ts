@@ -24,6 +24,7 @@ import { checkFormat, ensureSchema, withRights } from "./migration.ts";
 import { type PostgresOptions, type Primary, connectPrimary, readFacts } from "./primary.ts";
 import { quoted, unsynced, wallMsSql } from "./schema.ts";
 import type { PostgresSession } from "./session.ts";
+import { checkWholeSchema } from "./whole-schema.ts";
 
 /** Every beat sends an empty notification. They count as working for so long after one has come. */
 const notifiedMs = 2_500;
@@ -139,6 +140,7 @@ export class PostgresStore implements LogStore {
     const { session, facts } = await connectPrimary(this.#options, this.#clock);
     try {
       if (this.#clusterId !== undefined) {
+        await checkWholeSchema(session, { schema: this.#options.schema, mayBeNew: false });
         await this.#checkCluster(session, this.#clusterId);
         await this.inbox.detect(session);
       }
@@ -159,6 +161,7 @@ export class PostgresStore implements LogStore {
   }
 
   async #findCluster(primary: Primary): Promise<(StoreCluster & { wallMs: number }) | undefined> {
+    await checkWholeSchema(primary.session, { schema: this.#options.schema, mayBeNew: true });
     if (!primary.facts.hasTables) return undefined;
     await checkFormat(primary, this.#options.schema);
     const cluster = await this.#readCluster(primary.session);

@@ -15,7 +15,7 @@ import type { Replicas } from "../replicas.ts";
 import type { DiskReplicas } from "../disk-replicas.ts";
 import { InboxReader } from "./inbox-reader.ts";
 import { LostWrites } from "./lost-writes.ts";
-import { StoreCheckpoints } from "./store-checkpoints.ts";
+import { StoreCheckpoints, finishUploads } from "./store-checkpoints.ts";
 import { type StoreNodeFacts, StoreNodes } from "./store-nodes.ts";
 import type { OpenedStore } from "./store-start.ts";
 
@@ -146,9 +146,10 @@ export class StoreEngine {
     return this.nodes.beat();
   }
 
-  /** Gives a checkpoint under way a few seconds, leaves the list of nodes, and disconnects. */
+  /** Finishes an upload or gives it a few seconds, leaves the list of nodes, and disconnects. */
   async stop(): Promise<void> {
     const { store, clock, identity } = this.#opened;
+    await finishUploads(this.#checkpoints, this.nodes, clock);
     const end = (): void => this.fail(new Error("the node has stopped"));
     const deadline = clock.after(limits.peerSilenceMaxMs, end, true);
     await Promise.all(this.#checkpoints.map((checkpoints) => checkpoints.stop()));

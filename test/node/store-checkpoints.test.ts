@@ -1,0 +1,172 @@
+/** Uploads of checkpoints by short-lived and redeployed nodes, on the simulated database. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { HostClock } from "../../simulator/cluster/host-clock.ts";
+import { withLimits } from "../../simulator/cluster/small-limits.ts";
+import { SimulatedClock } from "../../simulator/simulated-clock.ts";
+import { SimulatedDatabase } from "../../simulator/store/simulated-database.ts";
+import { SimulatedStore } from "../../simulator/store/simulated-store.ts";
+import { delay } from "../../src/base/clock.ts";
+import { silentLogger } from "../../src/base/logger.ts";
+import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
+import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { Truba } from "../../src/client/truba.ts";
+import { LocalChannel } from "../../src/node/local-channel.ts";
+import { openNode, stopNode } from "../node-builder.ts";
+
+const taskBytes = 10_000;
+/** Ten tasks make a checkpoint, and its hundred pieces take about ten seconds. */
+const small = { storeCheckpointBytes: 10 * taskBytes, storePieceBytes: 1_000 };
+const weather = { latencyMs: 100, failures: 0, newsMs: 2, isSynchronous: true };
+
+class World {
+  readonly time = new SimulatedClock();
+  readonly database = new SimulatedDatabase(this.time);
+  readonly warnings: string[] = [];
+  readonly #random = new SeededRandom(1);
+
+  get storedPosition(): number {
+    return this.database.tables(0).checkpoint?.position ?? 0;
+  }
+
+  /** Keys of the files that the stored checkpoint does not name. */
+  get orphans(): string[] {
+    const { files, checkpoint } = this.database.tables(0);
+    return [...files.keys()].filter((key) => !checkpoint?.files.some((file) => file.key === key));
+  }
+
+  async start(files = new MemoryFileSystem()) {
+    const { time, database } = this;
+    const clock = new HostClock(time, { wallOffsetMs: 0, onTask() {} });
+    const random = new SeededRandom(this.#random.u32());
+    const store = new SimulatedStore({ database, time, clock, random, weather });
+    const warn = (_fields: object, text: string): void => void this.warnings.push(text);
+    const logger = { ...silentLogger, warn, error: warn };
+    const setup = { clock, files, random, logger, partitions: 1, walSegmentBytes: 262_144 };
+    const node = await openNode({ ...setup, log: { store } });
+    const channel = new LocalChannel(node, clock, () => stopNode(node));
+    const db = new Truba(channel, { clock, random, logger });
+    const tasks = db.queue("default");
+    return {
+      node,
+      store,
+      close: () => db.close(),
+      count: async () => (await tasks.count()).waiting,
+      push: (count: number) =>
+        tasks.pushMany(Array.from({ length: count }, () => Buffer.alloc(taskBytes))),
+      kill(): void {
+        clock.kill();
+        store.close();
+      },
+    };
+  }
+
+  async until(holds: () => boolean): Promise<void> {
+    while (!holds()) await delay(this.time, 50);
+  }
+
+  /** A node that has stored a checkpoint of so many tasks. */
+  async stored(count: number): ReturnType<World["start"]> {
+    const first = await this.start();
+    await first.push(count);
+    await this.until(() => this.storedPosition > 0);
+    return first;
+  }
+}
+
+function scenario(title: string, play: (world: World) => Promise<void>): void {
+  test(title, () =>
+    withLimits(small, async () => {
+      const world = new World();
+      await world.time.drive(play(world), { maxMs: 600_000 });
+    }),
+  );
+}
+
+scenario("short-lived nodes store checkpoints, trim the log and leave no pieces", async (world) => {
+  for (let run = 0; run < 8; run++) {
+    const node = await world.start();
+    await node.push(4);
+    await node.close();
+    assert.deepEqual(world.orphans, []);
+  }
+  assert.ok(world.database.tables(0).first > 1, "the log is trimmed");
+  assert.equal(await (await world.start()).count(), 32);
+  assert.deepEqual(world.warnings, []);
+});
+
+scenario("a node that finishes an upload stays the oldest for those that start", async (world) => {
+  const first = await world.start();
+  await first.push(30);
+  const closed = first.close();
+  await delay(world.time, 12_000);
+  await (await world.start()).close();
+  await closed;
+  assert.notEqual(world.storedPosition, 0);
+  assert.ok(world.database.writtenBytes < 35 * taskBytes, "one upload");
+});
+
+scenario(
+  "a stop cuts a later upload off and says so; the next deletes its pieces",
+  async (world) => {
+    const first = await world.stored(11);
+    const position = world.storedPosition;
+    await first.push(11);
+    await world.until(() => world.orphans.length > 0);
+    await first.close();
+    assert.equal(world.storedPosition, position);
+    assert.match(world.warnings.join(), /the stop has cut off the upload/);
+    await (await world.start()).close();
+    assert.notEqual(world.storedPosition, position);
+    assert.match(world.warnings.join(), /deleted the pieces/);
+  },
+);
+
+scenario("the pieces of killed nodes do not pile up", async (world) => {
+  for (let run = 0; run < 4; run++) {
+    const node = await world.start();
+    await node.push(run === 0 ? 11 : 1);
+    await delay(world.time, 3_000);
+    node.kill();
+    assert.equal(world.orphans.length, 1);
+    await delay(world.time, 11_000);
+  }
+});
+
+scenario("an upload goes on after an outage with the pieces that are missing", async (world) => {
+  const node = await world.start();
+  await node.push(11);
+  await world.until(() => world.database.writtenBytes > 8 * taskBytes);
+  node.store.isCut = true;
+  await delay(world.time, 2_000);
+  node.store.isCut = false;
+  await world.until(() => world.storedPosition > 0);
+  assert.ok(world.database.writtenBytes < 13 * taskBytes, "one upload");
+});
+
+scenario("a stop does not wait for an upload while the database is away", async (world) => {
+  const node = await world.start();
+  await node.push(11);
+  await world.until(() => world.orphans.length > 0);
+  node.store.isCut = true;
+  await node.close();
+  assert.equal(world.storedPosition, 0);
+});
+
+scenario(
+  "runs that a node has loaded are not sent again, even after its restart",
+  async (world) => {
+    await (await world.stored(50)).close();
+    const files = new MemoryFileSystem();
+    for (const [round, disk] of [files, files, undefined, undefined].entries()) {
+      const [before, position] = [world.database.writtenBytes, world.storedPosition];
+      const node = await world.start(disk);
+      assert.equal(await node.count(), 50 + 11 * round);
+      await node.push(11);
+      await world.until(() => world.storedPosition > position);
+      await node.close();
+      assert.ok(world.database.writtenBytes - before < 13 * taskBytes, `round ${round}`);
+    }
+    assert.equal(await (await world.start()).count(), 94);
+  },
+);

@@ -1,0 +1,150 @@
+/** Restores of a dump, with PostgreSQL's own programs, under instances that are running. */
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Client } from "pg";
+import { shop } from "../contract/log-store.ts";
+import { type Instance, type Log, freshLog, instance, storeOf } from "../postgres/instances.ts";
+import { PostgresServer, noPostgres } from "../postgres/postgres-server.ts";
+import { eventually } from "./fixtures/eventually.ts";
+
+/** With a value in seconds, the instances get so long at every pause point of every way. */
+const pauseSeconds = process.env["TRUBA_TEST_RESTORE_PAUSE"];
+
+let server: PostgresServer;
+
+/** Stores a checkpoint of three tasks, pushes a fourth, and dumps the schema. */
+async function dump({ db, node }: Instance, { schema }: Log): Promise<void> {
+  await db.queue("default").pushMany([1, 2, 3].map(() => randomBytes(5_000)));
+  await node.checkpoint();
+  await server.until(`SELECT min(position) FROM ${schema}.entries`, "1");
+  await db.queue("default").push("in an entry");
+  await server.tool("pg_dump", `-Fc -n ${schema} -f ${schema}.dump ${server.url}`);
+}
+
+/** The statements that `pg_restore` would run. */
+async function statementsOf({ schema }: Log, flags: string): Promise<string[]> {
+  await server.tool("pg_restore", `${flags} -f ${schema}.sql ${schema}.dump`);
+  const script = readFileSync(join(server.folder, `${schema}.sql`), "utf8");
+  // Without psql's guard against backslash commands, which spans the whole script.
+  return script.replace(/^\\(un)?restrict .*/gm, "").split(/^(?=(?:ALTER|COPY|CREATE|DROP) )/m);
+}
+
+async function psql({ schema }: Log, script: string, flags = "-X"): Promise<void> {
+  writeFileSync(join(server.folder, `${schema}.psql`), script);
+  await server.tool("psql", `${flags} -v ON_ERROR_STOP=1 -f ${schema}.psql ${server.url}`);
+}
+
+/** Seconds after a statement. An instance tries again every half second. */
+function pause(statement: string): string {
+  return pauseSeconds ?? (/^COPY \S+(entries|nodes)/.test(statement) ? "1" : "0.02");
+}
+
+/** Writes and stores checkpoints until it is disposed of. */
+function load({ db, node }: Instance): AsyncDisposable {
+  const stop = new AbortController();
+  const done = (async () => {
+    for (; !stop.signal.aborted; await sleep(20)) {
+      const pushed = db.queue("load").push(randomBytes(1_000));
+      await pushed.then(() => node.checkpoint()).catch(() => {});
+    }
+  })();
+  return { [Symbol.asyncDispose]: () => (stop.abort(), done) };
+}
+
+async function hasTheDump({ db }: Instance): Promise<void> {
+  const count = () => db.queue("default").count();
+  await eventually(
+    async () => (await count().catch(() => undefined))?.waiting === 4,
+    () => "an instance never gets the restored state",
+  );
+}
+
+suite("a restore of the schema", { skip: noPostgres, concurrency: true }, () => {
+  before(async () => {
+    server = await PostgresServer.create();
+  });
+  after(async () => {
+    await server[Symbol.asyncDispose]();
+  });
+
+  for (const [way, restoreFlags, psqlFlags] of [
+    ["with --clean", "--clean", "-X"],
+    ["with --clean in one transaction", "--clean", "-1X"],
+    ["after DROP SCHEMA", "--no-comments", "-X"],
+  ] as const) {
+    test(`${way} succeeds under load, and the instances take its state`, async () => {
+      const log = freshLog(server);
+      await using a = await instance(log);
+      await using b = await instance(log);
+      await a.db.queue("load").create();
+      await dump(a, log);
+      await a.db.queue("default").push("after the dump");
+      const statements = await statementsOf(log, restoreFlags);
+      if (restoreFlags !== "--clean") statements.unshift(`DROP SCHEMA ${log.schema} CASCADE;\n`);
+      {
+        await using _a = load(a);
+        await using _b = load(b);
+        const paused = statements.map((text) => `${text}SELECT pg_sleep(${pause(text)});\n`);
+        await psql(log, paused.join(""), psqlFlags);
+      }
+      await using fresh = await instance(log);
+      for (const each of [a, b, fresh]) await hasTheDump(each);
+    });
+  }
+
+  test("is not disturbed by any call or start between two of its statements", async (t) => {
+    const log = freshLog(server);
+    {
+      await using a = await instance(log);
+      await dump(a, log);
+    }
+    const stores = Array.from({ length: 3 }, () => storeOf(log));
+    t.after(() => stores.forEach((store) => store.close()));
+    const statements = await statementsOf(log, "--clean");
+    const firstRows = statements.findIndex((text) => text.startsWith("COPY"));
+    const lastKey = statements.findLastIndex((text) => text.includes("PRIMARY KEY"));
+    const [first] = stores;
+    await Promise.all(stores.map((store) => store.open(shop)));
+    const key = (await first?.checkpoints.checkpoint(0))?.files[0]?.key ?? "";
+    const place = { log: 0, key, offset: 0 };
+    // These connections see nothing of the restore until its tables exist.
+    await psql(log, statements.slice(0, firstRows).join(""));
+    for (const [at, text] of statements.slice(firstRows, lastKey + 1).entries()) {
+      const calls = stores.map(({ checkpoints }, n) => {
+        if (n === 0) return checkpoints.writePiece(place, Buffer.of(1));
+        return n === 1 ? checkpoints.readPiece(place) : checkpoints.checkpoint(0);
+      });
+      await Promise.all(calls.map((call) => assert.rejects(call, `before statement ${at}`)));
+      await assert.rejects(instance(log), { code: "NOQUORUM", message: /is incomplete/ });
+      await psql(log, text);
+    }
+    await using fresh = await instance(log);
+    await hasTheDump(fresh);
+  });
+
+  test("that holds its locks refuses a start, and no connection stays waiting", async () => {
+    const log = freshLog(server);
+    await (await instance(log)).db.close();
+    const restore = new Client(server.url);
+    await restore.connect();
+    try {
+      await restore.query(`BEGIN; LOCK ${log.schema}.entries`);
+      await assert.rejects(instance(log), { code: "NOQUORUM", message: /has locked the tables/ });
+      await restore.query(`LOCK ${log.schema}.cluster NOWAIT`);
+    } finally {
+      await restore.end();
+    }
+  });
+
+  test("that is complete and lacks a piece is reported as damage", async () => {
+    const log = freshLog(server);
+    await using a = await instance(log);
+    await dump(a, log);
+    await server.sql(`DELETE FROM ${log.schema}.runs`);
+    await assert.rejects(instance(log), { code: "DATADAMAGED" });
+  });
+});
