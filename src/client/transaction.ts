@@ -4,10 +4,11 @@ import { shown } from "../base/shown-value.ts";
 import type { AnyRequest } from "../protocol/requests.ts";
 
 /**
- * A connection to the log's PostgreSQL database, inside a transaction: a `pg` client, or any object
- * whose `query` runs a statement with parameters `$1`, `$2`, … and rejects when it fails.
+ * A connection to the log's PostgreSQL database, inside a transaction: a `pg` client, or an adapter
+ * for a query builder.
  */
 export interface SqlTransaction {
+  /** Runs a statement with the parameters `$1`, `$2`, …, and rejects if it fails. */
   query(text: string, values: unknown[]): PromiseLike<unknown>;
 }
 

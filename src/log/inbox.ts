@@ -14,7 +14,7 @@ import type { Position } from "./shared-log.ts";
 export interface InboxPush {
   readonly id: string;
   readonly verb: string;
-  /** The queue, or the kind of session. */
+  /** The name of the queue, or `session KIND`. */
   readonly target: string;
   /** JSON. */
   readonly options: string;

@@ -65,7 +65,8 @@ function steps(s: string): string {
       IF step.position IS NULL THEN
         positions := array_append(positions, 0::bigint);
         CONTINUE WHEN at IS NULL OR step.ids <> ARRAY(SELECT id FROM ${s}.inbox
-          WHERE number = ANY(step.numbers) AND position IS NULL ORDER BY number FOR UPDATE SKIP LOCKED);
+          WHERE number = ANY(step.numbers) AND position IS NULL ORDER BY number
+          FOR NO KEY UPDATE SKIP LOCKED);
         a := ${append("batches")};
         CONTINUE WHEN a.state <> 'found';
         UPDATE ${s}.inbox SET log = step.log, position = a.new_end WHERE number = ANY(step.numbers);
@@ -89,10 +90,14 @@ function steps(s: string): string {
     END LOOP;`;
 }
 
-/** Several waiting rows at once are a sign of concurrent transactions. */
+/**
+ * After a failed claim it leaves out the rows that an operator is deleting. Its lock does not
+ * conflict with those of other nodes: skipping their rows would change the order of the pushes.
+ * Several waiting rows at once are a sign of concurrent transactions.
+ */
 function read(s: string): string {
-  const waiting = `${s}.inbox WHERE number > above AND error IS NULL AND position IS NULL ORDER BY number`;
-  return `  SELECT number INTO lowest FROM ${waiting} LIMIT 1;
+  const waiting = `${s}.inbox w WHERE number > above AND error IS NULL AND position IS NULL`;
+  return `  SELECT number INTO lowest FROM ${waiting} ORDER BY number LIMIT 1;
   SELECT json_agg(json_build_array(
       number, id, verb, target, options::text, encode(payload, 'base64'), error IS NOT NULL) ORDER BY number),
       count(*) FILTER (WHERE error IS NULL) > 1
@@ -101,7 +106,10 @@ function read(s: string): string {
       SELECT *, sum(length(payload)) OVER (
         ORDER BY number ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS before
       FROM (
-        (SELECT * FROM ${waiting} LIMIT wanted)
+        (SELECT * FROM ${waiting}
+          AND (0 <> ALL(positions) OR (
+            SELECT true FROM ${s}.inbox WHERE number = w.number FOR KEY SHARE SKIP LOCKED))
+          ORDER BY number LIMIT wanted)
         UNION ALL
         SELECT again.* FROM json_to_recordset(request->'retries') x(name text, count int), LATERAL (
           SELECT * FROM ${s}.inbox WHERE target = x.name AND error IS NOT NULL AND position IS NULL

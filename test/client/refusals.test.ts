@@ -6,6 +6,7 @@ import { type ErrorCode, TrubaError } from "../../src/base/errors.ts";
 import { queue, records, session } from "../../src/client/definitions.ts";
 import type { Group } from "../../src/client/group.ts";
 import type { Truba } from "../../src/client/truba.ts";
+import { engineLog } from "../engine.ts";
 import { noTasks, suiteWorld, ways } from "./ways.ts";
 
 const schema = z.object({ tags: z.array(z.string()) });
@@ -99,6 +100,16 @@ for (const way of ways)
       for (const name of ["default", "full"])
         assert.deepEqual(await db.queue(name).count(), noTasks);
       assert.equal((await db.records().get("key"))?.version, version);
+    });
+
+    test("tx is refused on the own log, and is not used", async () => {
+      if (engineLog() !== undefined) return;
+      const tx = { query: () => assert.fail("the transaction was used") };
+      const refused = { code: "NOTSUPPORTED", message: /tx needs a log in PostgreSQL/ };
+      await assert.rejects(here.db.queue("default").push("a", { tx }), refused);
+      await assert.rejects(here.db.queue("default").pushMany(["a"], { tx }), refused);
+      await assert.rejects(here.db.sessions(steps).start(undefined, { tx }), refused);
+      assert.deepEqual(await here.db.queue("default").count(), noTasks);
     });
 
     test("consume and work throw at once", () => {

@@ -4,11 +4,14 @@ import { after, before, beforeEach, suite, test } from "node:test";
 import * as opentelemetry from "@opentelemetry/api";
 import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
 import * as sdk from "@opentelemetry/sdk-trace-base";
+import { silentLogger } from "../../src/base/logger.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import { session } from "../../src/client/definitions.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import { open } from "../../src/embedded/open.ts";
 import { pluck, until } from "../checks.ts";
+import { PostgresServer, noPostgres } from "../postgres/postgres-server.ts";
+import { committed } from "../postgres/transactions.ts";
 import { TestNode } from "./test-node.ts";
 import { ways, world } from "./ways.ts";
 
@@ -87,6 +90,20 @@ suite("OpenTelemetry", () => {
       ]);
     });
   }
+
+  test("a push with tx stays in the trace of its transaction", { skip: noPostgres }, async () => {
+    await using server = await PostgresServer.create();
+    await using db = await open({
+      memory: true,
+      log: server.url,
+      logger: silentLogger,
+      opentelemetry,
+    });
+    db.queue("default").work(() => {});
+    await within("request", () => committed(server, (tx) => db.queue("default").push("a", { tx })));
+    await until(() => paths().length === 3, "the task is done");
+    assert.equal(paths().at(-1), "request > push default > process default");
+  });
 
   test("P3: a request id holds when the write is repeated from another trace, or from none", async () => {
     await using node = await TestNode.start({ sessions: [job] });

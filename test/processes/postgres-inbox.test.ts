@@ -1,11 +1,15 @@
 /** Pushes inside SQL transactions, against a real PostgreSQL. */
 import assert from "node:assert/strict";
-import { after, before, describe, test } from "node:test";
-import { type Truba, queue, session } from "../../src/index.ts";
+import { readFileSync } from "node:fs";
+import { after, before, suite, test } from "node:test";
+import { silentLogger } from "../../src/base/logger.ts";
+import { type Truba, connect, open, queue, session } from "../../src/index.ts";
+import { ExampleFolder, examplesOf } from "../docs-examples.ts";
 import { type Instance, type Log, freshLog, instance } from "../postgres/instances.ts";
-import { PostgresServer, noPostgres, sql } from "../postgres/postgres-server.ts";
+import { PostgresServer, noPooler, noPostgres, sql } from "../postgres/postgres-server.ts";
 import { begun, committed, untilRows } from "../postgres/transactions.ts";
 import { eventually } from "./fixtures/eventually.ts";
+import { ServerProcess, TemporaryDirectory, notBuilt } from "./fixtures/program.ts";
 
 /** The payloads of a queue's tasks in this state, in order. */
 async function texts(db: Truba, name: string, state?: "delayed"): Promise<string[]> {
@@ -17,7 +21,7 @@ function numbers(count: number): string[] {
   return Array.from({ length: count }, (_, n) => String(n));
 }
 
-describe("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
+suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
   let server: PostgresServer;
   before(async () => (server = await PostgresServer.create()));
   after(() => server[Symbol.asyncDispose]());
@@ -219,6 +223,94 @@ describe("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
       () => `done: ${done.join()}`,
     );
     assert.deepEqual(done.sort((a, b) => a - b).map(String), numbers(12));
+  });
+
+  test("works after connect, also while the server is down", { skip: notBuilt }, async () => {
+    const log = freshLog(server);
+    using folder = new TemporaryDirectory();
+    const flags = ["--log", log.url, "--log-schema", log.schema, "--partitions", "1"];
+    const node = await ServerProcess.start({ data: folder.path, flags });
+    await using db = await connect(node.address).finally(() => node.end("SIGKILL"));
+    const jobs = db.queue("default");
+    await committed(server, async (tx) => {
+      await assert.rejects(jobs.push("x", { tx, dedup: "" }), /dedup is 0 bytes/);
+      await jobs.push("connected", { tx });
+    });
+    await using next = await instance(log);
+    await untilRows(log, 0);
+    assert.deepEqual(await texts(next.db, "default"), ["connected"]);
+    await db.close();
+    await assert.rejects(
+      committed(server, (tx) => jobs.push("x", { tx })),
+      { code: "CLOSED" },
+    );
+  });
+
+  test("works through a pooler, where no notification arrives", { skip: noPooler }, async () => {
+    await using pooler = await server.pooler();
+    await using it = await instance(freshLog(pooler));
+    await committed(pooler, (tx) => it.db.queue("default").push("pooled", { tx }));
+    assert.equal((await it.db.queue("default").pop({ wait: "30s" }))?.text(), "pooled");
+  });
+
+  test("rows wait in the database while memory is full", async () => {
+    const log = freshLog(server);
+    const options = { log: log.url, logSchema: log.schema, logger: silentLogger };
+    await using db = await open({ memory: true, maxMemory: "32MiB", ...options });
+    const jobs = db.queue("default");
+    await db.queue("ballast").create();
+    await assert.rejects(
+      async () => {
+        for (;;) await db.queue("ballast").push("x".repeat(500_000));
+      },
+      { code: "MEMORYFULL" },
+    );
+    await committed(server, (tx) => jobs.push("waits", { tx }));
+    assert.equal(await jobs.pop({ wait: "300ms" }), undefined);
+    await untilRows(log, 1, "error IS NULL AND position IS NULL");
+    await db.queue("ballast").purge();
+    assert.equal((await jobs.pop({ wait: "30s" }))?.text(), "waits");
+  });
+
+  test("the examples of docs/transactions.md compile, run and print what they say", async () => {
+    const page = readFileSync(new URL("../../docs/transactions.md", import.meta.url), "utf8");
+    const examples = examplesOf(page);
+    using folder = new TemporaryDirectory();
+    const url = { "postgres://app@127.0.0.1/appdb": server.url };
+    const ran = new ExampleFolder(folder.path, examples, url);
+    const [errors, [outcome]] = await Promise.all([ran.typeErrors(), ran.outcomes()]);
+    assert.deepEqual([errors, outcome?.error], ["", undefined]);
+    assert.deepEqual(
+      outcome?.printed.filter((line) => !line.includes("synchronous standby")),
+      examples[0]?.expected,
+    );
+    for (const [statement] of page.matchAll(/^(SELECT|DELETE) .*$/gm)) await server.sql(statement);
+  });
+
+  test("a waiting row that an operator is deleting delays no other", async () => {
+    const first = await started();
+    const { log } = first;
+    await first.db.close();
+    await server.sql(`SELECT ${log.schema}.push('jobs', n::text) FROM generate_series(0, 2) n`);
+    await using operator = await begun(server);
+    await operator.query(`DELETE FROM ${log.schema}.inbox WHERE payload = '1'`);
+    await using it = await instance(log);
+    await untilRows(log, 1);
+    await operator.query("ROLLBACK");
+    await untilRows(log, 0);
+    assert.deepEqual(await texts(it.db, "jobs"), ["0", "2", "1"]);
+  });
+
+  test("a missing kind does not block the retries of a queue with its name", async () => {
+    await using it = await started();
+    await committed(server, async (tx) => {
+      await it.db.sessions("later").start("x", { tx });
+      await it.db.queue("later").push("x", { tx });
+    });
+    await untilRows(it.log, 2, "error IS NOT NULL");
+    await it.db.queue("later").create();
+    await untilRows(it.log, 1);
+    await untilRows(it.log, 1, "error LIKE 'NOKIND %'");
   });
 
   test("a refused row that an operator has locked delays no other", async () => {

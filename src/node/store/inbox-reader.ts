@@ -162,7 +162,7 @@ export class InboxReader {
   /** Only applied claims: after a failover, the log may never reach the position of another. */
   #adopt(claim: ClaimedRows): void {
     const { log, position } = claim;
-    if (position > (this.#parts.partitions()[log]?.position ?? 0)) return;
+    if (position > (this.#parts.partitions()[log]?.position ?? -Infinity)) return;
     if (!this.#claimed.some((known) => known.log === log && known.position === position))
       this.#claimed.push(claim);
   }

@@ -2,10 +2,10 @@
  * A push as a row of the inbox, and a row as an operation. The SQL function `push` writes the same
  * form (postgres/inbox-schema.ts).
  *
- *     verb             target   payload
- *     queue.push       queue    the task's
- *     queue.pushmany   queue    for each task: u32 bytes (little-endian), then the bytes
- *     session.new      kind     the first record, if any
+ *     verb             target         payload
+ *     queue.push       QUEUE          the task's
+ *     queue.pushmany   QUEUE          for each task: u32 bytes (little-endian), then the bytes
+ *     session.new      session KIND   the first record, if any
  *
  * The options are the other fields of the request, as JSON. A priority is text: it has 64 bits.
  */
@@ -19,6 +19,8 @@ import type { AnyRequest } from "../../protocol/requests.ts";
 import { operationOf } from "../request-operation.ts";
 
 const lengthBytes = 4;
+/** Retries go by target, and a kind may have the name of a queue. */
+const kindPrefix = "session ";
 
 /** Throws TrubaError for a bad request, as the same request without a transaction would. */
 export function inboxPushOf(asked: AnyRequest, id: string): InboxPush {
@@ -42,7 +44,7 @@ export function inboxPushOf(asked: AnyRequest, id: string): InboxPush {
   }
   if (asked.verb !== "session.new") throw unknownVerb(asked.verb);
   const { kind, data, ...options } = asked.request;
-  return row(kind, options, data);
+  return row(kindPrefix + kind, options, data);
 }
 
 /** Any role with the right to insert can write a row, so it is checked again. Throws TrubaError. */
@@ -64,11 +66,10 @@ function requestOf({ verb, target, options, payload }: InboxPush): AnyRequest {
   const given: object = JSON.parse(options, (name, value: unknown) =>
     name === "priority" ? BigInt(String(value)) : value,
   ) as object;
-  if (verb === "session.new")
-    return {
-      verb,
-      request: { afterMs: 0, ...given, kind: target, ...(payload && { data: payload }) },
-    };
+  if (verb === "session.new") {
+    const kind = target.replace(kindPrefix, "");
+    return { verb, request: { afterMs: 0, ...given, kind, ...(payload && { data: payload }) } };
+  }
   if (verb !== "queue.push" && verb !== "queue.pushmany") throw unknownVerb(verb);
   if (payload === undefined) throw new Error("it has no payload");
   if (verb === "queue.push") return { verb, request: { ...given, queue: target, payload } };

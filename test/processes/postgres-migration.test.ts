@@ -1,0 +1,130 @@
+/** Schemas of earlier versions, roles with few rights, and starts that must change nothing. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { after, before, suite, test } from "node:test";
+import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
+import { finishUpgrade } from "../../src/node/upgrade.ts";
+import { migrationScript } from "../../src/postgres/migration.ts";
+import { grantsSql, schemaSql } from "../../src/postgres/schema.ts";
+import { type Instance, type Log, freshLog, instance } from "../postgres/instances.ts";
+import { PostgresServer, noPostgres, sql, urlOf } from "../postgres/postgres-server.ts";
+import { committed, untilRows } from "../postgres/transactions.ts";
+import { eventually } from "./fixtures/eventually.ts";
+
+const stored = (name: string): string =>
+  readFileSync(new URL(`../postgres/${name}.sql`, import.meta.url), "utf8");
+
+async function texts({ db }: Instance, name = "default"): Promise<string[]> {
+  return (await db.queue(name).popMany(10)).map((task) => task.text());
+}
+
+suite("the migration of a schema", { skip: noPostgres, concurrency: true }, () => {
+  let server: PostgresServer;
+  before(async () => (server = await PostgresServer.create()));
+  after(() => server[Symbol.asyncDispose]());
+
+  /** A role that owns nothing and may create nothing. */
+  async function roleFor({ schema }: Log): Promise<Log> {
+    await server.sql(`CREATE ROLE ${schema} LOGIN`);
+    return { schema, url: urlOf([server.port], schema) };
+  }
+
+  /** Every routine and column that the schema has. */
+  const objectsOf = async (schema: string): Promise<string[]> =>
+    JSON.parse(
+      await server.sql(`SELECT json_agg(name)::text FROM (
+        SELECT pg_get_functiondef(oid) FROM pg_proc WHERE pronamespace = '${schema}'::regnamespace
+        UNION SELECT concat_ws(' ', table_name, column_name, data_type, is_nullable)
+        FROM information_schema.columns WHERE table_schema = '${schema}') x(name)`),
+    );
+
+  test("only adds to format 1, whose rows wait until the upgrade is finished", async () => {
+    const log = { url: server.url, schema: "format_1" };
+    await server.sql(stored("format-1"));
+    const released = await objectsOf(log.schema);
+    const [a, b] = await Promise.all([instance(log), instance(log)]);
+    await using _ = a;
+    await b.db.close();
+    const migrated = await objectsOf(log.schema);
+    assert.deepEqual(
+      released.filter((each) => !migrated.includes(each)),
+      [],
+    );
+    const push = committed(log, (tx) => a.db.queue("default").push("x", { tx }));
+    await assert.rejects(push, { code: "NOTSUPPORTED", message: /truba upgrade finish/ });
+    await server.sql("SELECT format_1.push('default', 'from SQL')");
+    await eventually(() => a.node.cluster.database?.inbox?.waiting === 1);
+    assert.deepEqual(await texts(a), ["in a base run", "in a delta", "in an entry"]);
+    await finishUpgrade(a.node, []);
+    await untilRows(log, 0);
+    assert.deepEqual(await texts(a), ["from SQL"]);
+  });
+
+  test("P10: a stored inbox opens whole: waiting, claimed and refused rows", async () => {
+    const log = { url: server.url, schema: "inbox_1" };
+    await server.sql(stored("inbox-1"));
+    await using a = await instance(log);
+    await untilRows(log, 2);
+    await a.db.queue("later").create();
+    await untilRows(log, 0);
+    assert.deepEqual(await texts(a), ["claimed", "waiting", "many 1", "many 2"]);
+    assert.deepEqual(await texts(a, "later"), ["refused", "refused in the state"]);
+  });
+
+  test("a role that may not migrate works as before, and uses the inbox once an owner has", async () => {
+    const owner = freshLog(server);
+    const { schema } = owner;
+    const log = await roleFor(owner);
+    const names = { schema, role: schema };
+    await server.sql(`CREATE SCHEMA ${schema}; ${schemaSql(schema)} ${grantsSql(names)}`);
+    await using a = await instance(log);
+    await using b = await instance(log);
+    assert.match(a.said.join("\n"), /may not add or use the inbox.*truba log init --print/);
+    await a.db.queue("default").push("plain");
+    const push = () => committed(log, (tx) => a.db.queue("default").push("with tx", { tx }));
+    await assert.rejects(push(), { code: "BADCONFIG", message: /truba log init/ });
+
+    // Without the grants, the instances must not call the new procedure.
+    await server.sql(migrationScript({ schema, role: "" }));
+    await using c = await instance(log);
+    assert.deepEqual(await texts(c), ["plain"]);
+    await server.sql(migrationScript(names));
+    await push();
+    await sql(log.url, `SELECT ${schema}.push('default', 'from SQL')`);
+    await untilRows(log, 0);
+    assert.deepEqual(await texts(b), ["with tx", "from SQL"]);
+  });
+
+  test("the rights that the manual lists suffice for a push, and for nothing else", async () => {
+    const owner = freshLog(server);
+    const { schema } = owner;
+    await using a = await instance(owner);
+    const log = await roleFor(owner);
+    const page = readFileSync(new URL("../../docs/transactions.md", import.meta.url), "utf8");
+    const grants = page.match(/^GRANT .*$/gm)?.join("") ?? "";
+    await server.sql(grants.replaceAll(/\b(truba|shop)\b/g, schema));
+    await committed(log, async (tx) => {
+      await a.db.queue("default").push("with tx", { tx });
+      await tx.query(`SELECT ${schema}.push('default', 'from SQL')`);
+    });
+    await untilRows(owner, 0);
+    assert.deepEqual(await texts(a), ["with tx", "from SQL"]);
+    await assert.rejects(sql(log.url, `TABLE ${schema}.entries`), { code: "42501" });
+  });
+
+  test("a refused start leaves the database as it was", async () => {
+    const files = new MemoryFileSystem();
+    await (await instance(freshLog(server), { files })).db.close();
+    const log = freshLog(server);
+    const { schema } = log;
+    const refused = { code: "BADCONFIG", message: /holds none; restore that log first/ };
+    await assert.rejects(instance(log, { files }), refused);
+    assert.equal(await server.sql(`SELECT to_regnamespace('${schema}')`), "null");
+
+    await server.sql(`CREATE SCHEMA ${schema}; ${schemaSql(schema)}`);
+    const before = await objectsOf(schema);
+    await assert.rejects(instance(log, { files }), refused);
+    assert.equal(await server.sql(`SELECT count(*) FROM ${schema}.cluster`), "0");
+    assert.deepEqual(await objectsOf(schema), before);
+  });
+});
