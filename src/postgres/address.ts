@@ -16,8 +16,8 @@ export interface PostgresAddress {
 
 export const defaultSchema = "truba";
 
-/** An `@` in the database or in the first parameter's name is the rest of an unencoded password. */
-const form = /^postgres(?:ql)?:\/\/([^/?#]*@)?([^/?#@]*)(\/[^/?#@]*)?(\?(?![^=]*@)[^#]*)?$/;
+/** An `@` after the hosts, unless it is in a parameter, is the end of an unencoded password. */
+const form = /^postgres(?:ql)?:\/\/([^/?#]*@)?([^/?#@]*)(?!\?[^=]*@)(\/[^/?#@]*)?(\?[^#]*)?$/;
 const malformed = "must be own or postgres://USER@HOST[:PORT][,HOST]/DATABASE";
 
 /** The problem never repeats the text, which may hold a password. */

@@ -6,7 +6,7 @@ import { listenLocally } from "../resources.ts";
 export class LossyProxy implements AsyncDisposable {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
-  #word: string | undefined;
+  #isMeant: ((request: Buffer) => boolean) | undefined;
   /** Answers lost so far. */
   lost = 0;
   /** Drops all bytes, and keeps the connections. */
@@ -29,7 +29,12 @@ export class LossyProxy implements AsyncDisposable {
 
   /** The next request with this word arrives. Its answer is lost and the connection breaks. */
   loseAnswerTo(word: string): void {
-    this.#word = word;
+    this.#isMeant = (request) => request.includes(word);
+  }
+
+  /** The same for the next request of at least this size, since TLS hides words. */
+  loseAnswerToLarge(minBytes: number): void {
+    this.#isMeant = (request) => request.length >= minBytes;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -50,8 +55,8 @@ export class LossyProxy implements AsyncDisposable {
       socket.on("error", end).on("close", end);
     }
     client.on("data", (bytes) => {
-      if (this.#word !== undefined && bytes.includes(this.#word)) {
-        this.#word = undefined;
+      if (this.#isMeant?.(bytes) === true) {
+        this.#isMeant = undefined;
         losing = true;
       }
       if (!this.hangs) node.write(bytes);

@@ -73,7 +73,8 @@ export class PostgresServer implements AsyncDisposable {
   readonly port: number;
   readonly url: string;
   readonly folder = mkdtempSync(join(tmpdir(), "truba-postgres-"));
-  readonly #as = { ...account(), cwd: this.folder };
+  /** With TLS its programs look for certificates in the home folder, so they get their own. */
+  readonly #as = { ...account(), cwd: this.folder, env: { ...process.env, HOME: this.folder } };
   readonly #certificates: string | false;
   #sockets = "";
   #child: ChildProcess | undefined;

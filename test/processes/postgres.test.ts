@@ -163,8 +163,8 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
       await using a = await instance(
         freshLog({ url: `postgres://postgres@${proxy.address}/postgres` }),
       );
-      proxy.loseAnswerTo("this very task");
-      await tasksOf(a).push("this very task");
+      proxy.loseAnswerToLarge(8_000);
+      await tasksOf(a).push(Buffer.alloc(8_000, "this very task"));
       assert.deepEqual([proxy.lost, await waiting(a)], [1, 1]);
     });
 
