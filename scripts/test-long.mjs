@@ -146,6 +146,12 @@ const steps = {
     limitMinutes: 60,
     summary: /^skipped: |^\d+ tasks /,
   }),
+  "postgres-growth": () => ({
+    title: `The size of the tables in PostgreSQL after ${rounds(20)} minutes of load and redeploys`,
+    args: [...source, "scripts/postgres-growth.ts", "--minutes", rounds(20)],
+    limitMinutes: 40,
+    summary: /^(skipped|tables): /,
+  }),
   "postgres-newest": () => ({
     title: "The PostgreSQL suites on its newest version, with TLS",
     args: [...source, "scripts/postgres-newest.ts"],
