@@ -14,6 +14,8 @@ import { bytesText } from "./documents/words.js";
  * @typedef {{ kind: string, closed: boolean, active: number, stored: number, dead: number }} Kind
  * @typedef {{ name: string, address: string, http?: string, role: string, self: boolean,
  *   up: boolean, votes: boolean, term: number, lag: number, removal?: string }} Member
+ * @typedef {{ waiting: number, refused: number, oldestMs: number,
+ *   refusedTargets: readonly { target: string, count: number, error: string }[] }} Inbox
  * @typedef {object} Status
  * @property {string} cluster
  * @property {string} node
@@ -24,7 +26,8 @@ import { bytesText } from "./documents/words.js";
  * @property {string} [upgrade]
  * @property {string} [advice]
  * @property {boolean} [incomplete]
- * @property {{ name: string, connection: string }} [database]
+ * @property {{ name: string, connection: string, inbox?: Inbox,
+ *   inboxWarnings: readonly string[] }} [database]
  * @property {number} startedAtMs
  * @property {number} timeMs
  * @property {string} [clientAddress]
@@ -263,6 +266,25 @@ function showSessions({ kinds, sessions }) {
   );
 }
 
+/** @param {Inbox | undefined} inbox */
+function showInbox(inbox) {
+  element("inbox-card").hidden = inbox === undefined;
+  if (inbox === undefined) return;
+  const { waiting, refused, oldestMs, refusedTargets } = inbox;
+  const oldest = waiting + refused === 0 ? "" : `, the oldest for ${durationText(oldestMs)}`;
+  element("inbox-count").textContent =
+    `${whole.format(waiting)} waiting, ${whole.format(refused)} refused${oldest}`;
+  element("inbox").hidden = refused === 0;
+  fillTable(
+    "inbox",
+    refusedTargets.map(({ target, count, error }) => [
+      { text: target, heading: true },
+      { text: error },
+      deadNumber(count),
+    ]),
+  );
+}
+
 /** @param {Status} status */
 function showNodes({ nodes }) {
   element("nodes-card").hidden = nodes.length < 2;
@@ -318,7 +340,8 @@ function show(status) {
     status.ready,
   );
   const incomplete = status.incomplete === true && "the counts and lists below are incomplete";
-  const notes = [status.warning, incomplete, status.upgrade, status.advice];
+  const ofInbox = status.database?.inboxWarnings ?? [];
+  const notes = [status.warning, ...ofInbox, incomplete, status.upgrade, status.advice];
   const warning = notes.filter(Boolean).join("; ");
   element("warning").hidden = warning === "";
   element("warning").textContent = warning;
@@ -326,6 +349,7 @@ function show(status) {
   showNodes(status);
   showCommands(status);
   showQueues(status);
+  showInbox(status.database?.inbox);
   showSessions(status);
   showPartitions(status);
   element("version").textContent = `Truba ${status.version}.`;

@@ -439,6 +439,10 @@ export const limits = {
   // Backups
   /** Bytes of a file in one record of a backup. */
   backupPieceBytes: 262_144,
+  /** Rows of the inbox in one record of a backup. It ends with the row that fills a piece. */
+  backupInboxPageMaxCount: 2_000,
+  /** One such record: a row of the size of a log entry fits, however its text is escaped. */
+  backupInboxPageMaxBytes: 67_108_864,
   /** While its node applies writes, a backup pauses after so long. */
   backupSliceMs: 10,
   /** The length of that pause. Writes then keep half of their rate, even on two cores. */
@@ -567,6 +571,10 @@ export const limits = {
   inboxStalledMs: 200,
   /** How long pushes send no notifications after a read has found several rows. */
   inboxQuietMs: 25,
+  /** The status warns when a row has waited for so long. */
+  inboxLateMs: 10_000,
+  /** Targets with refused rows that the status lists. */
+  inboxShownTargetsMaxCount: 20,
   /** The error that a refused row keeps. */
   inboxErrorMaxBytes: 500,
 

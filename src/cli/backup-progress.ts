@@ -37,8 +37,9 @@ export function temporaryDirectory(): string {
 }
 
 export function summaryText(summary: BackupSummary): string {
-  const { clusterName, createdAtMs, partitions, documents, bytes } = summary;
+  const { clusterName, createdAtMs, partitions, documents, inboxRows, bytes } = summary;
   const contents = [counted(partitions, "partition"), counted(documents, "document")];
+  if (inboxRows > 0) contents.push(counted(inboxRows, "inbox row"));
   const time = new Date(createdAtMs).toISOString();
   return `cluster ${cellText(clusterName)} as of ${time}: ${contents.join(", ")}, ${sizeText(bytes)}`;
 }

@@ -4,7 +4,9 @@ import { dirname, join, resolve } from "node:path";
 import type { Environment } from "../base/environment.ts";
 import { holdFolder } from "../base/folder-lock.ts";
 import { shown } from "../base/shown-value.ts";
-import { restoreBackup } from "../node/backup/restore.ts";
+import { spoolName } from "../node/backup/inbox-pages.ts";
+import { type Restored, restoreBackup } from "../node/backup/restore.ts";
+import { refusedPushesName } from "../node/backup/restored-inbox.ts";
 import { unpackBackup } from "../node/backup/unpacking.ts";
 import { partitionDirectory } from "../node/disk-replicas.ts";
 import {
@@ -26,7 +28,15 @@ import { systemEnvironment } from "./system-environment.ts";
 type RestoreFlags = ShapeFlags & { readonly withoutDocuments: boolean };
 
 /** What a restore writes, with the mark of an unfinished one last. */
-const restoredNames = ["partitions", "documents", "wal", "node.json.tmp", restoringName];
+const restoredNames = [
+  "partitions",
+  "documents",
+  "wal",
+  spoolName,
+  refusedPushesName,
+  "node.json.tmp",
+  restoringName,
+];
 /** A volume's own entry, and what a refused start and an interrupted write of the mark leave. */
 const ignoredNames = ["lost+found", "owner.json", "node.json.tmp"];
 
@@ -60,6 +70,7 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
     throw badUsage("--members is for the own log; in PostgreSQL every node has all partitions");
   const directory = values.data;
   const environment = systemEnvironment();
+  let warning = "";
   const text = await withProgress("Restore", async (onProgress) => {
     const chunks = inputOf(file);
     const target = await Target.take(environment, directory);
@@ -73,6 +84,7 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
     store?.onCommit(() => target.keep());
     const options = { ...shape, chunks, onProgress, directory, store, withoutDocuments };
     const summary = await restoreBackup(environment, options).finally(() => store?.close());
+    warning = refusalsText(summary, directory);
     const documents = withoutDocuments ? 0 : summary.documents;
     const isSplit = partitions !== undefined && partitions !== summary.partitions;
     const split = isSplit ? `; split into ${counted(partitions, "partition")}` : "";
@@ -83,6 +95,15 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
   const schema = postgres === undefined ? "" : ` --log-schema ${postgres.schema}`;
   const start = `truba serve --data ${cellText(directory)}${log}${schema}${listenText(members)}`;
   process.stdout.write(`${text}Start it with: ${start}\n`);
+  process.stderr.write(warning);
+}
+
+function refusalsText({ refusals }: Restored, directory: string): string {
+  if (refusals.size === 0) return "";
+  const count = [...refusals.values()].reduce((sum, each) => sum + each);
+  const reasons = [...refusals].map(([code, each]) => `${cellText(each)} ${code}`).join(", ");
+  const path = cellText(join(directory, refusedPushesName));
+  return `truba: warning: NOT RESTORED: ${counted(count, "inbox row")} (${reasons}). These committed pushes were refused, and the own log has no inbox to retry them. They are in ${path}: remove the causes, and push them again\n`;
 }
 
 /** Throws at once if the file cannot be opened. */

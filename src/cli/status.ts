@@ -155,6 +155,7 @@ function statusText(report: NodeReport): string {
     ["Operations", total(operations)],
     ["Connections", `${number("connected_clients")} of at most ${number("maxclients")}`],
     ...log,
+    ...inboxPairs(info),
     ["Checkpoints", `${bytes("truba_checkpoint_bytes")} on disk`],
     [
       "Memory",
@@ -170,7 +171,8 @@ function statusText(report: NodeReport): string {
 function noticePairs({ info, heartbeat, nodes, cluster }: NodeReport): [string, string][] {
   const { placement, advice } = cluster ?? {};
   const { warning = placement ? undefined : downVotersWarning(nodes) } = heartbeat;
-  const warnings = new Set([warning, ...(placement?.warnings ?? [])]);
+  const ofInbox = numbered(info, "truba_inbox_warning");
+  const warnings = new Set([warning, ...(placement?.warnings ?? []), ...ofInbox]);
   const pairs: [string, string][] = [];
   for (const text of warnings) if (typeof text === "string") pairs.push(["Warning", text]);
   if (info["truba_upgrade"] !== undefined) pairs.push(["Upgrade", `${info["truba_upgrade"]}`]);
@@ -178,6 +180,27 @@ function noticePairs({ info, heartbeat, nodes, cluster }: NodeReport): [string, 
   for (const { name, removal } of nodes)
     if (removal !== undefined) pairs.push(["Leaving", `${name}: ${removal}`]);
   return [...pairs, ...(placement ? movePairs(placement) : [])];
+}
+
+function inboxPairs(info: NodeReport["info"]): [string, string][] {
+  if (!("truba_inbox_waiting" in info)) return [];
+  const number = (name: string): number => Number(info[`truba_inbox_${name}`]);
+  const [waiting, refused] = [number("waiting"), number("refused")];
+  const age = durationText(Math.floor(number("oldest_ms") / 1_000));
+  const oldest = waiting + refused === 0 ? "" : `, the oldest for ${age}`;
+  const form = /^refused=(\d+),target=("(?:[^"\\]|\\.)*"),error=(.*)$/;
+  return [
+    ["Inbox", `${cellText(waiting)} waiting, ${cellText(refused)} refused${oldest}`],
+    ...numbered(info, "truba_inbox_target").map((line): [string, string] => [
+      "Refused",
+      line.replace(form, "$1 to $2: $3"),
+    ]),
+  ];
+}
+
+/** The values of the lines NAME0, NAME1 and so on. */
+function numbered(info: NodeReport["info"], name: string): string[] {
+  return Object.entries(info).flatMap(([key, value]) => (key.startsWith(name) ? `${value}` : []));
 }
 
 function limitPairs(info: NodeReport["info"]): [string, string][] {

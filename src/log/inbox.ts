@@ -98,15 +98,36 @@ export interface InboxSummary {
   readonly first: number;
   /** Since the oldest waiting or refused row was inserted. */
   readonly oldestMs: number;
+  /** The same for the waiting rows alone. */
+  readonly oldestWaitingMs?: number;
   readonly refused: readonly RefusedRows[];
   readonly claimed: readonly ClaimedRows[];
 }
 
+/** A row in any state, with its claim if it has one. */
+export interface StoredRow extends InboxPush, Partial<Pick<ClaimedRows, "log" | "position">> {
+  readonly number: number;
+}
+
+export interface InboxPage {
+  /** In rising order. Empty: there are no more. */
+  readonly rows: readonly StoredRow[];
+  /** The highest number in the inbox; 0: it is empty. */
+  readonly last: number;
+}
+
 export interface StoreInbox {
+  /** `false`: the schema has no inbox yet, or the role may not use it. */
+  readonly isUsable?: boolean;
   /** The schema that holds it, for pushes. */
   readonly schema: string;
   /** Called when a row may have been committed. News can be late or missing. One listener. */
   onNews(listener: () => void): void;
   /** `undefined`: the schema has no inbox yet, or the role may not use it. */
   summary(): Promise<InboxSummary | undefined>;
+  /**
+   * For backups: the next rows above this number. A schema without an inbox has none. Rejects with
+   * TrubaError BADCONFIG if the role may not read them, or TOOLARGE for a row that no entry holds.
+   */
+  page?(after: number): Promise<InboxPage>;
 }

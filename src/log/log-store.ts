@@ -6,7 +6,7 @@
  * Every call may reject. Its effects may then have happened wholly or in part, or may happen later.
  * The next call connects again.
  */
-import type { InboxAnswer, InboxRequest, StoreInbox } from "./inbox.ts";
+import type { InboxAnswer, InboxPush, InboxRequest, StoreInbox } from "./inbox.ts";
 import type { LogEntry, Position } from "./shared-log.ts";
 import type { CheckpointTarget, StoredCheckpoints } from "./stored-checkpoints.ts";
 
@@ -121,6 +121,8 @@ export interface LogStore {
 export interface StoreImport extends CheckpointTarget {
   /** Rejects with TrubaError BADCONFIG if the store holds a cluster. */
   begin(cluster: StoreCluster): Promise<void>;
+  /** Appends waiting rows to the inbox. Rejects with TrubaError BADCONFIG if there is none. */
+  addToInbox(rows: readonly InboxPush[]): Promise<void>;
   /** Rejects with TrubaError UNKNOWNOUTCOME. */
   commit(): Promise<void>;
 }

@@ -16,6 +16,7 @@ import type { ClusterOptions } from "../cluster/cluster-parts.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import type { Documents } from "../documents/documents.ts";
+import type { StoreInbox } from "../log/inbox.ts";
 import type { RaftGroup } from "../log/raft-group.ts";
 import { RaftLogs } from "../log/raft-logs.ts";
 import { errorOf } from "../machines/outcome.ts";
@@ -69,6 +70,8 @@ export class Node {
   readonly peers: Cluster;
   /** `undefined` on the own log. */
   readonly store: StoreEngine | undefined;
+  /** That of the store. */
+  readonly inbox: StoreInbox | undefined;
   readonly backups: Backups;
   readonly memory: MemoryLimit;
   readonly #environment: Environment;
@@ -97,7 +100,8 @@ export class Node {
     this.identity = directory.identity;
     this.build = ownBuild(options);
     this.wal = wal;
-    this.backups = new Backups(environment, this);
+    this.inbox = store?.store.inbox;
+    this.backups = new Backups({ ...environment, clock }, this, directory.path);
     this.retired = disk.retired;
     this.startedMs = environment.clock.wallMs();
     this.run = randomSafeInteger(random);

@@ -1,8 +1,17 @@
 /** The queries that read the whole inbox. The exchange does the rest (exchange-call.ts). */
-import type { ClaimedRows, InboxSummary, RefusedRows, StoreInbox } from "../log/inbox.ts";
+import { TrubaError } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
+import type {
+  ClaimedRows,
+  InboxPage,
+  InboxSummary,
+  RefusedRows,
+  StoreInbox,
+  StoredRow,
+} from "../log/inbox.ts";
 import type { Lane } from "./lane.ts";
 import { quoted } from "./schema.ts";
-import { type PostgresSession, jsonOf } from "./session.ts";
+import { type PostgresSession, type Row, jsonOf } from "./session.ts";
 
 /** The list of rights in `has_table_privilege` means "any of", so each is asked by itself. */
 const usableSql = `SELECT EXISTS (
@@ -12,6 +21,12 @@ const usableSql = `SELECT EXISTS (
   AND has_function_privilege(p.oid, 'EXECUTE') AND has_table_privilege(q.oid, 'UPDATE')
   AND has_table_privilege(t.oid, 'SELECT') AND has_table_privilege(t.oid, 'UPDATE')
   AND has_table_privilege(t.oid, 'DELETE'))`;
+
+/** SQL for whether the role has this right to the inbox of schema $1; NULL without an inbox. */
+export function inboxRightSql(right: "SELECT" | "INSERT"): string {
+  return `(SELECT has_table_privilege(oid, '${right}') FROM pg_class
+    WHERE (relnamespace, relname) = (to_regnamespace($1), 'inbox'))`;
+}
 
 export class InboxTable implements StoreInbox {
   readonly schema: string;
@@ -48,11 +63,50 @@ export class InboxTable implements StoreInbox {
       return summaryOf(groups);
     });
   }
+
+  page(after: number): Promise<InboxPage> {
+    const s = quoted(this.schema);
+    return this.#side.run(async (session) => {
+      const [[mayRead] = []] = await session.query(`SELECT ${inboxRightSql("SELECT")}`, [s]);
+      if (mayRead === null) return { rows: [], last: 0 };
+      if (mayRead !== "t") {
+        const text = `a backup includes the table ${this.schema}.inbox, and the role may not read it; let an owner run what "truba log init --print" prints`;
+        throw new TrubaError("BADCONFIG", text);
+      }
+      const rows = await session.query(pageSql(s), [Math.max(after, -Number.MAX_SAFE_INTEGER)]);
+      return { rows: rows.map(storedRowOf), last: Number(rows[0]?.at(-1) ?? 0) };
+    });
+  }
+}
+
+/** The contents of a row that is too large are not fetched. */
+function pageSql(s: string): string {
+  return `SELECT number, log, position, size, CASE WHEN size <= ${limits.raftEntryMaxBytes}
+      THEN json_build_array(id, verb, target, options::text, encode(payload, 'base64')) END,
+      (SELECT max(number) FROM ${s}.inbox)
+    FROM (
+      SELECT *, sum(size) OVER (ORDER BY number) - size AS before FROM (
+        SELECT *, octet_length(verb || target || options::text) + coalesce(length(payload), 0) AS size
+        FROM ${s}.inbox WHERE number > $1 ORDER BY number LIMIT ${limits.backupInboxPageMaxCount}
+      ) next
+    ) sized WHERE before < ${limits.backupPieceBytes} ORDER BY number`;
+}
+
+function storedRowOf([number, log, position, size, content]: Row): StoredRow {
+  if (content === null) {
+    const text = `the inbox row with number ${number} has ${size} bytes; the limit is ${limits.raftEntryMaxBytes}; it can never be pushed, so delete it`;
+    throw new TrubaError("TOOLARGE", text);
+  }
+  type Content = [id: string, verb: string, target: string, options: string, string | null];
+  const [id, verb, target, options, bytes] = jsonOf(content) as Content;
+  const payload = bytes === null ? undefined : Buffer.from(bytes, "base64");
+  const claim = position === null ? {} : { log: Number(log), position: Number(position) };
+  return { number: Number(number), id, verb, target, options, payload, ...claim };
 }
 
 /** A refused row that is being retried counts as both refused and claimed. */
 function summaryOf(groups: readonly (readonly (string | null)[])[]): InboxSummary {
-  const totals = { waiting: 0, first: 0, oldestMs: 0 };
+  const totals = { waiting: 0, first: 0, oldestMs: 0, oldestWaitingMs: 0 };
   const refused = new Map<string, RefusedRows>();
   const claimed = new Map<string, ClaimedRows>();
   for (const [log, position, target, count, first, ageMs, error, numbers] of groups) {
@@ -67,6 +121,7 @@ function summaryOf(groups: readonly (readonly (string | null)[])[]): InboxSummar
     } else if (position === null) {
       totals.waiting = Number(count);
       totals.first = Number(first);
+      totals.oldestWaitingMs = Math.max(0, Math.round(Number(ageMs)));
     } else continue;
     totals.oldestMs = Math.max(totals.oldestMs, Math.round(Number(ageMs)));
   }

@@ -2,12 +2,15 @@
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
+import type { InboxPush } from "../log/inbox.ts";
 import type { StoreCluster, StoreImport } from "../log/log-store.ts";
 import type { PiecePlace, StoredCheckpoint } from "../log/stored-checkpoints.ts";
+import { inboxRightSql } from "./inbox-table.ts";
 import { ensureSchema } from "./migration.ts";
 import { type PostgresOptions, type Primary, connectPrimary } from "./primary.ts";
 import { quoted } from "./schema.ts";
 import { checkWholeSchema } from "./whole-schema.ts";
+import type { Row } from "./session.ts";
 
 export class PostgresImport implements StoreImport {
   readonly #options: PostgresOptions;
@@ -50,6 +53,24 @@ export class PostgresImport implements StoreImport {
     return true;
   }
 
+  async addToInbox(rows: readonly InboxPush[]): Promise<void> {
+    const [[mayInsert] = []] = await this.#query(`SELECT ${inboxRightSql("INSERT")}`, [
+      this.#schema,
+    ]);
+    if (mayInsert !== "t") {
+      const text = `the backup has inbox rows, and schema ${this.#options.schema} has no inbox that the role may fill; let an owner run what "truba log init --print" prints`;
+      throw new TrubaError("BADCONFIG", text);
+    }
+    const columns = ["id", "verb", "target", "options", "payload"] as const;
+    await this.#query(
+      `INSERT INTO ${this.#schema}.inbox (${columns.join()})
+       SELECT id, verb, target, options::json, payload
+       FROM unnest($1::uuid[], $2::text[], $3::text[], $4::text[], $5::bytea[])
+         WITH ORDINALITY given(${columns.join()}, place) ORDER BY place`,
+      columns.map((column) => rows.map((row) => row[column])),
+    );
+  }
+
   /** `listener` is called just before the commit is sent. */
   onCommit(listener: () => void): void {
     this.#onCommit = listener;
@@ -68,7 +89,7 @@ export class PostgresImport implements StoreImport {
     this.#primary?.session.end();
   }
 
-  #query(text: string, values: unknown[] = []): Promise<readonly unknown[]> {
+  #query(text: string, values: unknown[] = []): Promise<Row[]> {
     return must(this.#primary, "an import begins first").session.query(text, values);
   }
 }

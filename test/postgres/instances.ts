@@ -1,8 +1,6 @@
 /** Nodes in this process on a real database, each with its library and a disk in memory. */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import type { Clock } from "../../src/base/clock.ts";
-import type { FileSystem } from "../../src/base/file-system.ts";
 import { type Logger, silentLogger } from "../../src/base/logger.ts";
 import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
 import { SystemClock } from "../../src/base/system-clock.ts";
@@ -12,7 +10,7 @@ import { LocalChannel } from "../../src/node/local-channel.ts";
 import type { Node } from "../../src/node/node.ts";
 import { readPostgresAddress } from "../../src/postgres/address.ts";
 import { PostgresStore } from "../../src/postgres/postgres-store.ts";
-import { openNode, stopNode } from "../node-builder.ts";
+import { type NodeSetup, openNode, stopNode } from "../node-builder.ts";
 
 export interface Log {
   readonly url: string;
@@ -38,9 +36,9 @@ export function storeOf({ url, schema }: Log, logger: Logger = silentLogger): Po
 
 export async function instance(
   log: Log,
-  given: { clock?: Clock; files?: FileSystem } = {},
+  given: Pick<NodeSetup, "clock" | "files" | "partitions" | "maxLevel" | "memory"> = {},
 ): Promise<Instance> {
-  const { clock = new SystemClock(), files = new MemoryFileSystem() } = given;
+  const { clock = new SystemClock(), files = new MemoryFileSystem(), ...setup } = given;
   const said: string[] = [];
   const say = (_fields: object, text: string): void => void said.push(text);
   const logger = { ...silentLogger, info: say, warn: say, error: say };
@@ -51,6 +49,7 @@ export async function instance(
     logger,
     random,
     partitions: 1,
+    ...setup,
     walSegmentBytes: 262_144,
     log: { store: storeOf(log, logger), deadAfterMs: 1_000 },
   });

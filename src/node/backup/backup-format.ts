@@ -5,6 +5,7 @@
  *     record    0  u32 bytes of the body    4  u32 checksum of kind and body    8  u8 kind    9  body
  *
  *     header       JSON: {@link BackupHeader}
+ *     inbox        a page of rows that the partitions lack (inbox-pages.ts): any number, in order
  *     partition    its manifest, then its files: every partition, in order
  *     document     its name, then its files: in the order of the names
  *       file       its name, then its pieces
@@ -15,7 +16,9 @@ import { createHash } from "node:crypto";
 import { checksum } from "../../base/checksum.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
+import type { InboxPush } from "../../log/inbox.ts";
 import type { ExportedFile } from "../../state/checkpoint-transfer.ts";
+import { encodePage } from "./inbox-pages.ts";
 
 export const backupMagic = Buffer.from("TrubaBak", "latin1");
 export const backupFormat = 1;
@@ -30,6 +33,7 @@ export const recordKinds = {
   file: 4,
   piece: 5,
   trailer: 6,
+  inbox: 7,
 } as const;
 
 export interface BackupHeader {
@@ -69,6 +73,7 @@ export type BackupPart = PinnedFiles & ({ readonly manifest: Buffer } | { readon
 export async function* encodeBackup(
   header: BackupHeader,
   parts: AsyncIterable<BackupPart>,
+  inbox: AsyncIterable<readonly InboxPush[]> | readonly never[] = [],
 ): AsyncGenerator<Buffer, void, void> {
   const hash = createHash("sha256");
   const hashed = (bytes: Buffer): Buffer => {
@@ -79,6 +84,11 @@ export async function* encodeBackup(
   backupMagic.copy(start);
   start.writeUInt32LE(backupFormat, backupMagic.length);
   yield hashed(Buffer.concat([start, encodeRecord(recordKinds.header, JSON.stringify(header))]));
+  for await (const rows of inbox) {
+    const record = hashed(encodeRecord(recordKinds.inbox, encodePage(rows)));
+    for (let at = 0; at < record.length; at += limits.backupPieceBytes)
+      yield record.subarray(at, at + limits.backupPieceBytes);
+  }
   let documents = 0;
   for await (const part of parts) {
     try {

@@ -11,6 +11,7 @@ import { maxLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import { isDocumentName } from "../../documents/document-name.ts";
+import type { InboxPush } from "../../log/inbox.ts";
 import {
   type BackupHeader,
   backupFormat,
@@ -20,9 +21,11 @@ import {
   recordKinds,
   startBytes,
 } from "./backup-format.ts";
+import { decodePage } from "./inbox-pages.ts";
 
 export type BackupItem =
   | { readonly kind: "header"; readonly header: BackupHeader }
+  | { readonly kind: "inbox"; readonly rows: readonly InboxPush[] }
   | { readonly kind: "partition"; readonly partition: number; readonly manifest: Buffer }
   | { readonly kind: "document"; readonly name: string }
   /** `at`: where its bytes begin in the backup. */
@@ -30,13 +33,12 @@ export type BackupItem =
 
 export interface BackupSummary extends BackupHeader {
   readonly documents: number;
+  readonly inboxRows: number;
   readonly bytes: number;
   /** Of the trailer: it tells this backup from all others. */
   readonly sha256: string;
 }
 
-/** A manifest is the largest body. */
-const bodyMaxBytes = limits.manifestMaxBytes;
 const runName = /^\d{8,15}\.run$/;
 const documentFileName = /^(checkpoint-1|(history|order)-[1-9]\d{0,14})$/;
 
@@ -50,6 +52,7 @@ export class BackupReader {
   #offset = 0;
   #header: BackupHeader | undefined;
   #partitions = 0;
+  #inboxRows = 0;
   #documents = 0;
   #document = "";
   /** The files of the current partition or document. */
@@ -92,7 +95,8 @@ export class BackupReader {
       throw new TrubaError("DATADAMAGED", `the backup is ${text}`);
     }
     if (this.#heldBytes > 0) throw this.#damaged("bytes follow its end");
-    return { ...must(this.#header), documents: this.#documents, bytes, sha256: this.#sha256 };
+    const counts = { documents: this.#documents, inboxRows: this.#inboxRows };
+    return { ...must(this.#header), ...counts, bytes, sha256: this.#sha256 };
   }
 
   #consume(bytes: Buffer, count: number): Buffer {
@@ -105,6 +109,9 @@ export class BackupReader {
     if (rest.length < recordHeaderBytes) return recordHeaderBytes;
     if (this.#hasEnded) throw this.#damaged("bytes follow its end");
     const bodyBytes = rest.readUInt32LE(0);
+    // Of the other bodies a manifest is the largest.
+    const bodyMaxBytes =
+      rest[kindAt] === recordKinds.inbox ? limits.backupInboxPageMaxBytes : limits.manifestMaxBytes;
     if (bodyBytes <= bodyMaxBytes) return recordHeaderBytes + bodyBytes;
     throw this.#damaged(`a record has ${bodyBytes} bytes; the limit is ${bodyMaxBytes}`);
   }
@@ -119,6 +126,7 @@ export class BackupReader {
       this.#header = this.#readHeader(body);
       return { kind: "header", header: this.#header };
     }
+    if (kind === recordKinds.inbox && this.#partitions === 0) return this.#readInbox(body);
     if (kind === recordKinds.piece && this.#file !== undefined)
       return { kind: "piece", file: this.#file, bytes: body, at: this.#offset + recordHeaderBytes };
     if (kind === recordKinds.file && this.#partitions > 0) return this.#beginFile(body.toString());
@@ -163,6 +171,13 @@ export class BackupReader {
       createdAtMs: whole("createdAtMs", 0, 8.64e15),
       estimatedBytes: whole("estimatedBytes"),
     };
+  }
+
+  #readInbox(body: Buffer): BackupItem {
+    const rows = decodePage(body);
+    if (rows === undefined) throw this.#damaged("a page of inbox rows is malformed");
+    this.#inboxRows += rows.length;
+    return { kind: "inbox", rows };
   }
 
   #beginFile(name: string): undefined {

@@ -2,6 +2,7 @@
  * Backups of a running node, one at a time. Each partition is a prefix of its log, with every write
  * that was acknowledged before the backup began. The node goes on serving: the backup reads
  * checkpoint files, here or at other nodes (cutter.ts), which stay pinned until they are sent.
+ * On PostgreSQL it also holds the committed pushes that are still in the inbox (inbox-cut.ts).
  */
 import { afterSilence, delay } from "../../base/clock.ts";
 import type { Environment } from "../../base/environment.ts";
@@ -13,12 +14,14 @@ import { exportDocuments } from "../../documents/document-export.ts";
 import { type BackupPart, encodeBackup } from "./backup-format.ts";
 import { clusterOf } from "./cluster-settings.ts";
 import { Cutter, type CuttingNode } from "./cutter.ts";
+import { InboxCut, type InboxSource } from "./inbox-cut.ts";
+import { InboxSpool } from "./inbox-pages.ts";
 import { type Cut, failureOf } from "./local-cut.ts";
 
 export type BackupStream = AsyncGenerator<Buffer, void, void>;
 
 /** The node, as its backups see it. */
-interface BackupSource extends CuttingNode {
+interface BackupSource extends CuttingNode, InboxSource {
   readonly documents: Documents;
   readonly routing: { readonly counters: { readonly writes: number } };
 }
@@ -28,12 +31,14 @@ export class Backups {
   completedAtMs = 0;
   readonly #environment: Environment;
   readonly #node: BackupSource;
+  readonly #directory: string;
   readonly #cutter: Cutter;
   #running: BackupStream | undefined;
 
-  constructor(environment: Environment, node: BackupSource) {
+  constructor(environment: Environment, node: BackupSource, directory: string) {
     this.#environment = environment;
     this.#node = node;
+    this.#directory = directory;
     this.#cutter = new Cutter(environment, node);
   }
 
@@ -84,22 +89,27 @@ export class Backups {
     const node = this.#node;
     const createdAtMs = this.#environment.clock.wallMs();
     const ids = node.partitions.map(({ id }) => id);
+    const spool = new InboxSpool(this.#environment.files, this.#directory);
+    const inbox = new InboxCut(node, spool);
     let cuts: Cut[] = [];
     try {
+      await inbox.read(() => this.#cutter.mustRun());
       cuts = await this.#cutter.cut(ids);
-      const runs = cuts.flatMap(({ files }) => files);
+      inbox.cutAt(cuts);
+      const files = [spool, ...cuts.flatMap((cut) => cut.files)];
       const { replicationFactor } = node.identity;
       const header = {
         ...clusterOf(node.identity, replicationFactor.named),
         level: Math.max(...cuts.map(({ level }) => level)),
         createdAtMs,
-        estimatedBytes: runs.reduce((sum, { bytes }) => sum + bytes, node.documents.fileBytes),
+        estimatedBytes: files.reduce((sum, { bytes }) => sum + bytes, node.documents.fileBytes),
       };
-      yield* this.#paced(encodeBackup(header, this.#parts(cuts)));
+      yield* this.#paced(encodeBackup(header, this.#parts(cuts), inbox.pages()));
     } catch (error) {
       throw failureOf(error);
     } finally {
       for (const cut of cuts) cut.release();
+      inbox.release();
       this.#running = undefined;
     }
   }

@@ -22,6 +22,7 @@ import { upload } from "../store/store-transfer.ts";
 import type { BackupHeader } from "./backup-format.ts";
 import type { BackupSummary } from "./backup-reader.ts";
 import { openOfflineWal } from "./offline-wal.ts";
+import { RestoredInbox } from "./restored-inbox.ts";
 import { MemberShare, type NewMembers, checkMembers, documentHolder } from "./restored-members.ts";
 import {
   type PartitionCounts,
@@ -55,6 +56,8 @@ export interface Restored extends BackupSummary {
   readonly identity: StoredIdentity;
   /** How many partitions the directory holds. */
   readonly kept: number;
+  /** How many inbox rows those partitions have refused, by error code (restored-inbox.ts). */
+  readonly refusals: ReadonlyMap<string, number>;
 }
 
 /**
@@ -66,6 +69,19 @@ export async function restoreBackup(
   environment: Environment,
   options: RestoreOptions,
 ): Promise<Restored> {
+  const inbox = new RestoredInbox(environment.files, options.directory);
+  try {
+    return { ...(await restore(environment, options, inbox)), refusals: inbox.refusals };
+  } finally {
+    inbox.close();
+  }
+}
+
+async function restore(
+  environment: Environment,
+  options: RestoreOptions,
+  inbox: RestoredInbox,
+): Promise<Omit<Restored, "refusals">> {
   const { files, random } = environment;
   const { directory, store, members, bump = defaultBump } = options;
   assert(store === undefined || members === undefined, "a store has no members to restore");
@@ -79,9 +95,11 @@ export async function restoreBackup(
   let share: MemberShare | undefined;
   let counts: PartitionCounts = { from: 1, to: 1 };
   let kept = 0;
+  let createdAtMs = 0;
   const isKept = (partition: number): boolean => share?.keeps(partition) ?? true;
   const write = async (partition: OfflinePartition): Promise<void> => {
     share?.addRoster(partition);
+    if (store === undefined) await inbox.pushInto(partition, createdAtMs);
     // Like a peer's checkpoint, it lies beyond the end of the node's empty log.
     await partition.write({ term, token: token.toString("hex"), installed: 1 });
     kept++;
@@ -93,6 +111,7 @@ export async function restoreBackup(
     begin(header) {
       counts = { from: header.partitions, to: options.partitions ?? header.partitions };
       checkCounts(counts);
+      createdAtMs = header.createdAtMs;
       const settings = { ...header, partitions: counts.to };
       share = members && new MemberShare(members, settings);
       const placed =
@@ -100,6 +119,8 @@ export async function restoreBackup(
       made = { ...newIdentity(environment, settings), ...(share?.identity ?? placed) };
       beginRestore(files, directory, made);
     },
+    // A store has one inbox for all partitions.
+    inbox: (rows) => inbox.add(rows, store === undefined ? counts.to : 1),
     directoryOf: (parent) =>
       childrenOf(parent, counts).some(isKept)
         ? parentDirectory(directory, parent, counts)
@@ -119,7 +140,8 @@ export async function restoreBackup(
   }
   const wal = await openOfflineWal(environment, { path: directory, nodeId: identity.nodeId });
   await wal.close();
-  if (store !== undefined) await fill(store, environment, { directory, identity });
+  await inbox.sync();
+  if (store !== undefined) await fill(store, environment, { directory, identity, inbox });
   finishRestore(files, directory);
   return { ...summary, identity, kept };
 }
@@ -141,13 +163,18 @@ function newIdentity({ random }: Environment, header: BackupHeader): StoredIdent
 async function fill(
   store: StoreImport,
   environment: Environment,
-  { directory, identity }: { readonly directory: string; readonly identity: StoredIdentity },
+  {
+    directory,
+    identity,
+    inbox,
+  }: { directory: string; identity: StoredIdentity; inbox: RestoredInbox },
 ): Promise<void> {
   const { clusterId, clusterName, partitions, nodeId: node } = identity;
   const disk = new DiskReplicas(environment, directory);
   try {
     await disk.openStores(partitions, false);
     await store.begin({ clusterId, clusterName, partitions });
+    for await (const rows of inbox.pages(0)) await store.addToInbox(rows);
     for (let log = 0; log < partitions; log++)
       await upload({ store, log, node, disk: disk.store(log) });
     await store.commit();

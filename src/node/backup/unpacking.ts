@@ -4,6 +4,7 @@ import { TrubaError, errorText, systemErrorCode } from "../../base/errors.ts";
 import type { FileHandle } from "../../base/file-system.ts";
 import { directoryOf } from "../../documents/document-name.ts";
 import { restoreDocument } from "../../documents/document-restore.ts";
+import type { InboxPush } from "../../log/inbox.ts";
 import { OfflinePartition } from "../../partition/offline-partition.ts";
 import { CheckpointStore } from "../../state/checkpoint-store.ts";
 import { makeDirectoryDurably } from "../../state/store-directory.ts";
@@ -22,6 +23,8 @@ export interface Unpacking extends BackupInput {
   readonly withoutDocuments?: boolean | undefined;
   /** Called before anything is written. */
   begin(header: BackupHeader): void;
+  /** Gets the rows of the inbox, in order, before the first partition. */
+  inbox?(rows: readonly InboxPush[]): Promise<void>;
   /** Where a partition is unpacked; `undefined` skips it. Default: its place in `directory`. */
   directoryOf?(partition: number): string | undefined;
   /** Gets each partition, loaded and with the right digest. It may write or remove its files. */
@@ -56,7 +59,8 @@ export async function unpackBackup(
     if (item?.kind === "header") {
       partitions = item.header.partitions;
       unpacking.begin(item.header);
-    } else if (item?.kind === "partition")
+    } else if (item?.kind === "inbox") await unpacking.inbox?.(item.rows);
+    else if (item?.kind === "partition")
       arrival = await arrivingPartition(environment, unpacking, { ...item, partitions });
     else if (item?.kind === "document" && unpacking.withoutDocuments !== true)
       arrival = arrivingDocument(environment, unpacking, item.name);

@@ -6,6 +6,7 @@ import { type Call, textOf } from "../call.ts";
 import { type PlainCommand, redisVersion } from "../command.ts";
 import { appliedEntries, clusterTotals, mayLackReplicas } from "../cluster-status.ts";
 import { databaseInfo } from "../database-state.ts";
+import { inboxInfo } from "../inbox-status.ts";
 import { kindStatuses } from "../kind-status.ts";
 import { escaped } from "../../base/shown-value.ts";
 import type { HandlerStatus } from "../../delivery/remote-handler.ts";
@@ -151,6 +152,7 @@ function truba(context: ServerContext): readonly InfoLine[] {
     ["truba_feature_level", node.cluster.level],
     ...(upgrade === undefined ? [] : [["truba_upgrade", upgrade] as const]),
     ...databaseInfo(node.cluster),
+    ...inboxInfo(node),
     ["truba_partitions", partitions.length],
     ["truba_replication_factor", node.cluster.replicationFactor],
     ["truba_role", members.find(({ isSelf }) => isSelf)?.role ?? "follower"],

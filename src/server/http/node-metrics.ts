@@ -10,6 +10,7 @@ import { queuesIn } from "../../node/routing/status-queries.ts";
 import type { Partition } from "../../partition/partition.ts";
 import { firstQueues, summedTotals } from "../cluster-status.ts";
 import { connectionMetrics } from "../database-state.ts";
+import { inboxMetrics } from "../inbox-status.ts";
 import { unready } from "../../node/readiness.ts";
 import { kindStatuses } from "../kind-status.ts";
 import { isStaying } from "../members.ts";
@@ -267,6 +268,7 @@ function clusterMetrics(node: Node): readonly Metric[] {
     each("term", "The highest term of the member's partitions.", ({ term }) => term),
     each("lag_entries", "Committed entries that the member has not applied.", ({ lag }) => lag),
     ...connectionMetrics(node.cluster),
+    ...inboxMetrics(node.cluster),
   ];
 }
 

@@ -6,6 +6,7 @@ import { clusterStatus } from "../cluster-status.ts";
 import { databaseStatus } from "../database-state.ts";
 import { addressText } from "../../client/addresses.ts";
 import { heartbeatOf } from "../heartbeat.ts";
+import { inboxStatus, inboxWarnings } from "../inbox-status.ts";
 import { membersOf } from "../members.ts";
 import type { ServerContext } from "../server-context.ts";
 import { downVotersWarning } from "../voter-warnings.ts";
@@ -50,6 +51,23 @@ export const statusSchema = object({
       .meta({ description: "polling: connected, but notifications do not arrive" }),
     losses: numberOf("times that a partition's log had lost entries"),
     lostOperations: numberOf("operations made through this node among them, at least"),
+    inbox: object({
+      waiting: numberOf("pushes that committed in SQL transactions, and are not in the log yet"),
+      refused: numberOf("such pushes that were refused, and are retried"),
+      oldestMs: numberOf("age of the oldest waiting or refused push"),
+      refusedTargets: z
+        .array(
+          object({
+            target: text({ description: "the queue, or the kind of session", example: "emails" }),
+            count: numberOf("its refused pushes"),
+            error: text({ description: "of one of them, with its code first" }),
+          }),
+        )
+        .meta({ description: "those with the most refused pushes" }),
+    }).optional(),
+    inboxWarnings: z
+      .array(text({ description: "a problem and its cause" }))
+      .meta({ description: "of refused or late pushes, or of a schema without an inbox" }),
   }).optional(),
   connections: object({
     client: numberOf("of RESP and the line protocol"),
@@ -157,7 +175,11 @@ export async function statusOf(
     clusterId,
     nodes,
     placement,
-    database,
+    database: database && {
+      ...database,
+      inbox: inboxStatus(node.cluster),
+      inboxWarnings: inboxWarnings(node),
+    },
     connections: { client: context.sessions.size, http: http.connections },
     memoryBytes: context.processFacts?.memory().residentBytes ?? 0,
     memoryLimit: {

@@ -18,8 +18,8 @@ import { bytesOf, environmentOf, filledWorld, restored } from "./backup-world.ts
 const tableIds = Array.from({ length: 255 }, (_, at) => at + 1);
 /** Request ids of three forms, kinds, and the feature level. */
 const copiedTables = [2, 9, 10, 11, 12, 31];
-/** The outcomes of version 0.3.0, and the roster, which a restore clears. */
-const emptyTables = [2, 30];
+/** The outcomes of version 0.3.0, and what a restore clears: the roster and the inbox refusals. */
+const emptyTables = [2, 30, 32];
 const queueCounter = "3 00 ";
 
 /** Data of every kind under random names, and the requests that wrote it. */

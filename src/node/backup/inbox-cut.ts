@@ -1,0 +1,142 @@
+/**
+ * The rows of the inbox that a backup's cuts lack. Nodes go on claiming and deleting meanwhile.
+ *
+ *     1. note each partition's position and refusals, and watch what it accepts from then on
+ *     2. read the rows
+ *     3. cut the partitions
+ *
+ * A row that step 2 misses was deleted, so its entry is before the barriers of step 3. A row that
+ * it finds is left out if its partition accepted it before the cut. Up to the noted position, that
+ * is a claimed row without a refusal. After that position, the watcher has seen it.
+ *
+ * All this holds only for one history of the log, so a failover fails the backup.
+ */
+import { must } from "../../base/assert.ts";
+import { TrubaError, errorText } from "../../base/errors.ts";
+import type { InboxPage, InboxPush, StoreInbox, StoredRow } from "../../log/inbox.ts";
+import { readManifestState } from "../../partition/manifest-state.ts";
+import type { Partition } from "../../partition/partition.ts";
+import { decodeManifest } from "../../state/manifest.ts";
+import type { InboxSpool, SpooledPage } from "./inbox-pages.ts";
+import type { Cut, CutSource } from "./local-cut.ts";
+
+export interface InboxSource extends CutSource {
+  /** `undefined` on the own log. */
+  readonly inbox: StoreInbox | undefined;
+}
+
+export class InboxCut {
+  readonly #node: InboxSource;
+  readonly #spool: InboxSpool;
+  readonly #pages: { readonly page: SpooledPage; readonly numbers: Float64Array }[] = [];
+  #watches: readonly Watch[] = [];
+  /** The rows that the watchers saw accepted before the cuts, in rising order. */
+  #accepted = new Float64Array();
+
+  constructor(node: InboxSource, spool: InboxSpool) {
+    this.#node = node;
+    this.#spool = spool;
+  }
+
+  /** Steps 1 and 2. Throws TrubaError, or a system error. `mustRun` throws to cancel. */
+  async read(mustRun: () => void): Promise<void> {
+    const node = this.#node;
+    if (node.inbox?.page === undefined) return;
+    // A connection that is being restored would otherwise look like a failover.
+    await Promise.all(node.partitions.map((partition) => partition.barrier()));
+    this.#watches = node.partitions.map((partition) => new Watch(partition));
+    // Rows after the first page's `last` are newer than the backup, and might never end.
+    for (let after = -Infinity, last = Infinity; after < last;) {
+      mustRun();
+      const found: InboxPage = await node.inbox.page(after).catch(unreadable);
+      last = Math.min(last, found.last);
+      after = found.rows.at(-1)?.number ?? last;
+      const rows = found.rows.filter((row) => !this.#watches[row.log ?? -1]?.hadAccepted(row));
+      if (rows.length === 0) continue;
+      const numbers = Float64Array.from(rows, ({ number }) => number);
+      this.#pages.push({ page: await this.#spool.add(rows), numbers });
+    }
+  }
+
+  /** After step 3. Throws TrubaError STOPPED. */
+  cutAt(cuts: readonly Cut[]): void {
+    for (const watch of this.#watches) watch.stop();
+    if (!this.#watches.every((watch) => watch.isUnbroken(this.#node))) {
+      const text =
+        "the node has reconnected to the database or reloaded a partition while it read the inbox; repeat the backup";
+      throw new TrubaError("STOPPED", text);
+    }
+    const accepted = this.#watches.flatMap((watch, id) => {
+      const { state } = decodeManifest(must(cuts[id]).manifest, "the cut", id);
+      return watch.acceptedUpTo(readManifestState(must(state), id).position);
+    });
+    this.#accepted = Float64Array.from(accepted).sort();
+  }
+
+  /** After {@link cutAt}: the rows to back up, in order. */
+  async *pages(): AsyncGenerator<readonly InboxPush[]> {
+    let next = 0;
+    const isAccepted = (number: number): boolean => {
+      while ((this.#accepted[next] ?? Infinity) < number) next++;
+      return this.#accepted[next] === number;
+    };
+    for (const { page, numbers } of this.#pages) {
+      const rows = (await this.#spool.read(page)).filter((_, at) => !isAccepted(must(numbers[at])));
+      if (rows.length > 0) yield rows;
+    }
+  }
+
+  release(): void {
+    for (const watch of this.#watches) watch.stop();
+    this.#spool.close();
+  }
+}
+
+/** What one partition has done with rows of the inbox. */
+class Watch {
+  readonly #partition: Partition;
+  /** It changes with every new connection or server. */
+  readonly #term: number;
+  readonly #position: number;
+  /** By position: the numbers of the refused rows, as of {@link #position}. */
+  readonly #refused = new Map<number, Set<number>>();
+  readonly #numbers: number[] = [];
+  readonly #positions: number[] = [];
+
+  constructor(partition: Partition) {
+    const { inbox } = partition.stack;
+    this.#partition = partition;
+    this.#term = partition.log.status().term;
+    this.#position = partition.position;
+    for (const position of inbox.positions())
+      this.#refused.set(position, new Set(inbox.refusalsAt(position).map(([number]) => number)));
+    inbox.onAccepted = (number, position) => {
+      this.#numbers.push(number);
+      this.#positions.push(position);
+    };
+  }
+
+  /** Whether the row was accepted before the watch began. */
+  hadAccepted({ number, position = Infinity }: StoredRow): boolean {
+    return position <= this.#position && this.#refused.get(position)?.has(number) !== true;
+  }
+
+  acceptedUpTo(position: number): number[] {
+    return this.#numbers.filter((_, at) => must(this.#positions[at]) <= position);
+  }
+
+  isUnbroken({ partitions }: CutSource): boolean {
+    const { id, log } = this.#partition;
+    return partitions[id] === this.#partition && log.status().term === this.#term;
+  }
+
+  stop(): void {
+    this.#partition.stack.inbox.onAccepted = undefined;
+  }
+}
+
+function unreadable(cause: unknown): never {
+  if (cause instanceof TrubaError) throw cause;
+  const text = `the inbox cannot be read: ${errorText(cause)}; repeat the backup`;
+  throw new TrubaError("STOPPED", text, { cause });
+}

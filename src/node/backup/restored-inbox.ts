@@ -1,0 +1,112 @@
+/**
+ * A backup's inbox rows during a restore. A store gets them as rows again. The own log has no
+ * inbox, so there they are pushed, and those that are refused go to a file.
+ */
+import { must } from "../../base/assert.ts";
+import { TrubaError } from "../../base/errors.ts";
+import type { FileHandle, FileSystem } from "../../base/file-system.ts";
+import type { InboxPush } from "../../log/inbox.ts";
+import { type Operation, OperationReader, OperationWriter } from "../../machines/operation.ts";
+import type { OfflinePartition } from "../../partition/offline-partition.ts";
+import { partitionOfSlot } from "../../placement/slots.ts";
+import { operationOfPush } from "../store/inbox-row.ts";
+import { InboxSpool, type SpooledPage, pushAsJson } from "./inbox-pages.ts";
+
+/** In the data directory: a line of JSON for each refused row, with its `error`. */
+export const refusedPushesName = "refused-pushes.jsonl";
+
+interface Refusal {
+  readonly code: string;
+  readonly text: string;
+}
+
+export class RestoredInbox {
+  /** How many rows were refused, by error code. */
+  readonly refusals = new Map<string, number>();
+  readonly #files: FileSystem;
+  readonly #directory: string;
+  readonly #spool: InboxSpool;
+  readonly #byPartition = new Map<number, SpooledPage[]>();
+  #refused: FileHandle | undefined;
+
+  constructor(files: FileSystem, directory: string) {
+    this.#files = files;
+    this.#directory = directory;
+    this.#spool = new InboxSpool(files, directory);
+  }
+
+  /** Keeps the rows for their partitions, of which there are so many. Malformed ones go to 0. */
+  async add(rows: readonly InboxPush[], partitions: number): Promise<void> {
+    const groups = new Map<number, InboxPush[]>();
+    for (const row of rows) {
+      const operation = operationOrRefusal(row);
+      const id = "slot" in operation ? partitionOfSlot(operation.slot, partitions) : 0;
+      listAt(groups, id).push(row);
+    }
+    for (const [id, group] of groups)
+      listAt(this.#byPartition, id).push(await this.#spool.add(group));
+  }
+
+  /** The rows of one partition, in order. */
+  async *pages(partition: number): AsyncGenerator<readonly InboxPush[]> {
+    for (const page of this.#byPartition.get(partition) ?? []) yield await this.#spool.read(page);
+  }
+
+  /**
+   * Pushes the partition's rows at the time of the backup, so that every restore gives the same
+   * data. The partition's own time may be much earlier, and would shorten delays and expiries.
+   */
+  async pushInto(partition: OfflinePartition, timeMs: number): Promise<void> {
+    for await (const rows of this.pages(partition.id)) {
+      partition.moment.timestamp = Math.max(partition.moment.timestamp, timeMs);
+      let lines = "";
+      for (const row of rows) {
+        const refusal = push(partition, row);
+        if (refusal === undefined) continue;
+        const { code, text } = refusal;
+        this.refusals.set(code, (this.refusals.get(code) ?? 0) + 1);
+        lines += `${JSON.stringify({ error: `${code} ${text}`, ...pushAsJson(row) })}\n`;
+      }
+      if (lines === "") continue;
+      this.#refused ??= this.#files.openSync(`${this.#directory}/${refusedPushesName}`, "create");
+      await this.#refused.write(Buffer.from(lines), this.#refused.sizeSync());
+    }
+  }
+
+  /** Makes the file of refused rows durable. */
+  async sync(): Promise<void> {
+    if (this.#refused === undefined) return;
+    await this.#refused.syncData();
+    await this.#files.syncDirectory(this.#directory);
+  }
+
+  close(): void {
+    this.#spool.close();
+    this.#refused?.closeSync();
+  }
+}
+
+function push({ stack, moment }: OfflinePartition, row: InboxPush): Refusal | undefined {
+  const operation = operationOrRefusal(row);
+  if (!("slot" in operation)) return operation;
+  const writer = new OperationWriter();
+  writer.write(operation, undefined);
+  const reader = new OperationReader();
+  reader.open(writer.take(), 0);
+  const outcome = stack.apply(reader, moment);
+  return outcome.kind === "error" ? outcome : undefined;
+}
+
+function operationOrRefusal(row: InboxPush): Operation | Refusal {
+  try {
+    return operationOfPush(row);
+  } catch (error) {
+    if (!(error instanceof TrubaError)) throw error;
+    return { code: error.code, text: error.message };
+  }
+}
+
+function listAt<Item>(lists: Map<number, Item[]>, key: number): Item[] {
+  if (!lists.has(key)) lists.set(key, []);
+  return must(lists.get(key));
+}

@@ -1,0 +1,134 @@
+/** A restore into the own log pushes the rows of the backup's inbox. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { suite, test } from "node:test";
+import { brotliDecompressSync } from "node:zlib";
+import { must } from "../../../src/base/assert.ts";
+import type { FileSystem } from "../../../src/base/file-system.ts";
+import { MemoryFileSystem } from "../../../src/base/memory-file-system.ts";
+import type { InboxPush } from "../../../src/log/inbox.ts";
+import { detached } from "../../../src/machines/owner.ts";
+import { recordKinds } from "../../../src/node/backup/backup-format.ts";
+import { encodePage } from "../../../src/node/backup/inbox-pages.ts";
+import { restoreBackup } from "../../../src/node/backup/restore.ts";
+import { refusedPushesName } from "../../../src/node/backup/restored-inbox.ts";
+import type { NodeSetup } from "../../node-builder.ts";
+import { RequestsWorld, payloadsOf } from "../requests-world.ts";
+import { bytesOf, environmentOf, forged, restored } from "./backup-world.ts";
+import { keys, membersOf, restoredCluster } from "./spread-world.ts";
+
+const id = "0190a0a0-0000-7000-8000-000000000000";
+const hourMs = 3_600_000;
+
+function row(target: string, payload: string, options: object = {}): InboxPush {
+  const content = { options: JSON.stringify(options), payload: Buffer.from(payload) };
+  return { id, verb: "queue.push", target, ...content };
+}
+
+/** Of two partitions with the queues {@link keys}. Each list of rows is a page. */
+async function backupWith(pages: readonly InboxPush[][], setup: NodeSetup = {}): Promise<Buffer> {
+  await using world = await RequestsWorld.open({ partitions: 2, ...setup });
+  for (const queue of keys) await world.call("queue.create", { queue });
+  await world.call("queue.create", { queue: "small", maxSize: 1 });
+  const inbox = pages.map((rows) => ({ kind: recordKinds.inbox, body: encodePage(rows) }));
+  return forged(await bytesOf(world.node.backups.stream()), (all) => all.splice(1, 0, ...inbox));
+}
+
+async function textsOf(world: RequestsWorld, queue: string): Promise<string[]> {
+  return payloadsOf((await world.call("queue.peek", { queue, count: 10 })).tasks);
+}
+
+function refusedIn(files: FileSystem): { error: string; payload: string }[] {
+  const file = files.openSync(`data/${refusedPushesName}`, "read");
+  const bytes = Buffer.alloc(file.sizeSync());
+  file.readSync(bytes, 0);
+  return JSON.parse(`[${String(bytes).trim().replaceAll("\n", ",")}]`);
+}
+
+const codesIn = (files: FileSystem): string[] =>
+  refusedIn(files)
+    .map(({ error }) => error.replace(/ .*/, ""))
+    .sort();
+
+const twoForEach = ["one", "two"].map((text) => keys.map((queue) => row(queue, text)));
+
+suite("the inbox in a restore into the own log", () => {
+  for (const partitions of [2, 8])
+    test(`rows reach their queues in order, in ${partitions} partitions`, async () => {
+      await using world = await restored(await backupWith(twoForEach), { partitions });
+      for (const queue of keys) assert.deepEqual(await textsOf(world, queue), ["one", "two"]);
+      const names = world.files.listSync("data");
+      assert.deepEqual(
+        names.filter((name) => /inbox|refused/.test(name)),
+        [],
+      );
+    });
+
+  test("members push the rows of their own partitions, and all reach the same data", async () => {
+    const backup = await backupWith([...twoForEach, [row("missing", "x")]]);
+    const world = await restoredCluster(backup, "abc", { partitions: 4 });
+    for (const { node } of world.all) {
+      for (const queue of keys) {
+        const peek = node.requests.call("queue.peek", { queue, count: 10 }, { owner: detached });
+        assert.deepEqual(payloadsOf((await world.time.drive(peek)).tasks), ["one", "two"]);
+      }
+    }
+    const refused: [string, number][] = [];
+    for (const name of "abc") {
+      const files = new MemoryFileSystem();
+      files.makeDirectorySync("data");
+      const options = { chunks: [backup], directory: "data", members: membersOf("abc", name) };
+      refused.push(...(await restoreBackup(environmentOf({ files }), options)).refusals);
+    }
+    assert.deepEqual(refused, [["NOQUEUE", 1]]);
+  });
+
+  test("refused and malformed rows go to a file, and stop no other", async () => {
+    const malformed = { ...row("small", "bad"), options: '{"priority":"x"}' };
+    const rows = [malformed, row("small", "first"), row("small", "second"), row("missing", "x")];
+    await using world = await restored(await backupWith([rows]));
+    assert.deepEqual(await textsOf(world, "small"), ["first"]);
+    assert.deepEqual(codesIn(world.files), ["BADVALUE", "NOQUEUE", "QUEUEFULL"]);
+    const full = refusedIn(world.files).find(({ error }) => error.startsWith("QUEUEFULL"));
+    assert.deepEqual(full, { ...row("small", ""), error: full?.error, payload: btoa("second") });
+  });
+
+  test("a backup at feature level 1 gets its rows", async () => {
+    const rows = [row("small", "grouped", { group: "g" })];
+    await using world = await restored(await backupWith([rows], { maxLevel: 1 }), { maxLevel: 1 });
+    assert.deepEqual(await textsOf(world, "small"), ["grouped"]);
+  });
+
+  test("a push has the time of the backup, not that of its partition's last write", async () => {
+    let pushedAtMs = 0;
+    const later = forged(await backupWith([[row("small", "x")]]), ([header]) => {
+      const fields = JSON.parse(String(header?.body));
+      pushedAtMs = fields.createdAtMs + hourMs;
+      Object.assign(must(header), {
+        body: Buffer.from(JSON.stringify({ ...fields, createdAtMs: pushedAtMs })),
+      });
+    });
+    await using world = await restored(later);
+    assert.equal((await world.call("queue.stats", { queue: "small" })).nextPushedAtMs, pushedAtMs);
+  });
+
+  test("a malformed or misplaced page is damage", async () => {
+    const backup = await backupWith([[row("small", "x")]]);
+    for (const body of ["{}", "[null]", String(encodePage([{ ...row("q", ""), id: "x" }]))]) {
+      const changed = forged(backup, ([, page]) => (must(page).body = Buffer.from(body)));
+      await assert.rejects(restored(changed), { code: "DATADAMAGED", message: /malformed/ });
+    }
+    const moved = forged(backup, (all) => all.push(...all.splice(1, 1)));
+    await assert.rejects(restored(moved), { code: "DATADAMAGED", message: /kind 7/ });
+  });
+
+  test("the stored sample of version 0.5.0 has a row of each verb, and a refused one", async () => {
+    const path = join(import.meta.dirname, "../../stored/0.5.0-backup/inbox.br");
+    await using world = await restored(brotliDecompressSync(readFileSync(path)));
+    assert.deepEqual(await textsOf(world, "jobs"), ["in the log", "one", "two", "three", "sql"]);
+    const sessions = world.node.partitions.map(({ stack }) => stack.sessions.totals.stored);
+    assert.deepEqual(sessions, [1]);
+    assert.deepEqual(codesIn(world.files), ["NOQUEUE"]);
+  });
+});
