@@ -86,6 +86,7 @@ const numbers = [
   "backups",
   "upgrades",
   "losses",
+  "pushes",
   "bootstraps",
   "wipes",
   "removals",

@@ -13,6 +13,7 @@ import type {
   StoreEntry,
 } from "../../src/log/log-store.ts";
 import type { PiecePlace, StoredCheckpoint } from "../../src/log/stored-checkpoints.ts";
+import { SimulatedInbox } from "./simulated-inbox.ts";
 
 interface LogTables {
   /** By position, from 0. Those below `first` count as deleted. */
@@ -35,6 +36,8 @@ export class SimulatedDatabase {
   onViolation: (text: string) => void = () => {};
   /** Of the connected nodes, for notifications. */
   readonly listeners = new Set<() => void>();
+  readonly inbox = new SimulatedInbox(() => this.wallMs);
+  #replicatedInbox = this.inbox.content;
   readonly #time: Clock;
   readonly #logs: LogTables[] = [];
   readonly #nodes = new Map<number, { facts: string; beatMs: number }>();
@@ -48,7 +51,8 @@ export class SimulatedDatabase {
     return this.#time.wallMs() + this.offsetMs;
   }
 
-  found(cluster: StoreCluster): StoreCluster {
+  found(cluster: StoreCluster, check?: (found: StoreCluster | undefined) => void): StoreCluster {
+    check?.(this.#cluster);
     this.#cluster ??= cluster;
     while (this.#logs.length < this.#cluster.partitions) {
       const entries = [{ position: 0, mark: 0, stampMs: 0, batch: Buffer.alloc(0) }];
@@ -84,6 +88,16 @@ export class SimulatedDatabase {
     return { cursor: "found", last: entries.length - 1 };
   }
 
+  /** The inbox's part of an exchange, before its commit. Returns the positions of the claims. */
+  writeInbox(exchange: Exchange): number[] {
+    if (exchange.inbox === undefined) return [];
+    return this.inbox.write(exchange.inbox, (log, batches) => {
+      const request = exchange.logs.find((each) => each.log === log);
+      const head = request && this.append(exchange, { ...request, batches });
+      return head?.cursor === "found" ? head.last : undefined;
+    });
+  }
+
   read({ log, cursor, maxBytes }: LogRequest, last: number): StoreEntry[] {
     const { entries, first } = this.tables(log);
     const read: StoreEntry[] = [];
@@ -102,20 +116,25 @@ export class SimulatedDatabase {
   /** The standby catches up. */
   replicate(): void {
     for (const log of this.#logs) log.replicated = log.entries.length - 1;
+    this.#replicatedInbox = this.inbox.content;
   }
 
   /** The standby takes over, without the entries that it lacks. */
   failOver(): void {
     this.server++;
     for (const log of this.#logs) log.entries.length = log.replicated + 1;
+    this.inbox.content = this.#replicatedInbox;
   }
 
   /** Returns the restore of a dump that is made now. The rows of the nodes stay as they are. */
   dump(): () => void {
     const dumped = this.#logs.map(restored);
+    const { content } = this.inbox;
     return () => {
       this.server++;
       for (const [id, log] of dumped.entries()) this.#logs[id] = restored(log);
+      this.inbox.content = content;
+      this.replicate();
     };
   }
 
@@ -165,7 +184,8 @@ export class SimulatedDatabase {
       if (!files.some((file) => file.key === key)) log.files.delete(key);
     log.checkpoint = checkpoint;
     log.first = Math.max(replaced, 1);
-    log.replicated = Math.max(log.replicated, position);
+    // A standby that has this commit has all earlier ones.
+    if (position > log.replicated) this.replicate();
     return true;
   }
 }

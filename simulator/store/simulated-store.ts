@@ -5,6 +5,7 @@
 import { type Clock, delay } from "../../src/base/clock.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import { type Random, chance, randomBelow } from "../../src/base/random.ts";
+import type { StoreInbox } from "../../src/log/inbox.ts";
 import type {
   Exchange,
   ExchangeAnswer,
@@ -42,11 +43,17 @@ const lateMaxMs = 3_000;
 export class SimulatedStore implements LogStore {
   readonly name = "the simulated database";
   readonly checkpoints = this;
+  readonly inbox: StoreInbox = {
+    schema: "simulated",
+    onNews: (listener) => this.#listen(this.#database.inbox.listeners, listener),
+    summary: () => this.#call(() => this.#database.inbox.summary()),
+  };
   /** No call gets through. */
   isCut = false;
   readonly #parts: SimulatedStoreParts;
   readonly #database: SimulatedDatabase;
-  #hear: () => void = () => {};
+  /** Its own member of each of the database's sets of listeners. */
+  readonly #hearing = new Map<Set<() => void>, () => void>();
   #isClosed = false;
 
   constructor(parts: SimulatedStoreParts) {
@@ -58,20 +65,25 @@ export class SimulatedStore implements LogStore {
     return this.#parts.weather.newsMs > 0;
   }
 
-  open(founded: StoreCluster): Promise<StoreCluster & { wallMs: number }> {
-    return this.#call(() => ({ ...this.#database.found(founded), wallMs: this.#database.wallMs }));
+  open(
+    founded: StoreCluster,
+    check?: (found: StoreCluster | undefined) => void,
+  ): Promise<StoreCluster & { wallMs: number }> {
+    const database = this.#database;
+    return this.#call(() => ({ ...database.found(founded, check), wallMs: database.wallMs }));
   }
 
   async exchange(exchange: Exchange): Promise<ExchangeAnswer> {
     const { database, clock, random, weather } = this.#parts;
-    const { server, heads } = await this.#call((fails) => {
+    const { server, heads, positions } = await this.#call((fails) => {
+      const claimed = database.writeInbox(exchange);
       const appended = exchange.logs.map((request) => {
         const batches = request.batches.filter(() => !fails || chance(random, 0.7));
         return { request, head: database.append(exchange, { ...request, batches }) };
       });
       // A failed one is a cancelled wait: its entries are visible, and the standby lacks them.
       if (weather.isSynchronous && !fails) database.replicate();
-      return { server: database.server, heads: appended };
+      return { server: database.server, heads: appended, positions: claimed };
     });
     // The read follows the commit, and a trim may have come between them.
     const isBehind = heads.some(({ request, head }) => head.last > request.cursor.position + 8);
@@ -83,17 +95,12 @@ export class SimulatedStore implements LogStore {
       last,
       entries: cursor === "found" ? database.read(request, last) : [],
     }));
-    return { server: String(server), wallMs: database.wallMs, logs };
+    const inbox = exchange.inbox && { positions, ...database.inbox.read(exchange.inbox.read) };
+    return { server: String(server), wallMs: database.wallMs, logs, inbox };
   }
 
   onNews(listener: () => void): void {
-    const { clock, random, weather } = this.#parts;
-    this.#database.listeners.delete(this.#hear);
-    this.#hear = () => {
-      if (this.notifies && chance(random, 0.9))
-        clock.after(randomBelow(random, weather.newsMs), listener);
-    };
-    this.#database.listeners.add(this.#hear);
+    this.#listen(this.#database.listeners, listener);
   }
 
   beat(node: number, facts: string): Promise<NodeRow[]> {
@@ -130,7 +137,18 @@ export class SimulatedStore implements LogStore {
 
   close(): void {
     this.#isClosed = true;
-    this.#database.listeners.delete(this.#hear);
+    for (const [listeners, hear] of this.#hearing) listeners.delete(hear);
+  }
+
+  #listen(listeners: Set<() => void>, listener: () => void): void {
+    const { clock, random, weather } = this.#parts;
+    const hear = (): void => {
+      if (this.notifies && chance(random, 0.9))
+        clock.after(randomBelow(random, weather.newsMs), listener);
+    };
+    listeners.delete(this.#hearing.get(listeners) ?? hear);
+    listeners.add(hear);
+    this.#hearing.set(listeners, hear);
   }
 
   async #call<T>(effect: (fails: boolean) => T): Promise<T> {

@@ -12,7 +12,7 @@ import { SimulatedFileSystem } from "../simulated-file-system.ts";
 import { SimulatedNetwork } from "../simulated-network.ts";
 import type { SimulatedDatabase } from "./simulated-database.ts";
 import { SimulatedStore, type StoreWeather } from "./simulated-store.ts";
-import type { StoreSwarm } from "./store-swarm.ts";
+import { type StoreSwarm, inboxKind } from "./store-swarm.ts";
 
 export interface StoreWorld {
   readonly time: SimulatedClock;
@@ -83,7 +83,7 @@ export class StoreHost {
         dataDirectory: "/srv/data",
         partitions: swarm.partitions,
         walSegmentBytes: 32_768,
-        kinds: swarm.kinds,
+        kinds: [...swarm.kinds, inboxKind],
         log: { store, deadAfterMs: swarm.deadAfterMs },
       },
     ).then((node) => {

@@ -4,6 +4,7 @@
  */
 import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
+import type { Partition } from "../../src/partition/partition.ts";
 import { type RunOptions, type SeedReport, describe } from "../cluster/run.ts";
 import { withLimits } from "../cluster/small-limits.ts";
 import { recordLimits } from "../cluster/swarm.ts";
@@ -11,10 +12,12 @@ import { Trace } from "../cluster/trace.ts";
 import { Violation } from "../cluster/violation.ts";
 import { Workload } from "../cluster/workload.ts";
 import { SimulatedClock } from "../simulated-clock.ts";
+import { InboxWorkload } from "./inbox-workload.ts";
 import { StoreCluster } from "./store-cluster.ts";
 import { drawStoreSwarm } from "./store-swarm.ts";
 
 export type StoreReport = StoreCluster["counts"] &
+  InboxWorkload["counts"] &
   Pick<
     SeedReport,
     "seed" | "hash" | "events" | "virtualMs" | "reads" | "writes" | "undecided" | "violation"
@@ -41,7 +44,8 @@ export async function runStoreSeed(
     records: recordLimits(262_144),
     kinds: swarm.kinds,
   });
-  const verdict = await withLimits(swarm.limits, () => play(cluster, workload)).then(
+  const inbox = new InboxWorkload(cluster, new SeededRandom(random.u32()));
+  const verdict = await withLimits(swarm.limits, () => play(cluster, workload, inbox)).then(
     (undecided) => ({ undecided, violation: undefined }),
     (error: unknown) => ({ undecided: 0, violation: describe(error) }),
   );
@@ -53,19 +57,27 @@ export async function runStoreSeed(
     virtualMs: time.monotonicMs(),
     ...cluster.counts,
     ...workload.counts,
+    ...inbox.counts,
     ...verdict,
   };
 }
 
 /** Returns the number of keys whose history was too long to judge. */
-async function play(cluster: StoreCluster, workload: Workload): Promise<number> {
+async function play(
+  cluster: StoreCluster,
+  workload: Workload,
+  inbox: InboxWorkload,
+): Promise<number> {
   cluster.start();
   workload.start();
+  inbox.start();
   await cluster.pass(cluster.swarm.safetyMs);
   cluster.heal();
+  inbox.drain();
   await until(cluster, "all nodes serve", () =>
     cluster.machines.every(({ node }) => node?.partitions.every(({ ledTerm }) => ledTerm > 0)),
   );
+  await checkInbox(cluster, inbox);
   let isStopped = false;
   void workload.stop().then(() => (isStopped = true));
   await until(cluster, "every operation is answered", () => isStopped);
@@ -74,6 +86,26 @@ async function play(cluster: StoreCluster, workload: Workload): Promise<number> 
   must(cluster.machines[0]).die("wipe");
   await until(cluster, "a node with an empty disk has the same state", () => isConverged(cluster));
   return undecided;
+}
+
+async function checkInbox(cluster: StoreCluster, inbox: InboxWorkload): Promise<void> {
+  const { database } = cluster;
+  await until(cluster, "the inbox holds only rows that cannot be accepted", () => inbox.isDrained);
+  const ends = Array.from(
+    { length: cluster.partitions },
+    (_, id) => database.tables(id).entries.length - 1,
+  );
+  const hasAll = ({ id, position, log }: Partition): boolean =>
+    log.leadingTerm > 0 && position >= must(ends[id]);
+  await until(
+    cluster,
+    "a node has applied the pushes of the inbox",
+    () => cluster.nodeOn(0)?.partitions.every(hasAll) === true,
+  );
+  inbox.check(must(cluster.nodeOn(0)));
+  inbox.clean();
+  await until(cluster, "no refusal of the inbox stays in the state", () => inbox.isClean);
+  inbox.stop();
 }
 
 function isConverged({ machines, database }: StoreCluster): boolean {

@@ -20,6 +20,17 @@ const faultNames = [
 ] as const;
 export type StoreFault = (typeof faultNames)[number];
 
+/** The nodes have this kind too. Only the sessions that come through the inbox use it. */
+export const inboxKind: KindSettings = {
+  name: "inbox.kind",
+  number: 1,
+  delayMs: 0,
+  spreadMs: 0,
+  maxRepeats: 0,
+  maxBytes: 100,
+  silenceMs: 1_000,
+};
+
 export interface StoreSwarm {
   readonly hosts: number;
   readonly partitions: number;

@@ -87,7 +87,7 @@ export interface LogStore {
   /** For messages; it holds no secret. */
   readonly name: string;
   readonly checkpoints: StoredCheckpoints;
-  readonly inbox?: StoreInbox;
+  readonly inbox: StoreInbox;
   /** Whether {@link onNews} works at present; otherwise the node polls. */
   readonly notifies: boolean;
   /**

@@ -28,12 +28,10 @@ export interface StoreLogsParts {
   onTime(wallMs: number): void;
   /** Sees each entry before its log does. `isOwn`: this very exchange has appended it. */
   onEntry(log: number, entry: StoreEntry, isOwn: boolean): void;
-  readonly inbox?:
-    | {
-        request(): InboxRequest | undefined;
-        answered(request: InboxRequest, answer: InboxAnswer): void;
-      }
-    | undefined;
+  readonly inbox: {
+    request(): InboxRequest | undefined;
+    answered(request: InboxRequest, answer: InboxAnswer): void;
+  };
   /** Asks for a call of {@link StoreLogs.flush} soon. */
   wake(): void;
   /** The node cannot go on. */
@@ -82,7 +80,7 @@ export class StoreLogs {
       floorMs: this.#parts.now(),
       isBarrier: this.#trouble !== undefined || logs.some(({ hasBarriers }) => hasBarriers),
       logs: logs.map((log) => log.request(maxBytes)),
-      inbox: this.#parts.inbox?.request(),
+      inbox: this.#parts.inbox.request(),
     };
     store
       .exchange(exchange)
@@ -129,7 +127,7 @@ export class StoreLogs {
       must(this.logs[request.log]).answered(request, part);
     }
     if (exchange.inbox !== undefined && answer.inbox !== undefined)
-      this.#parts.inbox?.answered(exchange.inbox, answer.inbox);
+      this.#parts.inbox.answered(exchange.inbox, answer.inbox);
     if (!store.notifies) {
       this.#poll ??= clock.after(limits.storePollMs, () => {
         this.#poll = undefined;

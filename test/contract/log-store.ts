@@ -199,6 +199,7 @@ async function logOver(store: LogStore): Promise<LogUnderTest> {
     now: () => 0,
     onTime() {},
     onEntry() {},
+    inbox: { request: () => undefined, answered() {} },
     wake() {},
     onFatal: assert.ifError,
   });

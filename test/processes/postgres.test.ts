@@ -10,8 +10,10 @@ import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
 import { SystemClock } from "../../src/base/system-clock.ts";
 import { LossyProxy } from "../acceptance/lossy-proxy.ts";
 import { textOf } from "../acceptance/place.ts";
+import { inboxContract } from "../contract/inbox.ts";
 import { ask, logStoreContract, shop } from "../contract/log-store.ts";
 import { batch } from "../contract/shared-log.ts";
+import { inboxUnderTest } from "../postgres/inbox-under-test.ts";
 import { type Instance, type Log, freshLog, instance, storeOf } from "../postgres/instances.ts";
 import { PostgresServer, noPooler, noPostgres } from "../postgres/postgres-server.ts";
 import { eventually } from "./fixtures/eventually.ts";
@@ -43,6 +45,8 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
     const log = freshLog(server);
     return () => storeOf(log);
   });
+
+  inboxContract("PostgreSQL", () => inboxUnderTest(freshLog(server)));
 
   test("checkpoints follow the log's growth, and digests of several writers raise no alarm", () =>
     withLimits({ storeCheckpointBytes: 4_096, digestEveryOperations: 8 }, async () => {

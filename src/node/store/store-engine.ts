@@ -42,7 +42,7 @@ export class StoreEngine {
   readonly #opened: OpenedStore;
   readonly #host: StoreHost;
   readonly #logs: StoreLogs;
-  readonly #inbox: InboxReader | undefined;
+  readonly #inbox: InboxReader;
   readonly #lost: readonly LostWrites[];
   readonly #checkpoints: readonly StoreCheckpoints[];
   readonly #startedMs: number;
@@ -60,17 +60,15 @@ export class StoreEngine {
     this.#startedMs = clock.wallMs();
     if (opened.keepsDocuments !== true)
       this.documentRefusal = new TrubaError("DOCUMENTSOFF", noDocuments);
-    this.#inbox =
-      store.inbox &&
-      new InboxReader({
-        ...shared,
-        inbox: store.inbox,
-        random,
-        partitions: () => replicas().partitions,
-        isOldest: () => this.nodes.nodes().find(isCaughtUp)?.isSelf === true,
-        notifies: () => store.notifies,
-        want: () => this.#logs.want(),
-      });
+    this.#inbox = new InboxReader({
+      ...shared,
+      inbox: store.inbox,
+      random,
+      partitions: () => replicas().partitions,
+      isOldest: () => this.nodes.nodes().find(isCaughtUp)?.isSelf === true,
+      notifies: () => store.notifies,
+      want: () => this.#logs.want(),
+    });
     this.#logs = new StoreLogs({
       ...shared,
       inbox: this.#inbox,
@@ -121,7 +119,7 @@ export class StoreEngine {
   look(): void {
     this.#logs.look();
     void this.nodes.beat();
-    void this.#inbox?.check();
+    void this.#inbox.check();
   }
 
   /** Resolves when every partition serves. Rejects with TrubaError NOQUORUM after a long outage. */
@@ -137,7 +135,7 @@ export class StoreEngine {
       await delay(clock, 2);
     }
     await this.#endUnlisted();
-    void this.#inbox?.check();
+    void this.#inbox.check();
   }
 
   /** Tells the other nodes where this one listens. */
@@ -161,7 +159,7 @@ export class StoreEngine {
   fail(error: Error): void {
     this.#failure ??= error;
     this.#logs.fail(error);
-    this.#inbox?.stop();
+    this.#inbox.stop();
     for (const checkpoints of this.#checkpoints) void checkpoints.stop();
     this.#opened.store.close();
   }
@@ -195,8 +193,8 @@ export class StoreEngine {
     return {
       name,
       notifies,
-      schema: inbox?.schema,
-      inbox: this.#inbox?.summary,
+      schema: inbox.schema,
+      inbox: this.#inbox.summary,
       trouble: this.#logs.trouble,
       losses: this.#lost.reduce((sum, { losses }) => sum + losses, 0),
       lostOperations: this.#lost.reduce((sum, { operations }) => sum + operations, 0),

@@ -1,0 +1,178 @@
+/** The table of src/postgres/inbox-schema.ts in memory, with the steps of inbox-procedure.ts. */
+import { limits } from "../../src/base/limits.ts";
+import type {
+  InboxAnswer,
+  InboxClaim,
+  InboxPush,
+  InboxRead,
+  InboxRequest,
+  InboxSettlement,
+  InboxSummary,
+} from "../../src/log/inbox.ts";
+
+export interface StoredRow extends InboxPush {
+  readonly number: number;
+  readonly createdMs: number;
+  readonly claim?: { readonly log: number; readonly position: number } | undefined;
+  readonly error?: string;
+  readonly retryOrder?: number;
+}
+
+/** It is replaced and never changed, so a standby or a dump only keeps a reference. */
+export interface InboxContent {
+  /** In rising order of `number`. */
+  readonly rows: readonly StoredRow[];
+  readonly lastNumber: number;
+  /** For the checker: every row that was committed, unless an operator has deleted it. */
+  readonly committed: readonly StoredRow[];
+}
+
+/** Appends, and returns the end of the log; `undefined`: the log lacks the node's cursor. */
+type Append = (log: number, batches: readonly Buffer[]) => number | undefined;
+
+export class SimulatedInbox {
+  content: InboxContent = { rows: [], lastNumber: 0, committed: [] };
+  /** The numbers of the rows that an operator's open transaction has locked. */
+  readonly locked = new Set<number>();
+  /** Of the connected nodes, for notifications. */
+  readonly listeners = new Set<() => void>();
+  readonly #wallMs: () => number;
+  #quietUntilMs = 0;
+
+  constructor(wallMs: () => number) {
+    this.#wallMs = wallMs;
+  }
+
+  /** As transactions that roll back do. */
+  skipNumbers(count: number): void {
+    this.content = { ...this.content, lastNumber: this.content.lastNumber + count };
+  }
+
+  /** Numbers the rows. Returns the commit, before which nobody sees them. */
+  insert(pushes: readonly InboxPush[]): () => void {
+    const createdMs = this.#wallMs();
+    const first = this.content.lastNumber + 1;
+    const added = pushes.map((push, index) => ({ ...push, number: first + index, createdMs }));
+    const quietMs = this.#quietUntilMs - createdMs;
+    this.skipNumbers(added.length);
+    return () => {
+      const { rows, lastNumber, committed } = this.content;
+      this.content = {
+        rows: [...rows, ...added].sort(byNumber),
+        lastNumber,
+        committed: [...committed, ...added],
+      };
+      if (quietMs < 0 || quietMs > 1_000) for (const listener of this.listeners) listener();
+    };
+  }
+
+  /** An operator's DELETE. */
+  delete(isMeant: (row: StoredRow) => boolean): void {
+    const { rows, lastNumber, committed } = this.content;
+    const ids = new Set(rows.filter(isMeant).map(({ id }) => id));
+    const stays = ({ id }: StoredRow): boolean => !ids.has(id);
+    this.content = { rows: rows.filter(stays), lastNumber, committed: committed.filter(stays) };
+  }
+
+  /** The part of an exchange before its commit. Returns the positions of the claims. */
+  write({ invalid, settlements, claims }: InboxRequest, append: Append): number[] {
+    for (const { number, id, error } of invalid)
+      this.#update((row) =>
+        row.number === number && row.id === id && !row.claim ? this.#refused(row, error) : row,
+      );
+    for (const settlement of settlements) this.#settle(settlement, append);
+    return claims.map((claim) => this.#claim(claim, append));
+  }
+
+  read({ after, count, retries }: InboxRead): Omit<InboxAnswer, "positions"> {
+    const isFree = ({ number, claim }: StoredRow): boolean => !claim && !this.locked.has(number);
+    const waiting = this.content.rows.filter((row) => row.number > after && isWaiting(row));
+    const again = retries.flatMap(([target, wanted]) =>
+      this.content.rows
+        .filter((row) => row.target === target && row.error !== undefined && isFree(row))
+        .sort((a, b) => (a.retryOrder ?? 0) - (b.retryOrder ?? 0))
+        .slice(0, wanted),
+    );
+    const due = [...waiting.filter(isFree).slice(0, count), ...again].sort(byNumber);
+    const rows = [];
+    let bytes = 0;
+    for (const { number, id, verb, target, options, payload, error } of due) {
+      if (rows.length === limits.inboxReadMaxCount || bytes >= limits.inboxReadBytes) break;
+      rows.push({ number, id, verb, target, options, payload, wasRefused: error !== undefined });
+      bytes += payload?.length ?? 0;
+    }
+    const isQuiet = rows.filter(({ wasRefused }) => !wasRefused).length > 1;
+    if (isQuiet) this.#quietUntilMs = this.#wallMs() + limits.inboxQuietMs;
+    return { first: waiting[0]?.number ?? 0, rows, isQuiet };
+  }
+
+  summary(): InboxSummary {
+    const refused = new Map<string, { target: string; count: number; error: string }>();
+    const claimed = new Map<string, { log: number; position: number; numbers: number[] }>();
+    let oldestMs = 0;
+    for (const { number, target, claim, error, createdMs } of this.content.rows) {
+      if (claim !== undefined) {
+        const key = `${claim.log} ${claim.position}`;
+        claimed.set(key, { ...claim, numbers: [...(claimed.get(key)?.numbers ?? []), number] });
+      }
+      if (error !== undefined)
+        refused.set(target, { target, count: (refused.get(target)?.count ?? 0) + 1, error });
+      if (error !== undefined || claim === undefined)
+        oldestMs = Math.max(oldestMs, this.#wallMs() - createdMs);
+    }
+    const waiting = this.content.rows.filter(isWaiting);
+    return {
+      waiting: waiting.length,
+      first: waiting[0]?.number ?? 0,
+      oldestMs,
+      refused: [...refused.values()],
+      claimed: [...claimed.values()],
+    };
+  }
+
+  #claim({ log, rows, batch }: InboxClaim, append: Append): number {
+    const ids = new Map(rows.map(({ number, id }) => [number, id]));
+    const isMeant = ({ number, id, claim }: StoredRow): boolean =>
+      ids.get(number) === id && !claim && !this.locked.has(number);
+    if (this.content.rows.filter(isMeant).length < rows.length) return 0;
+    const position = append(log, [batch]);
+    if (position === undefined) return 0;
+    this.#update((row) => (isMeant(row) ? { ...row, claim: { log, position } } : row));
+    return position;
+  }
+
+  #settle({ log, position, numbers, errors, batch }: InboxSettlement, append: Append): void {
+    if (append(log, []) === undefined) return;
+    const errorOf = new Map(errors);
+    const isClaimed = ({ claim }: StoredRow): boolean =>
+      claim?.log === log && claim.position === position;
+    this.#update((row) => {
+      if (!isClaimed(row) || !numbers.includes(row.number)) return row;
+      const error = errorOf.get(row.number);
+      return error === undefined ? undefined : this.#refused(row, error);
+    });
+    const isLeft = this.content.rows.some((row) => errorOf.has(row.number) && isClaimed(row));
+    if (batch !== undefined && !isLeft) append(log, [batch]);
+  }
+
+  #refused(row: StoredRow, error: string): StoredRow {
+    const retryOrder = /^NO(QUEUE|KIND) /.test(error) ? 0 : this.#wallMs();
+    return { ...row, claim: undefined, error, retryOrder };
+  }
+
+  /** Skips locked rows. `undefined` deletes a row. */
+  #update(change: (row: StoredRow) => StoredRow | undefined): void {
+    const rows = this.content.rows.flatMap((row) =>
+      this.locked.has(row.number) ? row : (change(row) ?? []),
+    );
+    this.content = { ...this.content, rows };
+  }
+}
+
+function isWaiting({ claim, error }: StoredRow): boolean {
+  return claim === undefined && error === undefined;
+}
+
+function byNumber(a: StoredRow, b: StoredRow): number {
+  return a.number - b.number;
+}
