@@ -26,13 +26,15 @@ const bounded = "inbox.bounded";
 const full = "inbox.full";
 const fullSize = 3;
 const queues = [...open, late, bounded, full];
+const sessionPrefix = "session ";
+const sessionTarget = sessionPrefix + inboxKind.name;
 /** The rows of these targets are never accepted, for this reason. */
 const hopeless: Readonly<Record<string, string>> = {
   "inbox.missing": "NOQUEUE",
-  "inbox.nokind": "NOKIND",
+  [sessionPrefix + late]: "NOKIND",
   "inbox.malformed": "BADVALUE",
 };
-const targets = [...queues, inboxKind.name, ...Object.keys(hopeless)];
+const targets = [...queues, sessionTarget, ...Object.keys(hopeless)];
 /** One page of a peek must show all tasks of a queue, and a row has up to two. */
 const rowsMaxCount = limits.listMaxCount / 2;
 
@@ -95,7 +97,7 @@ export class InboxWorkload {
     };
     for (const queue of queues)
       for (const { payload } of tasksOf(node, queue)) count(queue, payload);
-    for (const { records } of sessionsOf(node)) count(inboxKind.name, must(records[0]));
+    for (const { records } of sessionsOf(node)) count(sessionTarget, must(records[0]));
     for (const { id, number, target } of accepted)
       for (const payload of must(this.#payloads.get(id))) {
         const key = `${payload} in ${target}`;
@@ -152,7 +154,7 @@ export class InboxWorkload {
     const random = this.#random;
     const id = randomHex(random, 16);
     const target = pick(random, this.#targets);
-    const isSession = target === inboxKind.name || hopeless[target] === "NOKIND";
+    const isSession = target.startsWith(sessionPrefix);
     const isMany = !isSession && target !== full && chance(random, 0.2);
     const texts = (isMany ? ["a", "b"] : [""]).map((part) => `#${this.#payloads.size}${part}`);
     this.#payloads.set(id, texts);
@@ -161,7 +163,10 @@ export class InboxWorkload {
     let asked: AnyRequest = { verb: "queue.push", request: { queue: target, payload } };
     if (isMany) asked = { verb: "queue.pushmany", request: { queue: target, payloads } };
     if (isSession)
-      asked = { verb: "session.new", request: { kind: target, data: payload, afterMs: 0 } };
+      asked = {
+        verb: "session.new",
+        request: { kind: target.slice(sessionPrefix.length), data: payload, afterMs: 0 },
+      };
     const push = inboxPushOf(asked, id);
     return hopeless[target] === "BADVALUE" ? { ...push, options: '{"priority":"high"}' } : push;
   }

@@ -51,6 +51,11 @@ export class SimulatedDatabase {
     return this.#time.wallMs() + this.offsetMs;
   }
 
+  /** The last position of each log. */
+  get ends(): number[] {
+    return this.#logs.map(({ entries }) => entries.length - 1);
+  }
+
   found(cluster: StoreCluster, check?: (found: StoreCluster | undefined) => void): StoreCluster {
     check?.(this.#cluster);
     this.#cluster ??= cluster;

@@ -84,7 +84,8 @@ export class SimulatedInbox {
     return claims.map((claim) => this.#claim(claim, append));
   }
 
-  read({ after, count, retries }: InboxRead): Omit<InboxAnswer, "positions"> {
+  /** After a failed claim it leaves out the locked rows. */
+  read({ after, count, retries }: InboxRead, positions: readonly number[]): InboxAnswer {
     const isFree = ({ number, claim }: StoredRow): boolean => !claim && !this.locked.has(number);
     const waiting = this.content.rows.filter((row) => row.number > after && isWaiting(row));
     const again = retries.flatMap(([target, wanted]) =>
@@ -93,7 +94,8 @@ export class SimulatedInbox {
         .sort((a, b) => (a.retryOrder ?? 0) - (b.retryOrder ?? 0))
         .slice(0, wanted),
     );
-    const due = [...waiting.filter(isFree).slice(0, count), ...again].sort(byNumber);
+    const fresh = positions.includes(0) ? waiting.filter(isFree) : waiting;
+    const due = [...fresh.slice(0, count), ...again].sort(byNumber);
     const rows = [];
     let bytes = 0;
     for (const { number, id, verb, target, options, payload, error } of due) {
@@ -103,7 +105,7 @@ export class SimulatedInbox {
     }
     const isQuiet = rows.filter(({ wasRefused }) => !wasRefused).length > 1;
     if (isQuiet) this.#quietUntilMs = this.#wallMs() + limits.inboxQuietMs;
-    return { first: waiting[0]?.number ?? 0, rows, isQuiet };
+    return { positions, first: waiting[0]?.number ?? 0, rows, isQuiet };
   }
 
   summary(): InboxSummary {

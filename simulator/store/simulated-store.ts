@@ -95,7 +95,7 @@ export class SimulatedStore implements LogStore {
       last,
       entries: cursor === "found" ? database.read(request, last) : [],
     }));
-    const inbox = exchange.inbox && { positions, ...database.inbox.read(exchange.inbox.read) };
+    const inbox = exchange.inbox && database.inbox.read(exchange.inbox.read, positions);
     return { server: String(server), wallMs: database.wallMs, logs, inbox };
   }
 

@@ -39,6 +39,8 @@ export class StoreCluster implements ClusterPort, StoreWorld {
   readonly #digests = new Map<string, number>();
   readonly #seen = new WeakMap<Node, { replica: Partition; position: number }[]>();
   readonly #downListeners: ((host: number) => void)[] = [];
+  /** The ends of the logs in each dump that will be restored. A read may miss later entries. */
+  readonly #dumps = new Set<readonly number[]>();
   #violation: SimulationError | undefined;
   #isHealed = false;
 
@@ -55,7 +57,11 @@ export class StoreCluster implements ClusterPort, StoreWorld {
     this.hosts = Array.from({ length: swarm.hosts }, (_, host) => host);
     this.machines = this.hosts.map((number) => new StoreHost(number, this));
     this.oracle = {
-      committed: (partition) => this.database.tables(partition).replicated,
+      committed: (partition) =>
+        Math.min(
+          this.database.tables(partition).replicated,
+          ...[...this.#dumps].map((ends) => must(ends[partition])),
+        ),
       times: new LogTimes(),
       violate: (error) => this.violate(error),
     };
@@ -155,7 +161,10 @@ export class StoreCluster implements ClusterPort, StoreWorld {
 
   #restoreAfter(delayMs: number): void {
     const restore = this.database.dump();
+    const { ends } = this.database;
+    this.#dumps.add(ends);
     this.time.after(delayMs, () => {
+      this.#dumps.delete(ends);
       if (!this.#isHealed) restore();
     });
   }

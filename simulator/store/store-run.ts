@@ -91,10 +91,7 @@ async function play(
 async function checkInbox(cluster: StoreCluster, inbox: InboxWorkload): Promise<void> {
   const { database } = cluster;
   await until(cluster, "the inbox holds only rows that cannot be accepted", () => inbox.isDrained);
-  const ends = Array.from(
-    { length: cluster.partitions },
-    (_, id) => database.tables(id).entries.length - 1,
-  );
+  const { ends } = database;
   const hasAll = ({ id, position, log }: Partition): boolean =>
     log.leadingTerm > 0 && position >= must(ends[id]);
   await until(

@@ -80,9 +80,11 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
       },
       entries: async () => textsOf((await ask(store)).entries),
       summary: async () => {
-        const { refused, claimed, ...totals } = must(await store.inbox.summary());
+        const { waiting, first, oldestMs, refused, claimed } = must(await store.inbox.summary());
         return {
-          ...totals,
+          waiting,
+          first,
+          oldestMs,
           refused: [...refused].sort((a, b) => a.target.localeCompare(b.target)),
           claimed: claimed
             .map(
@@ -154,8 +156,9 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
     test("a locked row is not claimed, and delays no other", async (t) => {
       const it = await filled(t, 3);
       await using _lock = await it.lock(2);
-      assert.equal(await it.claim([1, 2]), 0);
-      assert.equal(await it.claim(await it.read()), 1);
+      const { positions, rows } = await it.exchange({ claims: [it.claimOf([1, 2])] });
+      assert.deepEqual(positions, [0]);
+      assert.equal(await it.claim(rows.map(({ number }) => number)), 1);
       assert.deepEqual(await it.entries(), ["push 1,3"]);
     });
 

@@ -14,7 +14,7 @@ export function inboxUnderTest(log: Log): InboxUnderTest {
       }),
     lock: async (number) => {
       const tx = await begun(log);
-      await tx.query(`SELECT FROM ${log.schema}.inbox WHERE number = ${number} FOR UPDATE`);
+      await tx.query(`DELETE FROM ${log.schema}.inbox WHERE number = ${number}`);
       // A closed connection frees its locks only a little later.
       return { [Symbol.asyncDispose]: () => tx.query("ROLLBACK").then(() => tx.end()) };
     },
