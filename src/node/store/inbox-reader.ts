@@ -47,6 +47,8 @@ const settleMs = 10;
 const takeoverMs = 1_000;
 /** A slow summary takes at most this share of the time of its connection. */
 const summaryShare = 0.05;
+/** The oldest node may be unable to write. So the others act on one of so many summaries. */
+const standInEveryCount = 10;
 
 export class InboxReader {
   /** The latest. `undefined`: there is no usable inbox. */
@@ -70,6 +72,8 @@ export class InboxReader {
   #takenOverUntilMs = -Infinity;
   #quietUntilMs = -Infinity;
   #nextSummaryMs = -Infinity;
+  #summaryTookMs = 0;
+  #summariesCount = 0;
   #stopped = false;
 
   constructor(parts: InboxReaderParts) {
@@ -87,7 +91,10 @@ export class InboxReader {
     this.#nextSummaryMs = Infinity;
     const summary = await inbox.summary().catch(() => "failed" as const);
     const tookMs = summary === "failed" ? 0 : clock.monotonicMs() - startMs;
-    this.#nextSummaryMs = startMs + Math.min(tookMs / summaryShare, limits.inboxSummaryMaxMs);
+    // One slow summary may only have waited for the connection, or for this process.
+    const pauseMs = Math.min(tookMs, this.#summaryTookMs) / summaryShare;
+    this.#summaryTookMs = tookMs;
+    this.#nextSummaryMs = startMs + Math.min(pauseMs, limits.inboxSummaryMaxMs);
     if (summary === "failed") return;
     this.summary = summary;
     if (summary !== undefined && !this.#stopped) this.#summarized(summary);
@@ -130,8 +137,9 @@ export class InboxReader {
     this.#retries.read(answer.rows);
     this.#after = Math.max(read.after, answer.first - limits.inboxLookBackCount);
     if (answer.isQuiet) this.#quietUntilMs = nowMs + limits.inboxQuietMs;
-    if (answer.rows.length > 0) this.#askAfter(0);
     if (this.#claimed.length > 0) this.#askAfter(settleMs);
+    if (isBlocked(claims, answer)) return this.#askAfter(limits.inboxStalledMs);
+    if (answer.rows.length > 0) this.#askAfter(0);
     if (read.count === 0) this.#watch(answer.first, nowMs);
     // A push that sent no notification may commit much later. The pauses double up to a second.
     const sinceQuietMs = nowMs - this.#quietUntilMs;
@@ -149,8 +157,8 @@ export class InboxReader {
 
   #summarized({ first, refused, claimed }: InboxSummary): void {
     if (first > 0) this.#found = Math.min(this.#found, first);
-    this.#retries.probe(this.#isOldest ? refused : []);
-    if (this.#isOldest) {
+    if (++this.#summariesCount % standInEveryCount === 0 || this.#isOldest) {
+      this.#retries.probe(refused);
       for (const claim of claimed) this.#adopt(claim);
       // Refusals whose rows an operator has deleted.
       for (const { id: log, stack } of this.#parts.partitions())
@@ -171,7 +179,9 @@ export class InboxReader {
     const settlements: InboxSettlement[] = [];
     this.#claimed = this.#claimed.filter((claim) => {
       const partition = must(partitions[claim.log]);
-      if (partition.position < claim.position) return true;
+      // A failover can take an entry that was never read back, and so shorten the log unnoticed.
+      if (partition.position < claim.position)
+        return claim.position <= partition.log.status().committed;
       const settlement = settlementOf(claim, partition.stack.inbox);
       this.#retries.settled(settlement);
       settlements.push(settlement);
@@ -212,4 +222,10 @@ export class InboxReader {
     this.#isDue = true;
     this.#parts.want();
   }
+}
+
+/** The claims have failed, and the same rows are back: an open transaction has locked one. */
+function isBlocked(claims: InboxRequest["claims"], { rows }: InboxAnswer): boolean {
+  const tried = new Set(claims.flatMap((claim) => claim.rows.map(({ id }) => id)));
+  return tried.size > 0 && tried.size === rows.length && rows.every(({ id }) => tried.has(id));
 }
