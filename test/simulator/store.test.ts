@@ -45,7 +45,7 @@ suite("nodes on a simulated database", () => {
       [],
     );
     assert.equal(reports[0]?.hash, reports[1]?.hash);
-    for (const name of ["deaths", "snapshots", "losses", "writes"] as const)
+    for (const name of ["deaths", "snapshots", "losses", "writes", "pushes"] as const)
       assert.ok(
         reports.some((report) => report[name] > 0),
         `no seed has ${name}`,

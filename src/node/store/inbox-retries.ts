@@ -40,7 +40,7 @@ export class InboxRetries {
       const text = `a committed push to ${target} was refused; it stays in the inbox and is retried: ${error}`;
       this.#logger.warn({ target, count }, text);
     }
-    this.#probeAtMs = new Map(refused.map(({ target }) => [target, before.get(target) ?? nowMs]));
+    this.#probeAtMs = new Map(refused.map(({ target }) => [target, before.get(target) ?? 0]));
     // Rows that another node has claimed are never settled here.
     for (const [number, target] of this.#trying)
       if (!this.#probeAtMs.has(target)) this.#trying.delete(number);

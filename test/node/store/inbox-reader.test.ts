@@ -1,0 +1,205 @@
+/** When a node reads the inbox: one reader on a virtual clock, with a partition that is steered. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
+import { SimulatedInbox } from "../../../simulator/store/simulated-inbox.ts";
+import { delay } from "../../../src/base/clock.ts";
+import { limits } from "../../../src/base/limits.ts";
+import { silentLogger } from "../../../src/base/logger.ts";
+import { SeededRandom } from "../../../src/base/seeded-random.ts";
+import { InboxReader } from "../../../src/node/store/inbox-reader.ts";
+import type { Partition } from "../../../src/partition/partition.ts";
+import { BaseReplica } from "../../machines/base-replica.ts";
+
+/** An exchange takes 1 ms. The partition accepts every push. */
+async function started({ isOldest = true, notifies = true } = {}) {
+  const clock = new SimulatedClock();
+  const table = new SimulatedInbox(() => clock.wallMs());
+  const world = { end: 0, applies: true, summaryMs: 0, requests: 0, summaries: 0 };
+  const partition = {
+    id: 0,
+    position: 0,
+    level: 2,
+    mayPropose: true,
+    admit: () => undefined,
+    log: { status: () => ({ committed: world.end }) },
+    stack: new BaseReplica(1).stack,
+  };
+  const exchange = (): void => {
+    const request = reader.request();
+    if (request === undefined) return;
+    world.requests++;
+    const positions = table.write(request, (_log, batches) => (world.end += batches.length));
+    if (world.applies) partition.position = world.end;
+    reader.answered(request, table.read(request.read, positions));
+  };
+  const summary = async () => {
+    world.summaries++;
+    await delay(clock, world.summaryMs);
+    return table.summary();
+  };
+  const reader: InboxReader = new InboxReader({
+    inbox: { schema: "s", onNews: (hear) => notifies && table.listeners.add(hear), summary },
+    clock,
+    random: new SeededRandom(1),
+    logger: silentLogger,
+    partitions: () => [partition as unknown as Partition],
+    isOldest: () => isOldest,
+    notifies: () => notifies,
+    want: () => clock.after(1, exchange),
+  });
+  const tick = (): void => {
+    void reader.check();
+    clock.after(1_000, tick);
+  };
+  tick();
+  await clock.advanceSettled(1);
+  return {
+    table,
+    world,
+    partition,
+    exchange,
+    pass: (ms: number) => clock.advanceSettled(ms),
+    rowsCount: () => table.content.rows.length,
+    /** Returns the commit. */
+    insert(count = 1) {
+      const push = { verb: "queue.push", target: "jobs", options: "{}", payload: Buffer.of(1) };
+      const { lastNumber } = table.content;
+      return table.insert(
+        Array.from({ length: count }, (_, n) => ({ ...push, id: `${lastNumber + n}` })),
+      );
+    },
+  };
+}
+
+suite("the reader of the inbox", () => {
+  test("the oldest node moves a row with three round trips, and then asks for none", async () => {
+    const it = await started();
+    it.insert()();
+    await it.pass(2);
+    assert.equal(it.world.end, 1);
+    await it.pass(5_000);
+    assert.deepEqual([it.rowsCount(), it.world.requests], [0, 3]);
+  });
+
+  test("another node takes over only when the same row stays first", async () => {
+    const it = await started({ isOldest: false });
+    for (let n = 0; n < 20; n++) {
+      it.table.delete(() => true);
+      it.insert()();
+      await it.pass(limits.inboxStalledMs / 2);
+    }
+    assert.equal(it.world.end, 0);
+    await it.pass(2 * limits.inboxStalledMs + 20);
+    assert.deepEqual([it.world.end, it.rowsCount()], [1, 0]);
+    await it.pass(2_000);
+    it.insert()();
+    await it.pass(limits.inboxStalledMs);
+    assert.equal(it.world.end, 1, "the takeover has ended");
+  });
+
+  test("it polls while pushes send no notifications, and then ever less often", async () => {
+    const it = await started();
+    it.insert(2)();
+    await it.pass(5);
+    it.insert()();
+    const commit = it.insert();
+    await it.pass(5);
+    assert.equal(it.world.end, 2);
+    await it.pass(100);
+    commit();
+    await it.pass(200);
+    assert.equal(it.world.end, 3);
+    await it.pass(3_000);
+    const { requests } = it.world;
+    await it.pass(5_000);
+    assert.ok(requests < 40, `${requests} requests`);
+    assert.equal(it.world.requests, requests);
+  });
+
+  test("without notifications it reads with the node's own polls", async () => {
+    const it = await started({ notifies: false });
+    it.insert()();
+    it.exchange();
+    await it.pass(20);
+    assert.equal(it.rowsCount(), 0);
+  });
+
+  test("a commit from beyond the look-back is found by the next summary", async () => {
+    const it = await started();
+    const commit = it.insert();
+    it.table.skipNumbers(limits.inboxLookBackCount);
+    it.insert()();
+    await it.pass(100);
+    commit();
+    await it.pass(800);
+    assert.equal(it.rowsCount(), 1);
+    await it.pass(200);
+    assert.equal(it.rowsCount(), 0);
+  });
+
+  test("a claim is not settled before it is applied, nor by a state that is being replaced", async () => {
+    const it = await started();
+    it.world.applies = false;
+    it.insert()();
+    await it.pass(2_500);
+    Object.assign(it.partition, { position: 1, mayPropose: false });
+    await it.pass(2_000);
+    assert.equal(it.rowsCount(), 1);
+    it.partition.mayPropose = true;
+    await it.pass(1_000);
+    assert.deepEqual([it.world.end, it.rowsCount()], [1, 0]);
+  });
+
+  test("claims that a failover takes before they are applied do not stop it", async () => {
+    const it = await started();
+    it.world.applies = false;
+    for (let n = 0; n < 2; n++) {
+      it.insert()();
+      await it.pass(100);
+    }
+    Object.assign(it.world, { end: 0, applies: true });
+    it.table.delete(() => true);
+    it.insert()();
+    await it.pass(2_000);
+    assert.equal(it.rowsCount(), 0);
+  });
+
+  test("another node retries refused rows when the oldest does not", async () => {
+    const it = await started({ isOldest: false });
+    it.insert()();
+    const invalid = [{ number: 1, id: "0", error: "NOQUEUE missing" }];
+    const read = { after: 0, count: 0, retries: [] };
+    it.table.write({ invalid, claims: [], settlements: [], read }, () => 0);
+    await it.pass(5_000);
+    assert.equal(it.rowsCount(), 1);
+    await it.pass(5_000);
+    assert.equal(it.rowsCount(), 0);
+  });
+
+  test("a locked row that every read returns causes no busy loop", async () => {
+    const it = await started();
+    const read = it.table.read.bind(it.table);
+    // An open UPDATE keeps a claim from the row, and does not hide it from the read.
+    it.table.read = (asked, positions) => ({ ...read(asked, []), positions });
+    it.table.locked.add(1);
+    it.insert(2)();
+    await it.pass(2_000);
+    assert.ok(it.world.requests < 20, `${it.world.requests} requests`);
+    it.table.locked.clear();
+    await it.pass(300);
+    assert.equal(it.rowsCount(), 0);
+  });
+
+  test("slow summaries become rare, but one slow summary delays no other", async () => {
+    const it = await started();
+    const during = async (ms: number, summaryMs: number): Promise<number> => {
+      Object.assign(it.world, { summaryMs, summaries: 0 });
+      await it.pass(ms);
+      return it.world.summaries;
+    };
+    await during(1_000, 900);
+    assert.equal(await during(5_000, 0), 5);
+    assert.equal(await during(20_000, 500), 3);
+  });
+});

@@ -1,0 +1,114 @@
+/** A push as a row of the inbox, and back. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import fc from "fast-check";
+import { SeededRandom } from "../../../src/base/seeded-random.ts";
+import type { InboxPush } from "../../../src/log/inbox.ts";
+import { type Operation, OperationWriter } from "../../../src/machines/operation.ts";
+import { detached } from "../../../src/machines/owner.ts";
+import { operationOf } from "../../../src/node/request-operation.ts";
+import { claimsOf } from "../../../src/node/store/inbox-entries.ts";
+import { inboxPushOf, operationOfPush } from "../../../src/node/store/inbox-row.ts";
+import type { AnyRequest } from "../../../src/protocol/requests.ts";
+
+const id = "0123abcd-0000-4000-8000-000000000000";
+const plain = inboxPushOf(
+  { verb: "queue.push", request: { queue: "q", payload: Buffer.of(1) } },
+  id,
+);
+
+const name = fc.stringMatching(/^[a-z"'\\.]{1,12}$/);
+const bytes = fc.uint8Array({ maxLength: 20 });
+const label = fc.string({ unit: "grapheme", minLength: 1, maxLength: 3 });
+const ms = fc.integer({ min: 1, max: 1e9 });
+const priority = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
+const options = { queue: name, priority, delayMs: ms, expiryMs: ms, dedup: label, group: label };
+const requests: fc.Arbitrary<AnyRequest> = fc.oneof(
+  fc
+    .record({ ...options, payload: bytes }, { requiredKeys: ["queue", "payload"] })
+    .map((request) => ({ verb: "queue.push", request }) as const),
+  fc
+    .record(
+      { ...options, payloads: fc.array(bytes, { minLength: 1 }) },
+      { requiredKeys: ["queue", "payloads"] },
+    )
+    .map((request) => ({ verb: "queue.pushmany", request }) as const),
+  fc
+    .record(
+      { kind: name, afterMs: ms, data: bytes, tag: name },
+      { requiredKeys: ["kind", "afterMs"] },
+    )
+    .map((request) => ({ verb: "session.new", request }) as const),
+);
+
+function encoded(operation: Operation): string {
+  const writer = new OperationWriter();
+  writer.write(operation, undefined);
+  return `${operation.slot} ${writer.take().toString("hex")}`;
+}
+
+const malformed: readonly (readonly [Partial<InboxPush>, RegExp])[] = [
+  [{ verb: "queue.delete" }, /^NOTSUPPORTED verb is "queue.delete"/],
+  [{ target: "two words" }, /^BAD\w+ .*two words/],
+  [{ payload: undefined }, /^BADVALUE .*no payload/],
+  [{ options: "{" }, /^BADVALUE the row is malformed/],
+  [{ options: '{"priority":"high"}' }, /^BADVALUE the row is malformed/],
+  [{ options: '{"delayMs":"soon"}' }, /^BADVALUE .*delayMs/],
+  [{ options: '{"dedup":7}' }, /^BADVALUE /],
+  [{ verb: "queue.pushmany", payload: Buffer.of(9, 0, 0, 0, 1) }, /^BADVALUE .*cut short/],
+  [{ verb: "queue.pushmany", payload: Buffer.of(1) }, /^BADVALUE the row is malformed/],
+  [{ verb: "queue.pushmany", payload: Buffer.of() }, /^BADVALUE /],
+];
+
+function claimed(pushes: readonly InboxPush[]) {
+  const rows = pushes.map((push, index) => ({ ...push, number: index + 1, wasRefused: false }));
+  return claimsOf(rows, { partitions: 1, random: new SeededRandom(1) });
+}
+
+suite("a row of the inbox", () => {
+  test("gives the same operation as its request", () => {
+    const sameOperation = (asked: AnyRequest): void => {
+      const direct = operationOf(asked, { owner: detached, tag: "0123abcd" });
+      assert.equal(encoded(operationOfPush(inboxPushOf(asked, id))), encoded(direct));
+    };
+    fc.assert(fc.property(requests, sameOperation), { numRuns: 300 });
+  });
+
+  test("that is malformed is refused with its reason, and the others are claimed", () => {
+    for (const [part, reason] of malformed) {
+      const { claims, invalid } = claimed([plain, { ...plain, ...part }, plain]);
+      assert.match(invalid[0]?.error ?? JSON.stringify(part), reason);
+      assert.deepEqual(
+        claims[0]?.rows.map(({ number }) => number),
+        [1, 3],
+      );
+    }
+  });
+
+  test("with options of any type is refused or encoded, and never throws", () => {
+    const names = [
+      ...Object.keys(options),
+      "atMs",
+      "traceparent",
+      "tag",
+      "data",
+      "afterMs",
+      "detached",
+    ];
+    const verb = fc.constantFrom("queue.push", "session.new");
+    const given = fc.oneof(
+      fc.jsonValue(),
+      fc.dictionary(fc.constantFrom(...names), fc.jsonValue(), { maxKeys: 1 }),
+    );
+    const part = fc.record({
+      verb,
+      payload: fc.constantFrom(plain.payload, undefined),
+      options: given.map((value) => JSON.stringify(value)),
+    });
+    const isHandled = (each: Partial<InboxPush>): void => {
+      const { claims, invalid } = claimed([{ ...plain, ...each }]);
+      assert.equal(claims.length + invalid.length, 1);
+    };
+    fc.assert(fc.property(part, isHandled), { numRuns: 2_000 });
+  });
+});
