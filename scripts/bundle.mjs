@@ -15,8 +15,8 @@ const withRequire = `import { createRequire as requireOf } from "node:module";
 const require = requireOf(import.meta.url);`;
 
 /**
- * Syntax is shortened, as the package has a limit; names and lines stay, so that a stack trace
- * leads somewhere.
+ * Syntax is shortened, as the package has a limit; names stay and lines are short, so that a
+ * stack trace leads somewhere.
  * @type {import("esbuild").BuildOptions}
  */
 const node = { platform: "node", target: "node20.19", minifySyntax: true, external: ["pg"] };
@@ -241,7 +241,7 @@ export async function bundle(root) {
       }),
     ),
   );
-  // esbuild keeps the comments in classes and objects, a tenth of the code, unless it minifies.
+  // Whitespace and comments go in a second pass, since the first one's layout is needed here.
   for (const file of made.flatMap(({ metafile }) => Object.keys(metafile.outputs))) {
     if (file.includes("browser")) continue;
     const output = path.join(root, file);
@@ -250,11 +250,12 @@ export async function bundle(root) {
     const packages = new Set(
       whole.match(/^\/\/ node_modules\/(.*\/node_modules\/)?(@[^/]+\/)?[^/]+/gm),
     );
-    const { code } = await transform(whole, { minifyWhitespace: true });
-    const { code: printed } = await transform(code);
-    const compact = withoutSpaces(file === "dist/index.js" ? withConstants(printed) : printed);
-    await transform(compact, { logOverride: { "assign-to-constant": "error" } });
-    fs.writeFileSync(output, [compact, ...packages, ""].join("\n"));
+    const { code } = await transform(file === "dist/index.js" ? withConstants(whole) : whole, {
+      minifyWhitespace: true,
+      lineLimit: 120,
+      logOverride: { "assign-to-constant": "error" },
+    });
+    fs.writeFileSync(output, [code, ...packages, ""].join("\n"));
   }
   const files = made.flatMap(({ metafile }) => Object.keys(metafile.inputs));
   const folders = new Set(
@@ -273,32 +274,6 @@ export async function bundle(root) {
  */
 function withConstants(code) {
   return code.replace(/^var (?=[\w$]+ = )/gm, "const ");
-}
-
-/**
- * Drops the spaces around operators and after commas, and indents by tabs. Names and lines stay.
- * @param {string} code As esbuild prints it, without comments.
- */
-function withoutSpaces(code) {
-  /** @type {typeof import("oxc-parser")} */
-  const { parseSync, Visitor } = createRequire(import.meta.url)("oxc-parser");
-  const { program } = parseSync("bundle.mjs", code);
-  /** @type {{ start: number, end: number }[]} */
-  const texts = program.hashbang === null ? [] : [program.hashbang];
-  new Visitor({
-    Literal: (literal) => void (/["'/]/.test(code.charAt(literal.start)) && texts.push(literal)),
-    TemplateElement: (element) => void texts.push(element),
-  }).visit(program);
-  texts.sort((a, b) => a.start - b.start);
-  let next = 0;
-  return code.replace(/ +/g, (spaces, /** @type {number} */ at) => {
-    while ((texts[next]?.end ?? Infinity) <= at) next++;
-    if ((texts[next]?.start ?? Infinity) <= at) return spaces;
-    const neighbours = code.charAt(at - 1) + code.charAt(at + spaces.length);
-    if (neighbours.startsWith("\n")) return "\t".repeat(spaces.length / 2);
-    // These would become one token, or the start of a comment.
-    return /^([\w$#\\]{2}|\+\+|--|<!|->|\/.|.\/|\d\.)$/.test(neighbours) ? " " : "";
-  });
 }
 
 /**
