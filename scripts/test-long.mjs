@@ -76,6 +76,21 @@ const clusterRounds = (faults) => ({
   summary: /^skipped: |^All held|^Unavailable/,
 });
 
+/** @param {string[]} flags */
+const transactionRounds = (flags) => ({
+  title: `Pushes in SQL transactions under kills, ${rounds(10)},000 of them ${flags.join(" ")}`,
+  args: [
+    ...source,
+    "scripts/transaction-rounds.ts",
+    `--transactions=${rounds(10)}000`,
+    `--rounds=${rounds(10)}`,
+    `--seed=${seed}`,
+    ...flags,
+  ],
+  limitMinutes: 30,
+  summary: /^skipped: |^All held/,
+});
+
 /** @param {string} major */
 const packageOn = (major) => ({
   title: `The package on Node ${major}`,
@@ -152,6 +167,8 @@ const steps = {
     limitMinutes: 40,
     summary: /^(skipped|tables): /,
   }),
+  transactions: () => transactionRounds([]),
+  "transactions-pooler": () => transactionRounds(["--pooler"]),
   "postgres-newest": () => ({
     title: "The PostgreSQL suites on its newest version, with TLS",
     args: [...source, "scripts/postgres-newest.ts"],

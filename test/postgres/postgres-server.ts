@@ -113,12 +113,12 @@ export class PostgresServer implements AsyncDisposable {
     return standby;
   }
 
-  /** A PgBouncer in transaction mode before this server. */
-  async pooler(): Promise<{ url: string } & AsyncDisposable> {
+  /** A PgBouncer in transaction mode before this server. `more` has further lines of settings. */
+  async pooler(more = ""): Promise<{ url: string } & AsyncDisposable> {
     const port = await freePort();
     const settings = `[databases]\npostgres = host=127.0.0.1 port=${this.port} user=postgres\n[pgbouncer]
 listen_addr = 127.0.0.1\nlisten_port = ${port}\nunix_socket_dir =\nauth_type = any
-pool_mode = transaction\ndefault_pool_size = 3\nserver_round_robin = 1\n`;
+pool_mode = transaction\ndefault_pool_size = 3\nserver_round_robin = 1\n${more}`;
     const tls = `client_tls_sslmode = require\nclient_tls_cert_file = data/server.crt
 client_tls_key_file = data/server.key\nserver_tls_sslmode = verify-ca
 server_tls_ca_file = data/authority.crt\n`;
