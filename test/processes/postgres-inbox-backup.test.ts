@@ -77,7 +77,8 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
   after(() => server[Symbol.asyncDispose]());
 
   /** Five rows are refused, because the queue `later` does not exist. */
-  async function withRefused(log = freshLog(server)): Promise<Instance & { log: Log }> {
+  async function withRefused(): Promise<Instance & { log: Log }> {
+    const log = freshLog(server);
     const made = await instance(log);
     await pushNumbers(log, "later", 5);
     await untilRows(log, 5, "error IS NOT NULL");
@@ -154,18 +155,22 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
     }
   });
 
-  test("a new connection during the read fails the backup, and the next one works", async () => {
-    await server.sql("CREATE ROLE dropped LOGIN SUPERUSER");
-    await using it = await withRefused(freshLog({ url: urlOf([server.port], "dropped") }));
+  test("a failover during the read fails the backup, and the next one works", async () => {
+    await using primary = await PostgresServer.create();
+    await using standby = await primary.standby();
+    const { schema } = freshLog(primary);
+    await using it = await instance({ url: urlOf([primary.port, standby.port]), schema });
+    await pushNumbers({ url: primary.url, schema }, "later", 5);
+    await untilRows({ url: primary.url, schema }, 5, "error IS NOT NULL");
     const { log } = must(it.node.partitions[0]);
     afterFirstPage(it, async () => {
       const { term } = log.status();
-      await server.sql(
-        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'dropped'",
-      );
+      // A clean stop loses no entry, so the node keeps its state.
+      await primary.stop();
+      await standby.sql("SELECT pg_promote()");
       await eventually(() => log.leadingTerm > term);
     });
-    await assert.rejects(backupOf(it), { code: "STOPPED", message: /repeat the backup/ });
+    await assert.rejects(backupOf(it), { code: "STOPPED", message: /has reconnected .* repeat/ });
     assert.equal(rowsIn(await backupOf(it)), 5);
   });
 

@@ -95,7 +95,7 @@ export class InboxCut {
 /** What one partition has done with rows of the inbox. */
 class Watch {
   readonly #partition: Partition;
-  /** It changes with every new connection or server. */
+  /** It changes after a failed exchange, and when another server answers. */
   readonly #term: number;
   readonly #position: number;
   /** By position: the numbers of the refused rows, as of {@link #position}. */
