@@ -545,6 +545,8 @@ export const limits = {
   storeCheckpointBytes: 16_777_216,
   /** One row of a checkpoint in the database. */
   storePieceBytes: 1_048_576,
+  /** Largest table that a node vacuums after a checkpoint; its heartbeats wait meanwhile. */
+  storeVacuumMaxBytes: 1_073_741_824,
   /** Longest delay of a checkpoint for a node that is catching up. */
   storeHoldBackMaxMs: 600_000,
   /** Between two polls, where notifications do not arrive. */

@@ -111,6 +111,8 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
       log: loaded.postgres && {
         store: new PostgresStore(loaded.postgres, environment),
         deadAfterMs: values.deadAfter,
+        // Half of the time is for requests, and the node's stop takes up to four seconds more.
+        finishMaxMs: (values.shutdownSeconds * 1_000) / 2 - 4_000,
         keepsDocuments: values.documentKeep === "disk",
       },
       kinds: loaded.sections.sessions,

@@ -4,10 +4,11 @@
  * A restore may run between any two statements. So reads check that the schema is complete, writes
  * fail without their primary key, and tables are locked in the order of a restore.
  */
+import { limits } from "../base/limits.ts";
 import type { PiecePlace, StoredCheckpoint, StoredCheckpoints } from "../log/stored-checkpoints.ts";
 import type { Lane } from "./lane.ts";
 import { quoted, unsynced } from "./schema.ts";
-import { type Row, jsonOf } from "./session.ts";
+import { type PostgresSession, type Row, jsonOf } from "./session.ts";
 import { incompleteTablesSql, refuseIncomplete } from "./whole-schema.ts";
 
 export class CheckpointTables implements StoredCheckpoints {
@@ -100,11 +101,18 @@ export class CheckpointTables implements StoredCheckpoints {
 
   /**
    * Frees deleted rows for the next upload. Autovacuum comes once a minute at best, and the tables
-   * would grow by all that is written meanwhile. PostgreSQL skips tables that the role does not
-   * own. Truncation would need a lock that stops appends.
+   * would grow by all that is written meanwhile. It still gets large tables, those that the role
+   * does not own, and whatever fails here. Truncation would need a lock that stops appends.
    */
   async #vacuum(): Promise<void> {
-    const s = this.#schema;
-    await this.#side.query(`VACUUM (SKIP_LOCKED, TRUNCATE false) ${s}.runs, ${s}.entries`, []);
+    const tables = ["runs", "entries"].map((table) => `${this.#schema}.${table}`);
+    const work = async (session: PostgresSession): Promise<void> => {
+      for (const table of tables) {
+        const [[bytes] = []] = await session.query("SELECT pg_total_relation_size($1)", [table]);
+        if (Number(bytes) <= limits.storeVacuumMaxBytes)
+          await session.query(`VACUUM (SKIP_LOCKED, TRUNCATE false) ${table}`);
+      }
+    };
+    await this.#side.run(work).catch(() => {});
   }
 }

@@ -35,7 +35,7 @@ class World {
     return [...files.keys()].filter((key) => !checkpoint?.files.some((file) => file.key === key));
   }
 
-  async start(files = new MemoryFileSystem()) {
+  async start(files = new MemoryFileSystem(), finishMaxMs?: number) {
     const { time, database } = this;
     const clock = new HostClock(time, { wallOffsetMs: 0, onTask() {} });
     const random = new SeededRandom(this.#random.u32());
@@ -43,7 +43,7 @@ class World {
     const warn = (_fields: object, text: string): void => void this.warnings.push(text);
     const logger = { ...silentLogger, warn, error: warn };
     const setup = { clock, files, random, logger, partitions: 1, walSegmentBytes: 262_144 };
-    const node = await openNode({ ...setup, log: { store } });
+    const node = await openNode({ ...setup, log: { store, finishMaxMs } });
     const channel = new LocalChannel(node, clock, () => stopNode(node));
     const db = new Truba(channel, { clock, random, logger });
     const tasks = db.queue("default");
@@ -63,6 +63,17 @@ class World {
 
   async until(holds: () => boolean): Promise<void> {
     while (!holds()) await delay(this.time, 50);
+  }
+
+  /** The row of a node that stays in the middle of catching up. */
+  catchingUp(reached?: number[]): Disposable {
+    const facts = JSON.stringify({ role: "follower", startedMs: this.time.wallMs(), reached });
+    const beat = (): void => {
+      this.database.beat(1, facts);
+      timer = this.time.after(500, beat);
+    };
+    let timer = this.time.after(0, beat);
+    return { [Symbol.dispose]: () => (timer.cancel(), this.database.leave(1)) };
   }
 
   /** A node that has stored a checkpoint of so many tasks. */
@@ -170,3 +181,44 @@ scenario(
     assert.equal(await (await world.start()).count(), 94);
   },
 );
+
+scenario("a stop with a time limit cuts even the first upload off", async (world) => {
+  const node = await world.start(undefined, 1_000);
+  await node.push(30);
+  await node.close();
+  assert.equal(world.storedPosition, 0);
+  assert.match(world.warnings.join(), /the stop has cut off the upload/);
+});
+
+scenario("a checkpoint waits only for nodes that need the stored one", async (world) => {
+  const node = await world.stored(11);
+  const position = world.storedPosition;
+  for (const reached of [undefined, [0]]) {
+    using _ = world.catchingUp(reached);
+    await delay(world.time, 2_000);
+    await node.push(11);
+    await delay(world.time, 20_000);
+    assert.deepEqual([world.storedPosition, world.orphans], [position, []]);
+  }
+  using _ = world.catchingUp([position]);
+  await world.until(() => world.storedPosition > position);
+});
+
+scenario("the next node stores an overdue checkpoint that the oldest has left", async (world) => {
+  const oldest = await world.stored(11);
+  const position = world.storedPosition;
+  const next = await world.start();
+  {
+    using _ = world.catchingUp([0]);
+    for (let n = 0; n < 2; n++) {
+      await delay(world.time, 3_000);
+      await next.push(11);
+    }
+    await delay(world.time, 3_000);
+  }
+  await world.until(() => world.orphans.length > 0);
+  await oldest.close();
+  assert.equal(world.storedPosition, position);
+  using _ = world.catchingUp([0]);
+  await world.until(() => world.storedPosition > position);
+});

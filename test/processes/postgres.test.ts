@@ -96,6 +96,16 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
       await assert.rejects(instance(log), { code: "DATADAMAGED" });
     });
 
+    test("a checkpoint vacuums the tables whose rows it deletes", async () => {
+      const log = freshLog(server);
+      await using a = await instance(log);
+      await checkpoint(a, log);
+      await server.until(
+        `SELECT count(*) FROM pg_stat_user_tables WHERE schemaname = '${log.schema}' AND vacuum_count > 0`,
+        "2",
+      );
+    });
+
     test("a node that stood still loses its lease, and catches up from the checkpoint", async () => {
       const log = freshLog(server);
       const clock = new ProcessClock(new SystemClock(), { wallOffsetMs: 0 });

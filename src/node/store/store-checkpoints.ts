@@ -9,7 +9,7 @@
  * the stored checkpoint advance finishes the upload: all nodes may be as short-lived as it is.
  */
 import { AssertionError, must } from "../../base/assert.ts";
-import type { Clock } from "../../base/clock.ts";
+import type { Clock, Timer } from "../../base/clock.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -45,23 +45,30 @@ const patienceCount = 4;
  */
 export async function finishUploads(
   partitions: readonly StoreCheckpoints[],
-  nodes: StoreNodes,
-  clock: Clock,
+  { nodes, clock, maxMs }: { nodes: StoreNodes; clock: Clock; maxMs: number },
 ): Promise<void> {
-  const beat = (): void => {
-    void nodes.beat();
+  const endMs = clock.monotonicMs() + maxMs;
+  let timer: Timer | undefined;
+  const timeUp = new Promise<void>((resolve) => {
+    const beat = (): void => {
+      if (clock.monotonicMs() >= endMs) return resolve();
+      void nodes.beat();
+      timer = clock.after(1_000, beat, true);
+    };
     timer = clock.after(1_000, beat, true);
-  };
-  let timer = clock.after(1_000, beat, true);
+  });
+  const finished = Promise.all(partitions.map((checkpoints) => checkpoints.finish()));
   // The job has logged its failure.
-  await Promise.all(partitions.map((checkpoints) => checkpoints.finish())).catch(() => {});
-  timer.cancel();
+  await Promise.race([finished, timeUp]).catch(() => {});
+  timer?.cancel();
 }
 
 export class StoreCheckpoints {
   readonly #parts: StoreCheckpointsParts;
   /** Positions of the last own checkpoints that were considered for the store, newest first. */
   #offered: number[] = [];
+  /** The position of the own checkpoint before the newest. */
+  #previous = 0;
   #job: Promise<void> | undefined;
   #notBeforeMs = 0;
   /** Since when a checkpoint is held back for a node that is catching up. */
@@ -69,6 +76,8 @@ export class StoreCheckpoints {
   /** The position of the stored checkpoint when this node last saw it. */
   #storedPosition: number | undefined;
   #hasSeenAdvance = false;
+  /** Its last checkpoint was left to the oldest node, and the store lacks the one before too. */
+  #isOverdue = false;
   #isUploading = false;
   #isFinishing = false;
   /** The error of the last job; `undefined` if it succeeded. */
@@ -84,7 +93,7 @@ export class StoreCheckpoints {
     const { log, clock } = this.#parts;
     if (this.#job !== undefined || this.#stopped || this.#isFinishing) return;
     const isDue = this.#hasGrown || this.#checkpointer.position > (this.#offered[0] ?? 0);
-    if (log.adrift === undefined && !(isDue && log.leadingTerm > 0)) return;
+    if (log.adrift === undefined && !((isDue || this.#isOverdue) && log.leadingTerm > 0)) return;
     if (clock.monotonicMs() < this.#notBeforeMs) return;
     this.#begin(log.adrift === undefined ? this.#save() : this.#restore());
   }
@@ -136,15 +145,26 @@ export class StoreCheckpoints {
   async #save(): Promise<void> {
     const { store, log, view } = this.#parts;
     const checkpointer = this.#checkpointer;
-    if ((this.#hasGrown && !(await checkpointer.run())) || this.#holdsBack()) return this.#rest();
+    const previous = checkpointer.position;
+    if (this.#hasGrown && !(await checkpointer.run())) return this.#rest();
     const { position } = checkpointer;
+    if (position > previous) this.#previous = previous;
     const stored = await store.checkpoints.checkpoint(log.id);
-    this.#sawStored(stored?.position ?? 0);
+    const storedPosition = stored?.position ?? 0;
+    this.#sawStored(storedPosition);
     const isOldest = view.nodes().find(({ isUp }) => isUp)?.isSelf === true;
+    const isBehind = storedPosition < this.#previous;
+    // In a rolling deploy the oldest node may stop first. Its checkpoint was held back already.
+    const inherits = this.#isOverdue && isOldest && isBehind;
+    if (!inherits && this.#holdsBack(storedPosition)) return this.#rest();
+    const isNew = position > (this.#offered[0] ?? 0);
     const wanted = isOldest ? position : (this.#offered[patienceCount - 1] ?? 0);
-    if ((stored?.position ?? 0) < wanted && (await this.#upload(checkpointer, stored)))
-      this.#sawStored(position);
-    this.#offered = [position, ...this.#offered].slice(0, patienceCount);
+    const sends = storedPosition < wanted && (isNew || inherits || this.#isFinishing);
+    if (sends && (await this.#upload(checkpointer, stored))) this.#sawStored(position);
+    if (isNew) this.#offered = [position, ...this.#offered].slice(0, patienceCount);
+    this.#heldSinceMs = undefined;
+    this.#isOverdue = isBehind && !isOldest;
+    if (this.#isOverdue) this.#rest();
   }
 
   async #upload(checkpointer: Checkpointer, stored?: StoredCheckpoint): Promise<boolean> {
@@ -166,15 +186,11 @@ export class StoreCheckpoints {
   }
 
   /** A node that loads a large state would find its files or its entries gone, again and again. */
-  #holdsBack(): boolean {
-    const { view, clock } = this.#parts;
-    const nowMs = clock.monotonicMs();
-    const isAwaited = view.nodes().some(({ isUp, role }) => isUp && role === "follower");
-    this.#heldSinceMs ??= nowMs;
-    const mayWait = !this.#isFinishing && nowMs - this.#heldSinceMs < limits.storeHoldBackMaxMs;
-    if (isAwaited && mayWait) return true;
-    this.#heldSinceMs = undefined;
-    return false;
+  #holdsBack(storedPosition: number): boolean {
+    const { view, log, clock } = this.#parts;
+    if (this.#isFinishing || !view.isAnyBelow(log.id, Math.max(storedPosition, 1))) return false;
+    this.#heldSinceMs ??= clock.monotonicMs();
+    return clock.monotonicMs() - this.#heldSinceMs < limits.storeHoldBackMaxMs;
   }
 
   async #restore(): Promise<void> {
@@ -185,6 +201,7 @@ export class StoreCheckpoints {
       logger.info({ partition: log.id, position }, "loading the checkpoint from the database");
       lost.restartsAt(position);
       this.#offered = [position];
+      this.#previous = 0;
       this.#sawStored(position);
       // Half of it may be done.
       await this.#parts

@@ -146,8 +146,8 @@ export class StoreEngine {
 
   /** Finishes an upload or gives it a few seconds, leaves the list of nodes, and disconnects. */
   async stop(): Promise<void> {
-    const { store, clock, identity } = this.#opened;
-    await finishUploads(this.#checkpoints, this.nodes, clock);
+    const { store, clock, identity, finishMaxMs = Infinity } = this.#opened;
+    await finishUploads(this.#checkpoints, { nodes: this.nodes, clock, maxMs: finishMaxMs });
     const end = (): void => this.fail(new Error("the node has stopped"));
     const deadline = clock.after(limits.peerSilenceMaxMs, end, true);
     await Promise.all(this.#checkpoints.map((checkpoints) => checkpoints.stop()));
@@ -176,13 +176,17 @@ export class StoreEngine {
   }
 
   #facts(): StoreNodeFacts {
+    const leads = this.logs.every(({ leadingTerm }) => leadingTerm > 0);
+    const reached = ({ adrift, id }: StoreLog): number =>
+      adrift === undefined ? must(this.#host.replicas().partitions[id]).position : 0;
     return {
       ...this.#addresses,
       ...this.#host.build,
       memory: this.#host.memory.report,
       name: this.#opened.identity.name,
       startedMs: this.#startedMs,
-      role: this.logs.every(({ leadingTerm }) => leadingTerm > 0) ? "leader" : "follower",
+      role: leads ? "leader" : "follower",
+      reached: leads ? undefined : this.logs.map(reached),
       term: Math.max(...this.logs.map((log) => log.status().term)),
       lag: this.logs.reduce((sum, { lag }) => sum + lag, 0),
     };

@@ -23,6 +23,8 @@ export interface StoreNodeFacts
     Pick<KnownNode, "name" | "address" | "http" | "role" | "term" | "lag" | "memory"> {
   /** The start of this run, by the store's clock. */
   readonly startedMs: number;
+  /** While it catches up: its position in each log, or 0 where it loads the checkpoint. */
+  readonly reached?: readonly number[] | undefined;
 }
 
 interface StoreNodesParts {
@@ -97,6 +99,16 @@ export class StoreNodes implements ClusterView, NodeWatch {
     return this.#others.some((other) => other.node === node && other.ageMs <= storeAnswerMaxMs);
   }
 
+  /** Whether a node that catches up is below this position. Older versions do not say where. */
+  isAnyBelow(log: number, position: number): boolean {
+    return this.#others.some(
+      (other) =>
+        other.role === "follower" &&
+        this.#known(other).isUp &&
+        (other.reached?.[log] ?? 0) < position,
+    );
+  }
+
   /** A store has no roster: the partition with the highest level stands for the cluster. */
   get level(): number {
     return this.#parts.level();
@@ -114,7 +126,7 @@ export class StoreNodes implements ClusterView, NodeWatch {
   }
 
   #known(member: Member): KnownNode {
-    const { ageMs, startedMs: _, ...facts } = member;
+    const { ageMs, startedMs: _, reached: __, ...facts } = member;
     const isSelf = facts.node === this.#parts.node;
     const isUp = isSelf || ageMs + this.#sinceReadMs <= limits.peerSilenceMaxMs;
     const { name: source, address, http } = facts;

@@ -19,6 +19,8 @@ export interface StoreOptions {
   readonly store: LogStore;
   /** Default `limits.deadAfterMs`. */
   readonly deadAfterMs?: number | undefined;
+  /** Longest delay of a stop for an upload that no later node may finish. Default: no limit. */
+  readonly finishMaxMs?: number | undefined;
   /** The operator accepts that documents are only on this disk. Otherwise they are refused. */
   readonly keepsDocuments?: boolean | undefined;
 }
