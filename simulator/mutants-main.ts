@@ -10,7 +10,8 @@
  * row is written as soon as it is known, so a run can be split with `--only`, or ended early.
  *
  * The first word of a name chooses the kind of run: see {@link modes}. A `postgres-` mutant is in
- * the SQL or its driver, and must fail the tests on a real database.
+ * the SQL or its driver, and must fail the tests on a real database. A `reader-` mutant must fail
+ * the tests of the inbox's reader.
  *
  * Exit code 1 when one is not caught within the seeds, or does not apply.
  */
@@ -69,6 +70,13 @@ const modes: Readonly<Record<string, readonly string[]>> = {
   store: ["--store"],
 };
 
+/** Bugs that no seed reaches must fail a file of tests. The first prefix that fits counts. */
+const testFiles = [
+  ["postgres-failover-", "test/processes/postgres-failover.test.ts"],
+  ["postgres-", "test/processes/postgres.test.ts"],
+  ["reader-", "test/node/store/inbox-reader.test.ts"],
+] as const;
+
 /** These are played on both engines. */
 const onBoth = new Set([
   "batch-applied-twice",
@@ -121,7 +129,8 @@ async function judge(mutant: Mutant): Promise<Verdict> {
     } catch (error) {
       return { mutant, seed: undefined, caughtBy: String(error) };
     }
-    return await (mutant.name.startsWith("postgres-") ? runTests : simulate)(mutant, copy);
+    const file = testFiles.find(([prefix]) => mutant.name.startsWith(prefix))?.[1];
+    return await (file === undefined ? simulate(mutant, copy) : runTests(mutant, copy, file));
   } finally {
     rmSync(copy, { recursive: true });
   }
@@ -167,9 +176,8 @@ function play(mutant: Mutant, cwd: string, seeds: readonly string[]): Promise<Ve
   });
 }
 
-function runTests(mutant: Mutant, cwd: string): Promise<Verdict> {
-  const suite = mutant.name.startsWith("postgres-failover-") ? "postgres-failover" : "postgres";
-  const args = ["--import", "tsx", "--test-reporter=tap", `test/processes/${suite}.test.ts`];
+function runTests(mutant: Mutant, cwd: string, file: string): Promise<Verdict> {
+  const args = ["--import", "tsx", "--test-reporter=tap", file];
   return new Promise((resolve) => {
     execFile(process.execPath, args, { cwd }, (_error, output) => {
       const failed = /not ok \d+ - (.*)/.exec(output)?.[1];

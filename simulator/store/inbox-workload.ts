@@ -14,7 +14,7 @@ import { inboxPushOf } from "../../src/node/store/inbox-row.ts";
 import type { AnyRequest } from "../../src/protocol/requests.ts";
 import { drawInterval, pick } from "../cluster/swarm.ts";
 import { Violation } from "../cluster/violation.ts";
-import type { StoredRow } from "./simulated-inbox.ts";
+import type { TableRow } from "./simulated-inbox.ts";
 import type { StoreCluster } from "./store-cluster.ts";
 import { inboxKind } from "./store-swarm.ts";
 
@@ -78,7 +78,7 @@ export class InboxWorkload {
     const node = this.#cluster.nodeOn(0);
     if (this.#openCount > 0 || node === undefined) return false;
     // The last attempt of a row may be older than the queue.
-    const isTrue = ({ target, error = "" }: StoredRow): boolean =>
+    const isTrue = ({ target, error = "" }: TableRow): boolean =>
       target === full
         ? /^(QUEUEFULL|NOQUEUE) /.test(error) && tasksOf(node, full).length === fullSize
         : error.startsWith(`${hopeless[target]} `);

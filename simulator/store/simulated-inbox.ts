@@ -3,6 +3,7 @@ import { limits } from "../../src/base/limits.ts";
 import type {
   InboxAnswer,
   InboxClaim,
+  InboxPage,
   InboxPush,
   InboxRead,
   InboxRequest,
@@ -10,7 +11,7 @@ import type {
   InboxSummary,
 } from "../../src/log/inbox.ts";
 
-export interface StoredRow extends InboxPush {
+export interface TableRow extends InboxPush {
   readonly number: number;
   readonly createdMs: number;
   readonly claim?: { readonly log: number; readonly position: number } | undefined;
@@ -21,10 +22,10 @@ export interface StoredRow extends InboxPush {
 /** It is replaced and never changed, so a standby or a dump only keeps a reference. */
 export interface InboxContent {
   /** In rising order of `number`. */
-  readonly rows: readonly StoredRow[];
+  readonly rows: readonly TableRow[];
   readonly lastNumber: number;
   /** For the checker: every row that was committed, unless an operator has deleted it. */
-  readonly committed: readonly StoredRow[];
+  readonly committed: readonly TableRow[];
 }
 
 /** Appends, and returns the end of the log; `undefined`: the log lacks the node's cursor. */
@@ -67,10 +68,10 @@ export class SimulatedInbox {
   }
 
   /** An operator's DELETE. */
-  delete(isMeant: (row: StoredRow) => boolean): void {
+  delete(isMeant: (row: TableRow) => boolean): void {
     const { rows, lastNumber, committed } = this.content;
     const ids = new Set(rows.filter(isMeant).map(({ id }) => id));
-    const stays = ({ id }: StoredRow): boolean => !ids.has(id);
+    const stays = ({ id }: TableRow): boolean => !ids.has(id);
     this.content = { rows: rows.filter(stays), lastNumber, committed: committed.filter(stays) };
   }
 
@@ -86,7 +87,7 @@ export class SimulatedInbox {
 
   /** After a failed claim it leaves out the locked rows. */
   read({ after, count, retries }: InboxRead, positions: readonly number[]): InboxAnswer {
-    const isFree = ({ number, claim }: StoredRow): boolean => !claim && !this.locked.has(number);
+    const isFree = ({ number, claim }: TableRow): boolean => !claim && !this.locked.has(number);
     const waiting = this.content.rows.filter((row) => row.number > after && isWaiting(row));
     const again = retries.flatMap(([target, wanted]) =>
       this.content.rows
@@ -127,14 +128,32 @@ export class SimulatedInbox {
       waiting: waiting.length,
       first: waiting[0]?.number ?? 0,
       oldestMs,
+      oldestWaitingMs: Math.max(0, ...waiting.map(({ createdMs }) => this.#wallMs() - createdMs)),
       refused: [...refused.values()],
       claimed: [...claimed.values()],
     };
   }
 
+  page(after: number): InboxPage {
+    const all = this.content.rows;
+    const rows = all
+      .filter(({ number }) => number > after)
+      .slice(0, limits.backupInboxPageMaxCount)
+      .map(({ number, id, verb, target, options, payload, claim }) => ({
+        number,
+        id,
+        verb,
+        target,
+        options,
+        payload,
+        ...claim,
+      }));
+    return { rows, last: rows.length > 0 ? (all.at(-1)?.number ?? 0) : 0 };
+  }
+
   #claim({ log, rows, batch }: InboxClaim, append: Append): number {
     const ids = new Map(rows.map(({ number, id }) => [number, id]));
-    const isMeant = ({ number, id, claim }: StoredRow): boolean =>
+    const isMeant = ({ number, id, claim }: TableRow): boolean =>
       ids.get(number) === id && !claim && !this.locked.has(number);
     if (this.content.rows.filter(isMeant).length < rows.length) return 0;
     const position = append(log, [batch]);
@@ -146,7 +165,7 @@ export class SimulatedInbox {
   #settle({ log, position, numbers, errors, batch }: InboxSettlement, append: Append): void {
     if (append(log, []) === undefined) return;
     const errorOf = new Map(errors);
-    const isClaimed = ({ claim }: StoredRow): boolean =>
+    const isClaimed = ({ claim }: TableRow): boolean =>
       claim?.log === log && claim.position === position;
     this.#update((row) => {
       if (!isClaimed(row) || !numbers.includes(row.number)) return row;
@@ -157,13 +176,13 @@ export class SimulatedInbox {
     if (batch !== undefined && !isLeft) append(log, [batch]);
   }
 
-  #refused(row: StoredRow, error: string): StoredRow {
+  #refused(row: TableRow, error: string): TableRow {
     const retryOrder = /^NO(QUEUE|KIND) /.test(error) ? 0 : this.#wallMs();
     return { ...row, claim: undefined, error, retryOrder };
   }
 
   /** Skips locked rows. `undefined` deletes a row. */
-  #update(change: (row: StoredRow) => StoredRow | undefined): void {
+  #update(change: (row: TableRow) => TableRow | undefined): void {
     const rows = this.content.rows.flatMap((row) =>
       this.locked.has(row.number) ? row : (change(row) ?? []),
     );
@@ -171,10 +190,10 @@ export class SimulatedInbox {
   }
 }
 
-function isWaiting({ claim, error }: StoredRow): boolean {
+function isWaiting({ claim, error }: TableRow): boolean {
   return claim === undefined && error === undefined;
 }
 
-function byNumber(a: StoredRow, b: StoredRow): number {
+function byNumber(a: TableRow, b: TableRow): number {
   return a.number - b.number;
 }

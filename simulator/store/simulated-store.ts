@@ -45,6 +45,8 @@ export class SimulatedStore implements LogStore {
   readonly checkpoints = this;
   readonly inbox: StoreInbox = {
     schema: "simulated",
+    isUsable: true,
+    page: (after) => this.#call(() => this.#database.inbox.page(after)),
     onNews: (listener) => this.#listen(this.#database.inbox.listeners, listener),
     summary: () => this.#call(() => this.#database.inbox.summary()),
   };

@@ -99,7 +99,7 @@ export interface InboxSummary {
   /** Since the oldest waiting or refused row was inserted. */
   readonly oldestMs: number;
   /** The same for the waiting rows alone. */
-  readonly oldestWaitingMs?: number;
+  readonly oldestWaitingMs: number;
   readonly refused: readonly RefusedRows[];
   readonly claimed: readonly ClaimedRows[];
 }
@@ -118,7 +118,7 @@ export interface InboxPage {
 
 export interface StoreInbox {
   /** `false`: the schema has no inbox yet, or the role may not use it. */
-  readonly isUsable?: boolean;
+  readonly isUsable: boolean;
   /** The schema that holds it, for pushes. */
   readonly schema: string;
   /** Called when a row may have been committed. News can be late or missing. One listener. */
@@ -129,5 +129,5 @@ export interface StoreInbox {
    * For backups: the next rows above this number. A schema without an inbox has none. Rejects with
    * TrubaError BADCONFIG if the role may not read them, or TOOLARGE for a row that no entry holds.
    */
-  page?(after: number): Promise<InboxPage>;
+  page(after: number): Promise<InboxPage>;
 }

@@ -260,6 +260,15 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
       });
     });
 
+    test("a page has the rows in every state, each with its claim", async (t) => {
+      const it = await filled(t, 4);
+      await it.exchange({ invalid: [{ ...it.row(3), error: full }], claims: [it.claimOf([2])] });
+      const [, claimed, ...others] = it.pushes.map((push, i) => ({ ...push, number: i + 1 }));
+      const rows = [{ ...claimed, log: 0, position: 1 }, ...others];
+      assert.deepEqual(await it.store.inbox.page(1), { rows, last: 4 });
+      assert.deepEqual((await it.store.inbox.page(4)).rows, []);
+    });
+
     test("the summary of an empty inbox is empty", async (t) => {
       const it = await filled(t, 0);
       const empty = { waiting: 0, first: 0, oldestMs: 0, refused: [], claimed: [] };

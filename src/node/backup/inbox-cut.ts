@@ -41,7 +41,7 @@ export class InboxCut {
   /** Steps 1 and 2. Throws TrubaError, or a system error. `mustRun` throws to cancel. */
   async read(mustRun: () => void): Promise<void> {
     const node = this.#node;
-    if (node.inbox?.page === undefined) return;
+    if (node.inbox === undefined) return;
     // A connection that is being restored would otherwise look like a failover.
     await Promise.all(node.partitions.map((partition) => partition.barrier()));
     this.#watches = node.partitions.map((partition) => new Watch(partition));

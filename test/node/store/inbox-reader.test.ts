@@ -39,7 +39,13 @@ async function started({ isOldest = true, notifies = true } = {}) {
     return table.summary();
   };
   const reader: InboxReader = new InboxReader({
-    inbox: { schema: "s", onNews: (hear) => notifies && table.listeners.add(hear), summary },
+    inbox: {
+      schema: "s",
+      isUsable: true,
+      page: async (after) => table.page(after),
+      onNews: (hear) => notifies && table.listeners.add(hear),
+      summary,
+    },
     clock,
     random: new SeededRandom(1),
     logger: silentLogger,
