@@ -65,12 +65,13 @@ function claimed(pushes: readonly InboxPush[]) {
   return claimsOf(rows, { partitions: 1, random: new SeededRandom(1) });
 }
 
+function sameOperation(asked: AnyRequest): void {
+  const direct = operationOf(asked, { owner: detached, tag: "0123abcd" });
+  assert.equal(encoded(operationOfPush(inboxPushOf(asked, id))), encoded(direct));
+}
+
 suite("a row of the inbox", () => {
   test("gives the same operation as its request", () => {
-    const sameOperation = (asked: AnyRequest): void => {
-      const direct = operationOf(asked, { owner: detached, tag: "0123abcd" });
-      assert.equal(encoded(operationOfPush(inboxPushOf(asked, id))), encoded(direct));
-    };
     fc.assert(fc.property(requests, sameOperation), { numRuns: 300 });
   });
 
