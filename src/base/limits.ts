@@ -571,6 +571,8 @@ export const limits = {
   inboxSummaryMaxMs: 30_000,
   /** A node takes over when the first row of the inbox has not moved for so long. */
   inboxStalledMs: 200,
+  /** Longest pause between two reads of a busy inbox. */
+  inboxGatherMaxMs: 10,
   /** How long pushes send no notifications after a read has found several rows. */
   inboxQuietMs: 25,
   /** The status warns when a row has waited for so long. */

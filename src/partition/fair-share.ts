@@ -14,11 +14,15 @@ interface Debt {
   turns: number;
   /** The last pop that got tasks was this node's. */
   hasWon: boolean;
+  /** How often {@link FairShare.asksEarly} found no other node in the race. */
+  uncontested: number;
   timer: Timer | undefined;
 }
 
 /** Beyond so many queues all debts are forgotten; deleted queues leave theirs behind. */
 const debtsMaxCount = 1_024;
+/** One of so many uncontested tasks goes to a race, so that new waiters of other nodes are seen. */
+const raceEveryCount = 8;
 
 export class FairShare {
   readonly #clock: Clock;
@@ -38,7 +42,7 @@ export class FairShare {
       return;
     }
     if (this.#debts.size >= debtsMaxCount) this.#debts.clear();
-    this.#debts.set(queue, { turns: 0, hasWon: true, timer: undefined });
+    this.#debts.set(queue, { turns: 0, hasWon: true, uncontested: 0, timer: undefined });
   }
 
   /** A pop of another node got `count` tasks, and left `ready` ones. */
@@ -57,6 +61,13 @@ export class FairShare {
     if (debt === undefined || debt.turns === 0) return false;
     debt.timer ??= this.#clock.after(limits.popYieldMs, () => this.#lower(queue, debt, 0));
     return true;
+  }
+
+  /** Whether this node may ask for a task before the others can know of it. */
+  asksEarly(queue: string): boolean {
+    const debt = this.#debts.get(queue);
+    if (debt?.hasWon !== true || debt.turns > 0) return false;
+    return ++debt.uncontested % raceEveryCount !== 0;
   }
 
   #lower(queue: string, debt: Debt, turns: number): void {

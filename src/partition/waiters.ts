@@ -165,6 +165,16 @@ export class Waiters implements OutcomeSink {
     this.#partition.wake();
   }
 
+  /**
+   * This node is about to append so many tasks, ahead of its next batch. Asking now saves a commit.
+   * If they do not come, the pops find nothing, as after a lost race.
+   */
+  expect(queue: string, count: number): void {
+    const waitQueue = this.#waitQueues.get(keyOf({ queue }));
+    if (waitQueue !== undefined && this.#share.asksEarly(queue))
+      this.#serve(waitQueue, this.#partition.time.now(), count);
+  }
+
   /** Removes a waiter. Requests already made for it are still settled. */
   leave(source: WorkSource, waiter: Waiter): void {
     const key = keyOf(source);
@@ -290,7 +300,7 @@ export class Waiters implements OutcomeSink {
     return next;
   }
 
-  #serve(waitQueue: WaitQueue, nowMs: number): void {
+  #serve(waitQueue: WaitQueue, nowMs: number, expected = 0): void {
     const partition = this.#partition;
     if (this.isPaused) return;
     if (!partition.mayPropose) {
@@ -298,7 +308,7 @@ export class Waiters implements OutcomeSink {
       this.#noted.add(waitQueue);
       return;
     }
-    let available = this.#available(waitQueue, nowMs);
+    let available = this.#available(waitQueue, nowMs) + expected;
     for (let turns = waitQueue.waiters.size; turns > 0 && available > 0; turns--) {
       // To the end of the wait queue, whatever its turn brings.
       const waiter = must(waitQueue.waiters.values().next().value);

@@ -32,7 +32,7 @@ export function exchangeArguments({ node, mark, floorMs, isBarrier, logs }: Exch
 }
 
 export function inboxArguments({ inbox }: Exchange): unknown[] {
-  if (inbox === undefined) return [null, null];
+  if (inbox === undefined) return [null, null, null, null, null, null, null];
   const { settlements, invalid, claims, read } = inbox;
   const appending = [...settlements, ...claims].filter(({ batch }) => batch !== undefined);
   const { sent } = packed(appending.map(({ batch }) => must(batch)));
@@ -58,15 +58,15 @@ export function inboxArguments({ inbox }: Exchange): unknown[] {
     ids: rows.map(({ id }) => id),
     ...place(batch),
   }));
-  const request = {
-    appending: appending.map(({ log }) => log),
-    invalid,
-    steps: [...settling, ...claiming],
-    above: read.after,
-    wanted: read.count,
-    retries: read.retries.map(([name, count]) => ({ name, count })),
-  };
-  return [JSON.stringify(request), sent];
+  return [
+    listOrNull(invalid),
+    listOrNull([...settling, ...claiming]),
+    `{${appending.map(({ log }) => log).join(",")}}`,
+    sent,
+    read.after,
+    read.count,
+    listOrNull(read.retries.map(([name, count]) => ({ name, count }))),
+  ];
 }
 
 /** Throws TrubaError DATADAMAGED, or an Error when a standby has answered. */
@@ -89,6 +89,11 @@ export function exchangeAnswer(
     return { cursor: state, last, entries: read };
   });
   return { server: String(server), wallMs, logs, inbox: inboxAnswer(inbox) };
+}
+
+/** With NULL the procedure skips the list's statements. */
+function listOrNull(items: readonly object[]): string | null {
+  return items.length === 0 ? null : JSON.stringify(items);
 }
 
 function packed(batches: readonly Buffer[]): { sent: Buffer; lengths: number[] } {

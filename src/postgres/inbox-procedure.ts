@@ -7,19 +7,18 @@ import { limits } from "../base/limits.ts";
 import { byIndex, unsynced, wallMsSql } from "./schema.ts";
 
 export function exchangeProcedure(s: string, channel: string): string {
-  return `-- As exchange, with entries in base64, and with the inbox's part if there is a request.
+  return `-- As exchange, with entries in base64, and with the inbox's part unless above is NULL.
 CREATE PROCEDURE ${s}.exchange_2(
   node bigint, new_mark bigint, floor_ms bigint, is_barrier boolean, logs int[], seen bigint[],
   seen_marks bigint[], max_bytes int[], counts int[], lengths int[], sent bytea,
-  request json, inbox_sent bytea, INOUT answer json, INOUT fetched text, INOUT inbox_answer json
+  invalid json, steps json, appending int[], inbox_sent bytea, above bigint, wanted int, retries json,
+  INOUT answer json, INOUT fetched text, INOUT inbox_answer json
 ) LANGUAGE plpgsql AS $$
 DECLARE
   step record; r record; a record; at int; batches bytea[]; positions bigint[] := '{}';
-  appending int[]; above bigint; wanted int; lowest bigint; listed json; is_quiet boolean;
+  lowest bigint; listed json; is_quiet boolean := false;
 BEGIN
-  IF request IS NOT NULL THEN
-    SELECT x.appending, x.above, x.wanted INTO appending, above, wanted
-      FROM json_to_record(request) x(appending int[], above bigint, wanted int);
+  IF steps IS NOT NULL OR invalid IS NOT NULL THEN
     -- All locks first, in the order in which exchange takes them.
     PERFORM ${byIndex},
       set_config('lock_timeout', '5s', true),
@@ -35,10 +34,12 @@ ${steps(s)}
   CALL ${s}.exchange(node, new_mark, floor_ms, is_barrier, logs, seen, seen_marks, max_bytes,
     counts, lengths, sent, answer, fetched);
   fetched := encode(decode(fetched, 'hex'), 'base64');
-  IF request IS NULL THEN RETURN; END IF;
+  IF above IS NULL THEN RETURN; END IF;
+  IF cardinality(appending) > 0 THEN PERFORM ${unsynced}, pg_notify('${channel}', node::text); END IF;
+  -- Releases entries before inbox is locked again.
+  COMMIT;
   PERFORM ${byIndex},
     set_config('lock_timeout', '5s', true), ${unsynced};
-  IF cardinality(appending) > 0 THEN PERFORM pg_notify('${channel}', node::text); END IF;
 ${read(s)}
   IF is_quiet THEN PERFORM setval('${s}.inbox_quiet', ${wallMsSql}::bigint + ${limits.inboxQuietMs}); END IF;
   inbox_answer := json_build_array(positions, lowest, listed, is_quiet);
@@ -54,10 +55,10 @@ function steps(s: string): string {
         WHERE number = (SELECT number FROM ${s}.inbox
           WHERE number = r.number AND ${which} FOR UPDATE SKIP LOCKED)`;
   const isClaimed = "(log, position) = (step.log, step.position)";
-  return `    FOR r IN SELECT * FROM json_to_recordset(request->'invalid') x(number bigint, id uuid, error text) LOOP
+  return `    FOR r IN SELECT * FROM json_to_recordset(invalid) x(number bigint, id uuid, error text) LOOP
       ${refuse("id = r.id AND position IS NULL")};
     END LOOP;
-    FOR step IN SELECT * FROM json_to_recordset(request->'steps')
+    FOR step IN SELECT * FROM json_to_recordset(steps)
       x(log int, position bigint, numbers bigint[], ids uuid[], errors json, start int, length int)
     LOOP
       at := array_position(logs, step.log);
@@ -98,22 +99,24 @@ function steps(s: string): string {
 function read(s: string): string {
   const waiting = `${s}.inbox w WHERE number > above AND error IS NULL AND position IS NULL`;
   return `  SELECT number INTO lowest FROM ${waiting} ORDER BY number LIMIT 1;
-  SELECT json_agg(json_build_array(
-      number, id, verb, target, options::text, encode(payload, 'base64'), error IS NOT NULL) ORDER BY number),
-      count(*) FILTER (WHERE error IS NULL) > 1
-    INTO listed, is_quiet
-    FROM (
-      SELECT *, sum(length(payload)) OVER (
-        ORDER BY number ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS before
+  IF lowest IS NOT NULL OR retries IS NOT NULL THEN
+    SELECT json_agg(json_build_array(
+        number, id, verb, target, options::text, encode(payload, 'base64'), error IS NOT NULL) ORDER BY number),
+        count(*) FILTER (WHERE error IS NULL) > 1
+      INTO listed, is_quiet
       FROM (
-        (SELECT * FROM ${waiting}
-          AND (0 <> ALL(positions) OR (
-            SELECT true FROM ${s}.inbox WHERE number = w.number FOR KEY SHARE SKIP LOCKED))
-          ORDER BY number LIMIT wanted)
-        UNION ALL
-        SELECT again.* FROM json_to_recordset(request->'retries') x(name text, count int), LATERAL (
-          SELECT * FROM ${s}.inbox WHERE target = x.name AND error IS NOT NULL AND position IS NULL
-          ORDER BY retry_order, number LIMIT x.count FOR UPDATE SKIP LOCKED) again
-      ) due ORDER BY number LIMIT ${limits.inboxReadMaxCount}
-    ) sized WHERE coalesce(before, 0) < ${limits.inboxReadBytes};`;
+        SELECT *, sum(length(payload)) OVER (
+          ORDER BY number ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS before
+        FROM (
+          (SELECT * FROM ${waiting}
+            AND (0 <> ALL(positions) OR (
+              SELECT true FROM ${s}.inbox WHERE number = w.number FOR KEY SHARE SKIP LOCKED))
+            ORDER BY number LIMIT wanted)
+          UNION ALL
+          SELECT again.* FROM json_to_recordset(retries) x(name text, count int), LATERAL (
+            SELECT * FROM ${s}.inbox WHERE target = x.name AND error IS NOT NULL AND position IS NULL
+            ORDER BY retry_order, number LIMIT x.count FOR UPDATE SKIP LOCKED) again
+        ) due ORDER BY number LIMIT ${limits.inboxReadMaxCount}
+      ) sized WHERE coalesce(before, 0) < ${limits.inboxReadBytes};
+  END IF;`;
 }

@@ -26,9 +26,9 @@ GRANT EXECUTE ON ROUTINE ${s}.inbox_add, ${s}.exchange_2,
   ${pushSignatures(s).join(",\n  ")} ${to}`;
 }
 
-/** Parameters: id, cluster id, verb, target, options, payload. The casts suit every driver. */
+/** Parameters: id, cluster id, verb, target, options, payload. Text and bytes suit every driver. */
 export function inboxAddCall(schema: string): string {
-  return `SELECT ${quoted(schema)}.inbox_add($1::text::uuid, $2::text, $3::text, $4::text, $5::text::json, $6::bytea)`;
+  return `SELECT ${quoted(schema)}.inbox_add($1, $2, $3, $4, $5, $6)`;
 }
 
 /** Half of each page stays free, so that a claim updates no index. */
@@ -48,11 +48,11 @@ function add(s: string, channel: string): string {
   return `-- Transactions that notify commit one at a time. So they do not notify while a busy node polls,
 -- which it does until the time in inbox_quiet.
 CREATE FUNCTION ${s}.inbox_add(
-  new_id uuid, cluster_id text, new_verb text, new_target text, new_options json, new_payload bytea
+  new_id text, cluster_id text, new_verb text, new_target text, new_options text, new_payload bytea
 ) RETURNS uuid LANGUAGE plpgsql AS $$
 BEGIN
   INSERT INTO ${s}.inbox (id, verb, target, options, payload)
-    SELECT new_id, new_verb, new_target, new_options, new_payload
+    SELECT new_id::uuid, new_verb, new_target, new_options::json, new_payload
     WHERE cluster_id IS NULL OR cluster_id = (SELECT id FROM ${s}.cluster);
   IF NOT FOUND THEN
     RAISE invalid_catalog_name
@@ -60,6 +60,6 @@ BEGIN
   END IF;
   PERFORM pg_notify('${channel}', '${inboxNews}') FROM ${s}.inbox_quiet
     WHERE last_value - ${wallMsSql} NOT BETWEEN 0 AND 1000;
-  RETURN new_id;
+  RETURN new_id::uuid;
 END $$;`;
 }

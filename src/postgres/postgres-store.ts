@@ -85,7 +85,7 @@ export class PostgresStore implements LogStore {
       const { isUsable: isMigrated } = this.inbox;
       const common = "$1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11";
       const call = isMigrated
-        ? `exchange_2(${common}, $12, $13, NULL, NULL, NULL)`
+        ? `exchange_2(${common}, $12, $13, $14, $15, $16, $17, $18, NULL, NULL, NULL)`
         : `exchange(${common}, NULL, NULL)`;
       const values = [
         ...exchangeArguments(exchange),

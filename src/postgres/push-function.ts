@@ -55,10 +55,10 @@ function pushBody(s: string): string {
   END;
 BEGIN
   IF problem IS NOT NULL THEN RAISE invalid_parameter_value USING MESSAGE = problem; END IF;
-  RETURN ${s}.inbox_add(gen_random_uuid(), NULL, 'queue.push', queue, json_strip_nulls(json_build_object(
+  RETURN ${s}.inbox_add(gen_random_uuid()::text, NULL, 'queue.push', queue, json_strip_nulls(json_build_object(
     'priority', priority::text, 'delayMs', ${ms("delay")},
     'atMs', ${ms("run_at")}, 'expiryMs', ${ms("expiry")},
-    'dedup', dedup, 'group', task_group)), payload);
+    'dedup', dedup, 'group', task_group))::text, payload);
 END`;
 }
 

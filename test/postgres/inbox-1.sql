@@ -119,16 +119,14 @@ BEGIN
     date_part('epoch', pg_postmaster_start_time()), pg_is_in_recovery(), floor(date_part('epoch', clock_timestamp()) * 1000),
     heads, listed);
 END $$;
-CREATE PROCEDURE inbox_1.exchange_2(IN node bigint, IN new_mark bigint, IN floor_ms bigint, IN is_barrier boolean, IN logs integer[], IN seen bigint[], IN seen_marks bigint[], IN max_bytes integer[], IN counts integer[], IN lengths integer[], IN sent bytea, IN request json, IN inbox_sent bytea, INOUT answer json, INOUT fetched text, INOUT inbox_answer json)
+CREATE PROCEDURE inbox_1.exchange_2(IN node bigint, IN new_mark bigint, IN floor_ms bigint, IN is_barrier boolean, IN logs integer[], IN seen bigint[], IN seen_marks bigint[], IN max_bytes integer[], IN counts integer[], IN lengths integer[], IN sent bytea, IN invalid json, IN steps json, IN appending integer[], IN inbox_sent bytea, IN above bigint, IN wanted integer, IN retries json, INOUT answer json, INOUT fetched text, INOUT inbox_answer json)
     LANGUAGE plpgsql
     AS $$
 DECLARE
   step record; r record; a record; at int; batches bytea[]; positions bigint[] := '{}';
-  appending int[]; above bigint; wanted int; lowest bigint; listed json; is_quiet boolean;
+  lowest bigint; listed json; is_quiet boolean := false;
 BEGIN
-  IF request IS NOT NULL THEN
-    SELECT x.appending, x.above, x.wanted INTO appending, above, wanted
-      FROM json_to_record(request) x(appending int[], above bigint, wanted int);
+  IF steps IS NOT NULL OR invalid IS NOT NULL THEN
     -- All locks first, in the order in which exchange takes them.
     PERFORM set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
     set_config('plan_cache_mode', 'force_generic_plan', true), set_config('jit', 'off', true),
@@ -140,13 +138,13 @@ BEGIN
       CONTINUE WHEN counts[i] = 0 AND logs[i] <> ALL(appending);
       PERFORM pg_advisory_xact_lock('"inbox_1".entries'::regclass::int, logs[i]);
     END LOOP;
-    FOR r IN SELECT * FROM json_to_recordset(request->'invalid') x(number bigint, id uuid, error text) LOOP
+    FOR r IN SELECT * FROM json_to_recordset(invalid) x(number bigint, id uuid, error text) LOOP
       UPDATE "inbox_1".inbox SET log = NULL, position = NULL,
           error = r.error, retry_order = CASE WHEN r.error ~ '^NO(QUEUE|KIND) ' THEN 0 ELSE floor(date_part('epoch', clock_timestamp()) * 1000) END
         WHERE number = (SELECT number FROM "inbox_1".inbox
           WHERE number = r.number AND id = r.id AND position IS NULL FOR UPDATE SKIP LOCKED);
     END LOOP;
-    FOR step IN SELECT * FROM json_to_recordset(request->'steps')
+    FOR step IN SELECT * FROM json_to_recordset(steps)
       x(log int, position bigint, numbers bigint[], ids uuid[], errors json, start int, length int)
     LOOP
       at := array_position(logs, step.log);
@@ -154,7 +152,8 @@ BEGIN
       IF step.position IS NULL THEN
         positions := array_append(positions, 0::bigint);
         CONTINUE WHEN at IS NULL OR step.ids <> ARRAY(SELECT id FROM "inbox_1".inbox
-          WHERE number = ANY(step.numbers) AND position IS NULL ORDER BY number FOR UPDATE SKIP LOCKED);
+          WHERE number = ANY(step.numbers) AND position IS NULL ORDER BY number
+          FOR NO KEY UPDATE SKIP LOCKED);
         a := "inbox_1".append(step.log, seen[at], seen_marks[at], batches, new_mark, floor_ms);
         CONTINUE WHEN a.state <> 'found';
         UPDATE "inbox_1".inbox SET log = step.log, position = a.new_end WHERE number = ANY(step.numbers);
@@ -183,36 +182,43 @@ BEGIN
   CALL "inbox_1".exchange(node, new_mark, floor_ms, is_barrier, logs, seen, seen_marks, max_bytes,
     counts, lengths, sent, answer, fetched);
   fetched := encode(decode(fetched, 'hex'), 'base64');
-  IF request IS NULL THEN RETURN; END IF;
+  IF above IS NULL THEN RETURN; END IF;
+  IF cardinality(appending) > 0 THEN PERFORM set_config('synchronous_commit', 'off', true), pg_notify('inbox_1', node::text); END IF;
+  -- Releases entries before inbox is locked again.
+  COMMIT;
   PERFORM set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
     set_config('plan_cache_mode', 'force_generic_plan', true), set_config('jit', 'off', true),
     set_config('lock_timeout', '5s', true), set_config('synchronous_commit', 'off', true);
-  IF cardinality(appending) > 0 THEN PERFORM pg_notify('inbox_1', node::text); END IF;
-  SELECT number INTO lowest FROM "inbox_1".inbox WHERE number > above AND error IS NULL AND position IS NULL ORDER BY number LIMIT 1;
-  SELECT json_agg(json_build_array(
-      number, id, verb, target, options::text, encode(payload, 'base64'), error IS NOT NULL) ORDER BY number),
-      count(*) FILTER (WHERE error IS NULL) > 1
-    INTO listed, is_quiet
-    FROM (
-      SELECT *, sum(length(payload)) OVER (
-        ORDER BY number ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS before
+  SELECT number INTO lowest FROM "inbox_1".inbox w WHERE number > above AND error IS NULL AND position IS NULL ORDER BY number LIMIT 1;
+  IF lowest IS NOT NULL OR retries IS NOT NULL THEN
+    SELECT json_agg(json_build_array(
+        number, id, verb, target, options::text, encode(payload, 'base64'), error IS NOT NULL) ORDER BY number),
+        count(*) FILTER (WHERE error IS NULL) > 1
+      INTO listed, is_quiet
       FROM (
-        (SELECT * FROM "inbox_1".inbox WHERE number > above AND error IS NULL AND position IS NULL ORDER BY number LIMIT wanted)
-        UNION ALL
-        SELECT again.* FROM json_to_recordset(request->'retries') x(name text, count int), LATERAL (
-          SELECT * FROM "inbox_1".inbox WHERE target = x.name AND error IS NOT NULL AND position IS NULL
-          ORDER BY retry_order, number LIMIT x.count FOR UPDATE SKIP LOCKED) again
-      ) due ORDER BY number LIMIT 500
-    ) sized WHERE coalesce(before, 0) < 1048576;
+        SELECT *, sum(length(payload)) OVER (
+          ORDER BY number ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS before
+        FROM (
+          (SELECT * FROM "inbox_1".inbox w WHERE number > above AND error IS NULL AND position IS NULL
+            AND (0 <> ALL(positions) OR (
+              SELECT true FROM "inbox_1".inbox WHERE number = w.number FOR KEY SHARE SKIP LOCKED))
+            ORDER BY number LIMIT wanted)
+          UNION ALL
+          SELECT again.* FROM json_to_recordset(retries) x(name text, count int), LATERAL (
+            SELECT * FROM "inbox_1".inbox WHERE target = x.name AND error IS NOT NULL AND position IS NULL
+            ORDER BY retry_order, number LIMIT x.count FOR UPDATE SKIP LOCKED) again
+        ) due ORDER BY number LIMIT 500
+      ) sized WHERE coalesce(before, 0) < 1048576;
+  END IF;
   IF is_quiet THEN PERFORM setval('"inbox_1".inbox_quiet', floor(date_part('epoch', clock_timestamp()) * 1000)::bigint + 25); END IF;
   inbox_answer := json_build_array(positions, lowest, listed, is_quiet);
 END $$;
-CREATE FUNCTION inbox_1.inbox_add(new_id uuid, cluster_id text, new_verb text, new_target text, new_options json, new_payload bytea) RETURNS uuid
+CREATE FUNCTION inbox_1.inbox_add(new_id text, cluster_id text, new_verb text, new_target text, new_options text, new_payload bytea) RETURNS uuid
     LANGUAGE plpgsql
     AS $$
 BEGIN
   INSERT INTO "inbox_1".inbox (id, verb, target, options, payload)
-    SELECT new_id, new_verb, new_target, new_options, new_payload
+    SELECT new_id::uuid, new_verb, new_target, new_options::json, new_payload
     WHERE cluster_id IS NULL OR cluster_id = (SELECT id FROM "inbox_1".cluster);
   IF NOT FOUND THEN
     RAISE invalid_catalog_name
@@ -220,7 +226,7 @@ BEGIN
   END IF;
   PERFORM pg_notify('inbox_1', 'inbox') FROM "inbox_1".inbox_quiet
     WHERE last_value - floor(date_part('epoch', clock_timestamp()) * 1000) NOT BETWEEN 0 AND 1000;
-  RETURN new_id;
+  RETURN new_id::uuid;
 END $$;
 CREATE FUNCTION inbox_1.log_format() RETURNS integer
     LANGUAGE sql
@@ -248,10 +254,10 @@ DECLARE problem text := CASE
   END;
 BEGIN
   IF problem IS NOT NULL THEN RAISE invalid_parameter_value USING MESSAGE = problem; END IF;
-  RETURN "inbox_1".inbox_add(gen_random_uuid(), NULL, 'queue.push', queue, json_strip_nulls(json_build_object(
+  RETURN "inbox_1".inbox_add(gen_random_uuid()::text, NULL, 'queue.push', queue, json_strip_nulls(json_build_object(
     'priority', priority::text, 'delayMs', round(date_part('epoch', delay) * 1000),
     'atMs', round(date_part('epoch', run_at) * 1000), 'expiryMs', round(date_part('epoch', expiry) * 1000),
-    'dedup', dedup, 'group', task_group)), payload);
+    'dedup', dedup, 'group', task_group))::text, payload);
 END $$;
 CREATE FUNCTION inbox_1.push(queue text, payload json, priority bigint DEFAULT NULL::bigint, delay interval DEFAULT NULL::interval, run_at timestamp with time zone DEFAULT NULL::timestamp with time zone, expiry interval DEFAULT NULL::interval, dedup text DEFAULT NULL::text, task_group text DEFAULT NULL::text) RETURNS uuid
     LANGUAGE plpgsql
@@ -337,23 +343,22 @@ CREATE TABLE inbox_1.runs (
     piece bytea NOT NULL
 );
 ALTER TABLE ONLY inbox_1.runs ALTER COLUMN piece SET STORAGE EXTERNAL;
-INSERT INTO inbox_1.checkpoints VALUES (0, 5, 1130998597742939, '\x7b22666f726d6174223a312c226e65787452756e223a322c22706172746974696f6e223a302c2272756e73223a5b7b226279746573223a3331372c22636865636b73756d223a3334373635373530372c226964223a312c226b696e64223a2262617365222c22726f7773223a357d5d2c227374617465223a7b22646967657374223a31343034313138343239312c22686f72697a6f6e223a2d312c22696e7374616c6c6564223a302c226e6f746564446967657374223a302c226e6f7465644e756d626572223a302c226e756d626572223a362c22706f736974696f6e223a352c227465726d223a312c2274696d657374616d70223a313739383237343635353332302c22746f6b656e223a22383035626631613832316133303430343030222c2277726974657273223a2231203631333336373632353539373933383020313737343236363832313632383637372031227d7d0a61306564316436390a', '[{"key":"6133676255979380-1-317-347657507","bytes":317}]');
-INSERT INTO inbox_1.cluster VALUES (true, '26fc77dfb75d0519e5cdc78838944072', 'Truba', 1);
-INSERT INTO inbox_1.entries VALUES (0, 0, 0, 0, '\x02');
-INSERT INTO inbox_1.entries VALUES (0, 1, 641359573067318, 1798274655023, '\xac4ab2d903000000010000000000000000000000000000000000000020a385b1a2010000000000000000000012000000070074a767ca8bca3543144c8fbebe361943');
-INSERT INTO inbox_1.entries VALUES (0, 2, 6851898398786221, 1798274655041, '\x28a05a090300000001000000010000000000000001000000000000003ca385b1a20100001d8fa5a901000000030000000a0002');
-INSERT INTO inbox_1.entries VALUES (0, 3, 1734076144128768, 1798274655192, '\x209c4e0b03000000010000000000000000000000000000000000000000000000000000003a2b6712000000002000000088000100000000000000f03f100000002800056c617465720072656675736564');
-INSERT INTO inbox_1.entries VALUES (0, 4, 1316550764438376, 1798274655240, '\x5ce80c91030000000100000000000000000000000000000000000000000000000000000000000000000000000a00000089000000000000000840');
-INSERT INTO inbox_1.entries VALUES (0, 5, 1130998597742939, 1798274655320, '\x1dbc5ae1030000000100000000000000000000000000000000000000000000000000000040eefc2f000000004b0000008800020000000000000000401d0000002800056c61746572007265667573656420696e2074686520737461746500000000000008401200000028000764656661756c7400636c61696d6564');
-INSERT INTO inbox_1.inbox OVERRIDING SYSTEM VALUE VALUES (1, '6686b365-5861-4b6b-89e2-e5803e17e09a', '2026-12-26 08:44:15.124496+00', 'queue.push', 'later', '{}', '\x72656675736564', NULL, NULL, 'NOQUEUE there is no queue "later"', 0);
-INSERT INTO inbox_1.inbox OVERRIDING SYSTEM VALUE VALUES (2, '64278213-bd90-4c82-85d3-bdc2d38d9133', '2026-12-26 08:44:15.28502+00', 'queue.push', 'later', '{}', '\x7265667573656420696e20746865207374617465', 0, 5, NULL, NULL);
-INSERT INTO inbox_1.inbox OVERRIDING SYSTEM VALUE VALUES (3, '88c49842-524e-48bd-825c-5768cb22cf2f', '2026-12-26 08:44:15.290034+00', 'queue.push', 'default', '{}', '\x636c61696d6564', 0, 5, NULL, NULL);
-INSERT INTO inbox_1.inbox OVERRIDING SYSTEM VALUE VALUES (4, '3b98cef1-e1b8-4be9-9790-109072ba2b45', '2026-12-26 08:44:15.536945+00', 'queue.push', 'default', '{"expiryMs":315360000000}', '\x77616974696e67', NULL, NULL, NULL, NULL);
-INSERT INTO inbox_1.inbox OVERRIDING SYSTEM VALUE VALUES (5, '264c2ed4-ea08-4fa9-8a7a-ae526792718a', '2026-12-26 08:44:15.544559+00', 'queue.pushmany', 'default', '{}', '\x060000006d616e792031060000006d616e792032', NULL, NULL, NULL, NULL);
-INSERT INTO inbox_1.runs VALUES (0, '6133676255979380-1-317-347657507', 0, '\x545255424152554e010000000000000001000000000000000000000012bc5bb254424c4bd50000000500000000000000f3e28dcc74e644e3080000001f5d0c05030100000000000000f03f40000000de5b3b93030764656661756c74000000000000f03f0080455a182b7a4200010000000000000000000000000000000000000000000000000000000000004cdd401400000000000000804f12410016000000cd92a5cb04080000000000001840000000000000f03f58a485b1a20100636c61696d6564010000001f5d0c051f0100022b000000f145b0e3200800000000000014405b5b322c224e4f5155455545207468657265206973206e6f207175657565205c226c617465725c22225d5d464f4f540100000005000000000000003d010000000000000100000000000000445f5c57000000000000000023d5b814');
+INSERT INTO inbox_1.checkpoints VALUES (0, 5, 2183381097775330, '\x7b22666f726d6174223a312c226e65787452756e223a322c22706172746974696f6e223a302c2272756e73223a5b7b226279746573223a3331372c22636865636b73756d223a313232313737313234392c226964223a312c226b696e64223a2262617365222c22726f7773223a357d5d2c227374617465223a7b22646967657374223a393834303338363834382c22686f72697a6f6e223a2d312c22696e7374616c6c6564223a302c226e6f746564446967657374223a302c226e6f7465644e756d626572223a302c226e756d626572223a362c22706f736974696f6e223a352c227465726d223a312c2274696d657374616d70223a313739383237383739373733392c22746f6b656e223a22383065323030626530366336633130373030222c2277726974657273223a2231203232313734303031323433343130393020353638373933303734333231333734392031227d7d0a30366138353563610a', '[{"key":"2217400124341090-1-317-1221771249","bytes":317}]');
+INSERT INTO inbox_1.cluster VALUES (true, '9018c21b104c2f7b2636b9f279f098b2', 'Truba', 1);
+INSERT INTO inbox_1.entries VALUES (0, 1, 4435276027548386, 1798278797622, '\x26949b3103000000010000000000000000000000000000000000000032d9c4b1a2010000000000000000000012000000070088edf1cada821f43b5ce749324353443');
+INSERT INTO inbox_1.entries VALUES (0, 2, 7604792502305189, 1798278797632, '\xd79ce5e00300000001000000010000000000000001000000000000003cd9c4b1a20100004daad22401000000030000000a0002');
+INSERT INTO inbox_1.entries VALUES (0, 3, 325500414255006, 1798278797678, '\x464b8e920300000001000000000000000000000000000000000000000000000000000000dd9d7b9e000000002000000088000100000000000000f03f100000002800056c617465720072656675736564');
+INSERT INTO inbox_1.entries VALUES (0, 4, 5937028909592303, 1798278797701, '\x5ce80c91030000000100000000000000000000000000000000000000000000000000000000000000000000000a00000089000000000000000840');
+INSERT INTO inbox_1.entries VALUES (0, 5, 2183381097775330, 1798278797739, '\x7e78232c0300000001000000000000000000000000000000000000000000000000000000c8d3ede9000000004b0000008800020000000000000000401d0000002800056c61746572007265667573656420696e2074686520737461746500000000000008401200000028000764656661756c7400636c61696d6564');
+INSERT INTO inbox_1.inbox OVERRIDING SYSTEM VALUE VALUES (1, '2d0a8ca8-3e24-4ca5-82c3-bc75fecbd190', '2026-12-26 09:53:17.661392+00', 'queue.push', 'later', '{}', '\x72656675736564', NULL, NULL, 'NOQUEUE there is no queue "later"', 0);
+INSERT INTO inbox_1.inbox OVERRIDING SYSTEM VALUE VALUES (2, 'a30c8de5-26d9-4303-8dfd-c7d9b1855863', '2026-12-26 09:53:17.727002+00', 'queue.push', 'later', '{}', '\x7265667573656420696e20746865207374617465', 0, 5, NULL, NULL);
+INSERT INTO inbox_1.inbox OVERRIDING SYSTEM VALUE VALUES (3, '02f72764-7d19-471d-8b78-4e783de0b722', '2026-12-26 09:53:17.730259+00', 'queue.push', 'default', '{}', '\x636c61696d6564', 0, 5, NULL, NULL);
+INSERT INTO inbox_1.inbox OVERRIDING SYSTEM VALUE VALUES (4, 'a965479f-2d81-47ad-89f5-10ce7ff5d49d', '2026-12-26 09:53:17.843849+00', 'queue.push', 'default', '{"expiryMs":315360000000}', '\x77616974696e67', NULL, NULL, NULL, NULL);
+INSERT INTO inbox_1.inbox OVERRIDING SYSTEM VALUE VALUES (5, '96b37c08-a553-464b-8787-684455218ba2', '2026-12-26 09:53:17.847934+00', 'queue.pushmany', 'default', '{}', '\x060000006d616e792031060000006d616e792032', NULL, NULL, NULL, NULL);
+INSERT INTO inbox_1.runs VALUES (0, '2217400124341090-1-317-1221771249', 0, '\x545255424152554e010000000000000001000000000000000000000012bc5bb254424c4bd50000000500000000000000e128281f34a1c649080000001f5d0c05030100000000000000f03f40000000de5b3b93030764656661756c74000000000000f03f00b09a4d1c2b7a4200010000000000000000000000000000000000000000000000000000000000004cdd401400000000000000804f12410016000000cd92a5cb04080000000000001840000000000000f03fabd9c4b1a20100636c61696d6564010000001f5d0c051f0100022b000000f145b0e3200800000000000014405b5b322c224e4f5155455545207468657265206973206e6f207175657565205c226c617465725c22225d5d464f4f540100000005000000000000003d0100000000000001000000000000000418defd0000000000000000f1bfd248');
 SELECT pg_catalog.setval('inbox_1.fence', 1, false);
 SELECT pg_catalog.setval('inbox_1.inbox_number_seq', 5, true);
-SELECT pg_catalog.setval('inbox_1.inbox_quiet', 1798274655328, true);
+SELECT pg_catalog.setval('inbox_1.inbox_quiet', 1798278797760, true);
 ALTER TABLE ONLY inbox_1.checkpoints
     ADD CONSTRAINT checkpoints_pkey PRIMARY KEY (log);
 ALTER TABLE ONLY inbox_1.cluster

@@ -287,6 +287,33 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     for (const [statement] of page.matchAll(/^(SELECT|DELETE) .*$/gm)) await server.sql(statement);
   });
 
+  test("a lone worker gets tasks in the commit that claims them, and a second one gets its share", async () => {
+    await using a = await started();
+    const { log } = a;
+    const handledBy: Instance[] = [];
+    const work = (at: Instance) => at.db.queue("jobs").work(() => void handledBy.push(at));
+    const pushInTurn = async (count: number): Promise<void> => {
+      for (handledBy.length = 0; handledBy.length < count;) {
+        const wanted = handledBy.length + 1;
+        await server.sql(`SELECT ${log.schema}.push('jobs', 'marker')`);
+        await eventually(() => handledBy.length === wanted);
+        await untilRows(log, 0);
+      }
+    };
+    work(a);
+    await pushInTurn(4);
+    // The entries of one round trip have the same mark.
+    const shared = await server.sql(`SELECT count(*) FROM ${log.schema}.entries claim
+      JOIN ${log.schema}.entries next USING (mark)
+      WHERE position('marker' IN claim.batch) > 0 AND next.position > claim.position`);
+    assert.ok(Number(shared) >= 2, `${shared} claims share their commit with a pop`);
+    await using b = await instance(log);
+    work(b);
+    await pushInTurn(24);
+    const second = handledBy.filter((each) => each === b).length;
+    assert.ok(second >= 4, `the second worker got ${second} of 24`);
+  });
+
   test("a waiting row that an operator is deleting delays no other", async () => {
     const first = await started();
     const { log } = first;

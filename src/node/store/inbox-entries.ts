@@ -1,4 +1,5 @@
 /** The log entries of the inbox. They have no writer, so no replica ever skips them (batch.ts). */
+import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { Random } from "../../base/random.ts";
 import type { ClaimedRows, InboxRequest, InboxRow, InboxSettlement } from "../../log/inbox.ts";
@@ -10,7 +11,8 @@ import {
 } from "../../machines/inbox/inbox.ts";
 import { type Operation, OperationWriter } from "../../machines/operation.ts";
 import { batchHeaderBytes, writeBatchHeader } from "../../partition/batch.ts";
-import { partitionOfSlot } from "../../placement/slots.ts";
+import type { Partition } from "../../partition/partition.ts";
+import { partitionOfSlot, slotOf } from "../../placement/slots.ts";
 import { operationOfPush } from "./inbox-row.ts";
 
 /** One claim for each partition that has rows. A row that cannot be encoded delays no other. */
@@ -39,6 +41,17 @@ export function claimsOf(
     batch: batchOf(inboxPushOperation(pushes), random.u32()),
   }));
   return { claims, invalid };
+}
+
+/** Lets the waiters of this node ask for the rows' tasks in the round trip that claims them. */
+export function announce(rows: readonly InboxRow[], partitions: readonly Partition[]): void {
+  const counts = new Map<string, number>();
+  for (const { verb, target, wasRefused } of rows)
+    if (verb !== "session.new" && !wasRefused) counts.set(target, (counts.get(target) ?? 0) + 1);
+  for (const [queue, count] of counts) {
+    const id = partitionOfSlot(slotOf(Buffer.from(queue)), partitions.length);
+    must(partitions[id]).waiters.expect(queue, count);
+  }
 }
 
 /**

@@ -25,7 +25,7 @@ import type {
   StoreInbox,
 } from "../../log/inbox.ts";
 import type { Partition } from "../../partition/partition.ts";
-import { claimsOf, settlementOf } from "./inbox-entries.ts";
+import { announce, claimsOf, settlementOf } from "./inbox-entries.ts";
 import { InboxRetries } from "./inbox-retries.ts";
 
 interface InboxReaderParts {
@@ -136,10 +136,11 @@ export class InboxReader {
     this.#rows = answer.rows;
     this.#retries.read(answer.rows);
     this.#after = Math.max(read.after, answer.first - limits.inboxLookBackCount);
+    const isBusy = answer.isQuiet && nowMs < this.#quietUntilMs;
     if (answer.isQuiet) this.#quietUntilMs = nowMs + limits.inboxQuietMs;
     if (this.#claimed.length > 0) this.#askAfter(settleMs);
     if (isBlocked(claims, answer)) return this.#askAfter(limits.inboxStalledMs);
-    if (answer.rows.length > 0) this.#askAfter(0);
+    if (answer.rows.length > 0) return this.#askAfter(isBusy ? gatherMs(answer.rows) : 0);
     if (read.count === 0) this.#watch(answer.first, nowMs);
     // A push that sent no notification may commit much later. The pauses double up to a second.
     const sinceQuietMs = nowMs - this.#quietUntilMs;
@@ -220,8 +221,17 @@ export class InboxReader {
       return;
     }
     this.#isDue = true;
+    announce(this.#rows, this.#parts.partitions());
     this.#parts.want();
   }
+}
+
+/**
+ * A round trip costs the database as much as several pushes. So under load the next one waits, a
+ * millisecond for each row of the last. A backlog is read without a pause.
+ */
+function gatherMs({ length }: readonly InboxRow[]): number {
+  return length < limits.inboxReadMaxCount ? Math.min(length, limits.inboxGatherMaxMs) : 0;
 }
 
 /** The claims have failed, and the same rows are back: an open transaction has locked one. */

@@ -22,6 +22,7 @@ async function started({ isOldest = true, notifies = true } = {}) {
     level: 2,
     mayPropose: true,
     admit: () => undefined,
+    waiters: { expect() {} },
     log: { status: () => ({ committed: world.end }) },
     stack: new BaseReplica(1).stack,
   };
@@ -86,6 +87,20 @@ suite("the reader of the inbox", () => {
     assert.equal(it.world.end, 1);
     await it.pass(5_000);
     assert.deepEqual([it.rowsCount(), it.world.requests], [0, 3]);
+  });
+
+  test("under steady load rows gather, and a backlog is read without a pause", async () => {
+    const it = await started();
+    for (let ms = 0; ms < 1_000; ms++) {
+      it.insert(3)();
+      await it.pass(1);
+    }
+    assert.ok(it.world.requests < 1_200 / limits.inboxGatherMaxMs, `${it.world.requests} requests`);
+    await it.pass(100);
+    const { end } = it.world;
+    it.insert(10 * limits.inboxReadMaxCount)();
+    await it.pass(12);
+    assert.equal(it.world.end - end, 10);
   });
 
   test("another node takes over only when the same row stays first", async () => {
