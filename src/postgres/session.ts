@@ -126,11 +126,6 @@ function sizeOf(value: unknown): number {
   return Array.isArray(value) ? value.reduce((sum: number, item) => sum + sizeOf(item), 0) : 0;
 }
 
-/** A column that `encode(…, 'hex')` has made; unlike `bytea` it depends on no setting. */
-export function bytesOf(column: string | null | undefined): Buffer {
-  return Buffer.from(column ?? "", "hex");
-}
-
 /** A column of JSON whose form the query has fixed. */
 export function jsonOf(column: string | null | undefined): unknown {
   return JSON.parse(column ?? "null");

@@ -122,9 +122,9 @@ suite("the migration of a schema", { skip: noPostgres, concurrency: true }, () =
     assert.equal(await server.sql(`SELECT to_regnamespace('${schema}')`), "null");
 
     await server.sql(`CREATE SCHEMA ${schema}; ${schemaSql(schema)}`);
-    const before = await objectsOf(schema);
+    const empty = await objectsOf(schema);
     await assert.rejects(instance(log, { files }), refused);
     assert.equal(await server.sql(`SELECT count(*) FROM ${schema}.cluster`), "0");
-    assert.deepEqual(await objectsOf(schema), before);
+    assert.deepEqual(await objectsOf(schema), empty);
   });
 });
