@@ -14,14 +14,17 @@ interface Debt {
   turns: number;
   /** The last pop that got tasks was this node's. */
   hasWon: boolean;
-  /** How often {@link FairShare.asksEarly} found no other node in the race. */
+  /** Calls of {@link FairShare.asksEarly} since the last pop of another node. */
   uncontested: number;
   timer: Timer | undefined;
 }
 
 /** Beyond so many queues all debts are forgotten; deleted queues leave theirs behind. */
 const debtsMaxCount = 1_024;
-/** One of so many uncontested tasks goes to a race, so that new waiters of other nodes are seen. */
+/**
+ * A node asks early after so many races without a rival. One of so many tasks still goes to a race,
+ * so that new waiters of other nodes are seen.
+ */
 const raceEveryCount = 8;
 
 export class FairShare {
@@ -49,6 +52,7 @@ export class FairShare {
   poppedElsewhere(queue: string, { count, ready }: { count: number; ready: number }): void {
     const debt = this.#debts.get(queue);
     if (debt === undefined) return;
+    debt.uncontested = 0;
     if (count > 0) {
       debt.hasWon = false;
       if (debt.turns > 0) this.#lower(queue, debt, ready > 0 ? 0 : debt.turns - 1);
@@ -67,7 +71,7 @@ export class FairShare {
   asksEarly(queue: string): boolean {
     const debt = this.#debts.get(queue);
     if (debt?.hasWon !== true || debt.turns > 0) return false;
-    return ++debt.uncontested % raceEveryCount !== 0;
+    return ++debt.uncontested > raceEveryCount && debt.uncontested % raceEveryCount !== 0;
   }
 
   #lower(queue: string, debt: Debt, turns: number): void {

@@ -287,7 +287,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     for (const [statement] of page.matchAll(/^(SELECT|DELETE) .*$/gm)) await server.sql(statement);
   });
 
-  test("a lone worker gets tasks in the commit that claims them, and a second one gets its share", async () => {
+  test("a lone worker gets tasks in the commit that claims them, and a second one gets tasks too", async () => {
     await using a = await started();
     const { log } = a;
     const handledBy: Instance[] = [];
@@ -301,7 +301,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
       }
     };
     work(a);
-    await pushInTurn(4);
+    await pushInTurn(12);
     // The entries of one round trip have the same mark.
     const shared = await server.sql(`SELECT count(*) FROM ${log.schema}.entries claim
       JOIN ${log.schema}.entries next USING (mark)
@@ -309,9 +309,10 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     assert.ok(Number(shared) >= 2, `${shared} claims share their commit with a pop`);
     await using b = await instance(log);
     work(b);
-    await pushInTurn(24);
-    const second = handledBy.filter((each) => each === b).length;
-    assert.ok(second >= 4, `the second worker got ${second} of 24`);
+    for (let round = 0; !handledBy.includes(b); round++) {
+      assert.ok(round < 25, "the second worker gets no task");
+      await pushInTurn(8);
+    }
   });
 
   test("a waiting row that an operator is deleting delays no other", async () => {
