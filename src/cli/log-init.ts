@@ -3,6 +3,7 @@ import { errorText, TrubaError } from "../base/errors.ts";
 import { SystemClock } from "../base/system-clock.ts";
 import { ensureSchema, migrationScript } from "../postgres/migration.ts";
 import { connectPrimary, type PostgresOptions } from "../postgres/primary.ts";
+import { ownerRemedy } from "../postgres/schema.ts";
 import { checkWholeSchema } from "../postgres/whole-schema.ts";
 import { badUsage, CommandFailure } from "./command-failure.ts";
 import { badConfigurationExitCode, processConfiguration } from "./configuration.ts";
@@ -33,7 +34,7 @@ async function create(options: PostgresOptions): Promise<void> {
     const result = await ensureSchema(primary, options.schema);
     const name = `schema ${options.schema} of ${options.address.text}`;
     if (result === "outdated") {
-      const text = `role ${primary.facts.role} may not add the inbox to ${name}; let an owner run what "truba log init --print" prints`;
+      const text = `role ${primary.facts.role} may not add the inbox to ${name}; ${ownerRemedy}`;
       throw new TrubaError("BADCONFIG", text);
     }
     process.stdout.write(`${name} ${results[result]}\n`);

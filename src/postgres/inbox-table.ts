@@ -10,7 +10,7 @@ import type {
   StoredRow,
 } from "../log/inbox.ts";
 import type { Lane } from "./lane.ts";
-import { quoted } from "./schema.ts";
+import { ownerRemedy, quoted } from "./schema.ts";
 import { type PostgresSession, type Row, jsonOf } from "./session.ts";
 
 /** The list of rights in `has_table_privilege` means "any of", so each is asked by itself. */
@@ -70,7 +70,7 @@ export class InboxTable implements StoreInbox {
       const [[mayRead] = []] = await session.query(`SELECT ${inboxRightSql("SELECT")}`, [s]);
       if (mayRead === null) return { rows: [], last: 0 };
       if (mayRead !== "t") {
-        const text = `a backup includes the table ${this.schema}.inbox, and the role may not read it; let an owner run what "truba log init --print" prints`;
+        const text = `a backup includes the table ${this.schema}.inbox, and the role may not read it; ${ownerRemedy}`;
         throw new TrubaError("BADCONFIG", text);
       }
       const rows = await session.query(pageSql(s), [Math.max(after, -Number.MAX_SAFE_INTEGER)]);

@@ -8,7 +8,7 @@ import type { PiecePlace, StoredCheckpoint } from "../log/stored-checkpoints.ts"
 import { inboxRightSql } from "./inbox-table.ts";
 import { ensureSchema } from "./migration.ts";
 import { type PostgresOptions, type Primary, connectPrimary } from "./primary.ts";
-import { quoted } from "./schema.ts";
+import { ownerRemedy, quoted } from "./schema.ts";
 import { checkWholeSchema } from "./whole-schema.ts";
 import type { Row } from "./session.ts";
 
@@ -58,7 +58,7 @@ export class PostgresImport implements StoreImport {
       this.#schema,
     ]);
     if (mayInsert !== "t") {
-      const text = `the backup has inbox rows, and schema ${this.#options.schema} has no inbox that the role may fill; let an owner run what "truba log init --print" prints`;
+      const text = `the backup has inbox rows, and schema ${this.#options.schema} has no inbox that the role may fill; ${ownerRemedy}`;
       throw new TrubaError("BADCONFIG", text);
     }
     const columns = ["id", "verb", "target", "options", "payload"] as const;

@@ -22,7 +22,7 @@ import { InboxTable } from "./inbox-table.ts";
 import { Lane } from "./lane.ts";
 import { checkFormat, ensureSchema, withRights } from "./migration.ts";
 import { type PostgresOptions, type Primary, connectPrimary, readFacts } from "./primary.ts";
-import { quoted, unsynced, wallMsSql } from "./schema.ts";
+import { ownerRemedy, quoted, unsynced, wallMsSql } from "./schema.ts";
 import type { PostgresSession } from "./session.ts";
 import { checkWholeSchema } from "./whole-schema.ts";
 
@@ -187,7 +187,7 @@ export class PostgresStore implements LogStore {
 
   #warn({ facts }: Primary): void {
     if (!this.inbox.isUsable) {
-      const text = `role ${facts.role} may not add or use the inbox of ${this.name}, which pushes with tx need; let an owner run what "truba log init --print" prints`;
+      const text = `role ${facts.role} may not add or use the inbox of ${this.name}, which pushes with tx need; ${ownerRemedy}`;
       this.#logger.warn({}, text);
     }
     if (facts.settings["synchronous_standby_names"] !== "") return;

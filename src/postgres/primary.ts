@@ -3,7 +3,7 @@ import type { Clock } from "../base/clock.ts";
 import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import type { PostgresAddress } from "./address.ts";
 import { type DriverOptions, hostOf, newClient } from "./driver.ts";
-import { quoted } from "./schema.ts";
+import { ownerRemedy, quoted } from "./schema.ts";
 import { PostgresSession, jsonOf } from "./session.ts";
 import { tlsAdvice } from "./tls-advice.ts";
 
@@ -110,8 +110,7 @@ function checked(primary: Primary, { schema, hasDurableStorage }: PostgresOption
     );
   }
   if (!hasTables && !mayCreate) {
-    const remedy = `let an owner run what "truba log init --print" prints`;
-    problems.push(`role ${role} may not make schema ${schema} in ${database}; ${remedy}`);
+    problems.push(`role ${role} may not make schema ${schema} in ${database}; ${ownerRemedy}`);
   }
   if (problems.length > 0) throw new TrubaError("BADCONFIG", problems.join("\n"));
   return primary;

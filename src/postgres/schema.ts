@@ -10,6 +10,9 @@
 /** The version of all that is defined here. Later parts only add to it (migration.ts). */
 export const schemaFormat = 1;
 
+/** The remedy in every message about a missing part of the schema, or a missing right to it. */
+export const ownerRemedy = 'let an owner run what "truba log init --print" prints';
+
 export function quoted(name: string): string {
   return `"${name.replaceAll('"', '""')}"`;
 }

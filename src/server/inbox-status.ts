@@ -5,6 +5,7 @@ import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { RefusedRows } from "../log/inbox.ts";
 import type { Node } from "../node/node.ts";
 import { upgradeNotice } from "../node/upgrade.ts";
+import { ownerRemedy } from "../postgres/schema.ts";
 import type { InfoLine } from "./backlog-lines.ts";
 import { type Metric, metricsOfEach } from "./http/metrics-registry.ts";
 
@@ -32,7 +33,7 @@ export function inboxStatus({ database }: ClusterView): InboxStatus | undefined 
 export function inboxWarnings(node: Node): string[] {
   if (node.inbox?.isUsable === false)
     return [
-      'the schema has no inbox that this role may use, so pushes with tx need a migration; let an owner run what "truba log init --print" prints',
+      `the schema has no inbox that this role may use, so pushes with tx need a migration; ${ownerRemedy}`,
     ];
   return [refusalWarning(node), delayWarning(node)].filter((text) => text !== undefined);
 }

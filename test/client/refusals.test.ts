@@ -102,15 +102,15 @@ for (const way of ways)
       assert.equal((await db.records().get("key"))?.version, version);
     });
 
-    test("tx is refused on the own log, and is not used", async () => {
-      if (engineLog() !== undefined) return;
-      const tx = { query: () => assert.fail("the transaction was used") };
-      const refused = { code: "NOTSUPPORTED", message: /tx needs a log in PostgreSQL/ };
-      await assert.rejects(here.db.queue("default").push("a", { tx }), refused);
-      await assert.rejects(here.db.queue("default").pushMany(["a"], { tx }), refused);
-      await assert.rejects(here.db.sessions(steps).start(undefined, { tx }), refused);
-      assert.deepEqual(await here.db.queue("default").count(), noTasks);
-    });
+    if (engineLog() === undefined)
+      test("tx is refused on the own log, and is not used", async () => {
+        const tx = { query: () => assert.fail("the transaction was used") };
+        const refused = { code: "NOTSUPPORTED", message: /tx needs a log in PostgreSQL/ };
+        await assert.rejects(here.db.queue("default").push("a", { tx }), refused);
+        await assert.rejects(here.db.queue("default").pushMany(["a"], { tx }), refused);
+        await assert.rejects(here.db.sessions(steps).start(undefined, { tx }), refused);
+        assert.deepEqual(await here.db.queue("default").count(), noTasks);
+      });
 
     test("consume and work throw at once", () => {
       const jobs = here.db.queue("default");

@@ -1,6 +1,7 @@
 /** The refusals of the inbox as replicated state, and the bytes that logs and checkpoints keep. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { limits } from "../../src/base/limits.ts";
 import {
   inboxError,
@@ -120,6 +121,19 @@ suite("the inbox machine", () => {
       ],
     );
   });
+
+  test("the stored text for too many groups stays the same", () =>
+    withLimits({ taskGroupsMaxCount: 1 }, async () => {
+      const replica = prepared();
+      const grouped = ["a", "b"].map((group, number) => {
+        const request = { queue: "jobs", payload: Buffer.alloc(1), group };
+        return { number, operation: queueOperation("queue.push", request, detached) };
+      });
+      apply(replica, inboxPushOperation(grouped));
+      assert.deepEqual(replica.stack.inbox.refusalsAt(3), [
+        [1, 'QUEUEFULL queue "jobs" has tasks in 1 groups, the limit'],
+      ]);
+    }));
 
   test("forget removes the refusals of one entry, and may be repeated", () => {
     const replica = prepared();

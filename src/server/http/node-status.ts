@@ -58,7 +58,10 @@ export const statusSchema = object({
       refusedTargets: z
         .array(
           object({
-            target: text({ description: "the queue, or the kind of session", example: "emails" }),
+            target: text({
+              description: "the name of the queue, or `session KIND`",
+              example: "emails",
+            }),
             count: numberOf("its refused pushes"),
             error: text({ description: "of one of them, with its code first" }),
           }),
