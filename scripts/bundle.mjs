@@ -31,6 +31,7 @@ async function wordsForBrowsers({ esbuild, initialOptions: { absWorkingDir = "."
     absWorkingDir,
     bundle: true,
     metafile: true,
+    plugins: [withoutReplay],
     write: false,
   });
   const sources = Object.keys(metafile.inputs)
@@ -68,6 +69,21 @@ const withoutHelp = {
   },
 };
 
+/**
+ * Browsers start, signal and read the runs of workflows, but do not replay them.
+ * @type {import("esbuild").Plugin}
+ */
+const withoutReplay = {
+  name: "without-replay",
+  setup(build) {
+    build.onResolve({ filter: /^\.\/worker\.ts$/ }, ({ resolveDir }) =>
+      path.basename(resolveDir) === "workflows"
+        ? { path: path.join(resolveDir, "browser-worker.ts") }
+        : undefined,
+    );
+  },
+};
+
 /** @type {import("esbuild").BuildOptions} */
 const browser = {
   platform: "browser",
@@ -75,7 +91,7 @@ const browser = {
   minifySyntax: true,
   define: { "Symbol.asyncDispose": "asyncDispose" },
   inject: ["scripts/async-dispose.js"],
-  plugins: [withoutHelp],
+  plugins: [withoutHelp, withoutReplay],
 };
 
 const ports = "cli/embedded-ports";

@@ -6,6 +6,7 @@ const titles: Readonly<Record<CommandGroup, string>> = {
   records: "Records",
   queues: "Queues",
   sessions: "Sessions",
+  workflows: "Workflows",
   schedules: "Schedules",
   documents: "Documents",
   subscriptions: "Subscriptions",
@@ -20,6 +21,7 @@ const titles: Readonly<Record<CommandGroup, string>> = {
 const detailed: readonly CommandGroup[] = [
   "queues",
   "sessions",
+  "workflows",
   "schedules",
   "documents",
   "subscriptions",

@@ -252,6 +252,8 @@ export function textOfOutcome(outcome: Outcome): string {
     case "count":
     case "session":
     case "sessions":
+    case "run":
+    case "inbox":
       return JSON.stringify(outcome);
     default:
       return unreachable(outcome);

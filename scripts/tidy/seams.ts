@@ -21,6 +21,7 @@ const all: readonly Reach[] = [
 /** Access by path; the longest match decides. Other files below src/ have none. */
 const allowed: Readonly<Record<string, readonly Reach[]>> = {
   "src/base/system-clock.ts": ["time", "timers", "process"],
+  "src/base/microtasks.ts": ["process"],
   "src/base/system-random.ts": ["random"],
   "src/base/console-logger.ts": ["console"],
   "src/base/given-path.ts": ["files", "process"],

@@ -61,7 +61,8 @@ export const errorKinds = {
   EXISTS: {
     status: 409,
     retryable: false,
-    meaning: "The record exists and the request said NX, or another kind has the number.",
+    meaning:
+      "The record exists and the request said NX, a run has the id with another input, or another kind has the number.",
   },
   NOTFOUND: {
     status: 404,
@@ -214,6 +215,26 @@ export const errorKinds = {
     status: 409,
     retryable: false,
     meaning: "More signals wait than the session's owner has seen. Nothing was changed.",
+  },
+  NOWORKFLOW: {
+    status: 404,
+    retryable: false,
+    meaning: "No worker has defined a workflow of this name.",
+  },
+  NORUN: {
+    status: 404,
+    retryable: false,
+    meaning: "The workflow has no run with this id: it never started, was removed, or has expired.",
+  },
+  RUNSTATE: {
+    status: 409,
+    retryable: false,
+    meaning: "The state of the run does not allow this signal or retry. Nothing was changed.",
+  },
+  RUNFAILED: {
+    status: 409,
+    retryable: false,
+    meaning: "The awaited run has failed or was cancelled. The cause has its state and error.",
   },
   NOKIND: {
     status: 404,

@@ -107,6 +107,48 @@ export const limits = {
   silenceDefaultMs: 30_000,
   /** Shortest silence that a kind may ask for. */
   silenceMinMs: 1_000,
+
+  // Workflows
+  /** Longest id of a run. Without a `{tag}` it is its own tag, and has that limit. */
+  runIdMaxBytes: 200,
+  /** Longest name of a step, a child or a signal. */
+  callNameMaxBytes: 100,
+  /** Highest version of a workflow. */
+  workflowVersionMax: 1_000_000_000,
+  /** Largest input, result or signal of a run, and result of a step, as JSON. */
+  runValueMaxBytes: 1_000_000,
+  /** Records of one history. */
+  historyRecordsMaxCount: 4_096,
+  /** Bytes of one history unless its workflow says otherwise. */
+  historyDefaultBytes: 4_194_304,
+  /** Most bytes of one history that a workflow may allow. */
+  historyMaxBytes: 14_680_064,
+  /** Further bytes of a history, for its failure, cancel and undos. */
+  historyReserveBytes: 2_097_152,
+  /** Further records of a history, for the same. */
+  historyReserveCount: 8_192,
+  /** Bytes of finished histories that a partition keeps for one workflow, by default. */
+  historiesKeepDefaultBytes: 4_194_304,
+  /** How long the id and result of a finished run are kept, by default: a day. */
+  runKeepDefaultMs: 86_400_000,
+  /** Unused signals of one run. */
+  runSignalsMaxCount: 1_024,
+  /** Bytes of their values. */
+  runSignalsMaxBytes: 4_194_304,
+  /** Attempts of a step unless it says otherwise. */
+  stepAttemptsDefaultCount: 10,
+  /** Most attempts that a step may ask for. */
+  stepAttemptsMaxCount: 1_000,
+  /** Runs that a worker holds at one time, by default. */
+  runsDefaultCount: 16,
+  /** How often a worker asks for the signals of a run that it holds, in case a notice was lost. */
+  runCheckMs: 10_000,
+  /** Longest delay of a run that a worker gave back because its version is too high. */
+  runVersionDelayMaxMs: 10_000,
+  /** Longest name of a receipt for `ctx.atomic`. */
+  receiptMaxBytes: 255,
+  /** How long after its worker's last turn a group with a receipt is accepted: an hour. */
+  receiptWindowMs: 3_600_000,
   /** Longest reason of a failure; the rest is cut off. */
   reasonMaxBytes: 1_024,
 

@@ -9,6 +9,11 @@ export interface HandlerContext {
   readonly signal: AbortSignal;
 }
 
+/** Something whose signal may be made only when it is read. */
+export interface Abortable {
+  readonly signal: AbortSignal;
+}
+
 /** The abort reason for a handler that took too long. */
 export class HandlerTimeout extends Error {
   override readonly name = "TimeoutError";
@@ -19,7 +24,7 @@ export class HandlerTimeout extends Error {
 }
 
 export class Attempt implements HandlerContext {
-  readonly #sources: readonly (() => AbortSignal)[];
+  readonly #sources: readonly Abortable[];
   #controller: AbortController | undefined;
   /** Takes the listeners away from sources, which live longer than the attempt. */
   #detach: (() => void)[] = [];
@@ -29,13 +34,13 @@ export class Attempt implements HandlerContext {
   #isRunning = false;
 
   /**
-   * `sources` are called only when the handler reads its signal. `onOverdue` is called if the
-   * handler ignores its timeout.
+   * The signals of `sources` are read only when the handler reads its own. `onOverdue` is called
+   * if the handler ignores its timeout.
    */
   constructor(
     clock: Clock,
     timeoutMs: number | undefined,
-    sources: readonly (() => AbortSignal)[],
+    sources: readonly Abortable[],
     onOverdue?: () => void,
   ) {
     this.#sources = sources;
@@ -56,8 +61,7 @@ export class Attempt implements HandlerContext {
     const controller = new AbortController();
     this.#controller = controller;
     if (this.#ended !== undefined) controller.abort(this.#ended);
-    for (const source of this.#sources) {
-      const signal = source();
+    for (const { signal } of this.#sources) {
       const abort = (): void => controller.abort(signal.reason);
       if (signal.aborted) abort();
       else {

@@ -21,6 +21,12 @@ import type {
 } from "../protocol/requests.ts";
 import type { Insertion } from "./transaction.ts";
 
+const waiting = ["queue.pop", "session.take", "queue.events", "workflow.result"] as const;
+
+/** The verbs that the library sends with `waitMs`. */
+export const waitingVerbs: ReadonlySet<Verb> = new Set(waiting);
+export type WaitingRequest = Extract<AnyRequest, { verb: (typeof waiting)[number] }>;
+
 export interface CallOptions {
   /** Makes a write exactly once (P3): the same id with the same request has the same outcome. */
   readonly requestId?: string | undefined;

@@ -28,9 +28,22 @@ import {
   type RecordOne,
 } from "./group-operations.ts";
 import type { SessionKeeper } from "./held-session.ts";
-import { optionsOf } from "./options.ts";
+import { functionGiven, optionsOf } from "./options.ts";
 import type { Session } from "./session.ts";
 import { ackNames, type AckOptions, nackManner, type NackOptions, Task } from "./task.ts";
+import {
+  type WorkflowDefinition,
+  workflowGiven,
+  type WorkflowTypes,
+} from "./workflows/definition.ts";
+import { GroupWorkflows } from "./workflows/group-workflows.ts";
+
+/** Refuses a callback of `atomic` that returns a promise, with a type that says why. */
+export type Synchronous<T> = [T] extends [never]
+  ? unknown
+  : T extends PromiseLike<unknown>
+    ? "the callback of atomic() must not be asynchronous"
+    : unknown;
 
 /** The argument of the `db.atomic` callback. Keys must share a partition: use one `{tag}`. */
 export class Group {
@@ -43,9 +56,25 @@ export class Group {
     return group.#commit(caller, options);
   }
 
-  /** For `db.atomic`: nothing of it was applied, and its tasks and sessions are as before. */
-  static undo(group: Group, error: Error): void {
-    group.#undo(error);
+  /** For `ctx.atomic`, which sends the recorded operations together with its own. */
+  static requestsOf(group: Group): Promise<AnyRequest[]> {
+    return group.#requests();
+  }
+
+  /** For `db.atomic`: runs its callback. If that throws, tasks and sessions are as before. */
+  static record<T>(group: Group, record: (group: Group) => T): T {
+    try {
+      const result = functionGiven(record, "the callback of atomic")(group);
+      if (!(result instanceof Promise)) return result;
+      result.catch(() => {});
+      throw new TrubaError(
+        "BADVALUE",
+        "the callback of atomic() must not be asynchronous: it records operations, which are sent when it returns",
+      );
+    } catch (error) {
+      group.#undo(error as Error);
+      throw error;
+    }
   }
 
   constructor(sessions: SessionKeeper) {
@@ -100,6 +129,13 @@ export class Group {
     return new GroupSessions(defined, this.#sessions, this.#record);
   }
 
+  /** Starts and signals the runs of a workflow. */
+  workflows<Types extends WorkflowTypes = WorkflowTypes>(
+    definition: WorkflowDefinition<Types> | string,
+  ): GroupWorkflows<Types> {
+    return new GroupWorkflows(workflowGiven(definition), this.#record);
+  }
+
   /** Writes to a session that you own. The group is not applied unless you still do. */
   session<In, Out>(owned: Session<In, Out>): GroupSession<In, Out> {
     return new GroupSession(owned, this.#record);
@@ -135,17 +171,22 @@ export class Group {
     return later;
   };
 
+  #requests(): Promise<AnyRequest[]> {
+    this.#open = false;
+    const requests = this.#recorded.map(async ({ verb, request }) => ({
+      verb,
+      request: await request,
+    }));
+    return Promise.all(requests) as Promise<AnyRequest[]>;
+  }
+
   async #commit(caller: Caller, options: WriteOptions): Promise<void> {
     this.#open = false;
     const recorded = this.#recorded;
     if (recorded.length === 0) return;
     let responses: readonly unknown[];
     try {
-      const requests = recorded.map(async ({ verb, request }) => ({
-        verb,
-        request: await request,
-      }));
-      responses = await caller.atomic((await Promise.all(requests)) as AnyRequest[], options);
+      responses = await caller.atomic(await this.#requests(), options);
     } catch (error) {
       this.#undo(error as Error);
       throw withKeys(error, recorded);
@@ -173,7 +214,7 @@ function leasesOf(task: Task<unknown>): RequestOf<"queue.check"> {
 }
 
 /** Which operation kept a group from being applied, if one did. */
-function refusalOf(error: unknown): GroupRefusal | undefined {
+export function refusalOf(error: unknown): GroupRefusal | undefined {
   if (!(error instanceof TrubaError) || error.code !== "EXECABORT") return undefined;
   const { cause } = error;
   return typeof cause === "object" && cause !== null && "index" in cause

@@ -2,7 +2,7 @@
 import { offAbort, onAbort } from "../base/abort.ts";
 import type { Clock } from "../base/clock.ts";
 import { TrubaError } from "../base/errors.ts";
-import { Attempt } from "./attempt.ts";
+import { type Abortable, Attempt } from "./attempt.ts";
 import { Backoff, type BackoffOptions } from "./backoff.ts";
 import type { Caller } from "./caller.ts";
 import { Complaints, type OnError } from "./complaints.ts";
@@ -10,7 +10,7 @@ import { type Duration, optionalMs } from "./duration.ts";
 import type { Running } from "./feed-reader.ts";
 import { atLeastOne } from "./options.ts";
 
-interface PoolOptions<Subject> {
+export interface PoolOptions<Subject> {
   readonly concurrency?: number;
   readonly timeout?: Duration;
   readonly backoff?: BackoffOptions;
@@ -91,9 +91,9 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     else onAbort(this.#signal, this.#stopTaking);
   }
 
-  protected attempt(held: { readonly signal: AbortSignal }): Attempt {
-    const sources = [() => held.signal, () => this.#closed.signal];
-    return new Attempt(this.#clock, this.#timeoutMs, sources, this.#onOverdue);
+  /** Its signal aborts with that of any of `holders`, and when the database is closed. */
+  protected attempt(holders: readonly Abortable[], timeoutMs = this.#timeoutMs): Attempt {
+    return new Attempt(this.#clock, timeoutMs, [...holders, this.#closed], this.#onOverdue);
   }
 
   protected report(error: unknown, subject: Subject | undefined, facts: object): void {

@@ -5,18 +5,11 @@ import type { HandlerContext } from "./attempt.ts";
 import type { BackoffOptions } from "./backoff.ts";
 import { isNodeFull } from "./caller.ts";
 import type { Duration } from "./duration.ts";
-import type { Running } from "./feed-reader.ts";
-import { HandlerPool } from "./handler-pool.ts";
-import {
-  type HeldSession,
-  repeatsUsedUp,
-  type SessionKeeper,
-  signsInSilence,
-} from "./held-session.ts";
-import { LastingSubscription } from "./lasting-subscription.ts";
+import { type HeldSession, repeatsUsedUp } from "./held-session.ts";
 import { type Answer, answerOf, type NextOperation, Unstored } from "./next-operation.ts";
 import type { NamesOf } from "./options.ts";
 import { Session } from "./session.ts";
+import { SessionPool, type SessionPoolParts } from "./session-pool.ts";
 import { processing } from "./traced-caller.ts";
 import type { ValueCodec } from "./values.ts";
 
@@ -57,92 +50,32 @@ export type SessionHandler<In, Out> = (
   context: HandlerContext,
 ) => NextOperation<In> | undefined | void | Promise<NextOperation<In> | undefined | void>;
 
-export interface HandlingParts<In, Out> {
-  readonly keeper: SessionKeeper;
-  readonly kind: string;
+export interface HandlingParts<In, Out> extends SessionPoolParts {
   readonly values: ValueCodec<In, Out>;
-  readonly running: Set<Running>;
 }
 
 /** A running handler. It stops on request, when its signal aborts, or when the database closes. */
-export class Handling<In, Out> extends HandlerPool<Session<never, unknown>> {
+export class Handling<In, Out> extends SessionPool<Session<never, unknown>> {
   readonly #parts: HandlingParts<In, Out>;
   readonly #handler: SessionHandler<In, Out>;
-  #subscription: LastingSubscription<DeliveredSession> | undefined;
-  #touchEveryMs = 1_000;
-  readonly #held = new Set<HeldSession>();
 
   constructor(
     parts: HandlingParts<In, Out>,
     options: HandleOptions,
     handler: SessionHandler<In, Out>,
   ) {
-    super(parts.keeper.caller, parts.running, `sessions of kind "${parts.kind}"`, options);
+    super(parts, `sessions of kind "${parts.kind}"`, options);
     this.#parts = parts;
     this.#handler = handler;
-    this.start();
-    void this.#begin();
-  }
-
-  /** Sessions that are handled now. */
-  get inHand(): number {
-    return this.#held.size;
-  }
-
-  protected isBusy(): boolean {
-    return this.#held.size > 0;
-  }
-
-  protected unsubscribe(): void {
-    this.#subscription?.close();
-  }
-
-  /** The kind's silence says how often a session needs a sign of life. */
-  async #begin(): Promise<void> {
-    const { keeper, kind } = this.#parts;
-    try {
-      const { kinds } = await keeper.caller.call("session.kinds", {});
-      const silenceMs = Math.min(
-        ...kinds.map((one) => (one.kind === kind ? one.silenceMs : Infinity)),
-      );
-      if (silenceMs === Infinity)
-        throw new TrubaError("NOKIND", `the node knows no kind of sessions "${kind}"`);
-      this.#touchEveryMs = silenceMs / signsInSilence;
-    } catch (error) {
-      this.fail(error as Error);
-      return;
-    }
-    if (!this.isTaking) return;
-    const { channel } = keeper.caller;
-    this.#subscription = new LastingSubscription({
-      caller: keeper.caller,
-      credit: this.concurrency,
-      subscribe: (credit, sink) => channel.sessions({ kinds: [kind], credit }, sink),
-      items: (sessions) => {
-        for (const one of sessions) this.#take(one);
-      },
-      // A session's credit returns only after its last write.
-      settled: () => Promise.resolve(),
-      lost: (error) => {
-        const fenced = new TrubaError("FENCED", `its session was stored: ${error.message}`);
-        for (const held of this.#held) keeper.lose(held, fenced);
-      },
-      ended: (error) => this.fail(error),
+    this.begin(async () => {
+      const { kinds } = await parts.keeper.caller.call("session.kinds", {});
+      const named = kinds.filter(({ kind }) => kind === parts.kind);
+      if (named.length > 0) return Math.min(...named.map(({ silenceMs }) => silenceMs));
+      throw new TrubaError("NOKIND", `the node knows no kind of sessions "${parts.kind}"`);
     });
   }
 
-  #take(delivered: DeliveredSession): void {
-    const touchEveryMs = this.#touchEveryMs;
-    const held = this.#parts.keeper.hold(delivered, { detached: false, touchEveryMs });
-    this.#held.add(held);
-    void this.#handle(held, delivered).finally(() => {
-      this.#held.delete(held);
-      this.#subscription?.giveBack(1);
-      this.maybeFinish();
-    });
-  }
-
-  async #handle(held: HeldSession, delivered: DeliveredSession): Promise<void> {
+  protected async handle(held: HeldSession, delivered: DeliveredSession): Promise<void> {
     const { keeper } = this.#parts;
     let session: Session<In, Out> | undefined;
     const { kind: destination, session: id, repeats: attempt, traceparent } = delivered;
@@ -179,7 +112,7 @@ export class Handling<In, Out> extends HandlerPool<Session<never, unknown>> {
 
   /** Calls the handler once and applies its answer. */
   async #step(session: Session<In, Out>, held: HeldSession): Promise<void> {
-    const attempt = this.attempt(held);
+    const attempt = this.attempt([held]);
     try {
       const next = await attempt.run(() => this.#handler(session, attempt));
       if (held.lostBy !== undefined) throw held.lostBy;

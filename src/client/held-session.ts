@@ -52,6 +52,8 @@ export class HeldSession implements SessionHandle {
   /** The signals that wait for the end of this delivery, as far as they are known. */
   readonly signals: WaitingSignal[] = [];
   onSignal: ((signal: WaitingSignal) => void) | undefined;
+  /** Of a workflow's run: a signal waits at the node. */
+  onNudge: (() => void) | undefined;
 
   constructor(handle: SessionHandle & Traced, detached: boolean, nowMs: number) {
     this.session = handle.session;
@@ -226,6 +228,7 @@ export class SessionKeeper {
     for (const held of this.#held) {
       if (held.session !== notice.session || held.epoch !== notice.epoch) continue;
       if (notice.type === "signalled") held.signalled(notice.index, notice);
+      else if (notice.type === "nudged") held.onNudge?.();
       else this.lose(held, new TrubaError("NOSESSION", `session ${held.session} was removed`));
     }
   }

@@ -70,6 +70,32 @@ export type { ScheduleOptions, Schedules, SeenSchedule } from "./schedules.ts";
 export type { Truba, TrubaOptions } from "./truba.ts";
 export type { ReadableValue } from "./values.ts";
 export type { TaskHandler, Worker, WorkOptions } from "./worker.ts";
+export type {
+  Recorded,
+  StepContext,
+  StepOptions,
+  WaitOptions,
+  WorkflowContext,
+  WorkflowFunction,
+} from "./workflows/context.ts";
+export {
+  workflow,
+  type WorkflowDefinition,
+  type WorkflowOptions,
+  type WorkflowTypes,
+} from "./workflows/definition.ts";
+export { Cancelled, FatalError } from "./workflows/errors.ts";
+export type { GroupWorkflows } from "./workflows/group-workflows.ts";
+export type { BlockedRun, WorkflowWorker, WorkflowWorkOptions } from "./workflows/worker.ts";
+export type {
+  RunListOptions,
+  RunOptions,
+  SeenRun,
+  SeenStep,
+  Started,
+  Workflows,
+} from "./workflows/workflows.ts";
+export type { RunInfo, RunState } from "../protocol/workflow-verbs.ts";
 export type { Json, JsonArray, JsonObject } from "../base/json.ts";
 export type {
   Accepted,

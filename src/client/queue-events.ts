@@ -8,7 +8,7 @@ import type { QueueDefinition } from "./definitions.ts";
 import { decoded } from "./seen-task.ts";
 
 /** Below the idle timeout of common proxies. */
-const waitMs = 25_000;
+export const waitMs = 25_000;
 
 /** Options of `events`. */
 export interface EventsOptions {
@@ -25,7 +25,7 @@ export interface SeenEvent<Result> extends Omit<QueueEvent, "result" | "progress
 }
 
 /** A read that outlasts any outage, as a worker does. */
-export async function lastingRead<V extends "queue.events" | "queue.task">(
+export async function lastingRead<V extends "queue.events" | "queue.task" | "workflow.result">(
   caller: Caller,
   verb: V,
   request: RequestOf<V>,

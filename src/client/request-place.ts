@@ -24,10 +24,11 @@ const everywhere: RequestPlace = { slot: "all", way: "first" };
 export const anySession: RequestPlace = { slot: undefined, way: "first" };
 
 export function placeOfRequest({ verb, request }: AnyRequest): RequestPlace {
-  const { key, queue, session, tag, schedule }: Readonly<Record<string, unknown>> = request;
+  const { key, queue, session, tag, schedule, id }: Readonly<Record<string, unknown>> = request;
   if (typeof key === "string") return { slot: slotOfRecord(key), way: "leader" };
   if (typeof queue === "string")
     return { slot: slotOfName(queue), way: verb === "queue.pop" ? "holder" : "leader" };
+  if (typeof id === "string") return { slot: slotOfName(id), way: "leader" };
   const name = typeof tag === "string" ? `{${tag}}` : (session ?? schedule);
   if (typeof name === "string") return { slot: slotOfName(name), way: "first" };
   return verb.startsWith("session.") ? anySession : everywhere;
@@ -46,7 +47,7 @@ export function slotOfRecord(key: string): number {
   return slotOfName(placedRecordKey(key));
 }
 
-/** Of a queue, a schedule or a session. */
+/** Of a queue, a schedule, a session or a run. */
 export function slotOfName(name: string): number {
   return /^[ -~]*$/.test(name) ? slotOfAscii(name) : slotOf(Buffer.from(name, "utf8"));
 }

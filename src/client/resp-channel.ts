@@ -28,6 +28,8 @@ import {
   type CallOptions,
   type Channel,
   channelClosed,
+  type WaitingRequest,
+  waitingVerbs,
   connectionLost,
   type QueueLeases,
   type SessionDemand,
@@ -251,10 +253,18 @@ export class RespChannel implements Channel {
    * Replies come in order, so a request that blocked at the node would delay all later ones.
    * Instead it is tried without waiting, and then a subscription brings the first items.
    */
-  async #wait({ verb, request }: Blocking, { signal, untilMs }: CallOptions): Promise<object> {
+  async #wait(
+    { verb, request }: WaitingRequest,
+    { signal, untilMs }: CallOptions,
+  ): Promise<object> {
     const { clock, timeoutMs } = this.#options;
     const { waitMs = 0, ...now } = request;
     const wait = { clock, timeoutMs, signal, waitMs: Math.min(waitMs, limits.waitMaxMs) };
+    if (verb === "workflow.result") {
+      const watch = { words: ["WORKFLOW.WATCH", request.workflow, request.id], credit: 1 };
+      const [ended] = await firstItems((sink) => this.#subscribe({ ...watch, sink }), wait);
+      return ended ?? this.call(verb, now as typeof request, { signal, untilMs });
+    }
     const credit = request.count ?? 1;
     if (verb === "queue.pop") {
       const taken = await this.call(verb, now as typeof request, { signal, untilMs });
@@ -361,10 +371,6 @@ export class RespChannel implements Channel {
   }
 }
 
-type Blocking = Extract<AnyRequest, { verb: "queue.pop" | "session.take" | "queue.events" }>;
-
-function isBlocking(asked: AnyRequest): asked is Blocking {
-  const { verb, request } = asked;
-  const mayBlock = verb === "queue.pop" || verb === "session.take" || verb === "queue.events";
-  return mayBlock && (request.waitMs ?? 0) > 0;
+function isBlocking(asked: AnyRequest): asked is WaitingRequest {
+  return waitingVerbs.has(asked.verb) && "waitMs" in asked.request && asked.request.waitMs > 0;
 }

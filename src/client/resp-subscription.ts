@@ -90,8 +90,7 @@ export class RespSubscription implements Subscription, Unsent {
   pushed(kind: string, [content, text]: readonly RespReply[]): void {
     if (kind === "truba.ended") this.refuse(new TrubaError(codeOf(textIn(content)), textIn(text)));
     else if (kind === "truba.document") this.#deliver([documentAnswerIn(content ?? null)]);
-    else if (kind === "truba.tasks" || kind === "truba.sessions" || kind === "truba.events")
-      this.#deliver(itemsIn(content));
+    else if (/^truba\.(tasks|sessions|events|result)$/.test(kind)) this.#deliver(itemsIn(content));
   }
 
   /** The node, or the connection, ended it. */

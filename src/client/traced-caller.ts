@@ -51,18 +51,23 @@ export interface Traced {
 
 interface SpanFacts {
   readonly operation: string;
-  /** The queue or the kind. */
+  /** The queue, the kind, the workflow or the step. */
   readonly destination?: string | undefined;
-  /** The task or the session. */
+  /** The task, the session or the run. */
   readonly id?: string | number | undefined;
   readonly attempt?: number;
 }
 
 /** Values of the API's `SpanKind` and `SpanStatusCode`. */
-const spanKinds = { client: 2, producer: 3, consumer: 4 } as const;
+const spanKinds = { internal: 0, client: 2, producer: 3, consumer: 4 } as const;
 const errorStatus = 2;
 
-const producing: ReadonlySet<Verb> = new Set(["queue.push", "queue.pushmany", "session.new"]);
+const producing: ReadonlySet<Verb> = new Set([
+  "queue.push",
+  "queue.pushmany",
+  "session.new",
+  "workflow.start",
+]);
 const stepping: ReadonlySet<Verb> = new Set([
   "session.append",
   "session.replace",
@@ -70,6 +75,9 @@ const stepping: ReadonlySet<Verb> = new Set([
   "session.turn",
   "session.delete",
   "session.signal",
+  "workflow.signal",
+  "workflow.cancel",
+  "workflow.retry",
 ]);
 
 export class TracedCaller extends Caller {
@@ -89,8 +97,7 @@ export class TracedCaller extends Caller {
     options?: WriteOptions & Traced,
   ): Promise<ResponseOf<V>> {
     if (!producing.has(verb) && !stepping.has(verb)) return super.call(verb, request, options);
-    const { queue, kind, session } = request as { queue?: string; kind?: string; session?: string };
-    const facts = { operation: operationName(verb), destination: queue ?? kind, id: session };
+    const facts = factsOf(verb, request);
     const spanKind = producing.has(verb) ? "producer" : "client";
     return this.#inSpan(spanKind, facts, this.#parentIn(options), async (trace) => {
       const response = await super.call(verb, sentIn(trace, verb, request), options);
@@ -99,9 +106,7 @@ export class TracedCaller extends Caller {
   }
 
   override insert(tx: SqlTransaction, { verb, request }: AnyRequest): Promise<InboxReceipt> {
-    const { queue, kind } = request as { queue?: string; kind?: string };
-    const facts = { operation: operationName(verb), destination: queue ?? kind };
-    return this.#inSpan("producer", facts, this.#api.context.active(), (trace) =>
+    return this.#inSpan("producer", factsOf(verb, request), this.#api.context.active(), (trace) =>
       super.insert(tx, { verb, request: sentIn(trace, verb, request) } as AnyRequest),
     );
   }
@@ -130,6 +135,11 @@ export class TracedCaller extends Caller {
     const stored = spanContextOf(work);
     const parent = stored === undefined ? root : trace.setSpanContext(root, stored);
     return this.#inSpan("consumer", { ...work, operation: "process" }, parent, run);
+  }
+
+  /** Runs one attempt of a workflow's step, within the span of the run's delivery. */
+  step<T>(facts: SpanFacts, run: () => Promise<T>): Promise<T> {
+    return this.#inSpan("internal", facts, this.#api.context.active(), run);
   }
 
   /** The active context, unless that would leave the trace of the session. */
@@ -180,6 +190,11 @@ export function processing<T>(
   return caller instanceof TracedCaller ? caller.consume(work, run) : run();
 }
 
+/** As {@link processing}, for a step of a workflow. */
+export function inStepSpan<T>(caller: Caller, facts: SpanFacts, run: () => Promise<T>): Promise<T> {
+  return caller instanceof TracedCaller ? caller.step(facts, run) : run();
+}
+
 /** Throws TrubaError BADVALUE. */
 export function checkedOpenTelemetry(api: OpenTelemetry): OpenTelemetry {
   if (["ROOT_CONTEXT", "context", "trace"].every((name) => name in Object(api))) return api;
@@ -189,8 +204,10 @@ export function checkedOpenTelemetry(api: OpenTelemetry): OpenTelemetry {
   );
 }
 
-function operationName(verb: Verb): string {
-  return verb.slice(verb.indexOf(".") + 1);
+function factsOf(verb: Verb, request: object): SpanFacts {
+  const { queue, kind, workflow, session, id } = request as Partial<Record<string, string>>;
+  const operation = verb.slice(verb.indexOf(".") + 1);
+  return { operation, destination: queue ?? kind ?? workflow, id: session ?? id };
 }
 
 /** A traceparent that the program has named goes first. */

@@ -34,21 +34,20 @@ import { SharedDocument } from "./document.ts";
 import { anyJson, type DocumentValues, schemaValues } from "./document-values.ts";
 import { type Duration, durationMs } from "./duration.ts";
 import type { Running } from "./feed-reader.ts";
-import { Group } from "./group.ts";
+import { Group, type Synchronous } from "./group.ts";
 import { SessionKeeper } from "./held-session.ts";
 import { LeaseKeeper } from "./lease-keeper.ts";
-import { functionGiven, nameGiven, type NamesOf, optionsOf } from "./options.ts";
+import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { Queue } from "./queue.ts";
 import { Records } from "./records.ts";
 import { Sessions } from "./sessions.ts";
 import { type OpenTelemetry, TracedCaller } from "./traced-caller.ts";
-
-/** Refuses a callback of `atomic` that returns a promise, with a type that says why. */
-type Synchronous<T> = [T] extends [never]
-  ? unknown
-  : T extends PromiseLike<unknown>
-    ? "the callback of atomic() must not be asynchronous"
-    : unknown;
+import {
+  type WorkflowDefinition,
+  workflowGiven,
+  type WorkflowTypes,
+} from "./workflows/definition.ts";
+import { Workflows } from "./workflows/workflows.ts";
 
 /** Options of every client, however it is connected. */
 export interface TrubaOptions {
@@ -137,6 +136,19 @@ export class Truba implements AsyncDisposable {
     return new Sessions(defined, this.#sessionKeeper, this.#running);
   }
 
+  /**
+   * The runs of a workflow, by its definition, or by its name for plain JSON. Sends no request.
+   *
+   * ```ts
+   * const { id } = await db.workflows(order).start({ sku: "pear" });
+   * ```
+   */
+  workflows<Types extends WorkflowTypes = WorkflowTypes>(
+    definition: WorkflowDefinition<Types> | string,
+  ): Workflows<Types> {
+    return new Workflows(workflowGiven(definition), this.#sessionKeeper, this.#running);
+  }
+
   /** The schedules of all queues and kinds, by name. */
   async schedules(options?: ListOptions): Promise<readonly ScheduleInfo[]> {
     const { signal, ...request } = optionsOf(options, listNames, "schedules");
@@ -214,22 +226,8 @@ export class Truba implements AsyncDisposable {
     options?: WriteOptions,
   ): Promise<T> {
     const limited = optionsOf(options, writeNames, "atomic");
-    functionGiven(record, "the callback of atomic");
     const group = new Group(this.#sessionKeeper);
-    let result: T;
-    try {
-      result = record(group);
-      if (result instanceof Promise) {
-        result.catch(() => {});
-        throw new TrubaError(
-          "BADVALUE",
-          "the callback of atomic() must not be asynchronous: it records operations, which are sent when it returns",
-        );
-      }
-    } catch (error) {
-      Group.undo(group, error as Error);
-      throw error;
-    }
+    const result = Group.record(group, record);
     await Group.commit(group, this.#caller, limited);
     return result;
   }

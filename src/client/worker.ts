@@ -107,7 +107,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
   async #handle(held: HeldTask): Promise<void> {
     const { caller, keeper, results } = this.#parts;
     held.kept = true;
-    const attempt = this.attempt(held);
+    const attempt = this.attempt([held]);
     const made = taskOf(held, keeper, this.#parts);
     const task = made instanceof Promise ? await made : made;
     try {

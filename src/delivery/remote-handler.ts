@@ -105,7 +105,7 @@ export class RemoteHandler {
     lost.throwIfAborted();
     const { clock } = this.#caller;
     const post = webhookPost(event, this.keys, clock.wallMs());
-    const attempt = new Attempt(clock, this.settings.timeoutMs, [() => lost]);
+    const attempt = new Attempt(clock, this.settings.timeoutMs, [{ signal: lost }]);
     const sending = { needsNewConnection: false, isConnecting: false };
     const sent = this.breaker.sent(key);
     try {

@@ -46,6 +46,8 @@ const addingNothing = [
   codes.sessionTake,
   codes.sessionRevive,
   codes.sessionRemove,
+  codes.workflowRetry,
+  codes.workflowRemove,
   codes.dueByWall,
   codes.schedulePause,
   codes.scheduleDelete,
@@ -61,6 +63,8 @@ const changingSettings = [
   codes.sessionNameKinds,
   codes.sessionCloseKind,
   codes.sessionCreateKind,
+  codes.workflowDefine,
+  codes.workflowCancel,
   codes.scheduleResume,
 ];
 
@@ -72,9 +76,12 @@ const finishingWork = [
   codes.sessionSignal,
   codes.sessionSignalOfKind,
   codes.sessionTurn,
+  codes.workflowSignal,
+  codes.workflowTurn,
+  codes.workflowReceipt,
 ];
 
-/** With one of these, a group is the outcome of a task or a step of a session. */
+/** With one of these, a group is the outcome of a task or a step of a session or run. */
 const settling: ReadonlySet<number> = new Set([
   codes.queueAck,
   codes.queueNack,
@@ -84,6 +91,8 @@ const settling: ReadonlySet<number> = new Set([
   codes.sessionStore,
   codes.sessionDelete,
   codes.sessionTurn,
+  codes.workflowTurn,
+  codes.workflowReceipt,
 ]);
 
 const byCode: ReadonlyMap<number, Growth> = new Map<number, Growth>([

@@ -77,6 +77,14 @@ export const operationCodes = {
   writerLeft: 135,
   inboxPush: 136,
   inboxForget: 137,
+  workflowDefine: 138,
+  workflowStart: 139,
+  workflowSignal: 140,
+  workflowCancel: 141,
+  workflowRetry: 142,
+  workflowRemove: 143,
+  workflowTurn: 144,
+  workflowReceipt: 145,
 } as const;
 
 /** The feature level that an operation needs. The codes from 128 on belong to level 2. */

@@ -1,7 +1,15 @@
 /** Outcomes as bytes, for `once`. */
 import { assert, must, unreachable } from "../base/assert.ts";
 import { type ErrorCode, errorCodes } from "../base/errors.ts";
-import { type Outcome, done, recordStatuses, sessionStatuses } from "./outcome.ts";
+import { runStates } from "../protocol/workflow-verbs.ts";
+import {
+  type InboxOutcome,
+  type Outcome,
+  type RunOutcome,
+  done,
+  recordStatuses,
+  sessionStatuses,
+} from "./outcome.ts";
 
 /**
  * Values read inside a group are not stored: a repeat of the group reads again.
@@ -19,6 +27,8 @@ import { type Outcome, done, recordStatuses, sessionStatuses } from "./outcome.t
  *     count    u8 11, f64 count
  *     session  u8 12, u8 status, f64 epoch, f64 due, f64 records, f64 bytes, u8 id bytes, id
  *     integer  u8 13, i64 value
+ *     run      u8 14, u8 state, u8 changed, u8 id bytes, id
+ *     inbox    u8 15, f64 log time, f64 signals sent
  */
 export function encodeOutcome(outcome: Outcome): Buffer {
   switch (outcome.kind) {
@@ -91,6 +101,9 @@ export function encodeOutcome(outcome: Outcome): Buffer {
       bytes.writeBigInt64LE(outcome.value, 1);
       return bytes;
     }
+    case "run":
+    case "inbox":
+      return encodeOfRun(outcome);
     case "tasks":
     case "sessions":
       throw new Error(`an outcome of kind ${outcome.kind} is not remembered`);
@@ -150,7 +163,7 @@ export function decodeNext(cursor: OutcomeCursor): Outcome {
   }
 }
 
-/** The kinds of queues, sessions and counters. */
+/** The kinds of queues, sessions, counters and runs. */
 function decodeLater(kind: number, cursor: OutcomeCursor): Outcome {
   const { bytes, at } = cursor;
   switch (kind) {
@@ -189,9 +202,30 @@ function decodeLater(kind: number, cursor: OutcomeCursor): Outcome {
     case 13:
       cursor.at += 8;
       return { kind: "integer", value: bytes.readBigInt64LE(at) };
+    case 14: {
+      cursor.at += 3 + bytes.readUInt8(at + 2);
+      const state = must(runStates[bytes.readUInt8(at)]);
+      const id = bytes.toString("utf8", at + 3, cursor.at);
+      return { kind: "run", id, state, changed: bytes[at + 1] === 1 };
+    }
+    case 15:
+      cursor.at += 16;
+      return { kind: "inbox", atMs: bytes.readDoubleLE(at), sent: bytes.readDoubleLE(at + 8) };
     default:
       throw new Error(`a stored outcome has the unknown kind ${kind}`);
   }
+}
+
+function encodeOfRun(outcome: RunOutcome | InboxOutcome): Buffer {
+  if (outcome.kind === "run") {
+    const id = Buffer.from(outcome.id);
+    const head = Buffer.of(14, runStates.indexOf(outcome.state), +outcome.changed, id.length);
+    return Buffer.concat([head, id]);
+  }
+  const bytes = Buffer.alloc(17, 15);
+  bytes.writeDoubleLE(outcome.atMs, 1);
+  bytes.writeDoubleLE(outcome.sent, 9);
+  return bytes;
 }
 
 function encodeLater(retryAfterMs: number): Buffer {

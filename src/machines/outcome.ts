@@ -5,6 +5,7 @@
 import { unreachable } from "../base/assert.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import type { DeliveredSession, DeliveredTask, WaitingSignal } from "../protocol/requests.ts";
+import type { RunInbox, RunState } from "../protocol/workflow-verbs.ts";
 
 /** The index is the stored byte. `exists`, `notfound`, `conflict`: failed condition, no change. */
 export const recordStatuses = [
@@ -136,7 +137,23 @@ export interface SessionsOutcome {
   readonly sessions: readonly DeliveredSession[];
 }
 
+/** A run was started, signalled, cancelled or retried; or it was so already. */
+export interface RunOutcome {
+  readonly kind: "run";
+  readonly id: string;
+  readonly state: RunState;
+  readonly changed: boolean;
+}
+
+/** The answer to a run's turn. The signals are never remembered: the next turn brings them. */
+export interface InboxOutcome extends Omit<RunInbox, "signals"> {
+  readonly kind: "inbox";
+  readonly signals?: RunInbox["signals"];
+}
+
 export type Outcome =
+  | RunOutcome
+  | InboxOutcome
   | RecordOutcome
   | QueueOutcome
   | PushedOutcome

@@ -27,6 +27,7 @@ import type { TableSlots } from "./row-slots.ts";
 import { ScheduleMachine } from "./schedules/schedules.ts";
 import { SessionMachine } from "./sessions/sessions.ts";
 import { sortedEntryBytes } from "./sorted-rows.ts";
+import { WorkflowMachine } from "./workflows/workflows.ts";
 
 /** A group holds its answers in memory, so their size is limited. */
 const tooMuchRead = {
@@ -39,6 +40,7 @@ export class MachineStack {
   readonly records: RecordMachine;
   readonly queues: QueueMachine;
   readonly sessions: SessionMachine;
+  readonly workflows: WorkflowMachine;
   readonly members: RosterMachine;
   readonly level: LevelMachine;
   readonly schedules: ScheduleMachine;
@@ -62,6 +64,7 @@ export class MachineStack {
     const context = { level: () => this.level.current, notices: this.notices };
     this.queues = new QueueMachine(state, moment, context);
     this.sessions = new SessionMachine(state, context);
+    this.workflows = new WorkflowMachine(state, this.sessions);
     this.members = new RosterMachine(state);
     this.level = new LevelMachine(state);
     this.schedules = new ScheduleMachine(state, this.queues, this.sessions);
@@ -72,6 +75,7 @@ export class MachineStack {
       this.records,
       this.queues,
       this.sessions,
+      this.workflows,
       this.schedules,
       this.inbox,
     ];
@@ -114,18 +118,20 @@ export class MachineStack {
     const { records, queues, sessions } = this;
     const { active, stored } = sessions.totals;
     const ofSessions = 2 * sortedEntryBytes * (active + stored);
-    return queues.indexBytes + ofSessions + mapEntryBytes * records.expiringCount;
+    const ofRecords = mapEntryBytes * records.expiringCount;
+    return queues.indexBytes + ofSessions + this.workflows.indexBytes + ofRecords;
   }
 
   /** Log time at which the first deadline of any machine is due. */
   nextDue(): number {
     // By name: a loop over several classes is slow, and every turn asks.
-    const { releasedOnce, records, queues, sessions } = this;
+    const { releasedOnce, records, queues, sessions, workflows } = this;
     return Math.min(
       releasedOnce.nextDue(),
       records.nextDue(),
       queues.nextDue(),
       sessions.nextDue(),
+      workflows.nextDue(),
     );
   }
 
@@ -274,7 +280,7 @@ export class MachineStack {
 
   #handleDue(moment: Moment): Outcome {
     let rows = this.releasedOnce.handleDue(moment, limits.dueMaxRows);
-    for (const machine of [this.records, this.queues, this.sessions])
+    for (const machine of [this.records, this.queues, this.sessions, this.workflows])
       rows += machine.handleDue(moment, limits.dueMaxRows - rows);
     return done;
   }

@@ -4,6 +4,14 @@
  */
 import type { Outcome } from "../machines/outcome.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
+import type { Verb } from "../protocol/requests.ts";
+
+/** They change rows that every partition has. */
+export const verbsForAll: ReadonlySet<Verb> = new Set([
+  "session.createkind",
+  "session.closekind",
+  "workflow.define",
+]);
 
 export class Everywhere implements OutcomeSink {
   readonly #sink: OutcomeSink;

@@ -3,14 +3,15 @@ import { offAbort, onAbort } from "../base/abort.ts";
 import { type Clock, nextTurn } from "../base/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import type { ProcessHold } from "../base/process-hold.ts";
-import type {
-  CallOptions,
-  Channel,
-  Subscription,
-  SubscriptionSink,
-  TaskDemand,
-  Watching,
-  WatchSink,
+import {
+  type CallOptions,
+  type Channel,
+  type Subscription,
+  type SubscriptionSink,
+  type TaskDemand,
+  waitingVerbs,
+  type Watching,
+  type WatchSink,
 } from "../client/channel.ts";
 import type { Insertion } from "../client/transaction.ts";
 import type { DocumentService } from "../documents/vocabulary.ts";
@@ -134,7 +135,7 @@ export class LocalChannel implements Channel {
   ): Promise<ResponseOf<V>> {
     const { requestId, signal } = options;
     const owner = this.#owner;
-    if (verb !== "queue.pop" && verb !== "session.take" && verb !== "queue.events")
+    if (!waitingVerbs.has(verb))
       return this.#requests.call(verb, request, { owner, requestId, signal });
     if (signal === undefined)
       return this.#requests.call(verb, request, { owner, requestId, signal: this.#closing.signal });

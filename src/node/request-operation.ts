@@ -8,6 +8,7 @@ import { recordOperation, recordResponse } from "../machines/records/record-requ
 import { scheduleOperation, scheduleResponse } from "../machines/schedules/schedule-operation.ts";
 import { sessionOperation } from "../machines/sessions/session-operation.ts";
 import { sessionResponse } from "../machines/sessions/session-response.ts";
+import { workflowOperation, workflowResponse } from "../machines/workflows/workflow-operation.ts";
 import type { AnyRequest, Verb, VerbOf } from "../protocol/requests.ts";
 import { verbs } from "../protocol/verbs.ts";
 
@@ -23,7 +24,7 @@ export function isRead(
 }
 
 /**
- * `tag`: for a session opened without one. Throws TrubaError for a bad request, and for any read
+ * `tag`: for a session or run without one. Throws TrubaError for a bad request, and for any read
  * but that of one record.
  */
 export function operationOf(
@@ -32,6 +33,7 @@ export function operationOf(
 ): Operation {
   if (isRequestOf("record.", asked)) return recordOperation(asked.verb, asked.request);
   if (isRequestOf("session.", asked)) return sessionOperation(asked.verb, asked.request, context);
+  if (isRequestOf("workflow.", asked)) return workflowOperation(asked, context);
   if (isRequestOf("schedule.", asked)) return scheduleOperation(asked);
   return queueOperation(asked.verb, asked.request, context.owner);
 }
@@ -41,6 +43,7 @@ export function responseOf(verb: Verb, outcome: Outcome, copies?: number): objec
   if (outcome.kind === "error") throw errorOf(outcome);
   if (isVerbOf("record.", verb)) return recordResponse(verb, outcome, copies);
   if (isVerbOf("session.", verb)) return sessionResponse(verb, outcome);
+  if (isVerbOf("workflow.", verb)) return workflowResponse(verb, outcome);
   if (isVerbOf("schedule.", verb)) return scheduleResponse(verb, outcome);
   return queueResponse(verb, outcome);
 }

@@ -9,8 +9,10 @@ import { detached } from "../machines/owner.ts";
 import { recordKey } from "../machines/records/record-request.ts";
 import { mergeSchedules, slotOfScheduleRead } from "../machines/schedules/schedule-read.ts";
 import { checkedTag, sessionSlot } from "../machines/sessions/session-id.ts";
+import { mergeWorkflows, slotOfWorkflowRead } from "../machines/workflows/run-reads.ts";
 import { partitionOfSlot, slotOf } from "../placement/slots.ts";
 import type { AnyRequest, RequestOf, ResponseOf, SessionInfo } from "../protocol/requests.ts";
+import type { RunInfo } from "../protocol/workflow-verbs.ts";
 import { isRead, isRequestOf, operationOf } from "./request-operation.ts";
 import { type AnswerOf, type InputOf, runQuery } from "./routing/queries.ts";
 import type { QueryOptions, Route } from "./routing/route.ts";
@@ -31,6 +33,7 @@ export function slotOfRequest(asked: AnyRequest): number | "all" {
   if (asked.verb === "session.take") return "all";
   if (!isRead(asked)) return operationOf(asked, { owner: detached, tag: "0" }).slot;
   if (isRequestOf("schedule.", asked)) return slotOfScheduleRead(asked);
+  if (isRequestOf("workflow.", asked)) return slotOfWorkflowRead(asked);
   const { request } = asked;
   if ("key" in request) return recordKey(request.key).slot;
   if ("session" in request) return sessionSlot(request.session);
@@ -88,6 +91,11 @@ function* planOf(asked: AnyRequest, routes: readonly Route[]): Plan<object> {
     const schedules = pages.flatMap((page) => page.schedules);
     return { schedules: mergeSchedules(asked.request, schedules) };
   }
+  if (asked.verb === "workflow.list") return yield* listRuns(asked.request, routes);
+  if (asked.verb === "workflow.definitions") {
+    const pages = (yield step) as ResponseOf<"workflow.definitions">[];
+    return { workflows: mergeWorkflows(pages.flatMap((page) => page.workflows)) };
+  }
   // Without a key it reads rows that every partition has.
   const [response] = yield { ...step, routes: [at(routes, slot === "all" ? 0 : slot)] };
   return response as object;
@@ -115,6 +123,24 @@ function* listSessions(
     ({ usedBytes } = page);
   }
   return { sessions };
+}
+
+/** One partition after the other, too. */
+function* listRuns(
+  { after, count = 100, ...filter }: RequestOf<"workflow.list">,
+  routes: readonly Route[],
+): Plan<ResponseOf<"workflow.list">> {
+  const first = after === undefined ? 0 : at(routes, sessionSlot(after)).id;
+  const runs: RunInfo[] = [];
+  for (const route of routes.slice(first)) {
+    if (runs.length >= count) break;
+    const from = route.id === first && after !== undefined ? { after } : {};
+    const request = { ...filter, ...from, count: count - runs.length };
+    const input = { verb: "workflow.list", request } as const;
+    const [page] = yield { routes: [route], name: "request", input };
+    runs.push(...(page as ResponseOf<"workflow.list">).runs);
+  }
+  return { runs };
 }
 
 function at(routes: readonly Route[], slot: number): Route {

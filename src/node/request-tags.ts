@@ -4,6 +4,7 @@ import { TrubaError } from "../base/errors.ts";
 import { badRequestId } from "../machines/once/request-id.ts";
 import { tagOfKey, tagOfRecordKey } from "../placement/tags.ts";
 import type { AnyRequest } from "../protocol/requests.ts";
+import { tagOfRun } from "../protocol/workflow-names.ts";
 
 export function tagOfId(requestId: string): string {
   return checksum(Buffer.from(requestId, "utf8")).toString(16).padStart(8, "0");
@@ -22,8 +23,15 @@ export function requestIdOf({
   return bytes;
 }
 
+/** Whether it opens a session or a run, and leaves the choice of its tag to the node. */
+export function lacksTag({ verb, request }: AnyRequest): boolean {
+  if (verb === "session.new") return request.tag === undefined;
+  return verb === "workflow.start" && request.id === undefined;
+}
+
 /** The tag that a request's key has, or a tag of the same slot. */
 export function tagOfRequest({ request }: AnyRequest): string | undefined {
+  if ("workflow" in request && "id" in request) return tagOfRun(request.id);
   if ("queue" in request) return tagOfKey(request.queue);
   if ("session" in request) return tagOfKey(request.session);
   return "key" in request ? tagOfRecordKey(request.key) : undefined;

@@ -21,10 +21,10 @@ import type { RequestIdRoom } from "../partition/request-id-room.ts";
 import type { WorkSource } from "../partition/work-view.ts";
 import { partitionOfSlot, slotOf } from "../placement/slots.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
-import { Everywhere } from "./everywhere.ts";
+import { Everywhere, verbsForAll } from "./everywhere.ts";
 import { kindOf, operationOf, responseOf } from "./request-operation.ts";
 import { isMiss, queryRequest, readRequest, slotOfRequest } from "./request-read.ts";
-import { requestIdOf, tagOfId, tagOfRequest } from "./request-tags.ts";
+import { lacksTag, requestIdOf, tagOfId, tagOfRequest } from "./request-tags.ts";
 import { type OwnerListener, Owners } from "./owners.ts";
 import { Room } from "./room.ts";
 import type { Route } from "./routing/route.ts";
@@ -36,6 +36,8 @@ export interface RequestContext {
   readonly owner: Owner;
   /** Of a write: exactly once (P3). */
   readonly requestId?: string | undefined;
+  /** Of a session or run that names none: the tag of its group. */
+  readonly tag?: string | undefined;
   /** Gives up waiting. An operation already in the log is still done. */
   readonly signal?: AbortSignal | undefined;
   /** Of a read: `local` takes no barrier unless it finds nothing. Default `linearizable`. */
@@ -150,6 +152,7 @@ export class Requests {
         if (!isMiss(error)) throw error;
       }
     if (asked.verb === "queue.task") return this.watches.task(asked.request, signal);
+    if (asked.verb === "workflow.result") return this.watches.result(asked.request, signal);
     if (asked.verb === "queue.events") return this.watches.events(asked.request, signal);
     return this.isAlone ? readRequest(asked, routes) : queryRequest(asked, routes, { signal });
   }
@@ -262,7 +265,7 @@ export class Requests {
       return this.takes.take(asked.request, context.owner, sink, tag);
     const operation = this.operation(verb, request, context);
     const requestId = requestIdOf(context);
-    if (asked.verb === "session.closekind" || asked.verb === "session.createkind") {
+    if (verbsForAll.has(verb)) {
       const everywhere = new Everywhere(this.#node.routes.length, sink, tag);
       for (const route of this.#node.routes) route.submit(operation, everywhere, 0, requestId);
       return undefined;
@@ -280,11 +283,10 @@ export class Requests {
 
   /** A write, or a read of one record, as an operation. Throws TrubaError. */
   operation(verb: Verb, request: RequestOf<Verb>, context: RequestContext): Operation {
-    return operationOf({ verb, request } as AnyRequest, {
-      owner: context.owner,
-      // Made only where needed: nearly every operation goes without.
-      tag: verb === "session.new" ? this.newTag(context) : "",
-    });
+    const asked = { verb, request } as AnyRequest;
+    // Made only where needed: nearly every operation goes without.
+    const tag = lacksTag(asked) ? (context.tag ?? this.newTag(context)) : "";
+    return operationOf(asked, { owner: context.owner, tag });
   }
 
   /** `outcome` is that of the verb's operation. Throws TrubaError if it is an error. */
@@ -355,11 +357,9 @@ export class Requests {
         "NOTSUPPORTED",
         `request ${index} is ${asked.verb}, which cannot stand in a group`,
       );
-    if (asked.verb === "session.new" && asked.request.tag === undefined) {
-      const tag = requests.map(tagOfRequest).find((each) => each !== undefined);
-      return operationOf(asked, { owner: context.owner, tag: tag ?? this.newTag(context) });
-    }
-    return this.operation(asked.verb, asked.request, context);
+    if (!lacksTag(asked)) return this.operation(asked.verb, asked.request, context);
+    const tag = requests.map(tagOfRequest).find((each) => each !== undefined);
+    return this.operation(asked.verb, asked.request, { ...context, tag });
   }
 
   #onePartition(operations: readonly Operation[]): Route {

@@ -1,29 +1,64 @@
-/** Reads that wait: for the end of a task, or for events of a queue, on any partition. */
+/** Reads that wait: for the end of a task or a run, or for events of a queue, on any partition. */
 import { type Clock, nextTurn } from "../base/clock.ts";
 import { limits } from "../base/limits.ts";
 import { checkedCount, checkedMilliseconds } from "../machines/checked-count.ts";
 import { errorOf, outcomeOf } from "../machines/outcome.ts";
+import type { RunName } from "../machines/workflows/run-refusals.ts";
+import { slotOfRun } from "../machines/workflows/run-row.ts";
+import { checkedRunName } from "../machines/workflows/workflow-operation.ts";
 import type { RequestOf, ResponseOf } from "../protocol/requests.ts";
+import { isOpenRun } from "../protocol/workflow-verbs.ts";
 import { queueSlot } from "./request-read.ts";
 import { type AnswerOf, hasNews } from "./routing/queries.ts";
 import type { Route } from "./routing/route.ts";
 import type { ItemsSink, TakeSubscription } from "./takes.ts";
 
+type RunResult = ResponseOf<"workflow.result">;
 type Page = ResponseOf<"queue.events">;
 
 /** Reads take the barrier. They reject with TrubaError, or the signal's reason. */
 export class Watches {
   readonly #clock: Clock;
   readonly #routeOf: (queue: string) => Route;
+  readonly #routeOfRun: (run: RunName) => Route;
 
   constructor(clock: Clock, routeOf: (slot: number) => Route) {
     this.#clock = clock;
     this.#routeOf = (queue) => routeOf(queueSlot(queue));
+    this.#routeOfRun = (run) => routeOf(slotOfRun(checkedRunName(run).id));
   }
 
   task(request: RequestOf<"queue.task">, signal?: AbortSignal): Promise<ResponseOf<"queue.task">> {
     const waitMs = checkedWait(request.waitMs);
     return this.#routeOf(request.queue).query("task", request, { waitMs, signal });
+  }
+
+  result(request: RequestOf<"workflow.result">, signal?: AbortSignal): Promise<RunResult> {
+    const waitMs = checkedWait(request.waitMs);
+    return this.#routeOfRun(request).query("result", request, { waitMs, signal });
+  }
+
+  /** Brings one answer of `workflow.result`, once the run is no longer open and there is credit. */
+  subscribeToResult(run: RunName, credit: number, sink: ItemsSink<RunResult>): TakeSubscription {
+    checkedRunName(run);
+    const closed = new AbortController();
+    const { signal } = closed;
+    let hasBegun = false;
+    const wait = async (): Promise<void> => {
+      let result: RunResult;
+      do result = await this.result({ ...run, waitMs: limits.waitMaxMs }, signal);
+      while (isOpenRun(result.state));
+      if (!signal.aborted) sink.items([result]);
+    };
+    const give = (count: number): void => {
+      if (checkedCount("credit", count, 0, limits.creditMaxCount) === 0 || hasBegun) return;
+      hasBegun = true;
+      wait().catch((error: unknown) => {
+        if (!signal.aborted) sink.ended(errorOf(outcomeOf(error)));
+      });
+    };
+    give(credit);
+    return { credit: give, close: () => closed.abort() };
   }
 
   async events(request: RequestOf<"queue.events">, signal?: AbortSignal): Promise<Page> {

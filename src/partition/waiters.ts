@@ -94,7 +94,7 @@ export class Waiters implements OutcomeSink {
   standAt(partition: Proposing, stack: MachineStack): void {
     this.#local = { partition, work: localWork(stack) };
     for (const waitQueue of this.#waitQueues.values()) this.#noted.add(waitQueue);
-    this.watchers.standAt(stack.queues);
+    this.watchers.standAt(stack);
     stack.queues.onReady = (queue) => {
       this.onReady?.(queue);
       if (this.#waitQueues.size === 0) return;

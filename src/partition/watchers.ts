@@ -1,25 +1,28 @@
 /**
- * Reads that wait at this replica for an event of a queue or of one task. They are only woken, and
- * read again once the apply turn is over. So a wake-up by a group that is undone does no harm.
+ * Reads that wait at this replica for an event of a queue or of one task, or for the end of a run.
+ * They are only woken, and read again once the apply turn is over. So a wake-up by a group that is
+ * undone does no harm.
  */
 import type { ErrorOutcome } from "../machines/outcome.ts";
-import type { QueueMachine } from "../machines/queues/queues.ts";
+import type { MachineStack } from "../machines/stack.ts";
+import type { RunName } from "../machines/workflows/run-refusals.ts";
 
 export interface Watcher {
-  readonly queue: string;
-  /** 0 = any event of the queue. */
+  /** The name of a queue, or {@link subjectOfRun}. */
+  readonly subject: string;
+  /** 0 = any event of the subject. */
   readonly task: number;
   /** Called while an operation is applied: must only take a note. A refusal ends the wait. */
   wake(refusal?: ErrorOutcome): void;
 }
 
 export class Watchers {
-  /** By queue, then by task. */
+  /** By subject, then by task. */
   readonly #watchers = new Map<string, Map<number, Set<Watcher>>>();
   /** The state was replaced while some waited. */
   isStale = false;
 
-  standAt(queues: QueueMachine): void {
+  standAt({ queues, workflows }: MachineStack): void {
     this.isStale = this.#watchers.size > 0;
     queues.watch((queue, task) => {
       if (this.#watchers.size === 0) return;
@@ -28,20 +31,21 @@ export class Watchers {
       const woken = task === undefined ? byTask.keys() : [0, task];
       for (const key of woken) wake(byTask.get(key));
     });
+    workflows.watch((run) => wake(this.#watchers.get(subjectOfRun(run))?.get(0)));
   }
 
   enter(watcher: Watcher): void {
-    const { queue, task } = watcher;
-    const byTask = this.#watchers.get(queue) ?? new Map<number, Set<Watcher>>();
-    this.#watchers.set(queue, byTask.set(task, (byTask.get(task) ?? new Set()).add(watcher)));
+    const { subject, task } = watcher;
+    const byTask = this.#watchers.get(subject) ?? new Map<number, Set<Watcher>>();
+    this.#watchers.set(subject, byTask.set(task, (byTask.get(task) ?? new Set()).add(watcher)));
   }
 
   leave(watcher: Watcher): void {
-    const byTask = this.#watchers.get(watcher.queue);
+    const byTask = this.#watchers.get(watcher.subject);
     const watchers = byTask?.get(watcher.task);
     watchers?.delete(watcher);
     if (watchers?.size === 0) byTask?.delete(watcher.task);
-    if (byTask?.size === 0) this.#watchers.delete(watcher.queue);
+    if (byTask?.size === 0) this.#watchers.delete(watcher.subject);
   }
 
   wakeAll(refusal?: ErrorOutcome): void {
@@ -49,6 +53,11 @@ export class Watchers {
     for (const byTask of this.#watchers.values())
       for (const watchers of byTask.values()) wake(watchers, refusal);
   }
+}
+
+/** No queue has a blank in its name. */
+export function subjectOfRun({ workflow, id }: RunName): string {
+  return `${workflow} ${id}`;
 }
 
 function wake(watchers: Iterable<Watcher> = [], refusal?: ErrorOutcome): void {

@@ -6,7 +6,7 @@ import { limits } from "../base/limits.ts";
 export type Int64 = number | bigint;
 
 /** Text that names something. The REPL completes these, and the first two decide the slot. */
-type NameType = "queue" | "session" | "kind" | "document";
+type NameType = "queue" | "session" | "kind" | "workflow" | "document";
 
 export type FieldType =
   | NameType

@@ -16,6 +16,7 @@ import {
   text,
 } from "./field.ts";
 import { defineVerbs } from "./verb-facts.ts";
+import { deliveredRun } from "./workflow-verbs.ts";
 
 const session = name("session", "id of the session", {
   code: "BADSESSION",
@@ -67,6 +68,7 @@ const kindSettings = {
 };
 const kindInfo = object({ kind, ...kindSettings, closed: flag("it takes no new sessions") });
 const failures = count("deliveries in a row that ended with a retry, if any").optional();
+const run = deliveredRun.with({ help: "only for the worker of a workflow" }).optional();
 const ofKind = kind.option("KIND", "only if the session has this kind");
 
 /** How a turn ends. The index is the byte in the operation. */
@@ -173,7 +175,7 @@ export const sessionVerbs = defineVerbs(group, {
     request: { kinds, ...taking },
     response: {
       sessions: list(
-        object({ session, epoch, kind, repeats, createdAtMs, records, traceparent, failures }),
+        object({ session, epoch, kind, repeats, createdAtMs, records, traceparent, failures, run }),
       ),
     },
     errors: ["NOKIND"],

@@ -33,7 +33,7 @@ interface VerbRow {
 }
 
 export interface Derived {
-  readonly group: "records" | "queues" | "sessions" | "schedules" | "documents";
+  readonly group: "records" | "queues" | "sessions" | "workflows" | "schedules" | "documents";
   readonly since: string;
   /** Those of the request, in order. */
   readonly fields: readonly VerbField[];

@@ -9,11 +9,16 @@ import { recordVerbs } from "./record-verbs.ts";
 import { scheduleVerbs } from "./schedule-verbs.ts";
 import { sessionVerbs } from "./session-verbs.ts";
 import { namedFields } from "./verb-facts.ts";
+import { workflowVerbs } from "./workflow-verbs.ts";
 
 /** The server parses these by the table. Records share the parser of Redis' SET, GET and DEL. */
-const parsed: typeof queueVerbs & typeof sessionVerbs & typeof scheduleVerbs = {
+const parsed: typeof queueVerbs &
+  typeof sessionVerbs &
+  typeof workflowVerbs &
+  typeof scheduleVerbs = {
   ...queueVerbs,
   ...sessionVerbs,
+  ...workflowVerbs,
   ...scheduleVerbs,
 };
 

@@ -16,6 +16,7 @@ export type CommandGroup =
   | "records"
   | "queues"
   | "sessions"
+  | "workflows"
   | "schedules"
   | "documents"
   | "subscriptions"

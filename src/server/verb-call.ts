@@ -149,6 +149,7 @@ function valueOf(plan: Plan, call: Call, index: number): unknown {
     case "queue":
     case "session":
     case "kind":
+    case "workflow":
     case "document":
       return plan.repeated.of(call, index);
     case "kinds":

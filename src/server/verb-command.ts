@@ -1,14 +1,16 @@
 /**
- * Makes a command of each queue, session and schedule verb in protocol/verbs.ts: `queue.push` is
- * QUEUE.PUSH.
+ * Makes a command of each queue, session, workflow and schedule verb in protocol/verbs.ts:
+ * `queue.push` is QUEUE.PUSH.
  */
 import { assert } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
 import { type Outcome, done, outcomeOf } from "../machines/outcome.ts";
 import { detached } from "../machines/owner.ts";
 import { responseOf } from "../node/request-operation.ts";
+import { tagOfRequest } from "../node/request-tags.ts";
 import type { RequestContext } from "../node/requests.ts";
 import type { FieldType } from "../protocol/field.ts";
+import type { AnyRequest } from "../protocol/requests.ts";
 import type { RespWriter } from "../protocol/resp-writer.ts";
 import type { VerbFacts, VerbField } from "../protocol/verb-facts.ts";
 import { type TableVerb, type WordVerb, verbs } from "../protocol/verbs.ts";
@@ -37,6 +39,8 @@ export function verbCommand(verb: TableVerb): Command {
     return waitingReadCommand(verb, base, parser);
   if (facts.kind === "read") return readCommand(verb, base, parser);
   if (facts.kind !== "write") return logCommand(verb, base, parser, facts.kind);
+  if (facts.group === "workflows" && !("session" in facts.request))
+    return runCommand(verb, base, parser);
   return verb === "session.new" ? openingCommand(base, parser) : writeCommand(verb, base, parser);
 }
 
@@ -129,6 +133,18 @@ function writeCommand(verb: TableVerb, facts: CommandFacts, parser: VerbParser):
     kind: "write",
     render: render(verb),
     parse: (call, { context }) => context.node.requests.operation(verb, parser.parse(call), nobody),
+  };
+}
+
+/** A write to a run, whose id decides the partition. Without an id it follows its group. */
+function runCommand(verb: TableVerb, facts: CommandFacts, parser: VerbParser): WriteCommand {
+  return {
+    ...facts,
+    kind: "write",
+    render: render(verb),
+    parse: (call, { context }, { tag, requestId } = {}) =>
+      context.node.requests.operation(verb, parser.parse(call), { ...nobody, tag, requestId }),
+    tagOf: (call) => tagOfRequest({ verb, request: parser.parse(call) } as AnyRequest),
   };
 }
 

@@ -61,6 +61,7 @@ function valuesOf(field: VerbField): fc.Arbitrary<unknown> {
       return word;
     case "kinds":
       return fc.array(fc.constantFrom("a", "b", "long-name"), { minLength: 1, maxLength: 4 });
+    case "workflow":
     case "document":
       return fc.stringMatching(/^[A-Za-z0-9._~-]{1,128}$/);
     case "json":

@@ -21,6 +21,7 @@ const senders: ReadonlyMap<number, Sender> = new Map([
     { ownerBytes: 0, untracedCode: operationCodes.sessionSignal },
   ],
   [operationCodes.queuePushTraced, { ownerBytes: 0, untracedCode: operationCodes.queuePush }],
+  [operationCodes.workflowStart, { ownerBytes: 0, untracedCode: operationCodes.workflowStart }],
 ]);
 
 /** Of code and body, without the sender. */

@@ -19,6 +19,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
+import { workflowOfKind } from "../../protocol/workflow-names.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
 import type { OperationReader, OperationWriter } from "../operation.ts";
@@ -108,6 +109,11 @@ export class KindRows {
     return must(this.#byNumber.get(number), "a session has a kind that is not there");
   }
 
+  /** Whether the sessions of this kind are the runs of a workflow. */
+  isWorkflow(number: number): boolean {
+    return workflowOfKind(this.#byNumber.get(number)?.name ?? "") !== undefined;
+  }
+
   /** Numbers of the kinds of this name, rising; none if there is no such kind. */
   numbersOf(name: string): readonly number[] {
     return this.#numbers.get(name) ?? [];
@@ -129,7 +135,8 @@ export class KindRows {
   }
 
   /** Whether {@link name} would change anything, apart from forgetting closed kinds. */
-  differ(node: number, kinds: readonly KindSettings[]): boolean {
+  differ(node: number, configured: readonly KindSettings[]): boolean {
+    const kinds = this.#nameable(configured);
     return (
       this.#leftOut(node, kinds).length > 0 ||
       kinds.some((kind) => !this.#has(this.#named(node, kind)))
@@ -137,7 +144,12 @@ export class KindRows {
   }
 
   /** A node names its kinds. Unused closed kinds are forgotten when there are too many. */
-  name(node: number, kinds: readonly KindSettings[], isUsed: (number: number) => boolean): void {
+  name(
+    node: number,
+    configured: readonly KindSettings[],
+    isUsed: (number: number) => boolean,
+  ): void {
+    const kinds = this.#nameable(configured);
     const named = kinds.map((kind) => this.#named(node, kind));
     for (const row of this.#leftOut(node, kinds)) {
       const heir = kinds.find(({ name }) => name === row.name);
@@ -191,6 +203,11 @@ export class KindRows {
       if (!this.#has(row)) this.#put(row);
     }
     this.#forgetClosed(isUsed);
+  }
+
+  /** A configured kind with a workflow's number would rename that kind, and orphan its runs. */
+  #nameable(kinds: readonly KindSettings[]): KindSettings[] {
+    return kinds.filter(({ number }) => !this.isWorkflow(number));
   }
 
   /** Open kinds missing from `kinds` that this node alone has named, or has now renumbered. */

@@ -2,6 +2,7 @@
 import { checksum } from "../../base/checksum.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
+import { isWorkflowName, workflowOfKind } from "../../protocol/workflow-names.ts";
 
 /** Greatest number of a kind: 32 bits, as a kind of mpy6a has. */
 export const kindNumberMax = 0xffff_ffff;
@@ -43,6 +44,11 @@ const nameForm = /^[\x21-\x2b\x2d-\x7e]+$/;
 /** Whether a text can be the name of a kind. */
 export function isKindName(name: unknown): name is string {
   return typeof name === "string" && name.length <= limits.kindNameMaxBytes && nameForm.test(name);
+}
+
+/** Whether a take may name it: the worker of a workflow takes its runs as sessions. */
+export function isTakenKindName(name: unknown): name is string {
+  return isKindName(name) || (typeof name === "string" && isWorkflowName(workflowOfKind(name)));
 }
 
 /** An error in a kind's settings. */

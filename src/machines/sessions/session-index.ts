@@ -66,12 +66,12 @@ export class SessionIndex {
 
   /** Visits the matching numbers above `after`, ascending, until `visit` returns false. */
   each(
-    { state, kinds }: { state: SessionState | undefined; kinds: readonly number[] | undefined },
+    { state, kinds }: { state: SessionState | undefined; kinds: readonly number[] },
     after: number,
     visit: (number: number) => boolean,
   ): void {
     const sets: { readonly numbers: NumberSet; next: number }[] = [];
-    for (const kind of kinds ?? this.#kinds.keys()) {
+    for (const kind of kinds) {
       const found = this.#kinds.get(kind);
       for (const each of found === undefined ? [] : states) {
         const numbers = must(found)[each];

@@ -94,9 +94,10 @@ export class SessionLife {
     return this.#put("touched", this.#alive(session, moment));
   }
 
-  delete(session: SessionRow): SessionOutcome {
+  /** With `keepsRecords` the caller takes the records over, and must drop them later. */
+  delete(session: SessionRow, { keepsRecords = false } = {}): SessionOutcome {
     const { records, notes, rows } = this.#tables;
-    records.drop(session.number, 0, session.recordsCount);
+    if (!keepsRecords) records.drop(session.number, 0, session.recordsCount);
     notes.dropAll(session.number);
     rows.remove(session.number);
     return outcomeOf("deleted", { ...session, dueAtMs: 0, recordsCount: 0, bytes: 0 });
@@ -155,7 +156,10 @@ export class SessionLife {
   putOff(session: SessionRow, afterMs: number, moment: Moment, cause?: string): SessionOutcome {
     const kind = this.#tables.kinds.of(session.kind);
     const delayMs = afterMs === asKindSays ? kindDelayMs(kind, moment, session.number) : afterMs;
-    return this.#leave(session, dueAfter(moment, delayMs), moment, cause);
+    const outcome = this.#leave(session, dueAfter(moment, delayMs), moment, cause);
+    if (outcome.status === "dead" && this.#tables.kinds.isWorkflow(session.kind))
+      this.#tables.runs().died(session.number, moment);
+    return outcome;
   }
 
   /**
@@ -188,7 +192,7 @@ export class SessionLife {
   }
 
   deliver(session: SessionRow, owner: Owner, moment: Moment): DeliveredSession {
-    const { kinds, rows, records, notes } = this.#tables;
+    const { kinds, rows, records, notes, runs } = this.#tables;
     const kind = kinds.of(session.kind);
     const repeats = session.repeats + 1;
     const epoch = moment.number;
@@ -205,6 +209,7 @@ export class SessionLife {
       records: records.read(session.number, session.recordsCount),
       ...(traceparent === undefined ? {} : { traceparent }),
       ...(failures === 0 ? {} : { failures }),
+      ...(kinds.isWorkflow(kind.number) && { run: runs().delivered(session.number, moment) }),
     };
   }
 
@@ -247,8 +252,11 @@ export class SessionLife {
     const bytes = added.reduce((sum, { length }) => sum + length, kept.bytes + waiting.bytes);
     if (bytes > kind.maxBytes) return tooLong(`session ${idOf(session)}`, bytes, kind);
     const recordsCount = kept.recordsCount + waiting.recordsCount;
-    if (recordsCount + added.length <= limits.sessionRecordsMaxCount) return undefined;
-    return tooManyRecords({ ...session, recordsCount });
+    const maxCount = this.#tables.kinds.isWorkflow(kind.number)
+      ? limits.historyRecordsMaxCount + limits.historyReserveCount
+      : limits.sessionRecordsMaxCount;
+    if (recordsCount + added.length <= maxCount) return undefined;
+    return tooManyRecords({ ...session, recordsCount }, maxCount);
   }
 
   #withRecords(session: SessionRow, records: readonly Buffer[]): SessionRow {

@@ -35,7 +35,13 @@ import { checkedCount, checkedMilliseconds, tooLarge } from "../checked-count.ts
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
 import { encodeKinds } from "./kind-rows.ts";
-import { type KindSettings, checkKinds, isKindName, kindOfClient } from "./kinds.ts";
+import {
+  type KindSettings,
+  checkKinds,
+  isKindName,
+  isTakenKindName,
+  kindOfClient,
+} from "./kinds.ts";
 import { asKindSays, notHandled } from "./repeat-time.ts";
 import { type SessionId, checkedTag, parseSessionId } from "./session-id.ts";
 import type { Turn } from "./session-life.ts";
@@ -296,7 +302,7 @@ class TakeOperation implements Operation {
         "BADVALUE",
         `kinds must be a list of 1 to ${limits.kindsMaxCount} names of kinds`,
       );
-    this.#kinds = [...new Set(kinds)].map((kind) => checkedKind("kinds", kind));
+    this.#kinds = [...new Set(kinds)].map((kind) => checkedKind("kinds", kind, isTakenKindName));
   }
 
   encode(writer: OperationWriter): void {
@@ -318,8 +324,8 @@ function encodeId(writer: OperationWriter, { number, tag }: SessionId): void {
   writer.f64(number);
 }
 
-function checkedKind(field: string, kind: unknown): Buffer {
-  if (isKindName(kind)) return Buffer.from(kind, "latin1");
+function checkedKind(field: string, kind: unknown, isName = isKindName): Buffer {
+  if (isName(kind)) return Buffer.from(kind, "latin1");
   throw new TrubaError(
     "BADVALUE",
     `${field} has ${shown(kind)}; the name of a kind is 1 to ${limits.kindNameMaxBytes} characters of printable ASCII without blanks and commas`,

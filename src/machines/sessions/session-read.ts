@@ -3,7 +3,9 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { KindInfo, RequestOf, ResponseOf, SessionInfo } from "../../protocol/requests.ts";
+import type { DeliveredRun } from "../../protocol/workflow-verbs.ts";
 import { checkedCount } from "../checked-count.ts";
+import type { Moment } from "../machine.ts";
 import type { MachineContext } from "../notices.ts";
 import { errorOf } from "../outcome.ts";
 import type { KindRows } from "./kind-rows.ts";
@@ -25,6 +27,18 @@ export interface SessionTables {
   readonly notes: SessionNotes;
   readonly index: SessionIndex;
   readonly context: MachineContext;
+  readonly runs: () => RunLayer;
+}
+
+/** What the sessions machine needs of the layer above it, for the sessions that are runs. */
+export interface RunLayer {
+  /** Bytes that a delivery has beside the records. */
+  inboxBytes(number: number): number;
+  delivered(number: number, moment: Moment): DeliveredRun;
+  /** The session has died because its owners were lost. */
+  died(number: number, moment: Moment): void;
+  /** Also of a finished run, whose records outlive its session. */
+  slotOf(number: number): number;
 }
 
 const listDefaultCount = 100;
@@ -37,7 +51,7 @@ export function getSession(
 ): ResponseOf<"session.get"> {
   const { number, tag } = parseSessionId(session);
   const address = rows.find(number);
-  if (address === 0 || !rows.hasTag(address, tag))
+  if (address === 0 || !rows.hasTag(address, tag) || kinds.isWorkflow(rows.kind(address)))
     throw errorOf(noSession(number, tag.toString("utf8")));
   const found = rows.read(address);
   const signals = notes.signals(number, found.openedAtMs);
@@ -57,7 +71,10 @@ export function listSessions(
     throw new TrubaError("BADVALUE", `state is ${shown(state)}; it must be active, stored or dead`);
   const most = checkedCount("count", count ?? listDefaultCount, 1, limits.listMaxCount);
   const behind = after === undefined ? 0 : parseSessionId(after).number;
-  const numbers = kind === undefined ? undefined : kindNumbers(kinds, kind);
+  const numbers =
+    kind === undefined
+      ? ordinaryKinds(kinds).map(({ number }) => number)
+      : kindNumbers(kinds, kind);
   const tagBytes = tag === undefined ? undefined : checkedTag(tag);
   const sessions: SessionInfo[] = [];
   index.each({ state, kinds: numbers }, behind, (number) => {
@@ -75,7 +92,7 @@ export function listSessions(
 
 export function listKinds({ kinds }: SessionTables): ResponseOf<"session.kinds"> {
   return {
-    kinds: kinds.all().map((row): KindInfo => {
+    kinds: ordinaryKinds(kinds).map((row): KindInfo => {
       const { name, node: _node, isCreated: _isCreated, ...settings } = row;
       return { kind: name, ...settings };
     }),
@@ -87,6 +104,11 @@ export function kindNumbers(kinds: KindRows, name: string): readonly number[] {
   const numbers = isKindName(name) ? kinds.numbersOf(name) : [];
   if (numbers.length > 0) return numbers;
   throw errorOf(noKind(shown(name)));
+}
+
+/** The verbs of sessions do not show the runs of workflows. */
+function ordinaryKinds(kinds: KindRows): ReturnType<KindRows["all"]> {
+  return kinds.all().filter(({ number }) => !kinds.isWorkflow(number));
 }
 
 function infoOf(session: SessionRow, kinds: KindRows, notes: SessionNotes): SessionInfo {

@@ -63,10 +63,10 @@ export function tooLong(id: string, bytes: number, kind: KindSettings): ErrorOut
   );
 }
 
-export function tooManyRecords(session: SessionRow): ErrorOutcome {
+export function tooManyRecords(session: SessionRow, maxCount: number): ErrorOutcome {
   const id = sessionIdText(session.number, session.tag);
   return errorOutcome(
     "SESSIONTOOLONG",
-    `session ${id} has ${session.recordsCount} records; the limit is ${limits.sessionRecordsMaxCount}`,
+    `session ${id} has ${session.recordsCount} records; the limit is ${maxCount}`,
   );
 }

@@ -29,6 +29,7 @@ import { type Opening, SessionLife } from "./session-life.ts";
 import { SessionNotes } from "./session-notes.ts";
 import { flagData, flagDetached, flagStored } from "./session-operation.ts";
 import {
+  type RunLayer,
   type SessionReadVerb,
   type SessionTables,
   getSession,
@@ -41,6 +42,13 @@ import { fenced, noKind, noSession, otherKind, repeatLimit } from "./session-ref
 import { type SessionRow, SessionRows } from "./session-row.ts";
 import { readTurn } from "./turn-operation.ts";
 import { asKindSays } from "./repeat-time.ts";
+
+/** The holder of a run may keep it alive. A store or a turn only gives it back, uncounted. */
+const codesForRuns: ReadonlySet<number> = new Set([
+  operationCodes.sessionTouch,
+  operationCodes.sessionStore,
+  operationCodes.sessionTurn,
+]);
 
 export class SessionMachine implements TimedMachine, Holder {
   readonly codes = [
@@ -69,6 +77,7 @@ export class SessionMachine implements TimedMachine, Holder {
   readonly #index: SessionIndex;
   readonly #tables: SessionTables;
   readonly #life: SessionLife;
+  #runs: RunLayer | undefined;
 
   constructor(state: State, context: MachineContext) {
     this.#kinds = new KindRows(state);
@@ -82,8 +91,15 @@ export class SessionMachine implements TimedMachine, Holder {
       notes: new SessionNotes(state),
       index: this.#index,
       context,
+      runs: () => must(this.#runs, "the sessions machine has no layer for runs"),
     };
     this.#life = new SessionLife(this.#tables);
+  }
+
+  /** The layer changes the sessions of workflows directly; the operations here refuse them. */
+  addLayer(runs: RunLayer): { readonly tables: SessionTables; readonly life: SessionLife } {
+    this.#runs = runs;
+    return { tables: this.#tables, life: this.#life };
   }
 
   /** Sessions by state. */
@@ -141,7 +157,7 @@ export class SessionMachine implements TimedMachine, Holder {
 
   /** Throws TrubaError NOKIND unless there is such a kind, open or closed. */
   mustHaveKind(name: string): void {
-    kindNumbers(this.#kinds, name);
+    if (this.#kinds.numbersOf(name).length === 0) kindNumbers(this.#kinds, name);
   }
 
   /** Throws TrubaError BADSESSION, NOSESSION, NOKIND, BADVALUE. */
@@ -166,10 +182,12 @@ export class SessionMachine implements TimedMachine, Holder {
   }
 
   rowSlots(): TableSlots[] {
-    const { kinds, rows, records, notes } = this.#tables;
+    const { kinds, rows, records, notes, runs } = this.#tables;
     const sessions = rows.slots();
-    const ofSession = (number: number): RowSlot =>
-      sessions.slotOf(must(rows.find(number) || undefined, "a row has no session"));
+    const ofSession = (number: number): RowSlot => {
+      const address = rows.find(number);
+      return address === 0 ? runs().slotOf(number) : sessions.slotOf(address);
+    };
     return [kinds.slots(), sessions, records.slots(ofSession), notes.slots(ofSession)];
   }
 
@@ -275,7 +293,8 @@ export class SessionMachine implements TimedMachine, Holder {
     const tag = operation.buffer.subarray(tagStart, tagStart + tagBytes);
     const number = operation.f64();
     const address = this.#rows.find(number);
-    if (address === 0 || !this.#rows.hasTag(address, tag))
+    const isRun = address !== 0 && this.#kinds.isWorkflow(this.#rows.kind(address));
+    if (address === 0 || !this.#rows.hasTag(address, tag) || (isRun && !codesForRuns.has(code)))
       return removes ? { kind: "count", count: 0 } : noSession(number, tag.toString("utf8"));
     const session = this.#rows.read(address);
     const kind = this.#kinds.of(session.kind);
@@ -292,6 +311,7 @@ export class SessionMachine implements TimedMachine, Holder {
     }
     const epoch = operation.f64();
     if (session.state !== "active" || session.epoch !== epoch) return fenced(session, epoch);
+    if (isRun && code !== operationCodes.sessionTouch) return this.#life.release(session, moment);
     const outcome = this.#applyAsOwner(operation, session, moment);
     return outcome.kind === "session" ? this.#withSignals(outcome, session) : outcome;
   }
@@ -338,6 +358,8 @@ export class SessionMachine implements TimedMachine, Holder {
       if (first === undefined || first.first() > moment.timestamp) break;
       const session = this.#rows.read(this.#rows.find(first.first(2)));
       bytes += session.bytes;
+      if (this.#kinds.isWorkflow(session.kind))
+        bytes += this.#tables.runs().inboxBytes(session.number);
       if (sessions.length > 0 && bytes > limits.takeMaxBytes) break;
       sessions.push(this.#life.deliver(session, owner, moment));
     }

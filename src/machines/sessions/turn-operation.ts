@@ -33,12 +33,18 @@ export function checkedTurn(request: RequestOf<"session.turn">): Turn {
   }
   const replaces = request.replace === true;
   checkedCount("the number of records", records.length, +replaces, limits.sessionRecordsMaxCount);
+  const checked = { records: checkedRecords(records), reason: cutReason(reason) };
+  return { ...checked, replaces, next, afterMs, seen };
+}
+
+/** The records of one turn. Throws TrubaError BADVALUE or TOOLARGE. */
+export function checkedRecords(records: readonly Uint8Array[]): Buffer[] {
+  checkedCount("the number of records", records.length, 0, limits.sessionRecordsMaxCount);
   for (const { length } of records)
     if (length > limits.valueMaxBytes) throw tooLarge("a record", length);
   const bytes = records.reduce((sum, { length }) => sum + length, 0);
   if (bytes > limits.pushMaxBytes) throw tooLarge("records", bytes, limits.pushMaxBytes);
-  const checked = { records: records.map(asBuffer), reason: cutReason(reason) };
-  return { ...checked, replaces, next, afterMs, seen };
+  return records.map(asBuffer);
 }
 
 export function writeTurn(writer: OperationWriter, turn: Turn): void {

@@ -8,6 +8,7 @@ import { errorOf } from "../../machines/outcome.ts";
 import { recordKey } from "../../machines/records/record-request.ts";
 import { readSchedules } from "../../machines/schedules/schedule-read.ts";
 import type { Partition } from "../../partition/partition.ts";
+import { subjectOfRun } from "../../partition/watchers.ts";
 import { type WorkSource, missingIn } from "../../partition/work-view.ts";
 import {
   type AnyRequest,
@@ -16,6 +17,7 @@ import {
   type SessionInfo,
   isPending,
 } from "../../protocol/requests.ts";
+import { isOpenRun } from "../../protocol/workflow-verbs.ts";
 import { isRead, isRequestOf } from "../request-operation.ts";
 import { recordQueries } from "./record-queries.ts";
 import { statusQueries } from "./status-queries.ts";
@@ -39,6 +41,7 @@ export const queries = {
     if (asked.verb === "record.get") return readRecord(partition, asked.request);
     if (isRequestOf("schedule.", asked)) return readSchedules(asked, stack.schedules.table);
     if (isRequestOf("session.", asked)) return stack.sessions.read(asked.verb, asked.request);
+    if (isRequestOf("workflow.", asked)) return stack.workflows.reads.read(asked);
     return stack.queues.read(asked.verb, asked.request);
   },
 
@@ -67,9 +70,23 @@ export const queries = {
     until: Until,
   ): Promise<ResponseOf<"queue.task">> {
     return until({
-      ...request,
+      subject: request.queue,
+      task: request.task,
       read: ({ stack }) => stack.queues.read("queue.task", request),
       isAnswer: ({ state }) => !isPending(state),
+    });
+  },
+
+  /** Waits until a run has failed or finished. */
+  result(
+    _: Partition,
+    request: RequestOf<"workflow.result">,
+    until: Until,
+  ): Promise<ResponseOf<"workflow.result">> {
+    return until({
+      subject: subjectOfRun(request),
+      read: ({ stack }) => stack.workflows.reads.result(request),
+      isAnswer: ({ state }) => !isOpenRun(state),
     });
   },
 
@@ -82,7 +99,7 @@ export const queries = {
     let { request, number } = input;
     const { queue } = request;
     return until({
-      queue,
+      subject: queue,
       read({ stack }) {
         number ??= stack.queues.numberOf(queue);
         if (stack.queues.numberOf(queue) !== number)

@@ -1,4 +1,4 @@
-/** Reads that wait at a local replica for an event of a queue. They cost the log nothing. */
+/** Reads that wait at a local replica for a queue or a run. They cost the log nothing. */
 import { offAbort, onAbort } from "../../base/abort.ts";
 import { checkAfter, type Clock } from "../../base/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -8,7 +8,8 @@ import type { Partition } from "../../partition/partition.ts";
 import type { Watcher } from "../../partition/watchers.ts";
 
 export interface WaitingRead<Answer> {
-  readonly queue: string;
+  /** As in {@link Watcher}. */
+  readonly subject: string;
   /** Absent: any event of the queue. */
   readonly task?: number;
   read(partition: Partition): Answer;
@@ -47,7 +48,7 @@ export class WaitingReads {
   /** Resolves at an event, at the end of the time, and when the signal aborts. */
   #woken(
     partition: Partition,
-    { queue, task }: WaitingRead<unknown>,
+    { subject, task }: WaitingRead<unknown>,
     { leftMs, signal }: { leftMs: number; signal: AbortSignal | undefined },
   ): Promise<void> {
     partition.mustTake();
@@ -58,7 +59,7 @@ export class WaitingReads {
     const { watchers } = partition.waiters;
     return new Promise((resolve, reject) => {
       const watcher: Watcher = {
-        queue,
+        subject,
         task: task ?? 0,
         wake: (refusal) => {
           this.#waiting--;
@@ -70,7 +71,7 @@ export class WaitingReads {
         },
       };
       const wake = (): void => watcher.wake();
-      // A reader of events only asks again after an empty answer, so that answer may be late.
+      // Readers of events and results only ask again after an empty answer, so it may be late.
       const latestMs = task === undefined ? Infinity : leftMs;
       const timer = checkAfter(this.#clock, leftMs, wake, latestMs);
       this.#waiting++;

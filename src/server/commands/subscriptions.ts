@@ -46,7 +46,7 @@ interface SubscribeParts {
   readonly fields: readonly VerbField[];
   readonly help: string;
   readonly keys: CommandFacts["keys"];
-  readonly pushes: "truba.tasks" | "truba.sessions" | "truba.events";
+  readonly pushes: "truba.tasks" | "truba.sessions" | "truba.events" | "truba.result";
   /**
    * Where a partition has no replica here, `begin` cannot refuse at once. This rejects instead, and
    * may complete the request.
@@ -224,6 +224,24 @@ export const subscriptionCommands: readonly Command[] = [
     }),
     role: "read",
     since: verbs["queue.events"].since,
+    flags: ["readonly", ...facts.flags],
+  },
+  {
+    ...subscribe({
+      name: "WORKFLOW.WATCH",
+      fields: [...verbs["workflow.get"].fields, creditField],
+      help: "Pushes the answer of WORKFLOW.RESULT once, when the run is done, failed or cancelled: `>3 truba.result id answers`. RESP3 only.",
+      keys: [0, 0, 0],
+      pushes: "truba.result",
+      // A missing run ends the subscription, wherever its partition is.
+      check: () => Promise.resolve(),
+      begin(parsed, count, { context }, sink) {
+        const run = { workflow: textIn(parsed, "workflow"), id: textIn(parsed, "id") };
+        return context.node.requests.watches.subscribeToResult(run, count, sink);
+      },
+    }),
+    role: "read",
+    since: verbs["workflow.result"].since,
     flags: ["readonly", ...facts.flags],
   },
   credit,

@@ -17,7 +17,9 @@ export const groups = {
   records: "Records: small values under UUID keys, linearizable, with versions.",
   queues: "Queues of tasks that are lent out, and acknowledged or given back.",
   sessions: "Sessions: jobs in steps that come back until they are done.",
-  schedules: "Schedules push a task or open a session at each due time.",
+  workflows:
+    "Workflows are functions whose steps survive crashes. Workers run them with the library.",
+  schedules: "Schedules push a task, open a session or start a run at each due time.",
   groups: "Several requests as one.",
   subscriptions: "Tasks and sessions as they come, by server-sent events.",
   documents: "JSON documents that several nodes change at any time and that converge.",

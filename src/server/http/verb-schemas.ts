@@ -65,6 +65,7 @@ function valueSchema(field: FieldFacts, side: Side): z.ZodType {
     case "queue":
     case "session":
     case "kind":
+    case "workflow":
     case "document":
     case "text":
     case "json":

@@ -41,7 +41,7 @@ export class Subscriptions {
 
   /** `kind` names the pushes. Returns the id before anything is pushed. Throws TrubaError. */
   open(
-    kind: "truba.tasks" | "truba.sessions" | "truba.events",
+    kind: "truba.tasks" | "truba.sessions" | "truba.events" | "truba.result",
     begin: (sink: ItemsSink<object>) => TakeSubscription,
   ): number {
     this.#mustHaveRoom();
@@ -51,7 +51,7 @@ export class Subscriptions {
         this.#push(3, kind, id);
         writeResponse(items, this.#reply);
         this.#client.mark();
-        if (kind === "truba.events") this.#client.flushSoon();
+        if (kind === "truba.events" || kind === "truba.result") this.#client.flushSoon();
       },
       ended: (error) => {
         this.#end(id, error);

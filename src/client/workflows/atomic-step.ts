@@ -1,0 +1,105 @@
+/**
+ * `ctx.atomic`: a group that is applied exactly once. On the run's partition the record joins the
+ * group. Elsewhere a receipt does, and the record follows (machines/workflows/receipts.ts).
+ */
+import { must } from "../../base/assert.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import type { AnyRequest } from "../../protocol/requests.ts";
+import type { CallName } from "../../protocol/workflow-history.ts";
+import { isNodeFull, isTriedAgain } from "../caller.ts";
+import { Group, refusalOf } from "../group.ts";
+import { isSessionLoss, type SessionKeeper } from "../held-session.ts";
+import { Unstored } from "../next-operation.ts";
+import { placeOfGroup } from "../request-place.ts";
+import type { AtomicAsk, Call } from "./calls.ts";
+import type { HistoryWriter } from "./history-writer.ts";
+import type { Turns } from "./turns.ts";
+
+interface AtomicParts {
+  readonly keeper: SessionKeeper;
+  readonly turns: Turns;
+  readonly history: HistoryWriter;
+  /** Names a call among those of all runs. */
+  readonly keyOf: (call: CallName) => string;
+}
+
+/** The group itself is at fault, so the call fails with `cause`. Other errors end the delivery. */
+export class GroupFailure extends Error {}
+
+export class AtomicSteps {
+  readonly #parts: AtomicParts;
+
+  constructor(parts: AtomicParts) {
+    this.#parts = parts;
+  }
+
+  /** Applies and records the group; false if the history is full. Flush the turns first. */
+  async apply(call: Call<AtomicAsk>): Promise<boolean> {
+    const { keeper, turns, history } = this.#parts;
+    const done = { event: "done", startedAtMs: turns.nowMs } as const;
+    // The longer form of its record must fit, or the group would be applied and not recorded.
+    if (history.entry(call, { ...done, slot: 99_999 }) === undefined) return false;
+    const requests = await requestsOf(call, keeper);
+    const entry = must(history.entry(call, done));
+    try {
+      await turns.writeWith(entry, requests);
+      await history.give(entry);
+      return true;
+    } catch (error) {
+      if (!(error instanceof TrubaError) || error.code !== "CROSSSLOT") throw blamed(error);
+    }
+    const { slot } = placeOfGroup(requests);
+    const receipt = this.#receipt(call, typeof slot === "number" ? slot : 0);
+    try {
+      const first = { verb: "workflow.receipt", request: receipt } as const;
+      await turns.persistently(() => keeper.caller.atomic([first, ...requests]));
+    } catch (error) {
+      const refusal = refusalOf(error);
+      if (refusal?.index !== 0 || refusal.code !== "EXISTS") throw blamed(error);
+    }
+    const recorded = must(history.entry(call, { ...done, slot: receipt.slot }));
+    await turns.writeWith(recorded, []);
+    await this.expireReceipt(call, receipt.slot);
+    await history.give(recorded);
+    return true;
+  }
+
+  /** Only once the call's record is durable. No later record is written before this is done. */
+  async expireReceipt(call: CallName, slot: number): Promise<void> {
+    const { keeper, turns } = this.#parts;
+    // The expiry must count from a time at which the record was written.
+    while (turns.isStale) await turns.flush();
+    const request = { ...this.#receipt(call, slot), expire: true };
+    await turns.persistently(() => keeper.caller.call("workflow.receipt", request));
+  }
+
+  #receipt(call: CallName, slot: number): { receipt: string; slot: number; untilMs: number } {
+    const { turns, keyOf } = this.#parts;
+    return { receipt: keyOf(call), slot, untilMs: turns.knownAtMs + limits.receiptWindowMs };
+  }
+}
+
+/** Rejects with {@link GroupFailure}. */
+async function requestsOf(call: Call<AtomicAsk>, keeper: SessionKeeper): Promise<AnyRequest[]> {
+  try {
+    const group = new Group(keeper);
+    Group.record(group, call.record);
+    return await Group.requestsOf(group);
+  } catch (cause) {
+    throw new GroupFailure("", { cause });
+  }
+}
+
+/** The error as a {@link GroupFailure}, if the user's operations caused it. */
+function blamed(thrown: unknown): unknown {
+  const error = thrown instanceof Unstored ? thrown.cause : thrown;
+  if (!(error instanceof TrubaError)) return thrown;
+  const refusal = refusalOf(error);
+  // The first operation is the turn or the receipt.
+  const isRunLost = refusal?.index === 0 || error.code === "CLOSED" || isSessionLoss(error.code);
+  if (isRunLost || isNodeFull(error) || isTriedAgain(thrown)) return thrown;
+  if (refusal === undefined) return new GroupFailure("", { cause: error });
+  const text = `operation ${refusal.index - 1} was refused, nothing was applied: ${refusal.text}`;
+  return new GroupFailure("", { cause: new TrubaError(refusal.code as TrubaError["code"], text) });
+}

@@ -1,0 +1,125 @@
+/** What the code of a workflow sees. */
+import type { BackoffOptions } from "../backoff.ts";
+import type { Duration } from "../duration.ts";
+import type { Group, Synchronous } from "../group.ts";
+import type { ValueArguments, WorkflowDefinition, WorkflowTypes } from "./definition.ts";
+
+/** A value as it comes back from the history, where it is JSON: a Date becomes text. */
+export type Recorded<Value> = Value extends { toJSON(): infer Written }
+  ? Written
+  : Value extends object
+    ? {
+        [Name in keyof Value as Value[Name] extends Function ? never : Name]: Recorded<Value[Name]>;
+      }
+    : Value;
+
+/** The argument of a step, and the second argument of its undo. */
+export interface StepContext {
+  /** 1 for the first attempt. A crash does not use one up. */
+  readonly attempt: number;
+  /** Aborted on timeout or cancel, when the run is lost, and when the database is closed. */
+  readonly signal: AbortSignal;
+  /** The same in every attempt of this step, and of no other: an idempotency key for services. */
+  readonly key: string;
+}
+
+/** Options of `ctx.step`. Its undo has the same attempts, back-off and timeout. */
+export interface StepOptions<Result> {
+  /** 1 to 1,000. Default 10. */
+  readonly attempts?: number;
+  /** Delay after a failed attempt: 1 s, doubled each time up to 5 min, with jitter. */
+  readonly backoff?: BackoffOptions;
+  /** After this time an attempt has failed, and its signal aborts. Default: no limit. */
+  readonly timeout?: Duration;
+  /** Reverses the step, if that is done, in `ctx.rollback()` and after a cancel. */
+  readonly undo?: (result: Result, step: StepContext) => unknown;
+}
+
+/** Options of `ctx.waitFor`. */
+export interface WaitOptions {
+  /** After this time, or at this date, the wait gives `undefined`. */
+  readonly timeout: Duration | Date;
+}
+
+type SignalName<Types extends WorkflowTypes> = keyof Types["signals"] & string;
+
+/** A signal without a value is `true`, so that it differs from a timeout. */
+type SignalValue<Types extends WorkflowTypes, Name extends SignalName<Types>> = OrTrue<
+  Types["signals"][Name]["out"]
+>;
+type OrTrue<Value> = Value extends undefined | void ? true : Value;
+
+type NamedSignal<Types extends WorkflowTypes, Names extends SignalName<Types>> = {
+  [Name in Names]: { readonly name: Name; readonly value: SignalValue<Types, Name> };
+}[Names];
+
+/**
+ * The first argument of a workflow. Its code runs again from the start after every wait or crash,
+ * and these calls then give their recorded outcomes. So the code may await nothing else, and must
+ * read clocks, random numbers and the outside world in steps only.
+ */
+export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
+  /** The id of the run. */
+  readonly id: string;
+  /** The version of the workflow that the run was started with. */
+  readonly version: number;
+  /**
+   * Runs `work` at least once, and records its result once. If the last attempt fails, it throws
+   * an Error with the name, message and code of that attempt's.
+   *
+   * ```ts
+   * const paid = await ctx.step("charge", ({ key }) => charge(cents, key), { undo: refund });
+   * ```
+   */
+  step<Result>(
+    name: string,
+    work: (step: StepContext) => Result | PromiseLike<Result>,
+    options?: StepOptions<Recorded<Result>>,
+  ): Promise<Recorded<Result>>;
+  /** Waits for a time or until a date, at most ten years. The run holds no worker meanwhile. */
+  sleep(until: Duration | Date): Promise<void>;
+  /** Gives the value of the oldest unused signal of this name, which may have come before. */
+  waitFor<Name extends SignalName<Types>>(name: Name): Promise<SignalValue<Types, Name>>;
+  /** Gives `undefined` unless the signal was sent before the timeout. */
+  waitFor<Name extends SignalName<Types>>(
+    name: Name,
+    options: WaitOptions,
+  ): Promise<SignalValue<Types, Name> | undefined>;
+  /** Waits for the first of several signals, and leaves the others unused. */
+  waitFor<Name extends SignalName<Types>>(
+    names: readonly Name[],
+  ): Promise<NamedSignal<Types, Name>>;
+  /** The same, with a timeout. */
+  waitFor<Name extends SignalName<Types>>(
+    names: readonly Name[],
+    options: WaitOptions,
+  ): Promise<NamedSignal<Types, Name> | undefined>;
+  /** Starts a run of another workflow once, and gives its result or throws its error. */
+  child<Child extends WorkflowTypes = WorkflowTypes>(
+    name: string,
+    workflow: WorkflowDefinition<Child> | string,
+    ...input: ValueArguments<Child["input"]["in"]>
+  ): Promise<Child["result"]["out"]>;
+  /**
+   * Applies an atomic group exactly once, on any one partition. If the group is refused, it throws
+   * an Error with the refusal's code; only QUEUEFULL is tried again, as a step would be.
+   *
+   * ```ts
+   * await ctx.atomic("mail", (group) => group.queue(mails).push({ parcel }));
+   * ```
+   */
+  atomic<T>(name: string, record: ((group: Group) => T) & Synchronous<T>): Promise<void>;
+  /** Runs the undos of the finished steps, last first. It throws if one of them fails. */
+  rollback(): Promise<void>;
+  /**
+   * Starts the run again with this input, an empty history and the present version. Its id and
+   * unused signals stay. It never resolves: `return ctx.restart(input)`.
+   */
+  restart(...input: ValueArguments<Types["input"]["in"]>): Promise<never>;
+}
+
+/** The code of a workflow. Without a schema, it may declare the type of its input. */
+export type WorkflowFunction<Types extends WorkflowTypes = WorkflowTypes> = {
+  // A method's parameters are bivariant.
+  code(ctx: WorkflowContext<Types>, input: Types["input"]["out"]): Promise<Types["result"]["in"]>;
+}["code"];

@@ -1,0 +1,191 @@
+/** The definition of a workflow: a plain value that its starters and workers share. */
+import type { StandardSchemaV1 } from "@standard-schema/spec";
+import { TrubaError } from "../../base/errors.ts";
+import { present } from "../../base/present.ts";
+import { shown } from "../../base/shown-value.ts";
+import type { RequestOf } from "../../protocol/requests.ts";
+import type { WorkflowSettings } from "../../protocol/workflow-verbs.ts";
+import { type Duration, optionalMs } from "../duration.ts";
+import { jsonText } from "../json-value.ts";
+import { nameGiven, type NamesOf, optionsOf } from "../options.ts";
+import { SchemaValues } from "../values.ts";
+
+type Schema = StandardSchemaV1 | undefined;
+type Schemas = Readonly<Record<string, StandardSchemaV1>> | undefined;
+
+/** The types of one value: as it is written, and as it is read. */
+interface ValueTypes {
+  readonly in: unknown;
+  readonly out: unknown;
+}
+
+/** Tests for a member, since without `strict` `undefined` passes for a schema. */
+type TypesOf<S> = "~standard" extends keyof S
+  ? {
+      readonly in: StandardSchemaV1.InferInput<Extract<S, StandardSchemaV1>>;
+      readonly out: StandardSchemaV1.InferOutput<Extract<S, StandardSchemaV1>>;
+    }
+  : ValueTypes;
+
+/** The types of a workflow's values. {@link workflow} infers them from its schemas. */
+export interface WorkflowTypes {
+  readonly input: ValueTypes;
+  readonly result: ValueTypes;
+  readonly signals: Readonly<Record<string, ValueTypes>>;
+}
+
+/** Settings of a workflow, for {@link workflow}. A value without a schema is any JSON. */
+export interface WorkflowOptions<
+  Input extends Schema = undefined,
+  Result extends Schema = undefined,
+  Signals extends Schemas = undefined,
+> {
+  /** The schema of its input. */
+  readonly input?: Input;
+  /** The schema of its result. */
+  readonly result?: Result;
+  /** The schemas of its signals, by name. With them, other names are refused. */
+  readonly signals?: Signals;
+  /** The version of its code, from 1. A run keeps the one that it was started with. Default 1. */
+  readonly version?: number;
+  /** How long the id and result of a finished run are kept, at least 1 s. Default 1 day. */
+  readonly keep?: Duration;
+  /** Bytes of finished histories that each partition keeps; the oldest go first. Default 4 MiB. */
+  readonly keepBytes?: number;
+  /** Bytes of one history, at most; beyond them the run fails. Default 4 MiB, at most 14 MiB. */
+  readonly maxBytes?: number;
+  /** Time without a sign of life after which a worker loses its runs. Default 30 s. */
+  readonly silence?: Duration;
+}
+
+type AnyOptions = WorkflowOptions<Schema, Schema, Schemas>;
+
+const workflowNames: NamesOf<AnyOptions> = {
+  input: true,
+  result: true,
+  signals: true,
+  version: true,
+  keep: true,
+  keepBytes: true,
+  maxBytes: true,
+  silence: true,
+};
+
+/** One value of a workflow as JSON text. Methods reject with TrubaError BADVALUE. */
+export class WorkflowValue {
+  readonly #values: SchemaValues<unknown, unknown> | undefined;
+  readonly #name: string;
+
+  constructor(schema: Schema, name: string) {
+    this.#values = schema && new SchemaValues(schema, name);
+    this.#name = name;
+  }
+
+  /** `undefined` has no text. The schema checks the value as it will be read. */
+  async encode(value: unknown): Promise<string | undefined> {
+    const text = value === undefined ? value : jsonText(value, this.#name);
+    await this.#values?.check(parsed(text));
+    return text;
+  }
+
+  /** The schema's output for a parsed value. */
+  async check(value: unknown): Promise<unknown> {
+    return this.#values === undefined ? value : this.#values.check(value);
+  }
+}
+
+/** A workflow, defined by {@link workflow}. */
+export interface WorkflowDefinition<Types extends WorkflowTypes = WorkflowTypes> {
+  readonly name: string;
+  readonly settings: Partial<WorkflowSettings>;
+  readonly input: WorkflowValue;
+  readonly result: WorkflowValue;
+  /** Throws TrubaError BADVALUE for a name that its schemas lack. */
+  signal(name: string): WorkflowValue;
+  /** For the type checker only. */
+  readonly types?: Types;
+}
+
+/**
+ * Defines a workflow. It sends nothing: a worker or the first `start` creates it in the database.
+ *
+ * ```ts
+ * const order = workflow("order", { input: z.object({ sku: z.string() }), keep: "7d" });
+ * await db.workflows(order).start({ sku: "pear" }, { id: "order-7" });
+ * ```
+ *
+ * Throws TrubaError BADVALUE for an unknown option or an invalid duration.
+ */
+export function workflow<
+  Input extends Schema = undefined,
+  Result extends Schema = undefined,
+  Signals extends Schemas = undefined,
+>(
+  name: string,
+  options?: WorkflowOptions<Input, Result, Signals>,
+): WorkflowDefinition<{
+  input: TypesOf<Input>;
+  result: TypesOf<Result>;
+  signals: [keyof Signals] extends [never]
+    ? WorkflowTypes["signals"]
+    : { [Name in keyof Signals & string]: TypesOf<Signals[Name]> };
+}> {
+  const of = `workflow "${nameGiven(name, "the name of a workflow")}"`;
+  const given = optionsOf<AnyOptions>(options, workflowNames, of);
+  const { signals, version = 1, keepBytes, maxBytes } = given;
+  const keepMs = optionalMs(given.keep, `keep of ${of}`);
+  const silenceMs = optionalMs(given.silence, `silence of ${of}`);
+  return {
+    name,
+    settings: present({ version, keepMs, keepBytes, maxBytes, silenceMs }),
+    input: new WorkflowValue(given.input, `the input of ${of}`),
+    result: new WorkflowValue(given.result, `the result of ${of}`),
+    signal(signal) {
+      if (signals === undefined || Object.hasOwn(signals, signal))
+        return new WorkflowValue(signals?.[signal], `signal "${signal}" of ${of}`);
+      const text = `${of} has no signal ${shown(signal)}; it has ${Object.keys(signals).join(", ")}`;
+      throw new TrubaError("BADVALUE", text);
+    },
+  };
+}
+
+/** A definition as it is. A name stands for plain JSON and the settings in the database. */
+export function workflowGiven<Types extends WorkflowTypes>(
+  given: WorkflowDefinition<Types> | string,
+): WorkflowDefinition<Types> {
+  if (typeof given === "object" && given !== null && "signal" in given) return given;
+  const { types: _, ...plain } = workflow(given);
+  return { ...plain, settings: {} };
+}
+
+export function parsed(text: string | undefined): unknown {
+  return text === undefined ? text : JSON.parse(text);
+}
+
+export async function startRequest(
+  { name, input, settings: { version } }: WorkflowDefinition,
+  value: unknown,
+  id: string | undefined,
+): Promise<RequestOf<"workflow.start">> {
+  if (id !== undefined) nameGiven(id, "the id of a run");
+  const given = present({ id, version, input: await input.encode(value) });
+  return { workflow: name, create: true, ...given };
+}
+
+export async function signalRequest(
+  definition: WorkflowDefinition,
+  { id, name }: { readonly id: string; readonly name: string },
+  value: unknown,
+): Promise<RequestOf<"workflow.signal">> {
+  const data = await definition.signal(nameGiven(name, "the name of a signal")).encode(value);
+  return { ...runRequest(definition, id), name, ...present({ data }) };
+}
+
+export function runRequest({ name }: WorkflowDefinition, id: string): RequestOf<"workflow.get"> {
+  return { workflow: name, id: nameGiven(id, "the id of a run") };
+}
+
+/** The value as an argument, which may be left out if it may be `undefined`. */
+export type ValueArguments<Value, Options = never> = undefined extends Value
+  ? [value?: Value, options?: Options]
+  : [value: Value, options?: Options];

@@ -1,0 +1,48 @@
+/** The operations of an atomic group on the runs of a workflow. */
+import type { ResponseOf } from "../../protocol/requests.ts";
+import type { Later, RecordOne } from "../group-operations.ts";
+import { optionsOf } from "../options.ts";
+import {
+  signalRequest,
+  startRequest,
+  type ValueArguments,
+  type WorkflowDefinition,
+  type WorkflowTypes,
+} from "./definition.ts";
+
+/** The runs of a workflow in a group. */
+export class GroupWorkflows<Types extends WorkflowTypes> {
+  readonly #definition: WorkflowDefinition<Types>;
+  readonly #record: RecordOne;
+
+  constructor(definition: WorkflowDefinition<Types>, record: RecordOne) {
+    this.#definition = definition;
+    this.#record = record;
+  }
+
+  /** As `start` of a workflow. A run without an id is on the group's partition. */
+  start(
+    ...[input, options]: ValueArguments<Types["input"]["in"], { readonly id?: string }>
+  ): Later<ResponseOf<"workflow.start">> {
+    const { id } = optionsOf(options, { id: true }, "start in a group");
+    const request = reportedByCommit(startRequest(this.#definition, input, id));
+    const key = id === undefined ? id : { text: id, of: "run" };
+    return this.#record({ verb: "workflow.start", request, key });
+  }
+
+  /** As `signal` of a workflow. The group is not applied if the run is missing or finished. */
+  signal<Name extends keyof Types["signals"] & string>(
+    id: string,
+    name: Name,
+    ...[value]: ValueArguments<Types["signals"][Name]["in"]>
+  ): void {
+    const request = reportedByCommit(signalRequest(this.#definition, { id, name }, value));
+    this.#record({ verb: "workflow.signal", request, key: { text: id, of: "run" } });
+  }
+}
+
+/** If the callback throws first, nobody awaits the request. */
+function reportedByCommit<Request>(request: Promise<Request>): Promise<Request> {
+  request.catch(() => {});
+  return request;
+}

@@ -1,0 +1,116 @@
+/** Adds events to a run's history within its limits, and gives them to the code. */
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import type { Logger } from "../../base/logger.ts";
+import {
+  type CallEvent,
+  type CallName,
+  encodeEvent,
+  type HistoryEvent,
+} from "../../protocol/workflow-history.ts";
+import { pooledBytes } from "../values.ts";
+import { callText } from "./calls.ts";
+import type { Replay } from "./replay.ts";
+import type { Turns, Unwritten } from "./turns.ts";
+
+type WithoutName<Event> = Event extends unknown ? Omit<Event, keyof CallName | "atMs"> : never;
+
+/** What happened to a call. `value` is JSON text. */
+export type Happened = WithoutName<CallEvent> & {
+  readonly value?: string | undefined;
+  readonly atMs?: number;
+};
+
+/** An event that is encoded and fits the history. */
+export interface Entry extends Unwritten {
+  readonly text: string;
+}
+
+interface WriterParts {
+  readonly replay: Replay;
+  readonly turns: Turns;
+  readonly maxBytes: number;
+  readonly logger: Logger;
+  /** Names the run in the log. */
+  readonly of: string;
+}
+
+export class HistoryWriter {
+  readonly #parts: WriterParts;
+
+  constructor(parts: WriterParts) {
+    this.#parts = parts;
+  }
+
+  /** Records it for a later write, and gives it to the code at once. False if it does not fit. */
+  async add(
+    call: CallName,
+    happened: Happened,
+    more?: Omit<Unwritten, "record">,
+  ): Promise<boolean> {
+    const entry = this.entry(call, happened);
+    if (entry === undefined) return false;
+    this.#parts.turns.add({ ...entry, ...more });
+    await this.give(entry);
+    return true;
+  }
+
+  async addCancel(used: Unwritten["used"]): Promise<void> {
+    const entry = entryOf({ event: "cancel", atMs: this.#parts.turns.nowMs });
+    this.#parts.turns.add({ ...entry, used });
+    await this.give(entry);
+  }
+
+  /** `undefined` if the history has no capacity for it; the run has then failed. */
+  entry({ type, name, occurrence }: CallName, { value, ...happened }: Happened): Entry | undefined {
+    const event = { type, name, occurrence, atMs: this.#parts.turns.nowMs, ...happened };
+    const entry = entryOf(event, value);
+    return this.reserve(event, 1, entry.record.length) ? entry : undefined;
+  }
+
+  /** Whether so many more records and bytes fit. If not, the run fails. Undos have a reserve. */
+  reserve(call: CallName, addedCount: number, addedBytes: number): boolean {
+    const { replay, turns, maxBytes } = this.#parts;
+    const count = turns.recordsCount + addedCount;
+    const bytes = turns.bytes + addedBytes;
+    const maxCount = limits.historyRecordsMaxCount;
+    if (call.type === "undo" || (count <= maxCount && bytes <= maxBytes)) return true;
+    const size =
+      count > maxCount
+        ? `${count} records; the limit is ${maxCount}`
+        : `${bytes} bytes; the limit (maxBytes) is ${maxBytes}`;
+    const text = `with ${callText(call)} the history would have ${size}; use ctx.restart or children`;
+    replay.fail(new TrubaError("SESSIONTOOLONG", text));
+    return false;
+  }
+
+  /**
+   * Gives the last counted entry to the code. It is decoded as in a replay, or else a Date would
+   * turn into text only after a crash.
+   */
+  give({ text, record }: Entry): Promise<void> {
+    const { replay, turns, maxBytes, logger, of } = this.#parts;
+    const isHalf = (count: number, bytes: number): boolean =>
+      2 * count > limits.historyRecordsMaxCount || 2 * bytes > maxBytes;
+    const { recordsCount, bytes } = turns;
+    if (isHalf(recordsCount, bytes) && !isHalf(recordsCount - 1, bytes - record.length))
+      logger.warn(
+        { recordsCount, bytes },
+        `the history of ${of} is half full, and each wake replays all of it; use ctx.restart in long loops`,
+      );
+    return replay.apply(JSON.parse(text) as HistoryEvent, recordsCount - 2);
+  }
+}
+
+export function entryOf(event: HistoryEvent, value?: string): Entry {
+  const text = encodeEvent(event, value);
+  return { text, record: pooledBytes(text) };
+}
+
+/** Throws TrubaError TOOLARGE. */
+export function checkValueSize(text: string | undefined, of: string): void {
+  const bytes = text === undefined ? 0 : Buffer.byteLength(text);
+  if (bytes <= limits.runValueMaxBytes) return;
+  const limit = `the limit is ${limits.runValueMaxBytes}; store it elsewhere and pass its key`;
+  throw new TrubaError("TOOLARGE", `${of} is ${bytes} bytes of JSON; ${limit}`);
+}

@@ -1,0 +1,138 @@
+/** The attempts of one run's steps: starts them, and turns their ends into events. */
+import { errorText, TrubaError } from "../../base/errors.ts";
+import type { CallName } from "../../protocol/workflow-history.ts";
+import type { Abortable, Attempt } from "../attempt.ts";
+import type { Caller } from "../caller.ts";
+import { jsonText } from "../json-value.ts";
+import { inStepSpan } from "../traced-caller.ts";
+import { type Call, callText, type Retries, type StepAsk } from "./calls.ts";
+import { Cancelled } from "./errors.ts";
+import { checkValueSize, type Happened } from "./history-writer.ts";
+import { recordedError } from "./recorded-error.ts";
+
+interface StepsParts {
+  readonly caller: Caller;
+  readonly id: string;
+  readonly held: Abortable;
+  attempt(holders: readonly Abortable[], timeoutMs: number | undefined): Attempt;
+  keyOf(call: CallName): string;
+  nowMs(): number;
+  /** An attempt has ended. */
+  wake(): void;
+}
+
+export interface EndedAttempt {
+  readonly call: Call<StepAsk>;
+  readonly happened: Happened;
+  /** What it threw. */
+  readonly error?: unknown;
+  /** The step is done, but its result cannot be recorded. */
+  readonly unrecordable?: TrubaError;
+}
+
+export class Steps {
+  /** Steps stay here until their end is taken, so that none starts twice. */
+  readonly running = new Set<Call>();
+  readonly #parts: StepsParts;
+  readonly #ended: EndedAttempt[] = [];
+  /** Node makes its signal only when that is read. */
+  readonly #cancel = new AbortController();
+
+  constructor(parts: StepsParts) {
+    this.#parts = parts;
+  }
+
+  start(call: Call<StepAsk>): void {
+    this.running.add(call);
+    void this.#attempt(call).then((ended) => {
+      if (this.running.has(call)) this.#ended.push(ended);
+      this.#parts.wake();
+    });
+  }
+
+  /** The oldest attempt that has ended and was not taken before. */
+  takeEnded(): EndedAttempt | undefined {
+    const ended = this.#ended.shift();
+    if (ended !== undefined) this.running.delete(ended.call);
+    return ended;
+  }
+
+  /** Aborts the signals of all steps, but not those of undos. */
+  abort(reason?: unknown): void {
+    if (this.running.size > 0) this.#cancel.abort(reason ?? new Cancelled());
+  }
+
+  /** As {@link abort}, and their ends are ignored. */
+  abandon(reason: unknown): void {
+    this.abort(reason);
+    this.running.clear();
+    this.#ended.length = 0;
+  }
+
+  async #attempt(call: Call<StepAsk>): Promise<EndedAttempt> {
+    const parts = this.#parts;
+    const holders = call.type === "undo" ? [parts.held] : [parts.held, this.#cancel];
+    const attempt = parts.attempt(holders, call.timeoutMs);
+    const context = {
+      attempt: call.attempts + 1,
+      key: parts.keyOf(call),
+      get signal() {
+        return attempt.signal;
+      },
+    };
+    const facts = { operation: call.type, destination: call.name, id: parts.id };
+    const startedAtMs = parts.nowMs();
+    try {
+      const result = await inStepSpan(parts.caller, { ...facts, attempt: context.attempt }, () =>
+        attempt.run(() => call.work(context)),
+      );
+      return done(call, call.type === "undo" ? undefined : result, {
+        startedAtMs,
+        atMs: parts.nowMs(),
+      });
+    } catch (error) {
+      const times = { startedAtMs, atMs: parts.nowMs() };
+      return { call, error, happened: failedAttempt(call, error, times) };
+    } finally {
+      attempt.end();
+    }
+  }
+}
+
+interface Times {
+  readonly startedAtMs: number;
+  readonly atMs: number;
+}
+
+/** Another bundle of the library has another class, so a fatal error is known by its name. */
+export function failedAttempt(
+  call: Call<Retries>,
+  thrown: unknown,
+  times: Times,
+  isFatal = false,
+): Happened {
+  const error = recordedError(thrown);
+  const attempts = call.attempts + 1;
+  if (isFatal || error.name === "FatalError" || attempts >= call.maxAttempts)
+    return { event: "error", ...times, error };
+  const untilMs = times.atMs + call.backoff.delayMs(attempts);
+  return { event: "attempt", ...times, error, untilMs };
+}
+
+function done(call: Call<StepAsk>, result: unknown, times: Times): EndedAttempt {
+  const happened = { event: "done", ...times } as const;
+  if (result === undefined) return { call, happened };
+  try {
+    const of = `the result of ${callText(call)}`;
+    const value = jsonText(result, of);
+    checkValueSize(value, of);
+    return { call, happened: { ...happened, value } };
+  } catch (error) {
+    const isOurs = error instanceof TrubaError;
+    return {
+      call,
+      happened,
+      unrecordable: isOurs ? error : new TrubaError("BADVALUE", errorText(error)),
+    };
+  }
+}

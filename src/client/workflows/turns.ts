@@ -1,0 +1,205 @@
+/**
+ * A worker's view of one run at the node: the records that it has yet to write, and the signals
+ * that it knows. Records gather here until something depends on their being durable, so the last
+ * step of a run shares a write with its end, and a sleep with the turn that stores it.
+ */
+import { must } from "../../base/assert.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import type {
+  AnyRequest,
+  DeliveredSession,
+  RequestOf,
+  ResponseOf,
+} from "../../protocol/requests.ts";
+import type { DeliveredRun, RunSignal } from "../../protocol/workflow-verbs.ts";
+import { type Caller, refusedCode } from "../caller.ts";
+import type { HeldSession, SessionKeeper } from "../held-session.ts";
+
+export type TurnEnd = Pick<
+  RequestOf<"workflow.turn">,
+  "next" | "untilMs" | "data" | "version" | "final"
+>;
+
+/** A record, with what must be written in the same operation. */
+export interface Unwritten {
+  readonly record: Uint8Array;
+  readonly used?: RunSignal | undefined;
+  readonly child?: RequestOf<"workflow.start"> | undefined;
+}
+
+/** One write has at most so many records, and ends with the record that passes so many bytes. */
+const writeMaxCount = 256;
+const writeMaxBytes = limits.valueMaxBytes;
+
+export class Turns {
+  /** Unused signals, oldest first. */
+  readonly signals = new Set<RunSignal>();
+  /** Log time up to which all signals are known. Only it decides that a deadline has passed. */
+  knownAtMs: number;
+  /** Signals that were sent to the run and are known here, used ones included. */
+  seen: number;
+  /** The node may know more than {@link signals} and {@link knownAtMs} show. */
+  isStale = false;
+  /** Of the history, with the records that are not written yet. */
+  recordsCount: number;
+  bytes: number;
+  readonly #keeper: SessionKeeper;
+  readonly #caller: Caller;
+  readonly #held: HeldSession;
+  readonly #onFull: (error: unknown, tries: number) => void;
+  #unwritten: Unwritten[] = [];
+
+  /** `onFull` is called each time a full node refuses a write, and may throw to give up. */
+  constructor(
+    parts: {
+      keeper: SessionKeeper;
+      held: HeldSession;
+      onFull: (error: unknown, tries: number) => void;
+    },
+    { records, run }: DeliveredSession,
+  ) {
+    this.#keeper = parts.keeper;
+    this.#caller = parts.keeper.caller;
+    this.#held = parts.held;
+    this.#onFull = parts.onFull;
+    const { atMs, sent, signals }: DeliveredRun = must(run);
+    for (const signal of signals) this.signals.add(signal);
+    this.knownAtMs = atMs;
+    this.seen = sent;
+    this.recordsCount = records.length;
+    this.bytes = records.reduce((sum, { length }) => sum + length, 0);
+  }
+
+  get hasUnwritten(): boolean {
+    return this.#unwritten.length > 0;
+  }
+
+  /** The estimated log time. */
+  get nowMs(): number {
+    return Math.max(this.knownAtMs, Math.floor(this.#caller.channel.serverNowMs()));
+  }
+
+  add(entry: Unwritten): void {
+    this.#unwritten.push(entry);
+    this.#count(entry);
+  }
+
+  /** For a failure that must be written although the records cannot be. */
+  dropUnwritten(): void {
+    this.#unwritten = [];
+  }
+
+  /** Writes all records, and learns of new signals. */
+  async flush(): Promise<void> {
+    do await this.#writeNext();
+    while (this.hasUnwritten);
+  }
+
+  /** Writes the record in one group with `requests`, and gives their responses. Flush first. */
+  async writeWith(entry: Unwritten, requests: readonly AnyRequest[]): Promise<readonly unknown[]> {
+    const responses = await this.#send([entry], {}, requests);
+    this.#count(entry);
+    return responses;
+  }
+
+  /**
+   * Writes all records and gives up the run. Returns false if the node refuses that because of an
+   * unseen signal. `last` is written only with the end.
+   */
+  async leave(end: TurnEnd, last?: Unwritten): Promise<boolean> {
+    // The caller has decided by these signals, not by those that earlier writes bring.
+    const { seen } = this;
+    while (this.#nextEntries().length < this.#unwritten.length) await this.#writeNext();
+    try {
+      await this.#send(last === undefined ? this.#unwritten : [...this.#unwritten, last], {
+        ...end,
+        seen,
+      });
+    } catch (error) {
+      if (!(error instanceof TrubaError) || refusedCode(error) !== "SIGNALLED") throw error;
+      this.isStale = true;
+      return false;
+    }
+    this.#keeper.end(this.#held, "stored");
+    return true;
+  }
+
+  /** Repeats a write for as long as the node is full. Rejects with `Unstored` if it is invalid. */
+  async persistently<T>(write: () => Promise<T>): Promise<T> {
+    let result: T | undefined;
+    const attempt = async (): Promise<void> => void (result = await write());
+    await this.#keeper.recordStep(this.#held, attempt, this.#onFull);
+    return result as T;
+  }
+
+  #count({ record, used }: Unwritten): void {
+    if (used !== undefined) this.signals.delete(used);
+    this.recordsCount++;
+    this.bytes += record.length;
+  }
+
+  #nextEntries(): Unwritten[] {
+    let bytes = 0;
+    let count = 0;
+    for (const { record, child } of this.#unwritten) {
+      if (count === writeMaxCount || bytes > writeMaxBytes) break;
+      bytes += record.length + (child?.input?.length ?? 0);
+      count++;
+    }
+    return this.#unwritten.slice(0, count);
+  }
+
+  async #writeNext(): Promise<void> {
+    const entries = this.#nextEntries();
+    await this.#send(entries, {});
+    this.#unwritten.splice(0, entries.length);
+  }
+
+  async #send(
+    entries: readonly Unwritten[],
+    end: TurnEnd & { readonly seen?: number },
+    others: readonly AnyRequest[] = [],
+  ): Promise<readonly unknown[]> {
+    const { session, epoch } = this.#held;
+    const used = entries.flatMap((entry) => entry.used?.index ?? []);
+    const request = {
+      session,
+      epoch,
+      seen: this.seen,
+      ...(entries.length > 0 && { records: entries.map(({ record }) => record) }),
+      ...(used.length > 0 && { used: JSON.stringify(used) }),
+      ...end,
+    };
+    const requests: AnyRequest[] = [{ verb: "workflow.turn", request }, ...others];
+    for (const { child } of entries)
+      if (child !== undefined) requests.push({ verb: "workflow.start", request: child });
+    const wasStale = this.isStale;
+    // A notice that arrives from now on may be newer than the answer.
+    this.isStale = false;
+    try {
+      const [answer, ...responses] = await this.persistently(async () => {
+        this.#held.mustBeHeld();
+        if (requests.length > 1) return this.#caller.atomic(requests);
+        return [await this.#caller.call("workflow.turn", request)];
+      });
+      this.#learn(answer as ResponseOf<"workflow.turn">);
+      return responses;
+    } catch (error) {
+      this.isStale ||= wasStale;
+      throw error;
+    }
+  }
+
+  /** The answer to a repeated request has no signals, so the next turn must bring them. */
+  #learn({ atMs, sent, signals }: ResponseOf<"workflow.turn">): void {
+    this.#held.signMs = this.#caller.channel.serverNowMs();
+    if (signals === undefined && sent > this.seen) {
+      this.isStale = true;
+      return;
+    }
+    for (const signal of signals ?? []) this.signals.add(signal);
+    this.seen = sent;
+    this.knownAtMs = atMs;
+  }
+}

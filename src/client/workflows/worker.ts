@@ -1,0 +1,142 @@
+/** Runs the code of a workflow: for each run that is due, or without effects for `check`. */
+import { must } from "../../base/assert.ts";
+import { errorText, TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import type { DeliveredSession } from "../../protocol/requests.ts";
+import { labelOfCall } from "../../protocol/workflow-history.ts";
+import { kindOfWorkflow } from "../../protocol/workflow-names.ts";
+import {
+  isFinished,
+  type RunInfo,
+  workflowDefaults,
+  type WorkflowSettings,
+} from "../../protocol/workflow-verbs.ts";
+import type { BackoffOptions } from "../backoff.ts";
+import { type CallLimits, limitNames } from "../caller.ts";
+import type { Running } from "../feed-reader.ts";
+import type { HeldSession } from "../held-session.ts";
+import { functionGiven, type NamesOf, optionsOf } from "../options.ts";
+import { SessionPool } from "../session-pool.ts";
+import { processing } from "../traced-caller.ts";
+import { Delivery, type DeliveryHost } from "./delivery.ts";
+import { Replay } from "./replay.ts";
+
+/** The run, and the step if it was one, that an error belongs to. */
+interface Failing {
+  readonly id: string;
+  readonly step?: string;
+}
+
+/** Options of `work` of a workflow. */
+export interface WorkflowWorkOptions {
+  /** Runs that are worked on at one time. Waiting runs do not count. Default 16. */
+  readonly concurrency?: number;
+  /** Delay of a blocked run: 1 s, doubled each time up to 5 min, with jitter. */
+  readonly backoff?: BackoffOptions;
+  /** Stops the worker: running steps finish, and their runs go back uncounted. */
+  readonly signal?: AbortSignal;
+  /**
+   * Receives the errors of attempts that are retried, of failed and blocked runs, and the error
+   * that ended the worker. Default: they are logged (`logger` of `open`, else the console).
+   */
+  readonly onError?: (error: unknown, run: Failing | undefined) => void;
+}
+
+const workNames: NamesOf<WorkflowWorkOptions> = {
+  concurrency: true,
+  backoff: true,
+  signal: true,
+  onError: true,
+};
+
+/** A run that `check` has found not to fit the code. */
+export interface BlockedRun {
+  readonly id: string;
+  /** Such as: history has step "charge", code asks for step "pay". */
+  readonly reason: string;
+}
+
+type CodeParts = Pick<DeliveryHost, "keeper" | "definition" | "code">;
+type WorkerParts = CodeParts & { readonly running: Set<Running> };
+
+/** A running worker. It stops on request, when its signal aborts, or when the database closes. */
+export class WorkflowWorker extends SessionPool<Failing> {
+  readonly #host: DeliveryHost;
+
+  constructor(parts: WorkerParts, options: WorkflowWorkOptions) {
+    const { keeper, definition } = parts;
+    const { name } = definition;
+    super({ ...parts, kind: kindOfWorkflow(name) }, `workflow "${name}"`, options);
+    const settings: WorkflowSettings = { ...workflowDefaults, ...definition.settings };
+    this.#host = {
+      ...parts,
+      settings,
+      isTaking: () => this.isTaking,
+      isClosed: () => this.isClosed,
+      attempt: (holders, timeoutMs) => this.attempt(holders, timeoutMs),
+      blockedDelayMs: (times) => this.backoff.delayMs(times),
+      report: (error, id, call) => {
+        const run = call === undefined ? { id } : { id, step: labelOfCall(call) };
+        this.report(error, run, run);
+      },
+    };
+    this.begin(async () => {
+      await keeper.caller.call("workflow.define", { workflow: name, ...settings, alter: true });
+      return settings.silenceMs;
+    });
+  }
+
+  protected handle(held: HeldSession, delivered: DeliveredSession): Promise<void> {
+    const { keeper, definition } = this.#host;
+    const { traceparent, run } = delivered;
+    const work = { destination: definition.name, id: must(run).id, traceparent };
+    return processing(keeper.caller, work, () => new Delivery(this.#host, held, delivered).run());
+  }
+}
+
+export function startWorker(parts: WorkerParts, options?: WorkflowWorkOptions): WorkflowWorker {
+  const given = optionsOf(options, workNames, "work");
+  const { concurrency = limits.runsDefaultCount } = given;
+  return new WorkflowWorker(parts, { ...given, concurrency });
+}
+
+/** A failed run is replayed as its retry would be. */
+export async function checkRuns(parts: CodeParts, options?: CallLimits): Promise<BlockedRun[]> {
+  const limited = optionsOf(options, limitNames, "check");
+  functionGiven(parts.code, "the code of check");
+  const { caller } = parts.keeper;
+  const workflow = parts.definition.name;
+  const blocked: BlockedRun[] = [];
+  // Runs change state meanwhile, so a list for each state could miss one.
+  let page: readonly RunInfo[] = [];
+  do {
+    const after = page.at(-1)?.cursor;
+    const request = { workflow, count: limits.listMaxCount, ...(after !== undefined && { after }) };
+    ({ runs: page } = await caller.call("workflow.list", request, limited));
+    for (const { id, state } of page) {
+      const reason = isFinished({ state }) ? undefined : await reasonToBlock(parts, id, limited);
+      if (reason !== undefined) blocked.push({ id, reason });
+    }
+  } while (page.length > 0);
+  return blocked;
+}
+
+async function reasonToBlock(
+  { keeper: { caller }, definition, code }: CodeParts,
+  id: string,
+  limited: CallLimits,
+): Promise<string | undefined> {
+  const stored = await caller
+    .call("workflow.history", { workflow: definition.name, id }, limited)
+    .catch((error: unknown) => {
+      if (!(error instanceof TrubaError) || error.code !== "NORUN") throw error;
+    });
+  if (stored === undefined || isFinished(stored)) return undefined;
+  const { version, records } = stored;
+  try {
+    await new Replay({ definition, code, id, version, random: caller.random }).run(records);
+    return undefined;
+  } catch (error) {
+    return errorText(error);
+  }
+}

@@ -1,0 +1,233 @@
+/** The runs of one workflow as their users see them. */
+import { TrubaError } from "../../base/errors.ts";
+import { present } from "../../base/present.ts";
+import { randomUuid } from "../../base/random.ts";
+import type { ResponseOf } from "../../protocol/requests.ts";
+import type { RunInfo, RunState, RunStep } from "../../protocol/workflow-verbs.ts";
+import {
+  type Caller,
+  type CallLimits,
+  limitNames,
+  listNames,
+  writeNames,
+  type WriteOptions,
+} from "../caller.ts";
+import type { Running } from "../feed-reader.ts";
+import type { SessionKeeper } from "../held-session.ts";
+import { handlerGiven, optionsOf } from "../options.ts";
+import { lastingRead, waitMs } from "../queue-events.ts";
+import {
+  type InboxReceipt,
+  type InTransaction,
+  type SqlTransaction,
+  transactionOf,
+} from "../transaction.ts";
+import type { WorkflowFunction } from "./context.ts";
+import {
+  parsed,
+  runRequest,
+  signalRequest,
+  startRequest,
+  type ValueArguments,
+  type WorkflowDefinition,
+  type WorkflowTypes,
+} from "./definition.ts";
+import {
+  type BlockedRun,
+  checkRuns,
+  startWorker,
+  type WorkflowWorker,
+  type WorkflowWorkOptions,
+} from "./worker.ts";
+
+/** Options of `start`. */
+export interface RunOptions extends WriteOptions {
+  /**
+   * Unique in its workflow, until `keep` after the run's end. Up to 64 bytes, or 200 with a `{tag}`
+   * that decides its partition. Default: a new one.
+   */
+  readonly id?: string;
+}
+
+/** The result of `start`. `created` is false if a run with this id and input existed. */
+export type Started = ResponseOf<"workflow.start">;
+
+/** Options of `list`. */
+export interface RunListOptions extends CallLimits {
+  /** Default: all. */
+  readonly state?: RunState;
+  /** The `cursor` of the last run of the previous page. */
+  readonly after?: string;
+  /** Runs at most, 1 to 1,000. Default 100. */
+  readonly count?: number;
+}
+
+/** One call of a run. A running step appears when its first attempt has ended. */
+export interface SeenStep extends Omit<RunStep, "output"> {
+  /** The step's or child's result, or the signal's value. */
+  readonly result: unknown;
+}
+
+/** A run with its history. Values are as stored: no schema has read them. */
+export interface SeenRun extends RunInfo, Pick<ResponseOf<"workflow.get">, "signals"> {
+  readonly input: unknown;
+  /** Of a run that is done. */
+  readonly result: unknown;
+  /** `undefined` once the history of a finished run is dropped; the input goes with it. */
+  readonly steps: readonly SeenStep[] | undefined;
+}
+
+/** The runs of one workflow. Methods that name a missing run reject with NORUN. */
+export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
+  readonly #definition: WorkflowDefinition<Types>;
+  readonly #keeper: SessionKeeper;
+  readonly #caller: Caller;
+  readonly #running: Set<Running>;
+
+  constructor(definition: WorkflowDefinition<Types>, keeper: SessionKeeper, running: Set<Running>) {
+    this.#definition = definition;
+    this.#keeper = keeper;
+    this.#caller = keeper.caller;
+    this.#running = running;
+  }
+
+  get name(): string {
+    return this.#definition.name;
+  }
+
+  /**
+   * Runs the workflow's code for each run that is due, and stores the definition's settings. The
+   * options may be left out. Not in browsers.
+   *
+   * ```ts
+   * await using worker = db.workflows(order).work({ concurrency: 64 }, async (ctx, { sku }) => {
+   *   await ctx.step("reserve", () => reserve(sku), { undo: () => release(sku) });
+   *   await ctx.sleep("3d");
+   * });
+   * ```
+   */
+  work(code: WorkflowFunction<Types>): WorkflowWorker;
+  work(options: WorkflowWorkOptions, code: WorkflowFunction<Types>): WorkflowWorker;
+  work(
+    ...given: [WorkflowFunction<Types>] | [WorkflowWorkOptions, WorkflowFunction<Types>]
+  ): WorkflowWorker {
+    const [options, code] = handlerGiven<WorkflowWorkOptions, unknown>(given, "work");
+    const parts = { keeper: this.#keeper, running: this.#running, definition: this.#definition };
+    return startWorker({ ...parts, code: code as WorkflowFunction }, options);
+  }
+
+  /** Starts a run when the SQL transaction `tx` commits: see {@link InTransaction}. */
+  start<Tx extends SqlTransaction | undefined>(
+    input: Types["input"]["in"],
+    options: RunOptions & InTransaction<Tx>,
+  ): Promise<Tx extends undefined ? Started : InboxReceipt & Pick<Started, "id">>;
+  /** Starts a run, unless one has this id. Rejects with EXISTS if that one has another input. */
+  start(...input: ValueArguments<Types["input"]["in"], RunOptions>): Promise<Started>;
+  async start(input?: unknown, options?: RunOptions & Partial<InTransaction>): Promise<object> {
+    const given = optionsOf(options, { id: true, ...writeNames, tx: true }, "start");
+    const tx = transactionOf(given);
+    // A repeat under one request id must be the same request, so then the node chooses the id.
+    const { id = given.requestId === undefined ? randomUuid(this.#caller.random) : undefined } =
+      given;
+    const request = await startRequest(this.#definition, input, id);
+    if (tx === undefined) return this.#caller.call("workflow.start", request, given);
+    return { id, ...(await this.#caller.insert(tx, { verb: "workflow.start", request })) };
+  }
+
+  /** Sends a signal, which waits until the run asks for it. A finished run gives RUNSTATE. */
+  async signal<Name extends keyof Types["signals"] & string>(
+    id: string,
+    name: Name,
+    ...[value, options]: ValueArguments<Types["signals"][Name]["in"], WriteOptions>
+  ): Promise<void> {
+    const given = optionsOf(options, writeNames, "signal");
+    const request = await signalRequest(this.#definition, { id, name }, value);
+    await this.#caller.call("workflow.signal", request, given);
+  }
+
+  /**
+   * Waits for the run's result, however long it takes. Rejects with RUNFAILED if the run has failed
+   * or was cancelled; the cause has its `state` and `error`.
+   */
+  async result(id: string, options?: CallLimits): Promise<Types["result"]["out"]> {
+    const given = optionsOf(options, limitNames, "result");
+    const request = { ...runRequest(this.#definition, id), waitMs };
+    for (;;) {
+      const { output, ...cause } = await lastingRead(
+        this.#caller,
+        "workflow.result",
+        request,
+        given,
+      );
+      if (cause.state === "done") return this.#definition.result.check(parsed(output));
+      if (cause.state !== "failed" && cause.state !== "cancelled") continue;
+      const how = cause.error === undefined ? "was cancelled" : `failed: ${cause.error.message}`;
+      throw new TrubaError("RUNFAILED", `run "${id}" of workflow "${this.name}" ${how}`, { cause });
+    }
+  }
+
+  /** A run with the times, attempts and errors of its steps, and what it waits for. */
+  async get(id: string, options?: CallLimits): Promise<SeenRun> {
+    const { input, steps, ...run } = await this.#ask("get", id, options, limitNames);
+    return { ...withResult(run), input: parsed(input), steps: steps?.map(withResult) };
+  }
+
+  /** Runs by partition, oldest first. */
+  async list(options?: RunListOptions): Promise<readonly RunInfo[]> {
+    const { signal, ...page } = optionsOf(options, { state: true, ...listNames }, "list");
+    const request = { workflow: this.name, ...present(page) };
+    return (await this.#caller.call("workflow.list", request, { signal })).runs;
+  }
+
+  /**
+   * Asks a run, also a failed one, to stop and to undo its finished steps. False if it has
+   * finished, or was asked before. `result` rejects when the undos are done.
+   */
+  async cancel(id: string, options?: WriteOptions): Promise<boolean> {
+    return (await this.#ask("cancel", id, options, writeNames)).cancelled;
+  }
+
+  /**
+   * Resumes a failed run at its failed step or child, with fresh attempts; or tries a blocked run
+   * now. Rejects with RUNSTATE in other states, and if the code caught the error and went on.
+   */
+  async retry(id: string, options?: WriteOptions): Promise<void> {
+    await this.#ask("retry", id, options, writeNames);
+  }
+
+  /** Removes a run in any state, without undoing anything; says whether it was there. */
+  async remove(id: string, options?: WriteOptions): Promise<boolean> {
+    return (await this.#ask("remove", id, options, writeNames)).removed;
+  }
+
+  /**
+   * Replays every unfinished run with this code, without running a step, and lists the runs that it
+   * would block. Not in browsers.
+   *
+   * ```ts
+   * assert.deepEqual(await db.workflows(order).check(newCode), []);   // before a deploy
+   * ```
+   */
+  check(code: WorkflowFunction<Types>, options?: CallLimits): Promise<readonly BlockedRun[]> {
+    const parts = { keeper: this.#keeper, definition: this.#definition };
+    return checkRuns({ ...parts, code: code as WorkflowFunction }, options);
+  }
+
+  #ask<Method extends "get" | "cancel" | "retry" | "remove">(
+    method: Method,
+    id: string,
+    options: CallLimits | undefined,
+    names: typeof limitNames,
+  ): Promise<ResponseOf<`workflow.${Method}`>> {
+    const request = runRequest(this.#definition, id);
+    const given = optionsOf(options, names, method);
+    return this.#caller.call<`workflow.${Method}`>(`workflow.${method}`, request, given);
+  }
+}
+
+function withResult<Facts extends { readonly output?: string }>({
+  output,
+  ...facts
+}: Facts): Omit<Facts, "output"> & { readonly result: unknown } {
+  return { ...facts, result: parsed(output) };
+}

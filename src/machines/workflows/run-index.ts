@@ -1,0 +1,52 @@
+/** Indexes of runs. Only the rows' hook changes them, also when a group is undone. */
+import { type RunState, runStates } from "../../protocol/workflow-verbs.ts";
+import { NumberSet } from "../number-set.ts";
+import { SortedRows } from "../sorted-rows.ts";
+import type { IndexedRun } from "./run-row.ts";
+
+/** The runs of one workflow. */
+export interface RunsOfKind {
+  readonly byState: Readonly<Record<RunState, NumberSet>>;
+  /** Finished runs that still have their history, by end and number. */
+  readonly histories: SortedRows;
+  historiesBytes: number;
+}
+
+export class RunIndex {
+  /** Finished runs by expiry and number. */
+  readonly expiries = new SortedRows(2);
+  readonly #kinds = new Map<number, RunsOfKind>();
+
+  of(kind: number): RunsOfKind {
+    let runs = this.#kinds.get(kind);
+    if (runs === undefined) {
+      const sets = Object.fromEntries(runStates.map((state) => [state, new NumberSet()]));
+      const byState = sets as Record<RunState, NumberSet>;
+      runs = { byState, histories: new SortedRows(2), historiesBytes: 0 };
+      this.#kinds.set(kind, runs);
+    }
+    return runs;
+  }
+
+  enter({ number, kind, state, endedAtMs, expiresAtMs, bytes }: IndexedRun): void {
+    const runs = this.of(kind);
+    runs.byState[state].add(number);
+    if (expiresAtMs > 0) this.expiries.add(expiresAtMs, number);
+    if (bytes > 0) runs.histories.add(endedAtMs, number);
+    runs.historiesBytes += bytes;
+  }
+
+  leave({ number, kind, state, endedAtMs, expiresAtMs, bytes }: IndexedRun): void {
+    const runs = this.of(kind);
+    runs.byState[state].delete(number);
+    if (expiresAtMs > 0) this.expiries.delete(expiresAtMs, number);
+    if (bytes > 0) runs.histories.delete(endedAtMs, number);
+    runs.historiesBytes -= bytes;
+  }
+
+  /** The lowest number above `after` among the runs in these states; Infinity if none. */
+  above(kind: number, states: readonly RunState[], after: number): number {
+    const { byState } = this.of(kind);
+    return Math.min(...states.map((state) => byState[state].above(after)));
+  }
+}

@@ -1,0 +1,172 @@
+/** Reads of workflows and runs, from the state as it is now. */
+import { must } from "../../base/assert.ts";
+import { limits } from "../../base/limits.ts";
+import { present } from "../../base/present.ts";
+import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
+import { type RecordedError, decodeHistory } from "../../protocol/workflow-history.ts";
+import { checkedWorkflowName, tagOfRun } from "../../protocol/workflow-names.ts";
+import {
+  type RunInfo,
+  type RunState,
+  type WorkflowInfo,
+  isFinished,
+  runStates,
+} from "../../protocol/workflow-verbs.ts";
+import { errorOf } from "../outcome.ts";
+import { checkRequest } from "../request-check.ts";
+import { parseSessionId, sessionIdText } from "../sessions/session-id.ts";
+import type { RunLife, RunTables } from "./run-life.ts";
+import { type RunName, noRun } from "./run-refusals.ts";
+import { type RunRow, slotOfRun } from "./run-row.ts";
+import { stepsOf } from "./run-steps.ts";
+import { checkedRunName } from "./workflow-operation.ts";
+
+type ReadVerb = VerbOf<"workflow", "read">;
+type WorkflowRead = Extract<AnyRequest, { verb: ReadVerb }>;
+
+/** Throws TrubaError for a bad request. */
+export function slotOfWorkflowRead(asked: WorkflowRead): number | "all" {
+  checkRequest(asked);
+  if (asked.verb === "workflow.definitions") return "all";
+  if (asked.verb !== "workflow.list") return slotOfRun(checkedRunName(asked.request).id);
+  checkedWorkflowName(asked.request.workflow);
+  return "all";
+}
+
+/** The answer of `workflow.definitions` from those of all partitions. */
+export function mergeWorkflows(workflows: readonly WorkflowInfo[]): WorkflowInfo[] {
+  const byName = new Map<string, WorkflowInfo>();
+  for (const info of workflows) {
+    const known = byName.get(info.workflow);
+    const sums = known && countsBy((state) => known[state] + info[state]);
+    byName.set(info.workflow, { ...info, ...known, ...sums });
+  }
+  return [...byName.keys()].sort().map((name) => must(byName.get(name)));
+}
+
+/** Requests must have passed {@link slotOfWorkflowRead}. Methods throw TrubaError NORUN. */
+export class RunReads {
+  readonly #tables: RunTables;
+  readonly #life: RunLife;
+
+  constructor(tables: RunTables, life: RunLife) {
+    this.#tables = tables;
+    this.#life = life;
+  }
+
+  read(asked: WorkflowRead): ResponseOf<ReadVerb> {
+    switch (asked.verb) {
+      case "workflow.get":
+        return this.#get(this.#run(asked.request));
+      case "workflow.result":
+        return this.result(asked.request);
+      case "workflow.history": {
+        const run = this.#run(asked.request);
+        return { state: run.state, version: run.version, records: this.#records(run) };
+      }
+      case "workflow.list":
+        return { runs: this.#list(asked.request) };
+      case "workflow.definitions":
+        return { workflows: this.definitions() };
+      default:
+        return asked satisfies never;
+    }
+  }
+
+  find({ workflow, id }: RunName): RunRow | undefined {
+    const kind = this.#tables.workflows.kindOf(workflow);
+    return kind === undefined ? undefined : this.#tables.runs.named(kind, id);
+  }
+
+  result(name: RunName): ResponseOf<"workflow.result"> {
+    const run = this.#run(name);
+    return { state: run.state, ...present({ output: this.#output(run), error: this.#error(run) }) };
+  }
+
+  definitions(): WorkflowInfo[] {
+    const { workflows, index } = this.#tables;
+    return workflows.kinds.map((kind) => ({
+      workflow: workflows.nameOf(kind),
+      ...workflows.settings(kind),
+      ...countsBy((state) => index.of(kind).byState[state].size),
+    }));
+  }
+
+  #run(name: RunName): RunRow {
+    const run = this.find(name);
+    if (run === undefined) throw errorOf(noRun(name));
+    return run;
+  }
+
+  #get(run: RunRow): ResponseOf<"workflow.get"> {
+    const records = this.#records(run);
+    const history = records.length === 0 ? undefined : decodeHistory(records);
+    const unused = this.#tables.notes.signals(run).filter(({ type }) => type === "signal");
+    return {
+      ...this.#info(run),
+      ...present({
+        input: JSON.stringify(history?.input),
+        output: this.#output(run),
+        steps: history && stepsOf(history.events, isFinished(run)),
+      }),
+      signals: unused.map(({ name, atMs }) => ({ name, atMs })),
+    };
+  }
+
+  #list({ workflow, state, after, count = 100 }: RequestOf<"workflow.list">): RunInfo[] {
+    const { workflows, runs, index } = this.#tables;
+    const kind = workflows.kindOf(workflow);
+    const states = state === undefined ? runStates : [state];
+    const page: RunInfo[] = [];
+    if (kind === undefined) return page;
+    let number = index.above(kind, states, after === undefined ? 0 : parseSessionId(after).number);
+    for (; page.length < count && number < Infinity; number = index.above(kind, states, number))
+      page.push(this.#info(must(runs.get(number))));
+    return page;
+  }
+
+  #info(run: RunRow): RunInfo {
+    const { state, version, restarts, createdAtMs, cancelRequested } = run;
+    const parent = this.#tables.runs.get(run.parent);
+    const session = isFinished(run) ? undefined : this.#life.sessionOf(run);
+    // A run without a deadline is stored for the longest delay.
+    const isDue = session?.state === "stored" && session.dueAtMs < createdAtMs + limits.delayMaxMs;
+    return {
+      ...this.#life.nameOf(run),
+      state,
+      version,
+      restarts,
+      createdAtMs,
+      cancelRequested,
+      ...present({
+        endedAtMs: run.endedAtMs || undefined,
+        dueAtMs: isDue ? session.dueAtMs : undefined,
+        error: this.#error(run),
+        parent: parent && this.#life.nameOf(parent),
+      }),
+      cursor: sessionIdText(run.number, tagOfRun(run.id)),
+    };
+  }
+
+  #records(run: RunRow): Buffer[] {
+    const { recordsCount } = isFinished(run) ? run : this.#life.sessionOf(run);
+    return this.#tables.sessions.records.read(run.number, recordsCount);
+  }
+
+  #output(run: RunRow): string | undefined {
+    return run.state === "done" ? this.#tables.notes.outcome(run) : undefined;
+  }
+
+  #error(run: RunRow): RecordedError | undefined {
+    if (run.state !== "failed" && run.state !== "blocked") return undefined;
+    const { name, message, code } = JSON.parse(
+      must(this.#tables.notes.outcome(run)),
+    ) as RecordedError;
+    return { name, message, ...present({ code }) };
+  }
+}
+
+function countsBy(count: (state: RunState) => number): Record<RunState, number> {
+  const entries = runStates.map((state) => [state, count(state)]);
+  return Object.fromEntries(entries) as Record<RunState, number>;
+}

@@ -1,0 +1,43 @@
+/** Errors of operations on runs. `once` stores the texts, so they depend on the state alone. */
+import { limits } from "../../base/limits.ts";
+import { runText } from "../../protocol/workflow-names.ts";
+import type { RunState } from "../../protocol/workflow-verbs.ts";
+import { type ErrorOutcome, errorOutcome } from "../outcome.ts";
+
+export interface RunName {
+  readonly workflow: string;
+  readonly id: string;
+}
+
+export function noWorkflow(workflow: string): ErrorOutcome {
+  const text = `there is no workflow ${JSON.stringify(workflow)}; start its worker first, or add CREATE`;
+  return errorOutcome("NOWORKFLOW", text);
+}
+
+export function noRun(name: RunName): ErrorOutcome {
+  return errorOutcome("NORUN", `there is no ${runText(name)}`);
+}
+
+export function otherInput(name: RunName): ErrorOutcome {
+  const text = `${runText(name)} exists with another input; use another id, or remove that run`;
+  return errorOutcome("EXISTS", text);
+}
+
+export function notSignallable(name: RunName, state: RunState): ErrorOutcome {
+  return errorOutcome("RUNSTATE", `${runText(name)} is ${state}, and accepts no more signals`);
+}
+
+export function notFailed(name: RunName, state: RunState): ErrorOutcome {
+  const text = `${runText(name)} is ${state}; only a failed or blocked run can be retried`;
+  return errorOutcome("RUNSTATE", text);
+}
+
+export function notRetryable(name: RunName): ErrorOutcome {
+  const text = `${runText(name)} cannot be retried: its code caught the error and made further calls; cancel or remove it`;
+  return errorOutcome("RUNSTATE", text);
+}
+
+export function inboxFull(name: RunName, count: number, bytes: number): ErrorOutcome {
+  const text = `${runText(name)} would have ${count} unused signals of ${bytes} bytes; the limits are ${limits.runSignalsMaxCount} and ${limits.runSignalsMaxBytes}`;
+  return errorOutcome("TOOMANY", text);
+}

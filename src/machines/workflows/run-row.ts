@@ -1,0 +1,206 @@
+/**
+ * Runs as rows. A run's row has the number of its session, and outlives that session.
+ *
+ *     key of a run     f64 number of its session
+ *     body of a run     0  f64 created at             48  u32 signals sent
+ *                       8  f64 ended at, or 0         52  u32 unused signals of users
+ *                      16  f64 expires at, or 0       56  u32 bytes of those
+ *                      24  f64 parent's number, or 0  60  u32 bytes of unused ends of children
+ *                      32  u32 parent's restarts      64  u32 records of a finished history
+ *                      36  u32 number of the kind     68  u32 bytes of those
+ *                      40  u32 version                72  u32 checksum of the first input
+ *                      44  u32 restarts               76  u8  state
+ *                      77  u8  flags (1 cancel requested, 2 final)
+ *                      78      id
+ *
+ *     key of a name    u32 number of the kind, id
+ *     body of a name   f64 number of the run
+ */
+import { must } from "../../base/assert.ts";
+import { slotOf } from "../../placement/slots.ts";
+import { tagOfRun } from "../../protocol/workflow-names.ts";
+import { type RunState, runStates } from "../../protocol/workflow-verbs.ts";
+import type { State } from "../../state/state.ts";
+import type { ChangeHook, Table } from "../../state/table.ts";
+import type { TableSlots } from "../row-slots.ts";
+
+const runsTableId = 33;
+const namesTableId = 34;
+const keyBytes = 8;
+const idAt = 78;
+const flags = { cancelRequested: 1, final: 2 } as const;
+
+export interface RunRow {
+  readonly number: number;
+  readonly createdAtMs: number;
+  readonly endedAtMs: number;
+  readonly expiresAtMs: number;
+  readonly parent: number;
+  /** The parent gets this run's end only while it has not restarted. */
+  readonly parentRestarts: number;
+  readonly kind: number;
+  readonly version: number;
+  readonly restarts: number;
+  readonly sent: number;
+  readonly signalsCount: number;
+  readonly signalsBytes: number;
+  readonly endsBytes: number;
+  /** Of a finished run whose history is kept. The session counts those of any other run. */
+  readonly recordsCount: number;
+  readonly bytes: number;
+  readonly inputChecksum: number;
+  readonly state: RunState;
+  readonly cancelRequested: boolean;
+  /** It has failed, and cannot be retried. */
+  readonly isFinal: boolean;
+  readonly id: string;
+}
+
+/** The part of a row that indexes need. */
+export type IndexedRun = Pick<
+  RunRow,
+  "number" | "kind" | "state" | "endedAtMs" | "expiresAtMs" | "bytes"
+>;
+
+export class RunRows {
+  readonly #runs: Table;
+  readonly #names: Table;
+  readonly #key = Buffer.alloc(keyBytes);
+
+  constructor(state: State, onChange: ChangeHook) {
+    this.#runs = state.addMovableTable(runsTableId);
+    this.#runs.onChange = onChange;
+    this.#names = state.addMovableTable(namesTableId);
+  }
+
+  get count(): number {
+    return this.#runs.count;
+  }
+
+  each(visit: (address: number) => void): void {
+    this.#runs.each(visit);
+  }
+
+  get(number: number): RunRow | undefined {
+    const address = this.#runs.find(this.#keyOf(number), 0, keyBytes);
+    return address === 0 ? undefined : this.#read(address);
+  }
+
+  named(kind: number, id: string): RunRow | undefined {
+    const key = nameKey({ kind, id });
+    const address = this.#names.find(key, 0, key.length);
+    return address === 0 ? undefined : this.get(this.#names.f64(address, 0));
+  }
+
+  slots(): TableSlots[] {
+    const ofName = (address: number): number => this.slotOf(this.#names.f64(address, 0));
+    return [
+      { table: this.#runs, slotOf: (address) => slotOfRun(this.#read(address).id) },
+      { table: this.#names, slotOf: ofName },
+    ];
+  }
+
+  slotOf(number: number): number {
+    return slotOfRun(must(this.get(number), "a row has no run").id);
+  }
+
+  add(run: RunRow): void {
+    const key = nameKey(run);
+    const address = this.#names.prepare(key, 0, key.length, 8);
+    this.#names.slab.buffer(address).writeDoubleLE(run.number, this.#names.bodyStart(address));
+    this.#names.put(address);
+    this.put(run);
+  }
+
+  /** Replaces the row of an existing run. */
+  put(run: RunRow): void {
+    const table = this.#runs;
+    const bytes = idAt + Buffer.byteLength(run.id);
+    const address = table.prepare(this.#keyOf(run.number), 0, keyBytes, bytes);
+    const buffer = table.slab.buffer(address);
+    const body = table.bodyStart(address);
+    buffer.writeDoubleLE(run.createdAtMs, body);
+    buffer.writeDoubleLE(run.endedAtMs, body + 8);
+    buffer.writeDoubleLE(run.expiresAtMs, body + 16);
+    buffer.writeDoubleLE(run.parent, body + 24);
+    buffer.writeUInt32LE(run.parentRestarts, body + 32);
+    buffer.writeUInt32LE(run.kind, body + 36);
+    buffer.writeUInt32LE(run.version, body + 40);
+    buffer.writeUInt32LE(run.restarts, body + 44);
+    buffer.writeUInt32LE(run.sent, body + 48);
+    buffer.writeUInt32LE(run.signalsCount, body + 52);
+    buffer.writeUInt32LE(run.signalsBytes, body + 56);
+    buffer.writeUInt32LE(run.endsBytes, body + 60);
+    buffer.writeUInt32LE(run.recordsCount, body + 64);
+    buffer.writeUInt32LE(run.bytes, body + 68);
+    buffer.writeUInt32LE(run.inputChecksum, body + 72);
+    buffer[body + 76] = runStates.indexOf(run.state);
+    buffer[body + 77] =
+      (run.cancelRequested ? flags.cancelRequested : 0) | (run.isFinal ? flags.final : 0);
+    buffer.write(run.id, body + idAt, bytes - idAt);
+    table.put(address);
+  }
+
+  remove(run: RunRow): void {
+    const key = nameKey(run);
+    this.#names.remove(key, 0, key.length);
+    this.#runs.remove(this.#keyOf(run.number), 0, keyBytes);
+  }
+
+  indexed(address: number): IndexedRun {
+    const buffer = this.#runs.slab.buffer(address);
+    const body = this.#runs.bodyStart(address);
+    return {
+      number: buffer.readDoubleLE(this.#runs.keyStart(address)),
+      endedAtMs: buffer.readDoubleLE(body + 8),
+      expiresAtMs: buffer.readDoubleLE(body + 16),
+      kind: buffer.readUInt32LE(body + 36),
+      bytes: buffer.readUInt32LE(body + 68),
+      state: must(runStates[buffer.readUInt8(body + 76)]),
+    };
+  }
+
+  #read(address: number): RunRow {
+    const buffer = this.#runs.slab.buffer(address);
+    const body = this.#runs.bodyStart(address);
+    const set = buffer.readUInt8(body + 77);
+    const { number, endedAtMs, expiresAtMs, kind, bytes, state } = this.indexed(address);
+    return {
+      number,
+      createdAtMs: buffer.readDoubleLE(body),
+      endedAtMs,
+      expiresAtMs,
+      parent: buffer.readDoubleLE(body + 24),
+      parentRestarts: buffer.readUInt32LE(body + 32),
+      kind,
+      version: buffer.readUInt32LE(body + 40),
+      restarts: buffer.readUInt32LE(body + 44),
+      sent: buffer.readUInt32LE(body + 48),
+      signalsCount: buffer.readUInt32LE(body + 52),
+      signalsBytes: buffer.readUInt32LE(body + 56),
+      endsBytes: buffer.readUInt32LE(body + 60),
+      recordsCount: buffer.readUInt32LE(body + 64),
+      bytes,
+      inputChecksum: buffer.readUInt32LE(body + 72),
+      state,
+      cancelRequested: (set & flags.cancelRequested) !== 0,
+      isFinal: (set & flags.final) !== 0,
+      id: buffer.toString("utf8", body + idAt, this.#runs.bodyEnd(address)),
+    };
+  }
+
+  #keyOf(number: number): Buffer {
+    this.#key.writeDoubleLE(number);
+    return this.#key;
+  }
+}
+
+export function slotOfRun(id: string): number {
+  return slotOf(Buffer.from(tagOfRun(id)));
+}
+
+function nameKey({ kind, id }: Pick<RunRow, "kind" | "id">): Buffer {
+  const key = Buffer.from(`kind${id}`);
+  key.writeUInt32LE(kind);
+  return key;
+}

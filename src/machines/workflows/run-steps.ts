@@ -1,0 +1,69 @@
+/** A history as people read it: one row for each call, in the order of their first records. */
+import { TrubaError } from "../../base/errors.ts";
+import { present } from "../../base/present.ts";
+import {
+  type CallEvent,
+  type HistoryEvent,
+  keyOfCall,
+  labelOfCall,
+} from "../../protocol/workflow-history.ts";
+import type { RunStep } from "../../protocol/workflow-verbs.ts";
+
+/** Throws TrubaError DATAVERSION if a record is not an event. */
+export function stepsOf(events: readonly HistoryEvent[], isFinished: boolean): RunStep[] {
+  const steps = new Map<string, RunStep>();
+  const dropWaits = (): void => {
+    for (const [key, { untilMs: _, ...step }] of steps)
+      if (step.state === "waiting") steps.set(key, { ...step, state: "dropped" });
+  };
+  try {
+    for (const event of events) {
+      if (event.event === "cancel") dropWaits();
+      else if (event.event !== "failed") {
+        const key = keyOfCall(event);
+        steps.set(key, withEvent(steps.get(key) ?? begun(event), event));
+      }
+    }
+  } catch (cause) {
+    // Any client may write a turn, so a record can be anything.
+    throw new TrubaError("DATAVERSION", "the history has a record that is not an event", { cause });
+  }
+  if (isFinished) dropWaits();
+  return [...steps.values()];
+}
+
+function begun(event: CallEvent): RunStep {
+  const startedAtMs = ("startedAtMs" in event ? event.startedAtMs : undefined) ?? event.atMs;
+  const name = labelOfCall(event);
+  return { type: event.type, name, state: "waiting", attempts: 0, startedAtMs, errors: [] };
+}
+
+function withEvent(before: RunStep, event: CallEvent): RunStep {
+  const { untilMs: _, endedAtMs: __, ...step } = before;
+  const { atMs } = event;
+  const attempts = step.attempts + ("startedAtMs" in event ? 1 : 0);
+  const errors =
+    "error" in event ? [...step.errors, { atMs, message: event.error.message }] : step.errors;
+  switch (event.event) {
+    case "begun":
+      return {
+        ...step,
+        state: "waiting",
+        ...present({ untilMs: event.untilMs, child: event.child }),
+      };
+    case "attempt":
+      return { ...step, state: "waiting", attempts, errors, untilMs: event.untilMs };
+    case "ignored":
+      return { ...before, errors };
+    case "timeout":
+      return { ...step, state: "timeout", endedAtMs: atMs };
+    case "error":
+      return { ...step, state: "failed", attempts, errors, endedAtMs: atMs };
+    case "done": {
+      const output = JSON.stringify(event.value) as string | undefined;
+      return { ...step, state: "done", attempts, endedAtMs: atMs, ...present({ output }) };
+    }
+    default:
+      throw new Error(`unknown event ${JSON.stringify(event satisfies never)}`);
+  }
+}

@@ -1,0 +1,184 @@
+/**
+ * The bodies of the operations on workflows. A *text* is u8 bytes and UTF-8. *JSON* fills the rest
+ * of the body, and is empty if there is no value.
+ *
+ *     define           text workflow, u8 1 to alter, f64 version, f64 keep ms, f64 keep bytes,
+ *                      f64 greatest bytes, f64 silence ms
+ *     start            text traceparent, text workflow, text id (empty = none), text tag,
+ *                      u8 1 to create, u32 version, u32 checksum of the input, f64 parent, JSON
+ *     cancel, retry, remove    text workflow, text id
+ *     signal           text workflow, text id, text name, JSON
+ *     turn             text tag, f64 number, f64 epoch, f64 signals seen, u8 next, u8 1 if final,
+ *                      u32 version, f64 until, u16 used signals, each f64 index,
+ *                      u16 records, each u32 bytes and record, JSON
+ *     receipt          text receipt, u16 slot, u8 1 to expire, f64 until
+ *
+ * The traceparent comes first in `start`, where `once` skips it: a repeat may have another trace.
+ */
+import { must } from "../../base/assert.ts";
+import { present } from "../../base/present.ts";
+import { type WorkflowSettings, runTurnEnds } from "../../protocol/workflow-verbs.ts";
+import type { Moment } from "../machine.ts";
+import type { OperationReader, OperationWriter } from "../operation.ts";
+import type { SessionId } from "../sessions/session-id.ts";
+import type { Receipt } from "./receipts.ts";
+import type { RunTurn, Start } from "./run-life.ts";
+import type { NewSignal } from "./run-notes.ts";
+import type { RunName } from "./run-refusals.ts";
+
+interface Definition {
+  readonly workflow: string;
+  readonly alters: boolean;
+  readonly settings: WorkflowSettings;
+}
+
+interface HeldTurn extends SessionId {
+  readonly epoch: number;
+  readonly turn: RunTurn;
+}
+
+export function writeDefinition(writer: OperationWriter, definition: Definition): void {
+  const { version, keepMs, keepBytes, maxBytes, silenceMs } = definition.settings;
+  writer.shortAscii(definition.workflow);
+  writer.u8(+definition.alters);
+  for (const value of [version, keepMs, keepBytes, maxBytes, silenceMs]) writer.f64(value);
+}
+
+export function readDefinition(operation: OperationReader): Definition {
+  return {
+    workflow: text(operation),
+    alters: operation.u8() === 1,
+    settings: {
+      version: operation.f64(),
+      keepMs: operation.f64(),
+      keepBytes: operation.f64(),
+      maxBytes: operation.f64(),
+      silenceMs: operation.f64(),
+    },
+  };
+}
+
+export function writeStart(writer: OperationWriter, start: Start): void {
+  writer.shortAscii(start.traceparent);
+  writeRunName(writer, { workflow: start.workflow, id: start.id ?? "" });
+  writer.short(Buffer.from(start.tag));
+  writer.u8(+start.creates);
+  writer.u32(start.version);
+  writer.u32(start.inputChecksum);
+  writer.f64(start.parent);
+  writeJson(writer, start.input);
+}
+
+export function readStart(operation: OperationReader): Start {
+  return {
+    traceparent: text(operation),
+    workflow: text(operation),
+    id: text(operation) || undefined,
+    tag: text(operation),
+    creates: operation.u8() === 1,
+    version: operation.u32(),
+    inputChecksum: operation.u32(),
+    parent: operation.f64(),
+    input: json(operation),
+  };
+}
+
+export function writeRunName(writer: OperationWriter, { workflow, id }: RunName): void {
+  writer.shortAscii(workflow);
+  writer.short(Buffer.from(id));
+}
+
+export function readRunName(operation: OperationReader): RunName {
+  return { workflow: text(operation), id: text(operation) };
+}
+
+/** After the run's name. */
+export function writeSignal(
+  writer: OperationWriter,
+  signal: Pick<NewSignal, "name" | "data">,
+): void {
+  writer.short(Buffer.from(signal.name));
+  writeJson(writer, signal.data);
+}
+
+export function readSignal(operation: OperationReader, { timestamp }: Moment): NewSignal {
+  const name = text(operation);
+  return { type: "signal", name, atMs: timestamp, ...present({ data: json(operation) }) };
+}
+
+export function writeRunTurn(writer: OperationWriter, held: HeldTurn): void {
+  const { turn } = held;
+  writer.short(held.tag);
+  writer.f64(held.number);
+  writer.f64(held.epoch);
+  writer.f64(turn.seen);
+  writer.u8(runTurnEnds.indexOf(turn.next));
+  writer.u8(+turn.isFinal);
+  writer.u32(turn.version);
+  writer.f64(turn.untilMs);
+  writer.u16(turn.used.length);
+  for (const index of turn.used) writer.f64(index);
+  writer.u16(turn.records.length);
+  for (const record of turn.records) {
+    writer.u32(record.length);
+    writer.bytesOf(record);
+  }
+  writeJson(writer, turn.data);
+}
+
+/** The tag and the records share the operation's buffer. */
+export function readRunTurn(operation: OperationReader): HeldTurn {
+  return {
+    tag: bytes(operation, operation.u8()),
+    number: operation.f64(),
+    epoch: operation.f64(),
+    turn: {
+      seen: operation.f64(),
+      next: must(runTurnEnds[operation.u8()]),
+      isFinal: operation.u8() === 1,
+      version: operation.u32(),
+      untilMs: operation.f64(),
+      used: several(operation, () => operation.f64()),
+      records: several(operation, () => bytes(operation, operation.u32())),
+      data: json(operation),
+    },
+  };
+}
+
+export function writeReceipt(writer: OperationWriter, receipt: Receipt): void {
+  writer.short(receipt.key);
+  writer.u16(receipt.slot);
+  writer.u8(+receipt.expires);
+  writer.f64(receipt.untilMs);
+}
+
+export function readReceipt(operation: OperationReader): Receipt {
+  return {
+    key: bytes(operation, operation.u8()),
+    slot: operation.u16(),
+    expires: operation.u8() === 1,
+    untilMs: operation.f64(),
+  };
+}
+
+function writeJson(writer: OperationWriter, value: string | undefined): void {
+  if (value !== undefined) writer.bytesOf(Buffer.from(value));
+}
+
+function several<Item>(operation: OperationReader, read: () => Item): Item[] {
+  const items: Item[] = [];
+  for (let left = operation.u16(); left > 0; left--) items.push(read());
+  return items;
+}
+
+function bytes(operation: OperationReader, count: number): Buffer {
+  return operation.buffer.subarray(operation.skip(count), operation.at);
+}
+
+function text(operation: OperationReader): string {
+  return operation.buffer.toString("utf8", operation.skip(operation.u8()), operation.at);
+}
+
+function json({ buffer, at, end }: OperationReader): string | undefined {
+  return at === end ? undefined : buffer.toString("utf8", at, end);
+}

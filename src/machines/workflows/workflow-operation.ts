@@ -1,0 +1,197 @@
+/** Requests for workflows as checked operations, and their outcomes as responses. */
+import { must } from "../../base/assert.ts";
+import { checksum } from "../../base/checksum.ts";
+import { TrubaError } from "../../base/errors.ts";
+import type { Json } from "../../base/json.ts";
+import { limits } from "../../base/limits.ts";
+import { present } from "../../base/present.ts";
+import { canonicalText } from "../../patch/canonical.ts";
+import { parseJson } from "../../patch/json-text.ts";
+import { slotOf } from "../../placement/slots.ts";
+import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
+import { checkedTraceparent } from "../../protocol/traceparent.ts";
+import {
+  checkedLabel,
+  checkedRunId,
+  checkedWorkflowName,
+  tagOfRun,
+} from "../../protocol/workflow-names.ts";
+import { workflowDefaults } from "../../protocol/workflow-verbs.ts";
+import { checkedCount, tooLarge } from "../checked-count.ts";
+import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
+import type { Outcome } from "../outcome.ts";
+import { checkRequest } from "../request-check.ts";
+import { checkedTag, parseSessionId } from "../sessions/session-id.ts";
+import { checkedRecords } from "../sessions/turn-operation.ts";
+import type { RunTurn, Start } from "./run-life.ts";
+import type { RunName } from "./run-refusals.ts";
+import { slotOfRun } from "./run-row.ts";
+import {
+  writeDefinition,
+  writeReceipt,
+  writeRunName,
+  writeRunTurn,
+  writeSignal,
+  writeStart,
+} from "./workflow-bodies.ts";
+
+type WorkflowVerb = VerbOf<"workflow">;
+
+const namedCodes = {
+  "workflow.cancel": operationCodes.workflowCancel,
+  "workflow.retry": operationCodes.workflowRetry,
+  "workflow.remove": operationCodes.workflowRemove,
+} as const;
+
+/** `tag`: for a run without an id. Throws TrubaError for a bad request, and for a read. */
+export function workflowOperation(
+  asked: Extract<AnyRequest, { verb: WorkflowVerb }>,
+  context: { readonly tag: string },
+): Operation {
+  checkRequest(asked);
+  switch (asked.verb) {
+    case "workflow.turn":
+      return turnOperation(asked.request);
+    case "workflow.start": {
+      const start = checkedStart(asked.request, context.tag);
+      const slot = slotOfRun(start.id ?? `{${start.tag}}`);
+      return { code: operationCodes.workflowStart, slot, encode: (to) => writeStart(to, start) };
+    }
+    case "workflow.signal":
+      return signalOperation(asked.request);
+    case "workflow.cancel":
+    case "workflow.retry":
+    case "workflow.remove": {
+      const name = checkedRunName(asked.request);
+      const encode = (writer: OperationWriter): void => writeRunName(writer, name);
+      return { code: namedCodes[asked.verb], slot: slotOfRun(name.id), encode };
+    }
+    case "workflow.receipt":
+      return receiptOperation(asked.request);
+    case "workflow.define":
+      return defineOperation(asked.request);
+    case "workflow.get":
+    case "workflow.result":
+    case "workflow.list":
+    case "workflow.history":
+    case "workflow.definitions":
+      throw new TrubaError("NOTSUPPORTED", `${asked.verb} reads; it is no operation of the log`);
+    default:
+      return asked satisfies never;
+  }
+}
+
+/** `outcome` is that of an operation of the verb, and not an error. */
+export function workflowResponse(verb: WorkflowVerb, outcome: Outcome): ResponseOf<WorkflowVerb> {
+  if (outcome.kind === "inbox") {
+    const { atMs, sent, signals } = outcome;
+    return { atMs, sent, ...present({ signals }) };
+  }
+  if (outcome.kind === "count")
+    return verb === "workflow.remove"
+      ? { removed: outcome.count > 0 }
+      : { created: outcome.count > 0 };
+  const { id, state, changed } = must(outcome.kind === "run" ? outcome : undefined);
+  if (verb === "workflow.start") return { id, created: changed };
+  return verb === "workflow.cancel" ? { cancelled: changed, state } : { state };
+}
+
+/** Throws TrubaError BADVALUE. */
+export function checkedRunName({ workflow, id }: RunName): RunName {
+  return { workflow: checkedWorkflowName(workflow), id: checkedRunId(id) };
+}
+
+/** Throws TrubaError BADVALUE, BADJSON, BADSESSION or TOOLARGE. */
+export function checkedStart(request: RequestOf<"workflow.start">, tag: string): Start {
+  const { input, version = 0, traceparent } = request;
+  const id = request.id === undefined ? undefined : checkedRunId(request.id);
+  const parent = request.parent === undefined ? undefined : parseSessionId(request.parent);
+  // A child's end changes its parent in the same operation, even after a split of the partition.
+  if (parent !== undefined && (id === undefined || tagOfRun(id) !== parent.tag.toString()))
+    throw new TrubaError("BADVALUE", "the id of a child must have the tag of its parent");
+  const value = checkedJson("input", input);
+  return {
+    workflow: checkedWorkflowName(request.workflow),
+    id,
+    tag: id === undefined ? checkedTag(tag).toString() : "",
+    input,
+    inputChecksum: value === undefined ? 0 : checksum(Buffer.from(canonicalText(value))),
+    version,
+    creates: request.create === true,
+    parent: parent?.number ?? 0,
+    traceparent: traceparent === undefined ? "" : checkedTraceparent(traceparent),
+  };
+}
+
+function signalOperation(request: RequestOf<"workflow.signal">): Operation {
+  const run = checkedRunName(request);
+  checkedLabel("name", request.name, limits.callNameMaxBytes);
+  checkedJson("data", request.data);
+  const encode = (writer: OperationWriter): void => {
+    writeRunName(writer, run);
+    writeSignal(writer, request);
+  };
+  return { code: operationCodes.workflowSignal, slot: slotOfRun(run.id), encode };
+}
+
+function turnOperation(request: RequestOf<"workflow.turn">): Operation {
+  const { epoch, seen, next = "hold", data, version = 0 } = request;
+  const { number, tag } = parseSessionId(request.session);
+  const records = checkedRecords(request.records ?? []);
+  const value = checkedJson("data", data);
+  if ((next === "failed" || next === "blocked") && !isRecordedError(value))
+    throw new TrubaError("BADVALUE", `with ${next}, data must have a name and a message`);
+  const turn: RunTurn = {
+    seen,
+    records,
+    used: checkedIndexes(checkedJson("used", request.used) ?? []),
+    next,
+    untilMs: request.untilMs ?? Infinity,
+    data,
+    version,
+    isFinal: request.final === true,
+  };
+  return {
+    code: operationCodes.workflowTurn,
+    slot: slotOf(tag),
+    growth: records.length === 0 && data === undefined ? 0 : undefined,
+    encode: (writer) => writeRunTurn(writer, { number, tag, epoch, turn }),
+  };
+}
+
+function receiptOperation(request: RequestOf<"workflow.receipt">): Operation {
+  const { slot, untilMs } = request;
+  const key = Buffer.from(checkedLabel("receipt", request.receipt, limits.receiptMaxBytes));
+  const receipt = { key, slot, untilMs, expires: request.expire === true };
+  return { code: operationCodes.workflowReceipt, slot, encode: (to) => writeReceipt(to, receipt) };
+}
+
+/** Every partition has the workflows, so each must have the operation. */
+function defineOperation(request: RequestOf<"workflow.define">): Operation {
+  const { workflow, alter, ...given } = request;
+  const definition = {
+    workflow: checkedWorkflowName(workflow),
+    alters: alter === true,
+    settings: { ...workflowDefaults, ...present(given) },
+  };
+  const encode = (writer: OperationWriter): void => writeDefinition(writer, definition);
+  return { code: operationCodes.workflowDefine, slot: 0, encode };
+}
+
+function checkedJson(field: string, text: string | undefined): Json | undefined {
+  if (text === undefined) return undefined;
+  const bytes = Buffer.byteLength(text);
+  if (bytes > limits.runValueMaxBytes) throw tooLarge(field, bytes, limits.runValueMaxBytes);
+  return parseJson(text, field);
+}
+
+function checkedIndexes(used: Json): number[] {
+  if (!Array.isArray(used)) throw new TrubaError("BADVALUE", "used must be an array of indexes");
+  checkedCount("the length of used", used.length, 0, limits.historyRecordsMaxCount);
+  return used.map((index) => checkedCount("an index in used", index, 0, Number.MAX_SAFE_INTEGER));
+}
+
+function isRecordedError(value: Json | undefined): boolean {
+  const { name, message, code = "" } = Object(value) as Readonly<Record<string, unknown>>;
+  return [name, message, code].every((part) => typeof part === "string");
+}

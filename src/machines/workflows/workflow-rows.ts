@@ -1,0 +1,89 @@
+/**
+ * Workflows: a kind of sessions each, and a row for the settings that kinds do not have.
+ *
+ *     key of a row     u32 number of the kind
+ *     body of a row    f64 version, f64 keep ms, f64 keep bytes
+ */
+import { limits } from "../../base/limits.ts";
+import { kindOfWorkflow, workflowOfKind } from "../../protocol/workflow-names.ts";
+import type { WorkflowSettings } from "../../protocol/workflow-verbs.ts";
+import { must } from "../../base/assert.ts";
+import type { State } from "../../state/state.ts";
+import type { Table } from "../../state/table.ts";
+import type { Outcome } from "../outcome.ts";
+import { type TableSlots, inAllPartitions } from "../row-slots.ts";
+import { kindOfClient } from "../sessions/kinds.ts";
+import type { SessionTables } from "../sessions/session-read.ts";
+
+const tableId = 36;
+const keyBytes = 4;
+
+export class WorkflowRows {
+  readonly #table: Table;
+  readonly #sessions: SessionTables;
+  readonly #key = Buffer.alloc(keyBytes);
+
+  constructor(state: State, sessions: SessionTables) {
+    this.#table = state.addMovableTable(tableId);
+    this.#sessions = sessions;
+  }
+
+  slots(): TableSlots {
+    return inAllPartitions(this.#table);
+  }
+
+  /** The numbers of the kinds of all workflows. */
+  get kinds(): number[] {
+    const all = this.#sessions.kinds.all();
+    return all.filter(({ name }) => workflowOfKind(name) !== undefined).map(({ number }) => number);
+  }
+
+  /** The number of its kind, if the workflow is defined. */
+  kindOf(workflow: string): number | undefined {
+    return this.#sessions.kinds.numbersOf(kindOfWorkflow(workflow))[0];
+  }
+
+  nameOf(kind: number): string {
+    return must(workflowOfKind(this.#sessions.kinds.of(kind).name));
+  }
+
+  settings(kind: number): WorkflowSettings {
+    const { maxBytes, silenceMs } = this.#sessions.kinds.of(kind);
+    const address = this.#table.find(this.#keyOf(kind), 0, keyBytes);
+    return {
+      version: this.#table.f64(address, 0),
+      keepMs: this.#table.f64(address, 8),
+      keepBytes: this.#table.f64(address, 16),
+      maxBytes: maxBytes - limits.historyReserveBytes,
+      silenceMs,
+    };
+  }
+
+  /** The count is 1 if the workflow is new. */
+  define(workflow: string, settings: WorkflowSettings, alters: boolean): Outcome {
+    if (!alters && this.kindOf(workflow) !== undefined) return { kind: "count", count: 0 };
+    const { kinds, index } = this.#sessions;
+    const kind = kindOfClient(kindOfWorkflow(workflow), {
+      delayMs: 0,
+      spreadMs: 0,
+      // Workers stop at `maxBytes`, so the reserve is left for a failure, a cancel and its undos.
+      maxBytes: settings.maxBytes + limits.historyReserveBytes,
+      silenceMs: settings.silenceMs,
+    });
+    const outcome = kinds.create(kind, true, (number) => index.isUsed(number));
+    if (outcome.kind === "error") return outcome;
+    const address = this.#table.prepare(this.#keyOf(kind.number), 0, keyBytes, 24);
+    const buffer = this.#table.slab.buffer(address);
+    const body = this.#table.bodyStart(address);
+    buffer.writeDoubleLE(settings.version, body);
+    buffer.writeDoubleLE(settings.keepMs, body + 8);
+    buffer.writeDoubleLE(settings.keepBytes, body + 16);
+    this.#table.put(address);
+    return outcome;
+  }
+
+  #keyOf(kind: number): Buffer {
+    this.#key.writeUInt32LE(kind);
+    return this.#key;
+  }
+}

@@ -1,0 +1,166 @@
+/**
+ * Workflows, as a layer on sessions. A run is a session of its workflow's kind, and its history is
+ * that session's records. This layer adds ids, an inbox, children and the time after the end.
+ * `run-life.ts` has the rules, and `workflow-operation.ts` the bytes of the operations.
+ */
+import { must } from "../../base/assert.ts";
+import type { DeliveredRun } from "../../protocol/workflow-verbs.ts";
+import type { State } from "../../state/state.ts";
+import type { Moment, TimedMachine } from "../machine.ts";
+import { type OperationReader, operationCodes } from "../operation.ts";
+import type { Outcome } from "../outcome.ts";
+import type { TableSlots } from "../row-slots.ts";
+import type { RunLayer } from "../sessions/session-read.ts";
+import { fenced, noSession } from "../sessions/session-refusals.ts";
+import type { SessionMachine } from "../sessions/sessions.ts";
+import { sortedEntryBytes } from "../sorted-rows.ts";
+import { Receipts } from "./receipts.ts";
+import { RunIndex } from "./run-index.ts";
+import { RunLife, type RunTables, type Start } from "./run-life.ts";
+import { RunNotes } from "./run-notes.ts";
+import { RunReads } from "./run-reads.ts";
+import { type RunName, noRun } from "./run-refusals.ts";
+import { RunRows } from "./run-row.ts";
+import {
+  readDefinition,
+  readReceipt,
+  readRunName,
+  readRunTurn,
+  readSignal,
+  readStart,
+} from "./workflow-bodies.ts";
+import { WorkflowRows } from "./workflow-rows.ts";
+
+export class WorkflowMachine implements TimedMachine, RunLayer {
+  readonly codes = [
+    operationCodes.workflowDefine,
+    operationCodes.workflowStart,
+    operationCodes.workflowSignal,
+    operationCodes.workflowCancel,
+    operationCodes.workflowRetry,
+    operationCodes.workflowRemove,
+    operationCodes.workflowTurn,
+    operationCodes.workflowReceipt,
+  ];
+  readonly reads: RunReads;
+  readonly receipts: Receipts;
+  readonly #tables: RunTables;
+  readonly #life: RunLife;
+
+  constructor(state: State, sessionMachine: SessionMachine) {
+    const { tables: sessions, life } = sessionMachine.addLayer(this);
+    const index = new RunIndex();
+    const runs: RunRows = new RunRows(state, (before, after) => {
+      if (before !== 0) index.leave(runs.indexed(before));
+      if (after !== 0) index.enter(runs.indexed(after));
+    });
+    const workflows = new WorkflowRows(state, sessions);
+    this.#tables = { sessions, workflows, runs, notes: new RunNotes(state), index };
+    this.#life = new RunLife(this.#tables, life);
+    this.reads = new RunReads(this.#tables, this.#life);
+    this.receipts = new Receipts(state);
+  }
+
+  /** An estimate of the indexes, which are on the heap. */
+  get indexBytes(): number {
+    const { runs, index } = this.#tables;
+    return sortedEntryBytes * (runs.count + 2 * index.expiries.size + this.receipts.count);
+  }
+
+  /** `listener` is called during apply when a run fails, finishes or is removed. */
+  watch(listener: (name: RunName) => void): void {
+    this.#life.onEnd = listener;
+  }
+
+  /** The run gets the number of the moment. */
+  start(start: Start, moment: Moment): Outcome {
+    return this.#life.start(start, moment);
+  }
+
+  apply(operation: OperationReader, moment: Moment): Outcome {
+    switch (operation.code) {
+      case operationCodes.workflowTurn:
+        return this.#turn(operation, moment);
+      case operationCodes.workflowStart:
+        return this.start(readStart(operation), moment);
+      case operationCodes.workflowReceipt:
+        return this.receipts.apply(readReceipt(operation), moment);
+      case operationCodes.workflowDefine: {
+        const { workflow, settings, alters } = readDefinition(operation);
+        return this.#tables.workflows.define(workflow, settings, alters);
+      }
+      default:
+        return this.#applyToNamed(operation, moment);
+    }
+  }
+
+  loaded(): void {
+    const { runs, index } = this.#tables;
+    runs.each((address) => index.enter(runs.indexed(address)));
+    this.receipts.loaded();
+  }
+
+  rowSlots(): TableSlots[] {
+    const { workflows, runs, notes } = this.#tables;
+    const ofNotes = notes.slots((number) => runs.slotOf(number));
+    return [workflows.slots(), ...runs.slots(), ofNotes, this.receipts.slots()];
+  }
+
+  nextDue(): number {
+    return Math.min(this.#tables.index.expiries.first(), this.receipts.nextDue());
+  }
+
+  handleDue(moment: Moment, maxRows: number): number {
+    const { runs, index } = this.#tables;
+    let rows = this.receipts.handleDue(moment, maxRows);
+    while (rows < maxRows && index.expiries.first() <= moment.timestamp)
+      rows += this.#life.remove(must(runs.get(index.expiries.first(1))), moment);
+    return rows;
+  }
+
+  inboxBytes(number: number): number {
+    const { signalsBytes, endsBytes } = must(this.#tables.runs.get(number));
+    return signalsBytes + endsBytes;
+  }
+
+  delivered(number: number, moment: Moment): DeliveredRun {
+    const run = must(this.#tables.runs.get(number));
+    // A blocked run stays so until its replay has succeeded.
+    const state = run.state === "waiting" ? "running" : run.state;
+    if (state !== run.state) this.#tables.runs.put({ ...run, state });
+    const { id, version, restarts } = run;
+    return { id, state, version, restarts, ...this.#life.inbox(run, 0, moment) };
+  }
+
+  died(number: number, moment: Moment): void {
+    this.#life.died(number, moment);
+  }
+
+  slotOf(number: number): number {
+    return this.#tables.runs.slotOf(number);
+  }
+
+  #turn(operation: OperationReader, moment: Moment): Outcome {
+    const { rows, kinds } = this.#tables.sessions;
+    const { number, tag, epoch, turn } = readRunTurn(operation);
+    const address = rows.find(number);
+    if (address === 0 || !rows.hasTag(address, tag) || !kinds.isWorkflow(rows.kind(address)))
+      return noSession(number, tag.toString());
+    const session = rows.read(address);
+    if (session.state !== "active" || session.epoch !== epoch) return fenced(session, epoch);
+    return this.#life.turn(session, turn, moment);
+  }
+
+  #applyToNamed(operation: OperationReader, moment: Moment): Outcome {
+    const name = readRunName(operation);
+    const run = this.reads.find(name);
+    if (operation.code === operationCodes.workflowRemove) {
+      if (run !== undefined) this.#life.remove(run, moment);
+      return { kind: "count", count: run === undefined ? 0 : 1 };
+    }
+    if (run === undefined) return noRun(name);
+    if (operation.code === operationCodes.workflowCancel) return this.#life.cancel(run, moment);
+    if (operation.code === operationCodes.workflowRetry) return this.#life.retry(run, moment);
+    return this.#life.signal(run, readSignal(operation, moment), moment);
+  }
+}

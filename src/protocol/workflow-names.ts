@@ -1,0 +1,64 @@
+/** Names of workflows, runs, calls and signals, and how they map to sessions. */
+import { TrubaError } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
+import { shown } from "../base/shown-value.ts";
+
+/** No other kind of sessions has a blank in its name, so none can be mistaken for a workflow's. */
+const kindPrefix = "workflow ";
+
+/** The kind of the sessions that are this workflow's runs. */
+export function kindOfWorkflow(workflow: string): string {
+  return kindPrefix + workflow;
+}
+
+/** `undefined` for an ordinary kind. */
+export function workflowOfKind(kind: string): string | undefined {
+  return kind.startsWith(kindPrefix) ? kind.slice(kindPrefix.length) : undefined;
+}
+
+export function isWorkflowName(name: unknown): name is string {
+  return (
+    typeof name === "string" && name.length <= limits.kindNameMaxBytes && /^[!-+\--~]+$/.test(name)
+  );
+}
+
+/** Throws TrubaError BADVALUE. */
+export function checkedWorkflowName(name: unknown): string {
+  if (isWorkflowName(name)) return name;
+  const wanted = `1 to ${limits.kindNameMaxBytes} printable ASCII characters without blanks and commas`;
+  throw new TrubaError("BADVALUE", `workflow is ${shown(name)}; it must be ${wanted}`);
+}
+
+/** The name of a call or a signal, or the id of a run. Throws TrubaError BADVALUE. */
+export function checkedLabel(field: string, label: unknown, maxBytes: number): string {
+  // Lone surrogates are in the category Cs; UTF-8 would change them.
+  const isText = typeof label === "string" && /^[^\p{Cc}\p{Cs}]+$/u.test(label);
+  if (isText && (3 * label.length <= maxBytes || utf8Bytes(label) <= maxBytes)) return label;
+  const wanted = `1 to ${maxBytes} bytes of UTF-8 without control characters`;
+  throw new TrubaError("BADVALUE", `${field} is ${shown(label)}; it must be ${wanted}`);
+}
+
+/** The `{tag}` in a run's id, or else the whole id. It decides the partition. */
+export function tagOfRun(id: string): string {
+  return /^[^{]*\{([^}]+)\}/.exec(id)?.[1] ?? id;
+}
+
+/** Throws TrubaError BADVALUE. */
+export function checkedRunId(id: unknown): string {
+  const checked = checkedLabel("id", id, limits.runIdMaxBytes);
+  const tag = tagOfRun(checked);
+  if (!tag.includes("}") && utf8Bytes(tag) <= limits.tagMaxBytes) return checked;
+  throw new TrubaError(
+    "BADVALUE",
+    `id is ${shown(id)}; it must have at most ${limits.tagMaxBytes} bytes and no }, or contain such a {tag}`,
+  );
+}
+
+/** `run "order-7" of workflow "order"` */
+export function runText({ workflow, id }: { workflow: string; id: string }): string {
+  return `run ${JSON.stringify(id)} of workflow ${JSON.stringify(workflow)}`;
+}
+
+function utf8Bytes(text: string): number {
+  return /^[ -~]*$/.test(text) ? text.length : new TextEncoder().encode(text).length;
+}

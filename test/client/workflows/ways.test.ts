@@ -1,0 +1,113 @@
+/** The main paths of a workflow, by every way to a node. */
+import assert from "node:assert/strict";
+import { describe, test } from "node:test";
+import * as z from "zod";
+import { Cancelled, FatalError, json, queue, workflow } from "../../../src/index.ts";
+import { Gate, pluck, refusal, until } from "../../checks.ts";
+import { suiteWorld, ways } from "../ways.ts";
+
+const quiet = { onError() {} };
+
+for (const way of ways)
+  describe(`a workflow ${way}`, () => {
+    const here = suiteWorld(way);
+
+    test("runs steps, a sleep, a signal, a child and an atomic group, each once", async () => {
+      const order = workflow("order", {
+        input: z.object({ sku: z.string() }),
+        signals: { approved: z.object({ by: z.string() }) },
+        result: z.string(),
+      });
+      const shipping = workflow("shipping", { input: z.string(), result: z.string() });
+      const mails = queue("mails", { schema: json<string>() });
+      await here.db.queue(mails).create();
+      const ran: string[] = [];
+      await using _shipper = here.db
+        .workflows(shipping)
+        .work((ctx, sku) => ctx.step("pack", () => (ran.push("pack"), `parcel of ${sku}`)));
+      await using _worker = here.db.workflows(order).work(async (ctx, { sku }) => {
+        const paid = await ctx.step("charge", () => (ran.push("charge"), new Date(0)));
+        await ctx.sleep(20);
+        const { by } = await ctx.waitFor("approved");
+        const parcel = await ctx.child("ship", shipping, sku);
+        await ctx.atomic("mail", (group) => group.queue(mails).push(parcel));
+        return `${parcel}, ${paid.slice(0, 4)}, ${by}`;
+      });
+      const orders = (await here.other()).workflows(order);
+      const started = await orders.start({ sku: "pear" }, { id: "order-7" });
+      assert.deepEqual(started, { id: "order-7", created: true });
+      const result = orders.result("order-7");
+      await until(async () => (await orders.get("order-7")).steps?.length === 3);
+      await orders.signal("order-7", "approved", { by: "ann" });
+      assert.equal(await result, "parcel of pear, 1970, ann");
+      assert.deepEqual(ran, ["charge", "pack"]);
+      assert.deepEqual(pluck(await here.db.queue(mails).peek(), "value"), ["parcel of pear"]);
+      const { state, input, steps = [] } = await orders.get("order-7");
+      assert.deepEqual([state, input], ["done", { sku: "pear" }]);
+      assert.deepEqual(pluck(steps, "name"), ["charge", "sleep", "approved", "ship", "mail"]);
+    });
+
+    test("keeps one run for an id, and refuses another input", async () => {
+      const runs = here.db.workflows("ids");
+      await runs.start({ a: 1, b: 2 }, { id: "x" });
+      assert.deepEqual(await runs.start({ b: 2, a: 1 }, { id: "x" }), { id: "x", created: false });
+      assert.equal((await refusal(runs.start({ a: 2 }, { id: "x" }))).code, "EXISTS");
+      assert.deepEqual(pluck(await runs.list(), "id"), ["x"]);
+      const waiting = refusal(runs.result("x"));
+      assert.deepEqual([await runs.remove("x"), await runs.remove("x")], [true, false]);
+      assert.equal((await waiting).code, "NORUN");
+    });
+
+    test("aborts a running step on cancel, and undoes finished steps, last first", async () => {
+      const seen: string[] = [];
+      const running = new Gate();
+      const runs = here.db.workflows("cancelled");
+      await using _worker = runs.work(quiet, async (ctx) => {
+        for (const name of ["a", "b"])
+          await ctx.step(name, () => name, { undo: (value) => seen.push(`undo ${value}`) });
+        await ctx
+          .step("slow", ({ signal }) => {
+            running.open();
+            return new Promise((_, reject) => signal.addEventListener("abort", reject));
+          })
+          .catch((error: unknown) => assert.ok(error instanceof Cancelled));
+      });
+      const { id } = await runs.start();
+      await running.opened;
+      assert.deepEqual([await runs.cancel(id), await runs.cancel(id)], [true, false]);
+      assert.deepEqual((await refusal(runs.result(id))).cause, { state: "cancelled" });
+      assert.deepEqual(seen, ["undo b", "undo a"]);
+    });
+
+    test("fails at an uncaught error, and a retry goes on at the failed step", async () => {
+      const ran: string[] = [];
+      const runs = here.db.workflows("retried");
+      await using _worker = runs.work(quiet, async (ctx) => {
+        await ctx.step("first", () => ran.push("first"));
+        return ctx.step("second", () => {
+          if (ran.push("second") === 2) throw new FatalError("declined");
+          return "paid";
+        });
+      });
+      const { id } = await runs.start();
+      assert.match((await refusal(runs.result(id))).message, /failed: declined$/);
+      await runs.retry(id);
+      assert.equal(await runs.result(id), "paid");
+      assert.deepEqual(ran, ["first", "second", "second"]);
+    });
+
+    test("starts and signals in an atomic group", async () => {
+      const runs = here.db.workflows("grouped");
+      await using _worker = runs.work((ctx) => ctx.waitFor("go"));
+      const started = await here.db.atomic((group) => {
+        group.records().set("{k}a", "1");
+        group.workflows("grouped").start(undefined, { id: "{k}named" });
+        group.workflows("grouped").signal("{k}named", "go");
+        return group.workflows("grouped").start();
+      });
+      assert.equal(await runs.result("{k}named"), true);
+      assert.match(started.value.id, /^\{k\}/);
+      await runs.signal(started.value.id, "go", "x".repeat(50_000));
+      assert.equal(await runs.result(started.value.id), "x".repeat(50_000));
+    });
+  });
