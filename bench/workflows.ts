@@ -1,0 +1,54 @@
+/**
+ * Workflows of three steps on both engines, beside DBOS 5; and the memory of sleeping runs. All
+ * take turns in one run, on one disk. The PostgreSQL is the benchmark's own, with its default
+ * settings. `--pool` is the size of DBOS's pool of connections.
+ *
+ *     npm run build && npm install --prefix ../peers @dbos-inc/dbos-sdk@5
+ *     node --import tsx bench/workflows.ts --peers ../peers [--only speed,sleeping]
+ *         [--rounds 5] [--seconds 3] [--in-flight 64,1] [--pool 64] [--runs 100000]
+ */
+import { parseArgs } from "node:util";
+import { PostgresServer } from "../test/postgres/postgres-server.ts";
+import { describeMachine } from "./measure.ts";
+import { machineReport } from "./table.ts";
+import { sleeping } from "./workflows/sleeping.ts";
+import { speed } from "./workflows/speed.ts";
+
+const parts = Object.entries({ speed, sleeping });
+const names = parts.map(([name]) => name);
+
+const { values } = parseArgs({
+  options: {
+    only: { type: "string", default: names.join() },
+    rounds: { type: "string", default: "5" },
+    seconds: { type: "string", default: "3" },
+    "in-flight": { type: "string", default: "64,1" },
+    pool: { type: "string", default: "64" },
+    runs: { type: "string", default: "100000" },
+    peers: { type: "string" },
+  },
+});
+
+function positive(flag: string, text: string): number {
+  if (!(Number(text) > 0)) throw new Error(`--${flag} is ${text}; give a number above 0`);
+  return Number(text);
+}
+
+async function main(): Promise<void> {
+  const only = values.only.split(",");
+  if (!only.every((name) => names.includes(name)))
+    throw new Error(`--only is ${values.only}; choose among ${names.join(", ")}`);
+  const sizes = {
+    rounds: positive("rounds", values.rounds),
+    seconds: positive("seconds", values.seconds),
+    loads: values["in-flight"].split(",").map((each) => positive("in-flight", each)),
+    pool: positive("pool", values.pool),
+    runs: positive("runs", values.runs),
+  };
+  await using server = await PostgresServer.create();
+  console.log(machineReport(describeMachine(server.folder)));
+  const setup = { ...sizes, server, folder: server.folder, peers: values.peers };
+  for (const [name, part] of parts) if (only.includes(name)) await part(setup);
+}
+
+await main();

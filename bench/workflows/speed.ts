@@ -1,0 +1,113 @@
+/** Runs of three steps, from start to result: Truba on a folder, Truba on PostgreSQL, and DBOS. */
+import { type ChildProcess, fork } from "node:child_process";
+import { once } from "node:events";
+import { join } from "node:path";
+import { must } from "../../src/base/assert.ts";
+import type { PostgresServer } from "../../test/postgres/postgres-server.ts";
+import { spread } from "../measure.ts";
+import { grouped, markdownTable } from "../table.ts";
+import type { Library, Load } from "./contender.ts";
+
+interface Setup {
+  readonly server: PostgresServer;
+  readonly peers: string | undefined;
+  readonly rounds: number;
+  readonly seconds: number;
+  /** Numbers of runs in flight. */
+  readonly loads: readonly number[];
+  readonly pool: number;
+}
+
+/** The least ratios to DBOS. */
+const targets: Readonly<Record<string, number>> = {
+  "Truba on a folder, 64 in flight": 10,
+  "Truba on PostgreSQL, 64 in flight": 5,
+  "Truba on a folder, 1 in flight": 3,
+};
+
+class Contender {
+  readonly name: string;
+  readonly #child: ChildProcess;
+  readonly #ended: Promise<unknown>;
+
+  constructor(name: string, library: Library) {
+    this.name = name;
+    this.#child = fork(new URL("contender.ts", import.meta.url), [JSON.stringify(library)]);
+    this.#ended = once(this.#child, "exit");
+  }
+
+  /** The first message says that the process is ready. */
+  async message(): Promise<number> {
+    const failed = this.#ended.then(() => Promise.reject(new Error(`${this.name} has ended`)));
+    return Number((await Promise.race([once(this.#child, "message"), failed]))[0]);
+  }
+
+  rate(load: Load): Promise<number> {
+    this.#child.send(load);
+    return this.message();
+  }
+
+  async close(): Promise<void> {
+    if (this.#child.connected) this.#child.disconnect();
+    await this.#ended;
+  }
+}
+
+export async function speed(setup: Setup): Promise<void> {
+  const { server, peers, pool } = setup;
+  const [version, fsync] = [
+    await server.sql("SHOW server_version"),
+    await server.sql("SHOW fsync"),
+  ];
+  console.log(`PostgreSQL ${version}, fsync ${fsync}`);
+  if (peers === undefined) console.log("DBOS is left out: see --peers");
+  const all = [
+    new Contender("Truba on a folder", { folder: join(server.folder, "own"), log: "own" }),
+    new Contender("Truba on PostgreSQL", { folder: join(server.folder, "cache"), log: server.url }),
+    ...(peers === undefined ? [] : [new Contender("DBOS", { peers, url: server.url, pool })]),
+  ];
+  try {
+    await Promise.all(all.map((contender) => contender.message()));
+    const rows = [["Three steps", "runs a second", "÷ DBOS", "target"]];
+    for (const inFlight of setup.loads) {
+      const rates = await inTurns(setup, all, inFlight);
+      for (const [at, { name }] of all.entries())
+        rows.push(row(`${name}, ${inFlight} in flight`, must(rates[at]), rates[2]));
+    }
+    console.log(`\n${markdownTable(rows)}`);
+  } finally {
+    await Promise.all(all.map((contender) => contender.close()));
+  }
+}
+
+/** Each contender's rates, by round. Round 0 warms up. */
+async function inTurns(
+  { rounds, seconds }: Setup,
+  all: readonly Contender[],
+  inFlight: number,
+): Promise<number[][]> {
+  const columns = all.map((contender) => ({ contender, rates: [] as number[] }));
+  for (let round = 0; round <= rounds; round++) {
+    for (const { contender, rates } of round % 2 === 0 ? columns : columns.toReversed()) {
+      // A pool closes its idle connections during the turns of the others.
+      await contender.rate({ inFlight, seconds: seconds / 6 });
+      const rate = await contender.rate({ inFlight, seconds });
+      if (round > 0) rates.push(rate);
+    }
+  }
+  return columns.map(({ rates }) => rates);
+}
+
+function row(name: string, rates: number[], dbos: number[] | undefined): string[] {
+  if (dbos === undefined || dbos === rates) return [name, ranged(rates, grouped), "", ""];
+  const ratios = rates.map((each, round) => each / must(dbos[round]));
+  const target = targets[name];
+  const verdict = target && `${target}: ${spread(ratios).median >= target ? "met" : "missed"}`;
+  const ratio = ranged(ratios, (each) => each.toFixed(2));
+  return [name, ranged(rates, grouped), ratio, verdict || ""];
+}
+
+function ranged(values: readonly number[], text: (value: number) => string): string {
+  const { median, min, max } = spread(values);
+  return `${text(median)} [${text(min)}-${text(max)}]`;
+}
