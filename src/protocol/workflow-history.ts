@@ -65,6 +65,17 @@ export type HistoryEvent =
   /** The run failed. A later replay skips the records at `skips`, so their calls run again. */
   | { readonly event: "failed"; readonly atMs: number; readonly skips: readonly number[] };
 
+const events: readonly HistoryEvent["event"][] = [
+  "begun",
+  "attempt",
+  "ignored",
+  "timeout",
+  "error",
+  "done",
+  "cancel",
+  "failed",
+];
+
 export interface History {
   readonly input: unknown;
   /** The event at index 0 is the second record. */
@@ -85,15 +96,18 @@ export function encodeEvent(event: HistoryEvent, value?: string): string {
 /** Throws TrubaError DATAVERSION for a history that this version cannot read. */
 export function decodeHistory(records: readonly Uint8Array[]): History {
   const decoder = new TextDecoder();
-  const [first, ...events] = records.map((record, place): unknown => {
+  const [first, ...others] = records.map((record, place): unknown => {
     try {
-      return JSON.parse(decoder.decode(record));
-    } catch (cause) {
-      throw new TrubaError("DATAVERSION", `record ${place} of the history is not JSON`, { cause });
+      const parsed: unknown = JSON.parse(decoder.decode(record));
+      if (place === 0 || events.includes((parsed as HistoryEvent).event)) return parsed;
+    } catch {
+      // Any client may write a turn, so a record can be anything.
     }
+    const text = `record ${place} of the history is not an event that this version knows`;
+    throw new TrubaError("DATAVERSION", text);
   });
   const head = Object(first) as { readonly format?: unknown; readonly input?: unknown };
-  if (head.format === format) return { input: head.input, events: events as HistoryEvent[] };
+  if (head.format === format) return { input: head.input, events: others as HistoryEvent[] };
   const text = `the history has format ${String(head.format)}; this version reads format ${format}`;
   throw new TrubaError("DATAVERSION", text);
 }

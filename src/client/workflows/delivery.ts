@@ -57,6 +57,8 @@ export class Delivery {
   readonly #steps: Steps;
   readonly #waits: Waits;
   readonly #atomics: AtomicSteps;
+  /** The atomic group that is being applied, if any. */
+  #applying: Call[] = [];
   #wake: (() => void) | undefined;
   #hasNews = false;
 
@@ -222,6 +224,7 @@ export class Delivery {
     const startedAtMs = this.#turns.nowMs;
     const facts = { operation: "atomic", destination: call.name, id, attempt: call.attempts + 1 };
     let isRecorded: boolean;
+    this.#applying = [call];
     try {
       isRecorded = await inStepSpan(this.#host.keeper.caller, facts, () =>
         this.#atomics.apply(call),
@@ -239,6 +242,7 @@ export class Delivery {
       if (happened.event === "attempt") this.#host.report(cause, id, call);
       isRecorded = await this.#history.add(call, happened);
     }
+    this.#applying = [];
     if (!isRecorded) this.#replay.open.delete(call.key);
   }
 
@@ -304,11 +308,14 @@ export class Delivery {
   }
 
   #strayCall(): void {
-    const steps = [...this.#steps.running].slice(0, 3).map(callText).join(" or ");
+    const steps = [...this.#steps.running, ...this.#applying]
+      .slice(0, 3)
+      .map(callText)
+      .join(" or ");
     const text =
       steps === ""
         ? "ctx was called after an await outside a step; move that asynchronous work into ctx.step"
-        : `ctx was called inside ${steps}, or after an await outside a step; steps cannot be nested, so call ctx from the workflow's own code`;
+        : `ctx was called inside ${steps}, or after an await outside a step; calls cannot be nested, so call ctx from the workflow's own code`;
     const error = new TrubaError("BADVALUE", text);
     this.#replay.overrule(error);
     // A step that awaits the call would never end.

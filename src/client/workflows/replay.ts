@@ -78,20 +78,24 @@ export class Replay {
   readonly #errors = new Map<unknown, Call>();
   /** The calls that have failed since the code made its last call. */
   #lastFailures: Call[] = [];
-  #hasUndone = false;
+  #hasRolledBack = false;
 
   constructor(parts: ReplayParts) {
     this.#parts = parts;
   }
 
-  /** What `retry` would do after the failure: the events that it skips, or nothing if it cannot. */
+  /**
+   * The events that a retry skips, so that the failed calls run again. `undefined` if the code has
+   * caught their error and made further calls, whose records would no longer fit.
+   */
   get retrySkips(): number[] | undefined {
     const origin = this.#originOf(this.end?.value);
-    const canRetry =
+    // Code that throws an error of its own after a rollback has caught one too.
+    const hasGoneOn =
       origin === undefined
-        ? !this.#hasUndone || this.#lastFailures.length > 0
-        : this.#lastFailures.includes(origin);
-    return canRetry ? this.#lastFailures.flatMap(({ places }) => places) : undefined;
+        ? this.#hasRolledBack && this.#errors.size > 0 && this.#lastFailures.length === 0
+        : !this.#lastFailures.includes(origin);
+    return hasGoneOn ? undefined : this.#lastFailures.flatMap(({ places }) => places);
   }
 
   /** Calls the code, and gives it the events, which it returns. Rejects with {@link Blocked}. */
@@ -203,7 +207,7 @@ export class Replay {
   #rollback(): Promise<void> {
     const undoAll = async (): Promise<void> => {
       for (let top = this.#undos.at(-1); top !== undefined; top = this.#undos.at(-1)) {
-        this.#hasUndone = true;
+        this.#hasRolledBack ||= !this.isCancelled;
         await this.#register(top.ask, top.occurrence);
         this.#undos.splice(this.#undos.lastIndexOf(top), 1);
       }

@@ -1,0 +1,123 @@
+import assert from "node:assert/strict";
+import { describe, test } from "node:test";
+import * as z from "zod";
+import { limits } from "../../../src/base/limits.ts";
+import { workflow, type WorkflowContext } from "../../../src/index.ts";
+import { refusal } from "../../checks.ts";
+import { workshop } from "./workshop.ts";
+
+type Mistake = (ctx: WorkflowContext, pause: (ms: number) => Promise<void>) => Promise<unknown>;
+
+const nothing = (): void => {};
+const large = "x".repeat(limits.runValueMaxBytes);
+
+const mistakes: readonly (readonly [string, Mistake, RegExp])[] = [
+  ["an await outside a step", (_, pause) => pause(10), /awaits something outside a step/],
+  [
+    "a call after such an await, beside a step",
+    (ctx, pause) =>
+      Promise.all([ctx.step("a", () => pause(50)), pause(10).then(() => ctx.sleep(1))]),
+    /after an await outside a step/,
+  ],
+  ["ctx inside a step", (ctx) => ctx.step("a", () => ctx.sleep(1)), /called inside step "a"/],
+  [
+    "ctx inside a step, after an await",
+    (ctx, pause) => ctx.step("a", () => pause(10).then(() => ctx.step("b", nothing))),
+    /called inside step "a"/,
+  ],
+  ["ctx inside atomic", (ctx) => ctx.atomic("a", () => void ctx.sleep(1)), /inside atomic "a"/],
+  ["a step without a name", (ctx) => ctx.step(nothing as never, nothing), /the name of a step is/],
+  ["a promise as a step", (ctx) => ctx.step("a", Promise.resolve() as never), /must be a function/],
+  [
+    "an unknown option",
+    (ctx) => ctx.step("a", nothing, { retries: 3 } as never),
+    /"retries" is no option/,
+  ],
+  ["no attempts", (ctx) => ctx.step("a", nothing, { attempts: 0 }), /attempts of step "a" is 0/],
+  ["a time without a unit", (ctx) => ctx.sleep("3 days" as never), /the time of sleep is "3 days"/],
+  ["a moment as a number", (ctx) => ctx.sleep(1_800_000_000_000), /For a moment, pass a Date/],
+  [
+    "a result that is not JSON",
+    (ctx) => ctx.step("a", () => new Map()),
+    /result of step "a" is an object \(Map\)/,
+  ],
+  [
+    "an oversized result of a step",
+    (ctx) => ctx.step("a", () => large),
+    /step "a" is 1000002 bytes/,
+  ],
+  [
+    "an oversized input of a child",
+    (ctx) => ctx.child("a", "kid", large),
+    /child "a" is 1000002 bytes/,
+  ],
+  ["an oversized input of a restart", (ctx) => ctx.restart(large), /restart is 1000002 bytes/],
+  ["an oversized result of the run", () => Promise.resolve(large), /the run is 1000002 bytes/],
+];
+
+describe("a mistake fails the run past any catch, and a cancel still undoes it", () => {
+  for (const [title, mistake, message] of mistakes)
+    test(title, async () => {
+      await using w = await workshop();
+      const worker = await w.deploy(async (ctx) => {
+        await ctx.step("first", () => w.ran.push("first"), { undo: () => w.ran.push("undo") });
+        return mistake(ctx, w.pause).catch((error: Error) => {
+          if (error.name !== "Cancelled") w.ran.push("caught");
+        });
+      });
+      await w.start();
+      const { state, error } = await w.after("1s");
+      assert.deepEqual([state, worker?.inHand, w.errors.length], ["failed", 0, 1]);
+      assert.match(error?.message ?? "", message);
+      await w.runs.cancel("r");
+      assert.deepEqual([(await w.after("1s")).state, w.ran], ["cancelled", ["first", "undo"]]);
+    });
+});
+
+describe("a full history", () => {
+  test("fails the run at its bytes without repeating the step, after a warning at half", async () => {
+    await using w = await workshop(workflow("w", { maxBytes: 200_000 }));
+    await w.deploy(async (ctx) => {
+      for (let n = 0; ; n++) await ctx.step("page", () => (w.ran.push(n), "x".repeat(50_000)));
+    });
+    await w.start();
+    const { error } = await w.after("1d");
+    assert.match(
+      error?.message ?? "",
+      /step "page#4" the history would have \d+ bytes; .* is 200000/,
+    );
+    assert.deepEqual([w.ran, w.warnings.length], [[0, 1, 2, 3], 1]);
+    assert.match(w.warnings[0] ?? "", /run "r" of workflow "w" is half full.*ctx\.restart/);
+  });
+
+  test("starts no step without a place for its record, and has capacity to undo all", async () => {
+    await using w = await workshop();
+    const counts = { done: 0, undone: 0 };
+    await w.deploy(async (ctx) => {
+      for (;;) await ctx.step("a", () => counts.done++, { undo: () => counts.undone++ });
+    });
+    await w.runs.start(undefined, { id: "r" });
+    assert.match((await refusal(w.runs.result("r"))).message, /4097 records; the limit is 4096/);
+    await w.runs.cancel("r");
+    assert.match((await refusal(w.runs.result("r"))).message, /was cancelled$/);
+    assert.deepEqual(counts, { done: 4_095, undone: 4_095 });
+  });
+
+  test("fails a parent whose children's results cannot fit", async () => {
+    await using w = await workshop(workflow("w", { maxBytes: 10_000 }));
+    w.db.workflows("kid").work(async () => "x".repeat(20_000));
+    await w.deploy((ctx) => ctx.child("kid", "kid"));
+    assert.equal((await w.start()).error?.code, "SESSIONTOOLONG");
+  });
+});
+
+describe("values that do not fit their schemas", () => {
+  test("are refused by start, and fail a run that has got them otherwise", async () => {
+    await using w = await workshop(workflow("w", { input: z.number(), result: z.string() }));
+    await w.deploy(async (_, input) => input);
+    assert.match((await refusal(w.runs.start("text"))).message, /schema of the input of/);
+    await w.db.workflows("w").start("text", { id: "plain" });
+    assert.match((await refusal(w.runs.result("plain"))).message, /failed: .*schema of the input/);
+    assert.match((await w.start(1)).error?.message ?? "", /schema of the result of workflow "w"/);
+  });
+});

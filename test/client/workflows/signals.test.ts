@@ -1,0 +1,125 @@
+import assert from "node:assert/strict";
+import { describe, test } from "node:test";
+import * as z from "zod";
+import { workflow, type WorkflowFunction } from "../../../src/index.ts";
+import { pluck, refusal } from "../../checks.ts";
+import { workshop } from "./workshop.ts";
+
+describe("a sleep", () => {
+  test("holds no worker, and keeps its deadline when the code's time changes", async () => {
+    await using w = await workshop();
+    const worker = await w.deploy((ctx) => ctx.sleep("3d"));
+    assert.deepEqual([(await w.start()).state, worker?.inHand], ["waiting", 0]);
+    await w.deploy((ctx) => ctx.sleep("1s"));
+    await w.runs.signal("r", "wakes it");
+    assert.equal((await w.after(3 * 86_400_000 - 1)).state, "waiting");
+    assert.equal((await w.after(1)).state, "done");
+  });
+
+  test("ends at a date, and at once if that has passed", async () => {
+    await using w = await workshop();
+    const date = new Date(w.clock.wallMs() + 60_000);
+    await w.deploy((ctx) => ctx.sleep(new Date(0)).then(() => ctx.sleep(date)));
+    assert.equal((await w.start()).dueAtMs, date.getTime());
+    assert.equal((await w.after("1m")).state, "done");
+  });
+});
+
+describe("waitFor", () => {
+  test("gives the oldest unused signal of its name, also one that came before", async () => {
+    await using w = await workshop();
+    await w.start();
+    await w.runs.signal("r", "other", 0);
+    for (const value of [1, null, undefined]) await w.runs.signal("r", "n", value);
+    await w.deploy(async (ctx) => {
+      for (;;) w.ran.push(await ctx.waitFor("n"));
+    });
+    assert.deepEqual(
+      [pluck((await w.after()).signals, "name"), w.ran],
+      [["other"], [1, null, true]],
+    );
+  });
+
+  for (const [sent, expected] of [
+    ["59m", "yes"],
+    ["61m", "timeout"],
+  ] as const)
+    test(`gives ${expected} for a signal after ${sent} of an hour, however late the worker is`, async () => {
+      await using w = await workshop();
+      const code: WorkflowFunction = async (ctx) =>
+        (await ctx.waitFor("ok", { timeout: "1h" })) ?? "timeout";
+      await w.deploy(code);
+      await w.start();
+      await w.deploy();
+      await w.after(sent);
+      await w.runs.signal("r", "ok", "yes");
+      await w.after("1d");
+      await w.deploy(code);
+      assert.equal((await w.after()).result, expected);
+    });
+
+  test("gets a timely signal beside a slow step, at once", async () => {
+    await using w = await workshop();
+    await w.deploy(async (ctx) => {
+      const slow = ctx.step("slow", () => w.pause(5_000));
+      w.ran.push(await ctx.waitFor("ok", { timeout: "2s" }));
+      await slow;
+    });
+    await w.start();
+    await w.after("1s");
+    await w.runs.signal("r", "ok", "yes");
+    await w.after();
+    assert.deepEqual(w.ran, ["yes"]);
+  });
+
+  test("with a list gives the first signal, and leaves the others", async () => {
+    await using w = await workshop();
+    await w.start();
+    for (const name of ["b", "a"]) await w.runs.signal("r", name, name.toUpperCase());
+    await w.deploy(async (ctx) => [await ctx.waitFor(["a", "b"]), await ctx.waitFor("a")]);
+    assert.deepEqual((await w.after()).result, [{ name: "b", value: "B" }, "A"]);
+    assert.equal((await refusal(w.runs.signal("r", "a"))).code, "RUNSTATE");
+  });
+
+  test("ignores and reports a signal that does not fit its schema", async () => {
+    await using w = await workshop(workflow("w", { signals: { ok: z.number() } }));
+    await w.deploy((ctx) => ctx.waitFor("ok"));
+    await w.start();
+    assert.match(
+      (await refusal(w.runs.signal("r", "ok", "text"))).message,
+      /schema of signal "ok"/,
+    );
+    assert.match(
+      (await refusal(w.runs.signal("r", "okay", 1))).message,
+      /no signal "okay"; it has ok/,
+    );
+    await w.db.workflows("w").signal("r", "ok", "text");
+    const { state, steps = [] } = await w.after();
+    assert.deepEqual([state, pluck(steps[0]?.errors ?? [], "message")], ["waiting", w.errors]);
+    assert.equal(w.errors.length, 1);
+    await w.runs.signal("r", "ok", 7);
+    assert.equal((await w.after()).result, 7);
+  });
+});
+
+describe("restart", () => {
+  test("keeps the id and unused signals, with an empty history and the present version", async () => {
+    await using w = await workshop();
+    await w.start(0);
+    for (const value of [1, 2]) await w.runs.signal("r", "add", value);
+    await w.deploy(
+      async (ctx, sum: number) => {
+        await ctx.step("note", () => w.ran.push(ctx.version));
+        const more = (await ctx.waitFor("add")) as number;
+        return more === 0 ? sum : ctx.restart(sum + more);
+      },
+      { as: workflow("w", { version: 2 }) },
+    );
+    const result = w.runs.result("r");
+    const { restarts, input, steps = [] } = await w.after();
+    assert.deepEqual([restarts, input, steps.length, w.ran], [2, 3, 2, [1, 2, 2]]);
+    assert.equal((await w.runs.start(0, { id: "r" })).created, false);
+    await w.runs.signal("r", "add", 0);
+    assert.equal(await result, 3);
+  });
+});

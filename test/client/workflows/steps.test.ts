@@ -1,0 +1,198 @@
+import assert from "node:assert/strict";
+import { describe, test } from "node:test";
+import { FatalError, type StepContext, type WorkflowFunction } from "../../../src/index.ts";
+import { pluck, refusal } from "../../checks.ts";
+import { failing, workshop } from "./workshop.ts";
+
+describe("a step", () => {
+  test("counts its attempts across workers, with one key, and throws the last error", async () => {
+    await using w = await workshop();
+    const seen: StepContext[] = [];
+    const code: WorkflowFunction = (ctx) =>
+      ctx
+        .step(
+          "charge",
+          (step) => {
+            seen.push(step);
+            throw Object.assign(new RangeError(`no ${step.attempt}`), { code: "E1" });
+          },
+          { attempts: 3, backoff: { first: "1h", max: "1h" } },
+        )
+        .catch((error: Error & { code: string }) => [error.name, error.message, error.code]);
+    const worker = await w.deploy(code);
+    const { state, steps = [], dueAtMs } = await w.start();
+    assert.deepEqual([state, worker?.inHand, steps[0]?.untilMs], ["waiting", 0, dueAtMs]);
+    await w.deploy(code);
+    const run = await w.after("2h");
+    assert.deepEqual(run.result, ["RangeError", "no 3", "E1"]);
+    assert.deepEqual(pluck(seen, "attempt"), [1, 2, 3]);
+    assert.equal(new Set(pluck(seen, "key")).size, 1);
+    assert.deepEqual(pluck(run.steps?.[0]?.errors ?? [], "message"), ["no 1", "no 2", "no 3"]);
+  });
+
+  test("has ten attempts by default, and one after a FatalError", async () => {
+    await using w = await workshop();
+    await w.deploy(async (ctx) => {
+      const fatal = ctx.step("fatal", () => Promise.reject(new FatalError("declined")));
+      await Promise.allSettled([fatal, ctx.step("usual", failing("down"))]);
+    });
+    await w.start();
+    assert.deepEqual(
+      new Set(pluck((await w.after("1h")).steps ?? [], "attempts")),
+      new Set([1, 10]),
+    );
+  });
+
+  test("that times out is aborted and tried again", async () => {
+    await using w = await workshop();
+    const slowAtFirst = async ({ attempt, signal }: StepContext) => {
+      signal.addEventListener("abort", () => w.ran.push((signal.reason as Error).name));
+      await w.pause(attempt === 1 ? 5_000 : 10);
+      return attempt;
+    };
+    await w.deploy((ctx) => ctx.step("slow", slowAtFirst, { timeout: "1s" }));
+    await w.start();
+    assert.deepEqual([(await w.after("6s")).result, w.ran], [2, ["TimeoutError"]]);
+  });
+
+  test("has another key for each occurrence, undo, restart and reuse of the id", async () => {
+    await using w = await workshop();
+    const note = ({ key }: StepContext) => void w.ran.push(key);
+    await w.deploy(async (ctx, again) => {
+      await ctx.step("é a", note, { undo: (_, step) => note(step) });
+      await ctx.step("é a", note);
+      await ctx.rollback();
+      if (again === true) await ctx.restart(false);
+    });
+    await w.start(true);
+    await w.runs.remove("r");
+    await w.start(true);
+    assert.equal(new Set(w.ran).size, 12);
+    assert.match(w.ran.join(""), /^[!-~]+$/);
+  });
+
+  test("keeps its run while it takes longer than the silence", async () => {
+    await using w = await workshop();
+    await w.deploy((ctx) => ctx.step("long", () => (w.ran.push(1), w.pause(100_000))));
+    await w.start();
+    assert.deepEqual([(await w.after("101s")).state, w.ran], ["done", [1]]);
+  });
+
+  test("finishes when its worker stops, and the next one does not start", async () => {
+    await using w = await workshop();
+    const code: WorkflowFunction = async (ctx) => {
+      for (const name of ["a", "b"]) await ctx.step(name, () => (w.ran.push(name), w.pause(500)));
+    };
+    const worker = await w.deploy(code);
+    await w.start();
+    const stopped = worker?.stop();
+    await w.after("2s");
+    await stopped;
+    assert.deepEqual(w.ran, ["a"]);
+    await w.deploy(code);
+    assert.deepEqual([(await w.after("1s")).state, w.ran], ["done", ["a", "b"]]);
+  });
+});
+
+describe("parallel calls", () => {
+  test("have the same winner in a replay", async () => {
+    await using w = await workshop();
+    await w.deploy(async (ctx) => {
+      const after = (ms: number) => ctx.step("same", () => w.pause(ms).then(() => ms));
+      const both = [after(200), after(100)];
+      w.ran.push(await Promise.race(both));
+      await ctx.sleep("1h");
+      return Promise.all(both);
+    });
+    await w.start();
+    assert.deepEqual((await w.after("2h")).result, [200, 100]);
+    assert.deepEqual(w.ran, [100, 100]);
+  });
+
+  test("at the return, running steps finish and open waits are dropped", async () => {
+    await using w = await workshop();
+    await w.deploy((ctx) =>
+      Promise.race([ctx.sleep("1s"), ctx.sleep("1d"), ctx.step("slow", () => w.pause(3_000))]),
+    );
+    await w.start();
+    assert.equal((await w.after("2s")).state, "running");
+    const { state, steps = [] } = await w.after("2s");
+    assert.deepEqual([state, pluck(steps, "state")], ["done", ["done", "dropped", "done"]]);
+  });
+
+  test("may fail before the code awaits them", async () => {
+    await using w = await workshop();
+    await w.deploy(async (ctx) => {
+      const early = ctx.step("early", failing("no"), { attempts: 1 });
+      await ctx.sleep("1s");
+      return early.catch(() => "caught");
+    });
+    await w.start();
+    assert.equal((await w.after("1s")).result, "caught");
+  });
+});
+
+describe("a failed run", () => {
+  test("undoes nothing, and a retry gives all failed steps fresh attempts", async () => {
+    await using w = await workshop();
+    let isDown = true;
+    const flaky = ({ attempt }: StepContext) => (isDown ? failing("down")() : attempt);
+    await w.deploy(async (ctx) => {
+      await ctx.step("a", () => w.ran.push("a"), { undo: () => w.ran.push("undo") });
+      return Promise.all(["b", "c"].map((name) => ctx.step(name, flaky, { attempts: 1 })));
+    });
+    await w.start();
+    const { state, error } = await w.after("30d");
+    assert.deepEqual([state, error], ["failed", { name: "Error", message: "down" }]);
+    await w.runs.retry("r");
+    assert.equal((await w.after()).state, "failed");
+    isDown = false;
+    await w.runs.retry("r");
+    assert.deepEqual([(await w.after()).result, w.ran], [[1, 1], ["a"]]);
+    assert.equal((await refusal(w.runs.retry("r"))).code, "RUNSTATE");
+  });
+
+  for (const [how, thrown] of [
+    ["again", (error: unknown) => error],
+    ["as a cause", (cause: unknown) => new Error("gave up", { cause })],
+  ] as const)
+    test(`cannot be retried if its code made further calls and threw the error ${how}`, async () => {
+      await using w = await workshop();
+      await w.deploy((ctx) =>
+        ctx.step("a", failing("no"), { attempts: 1 }).catch(async (error: unknown) => {
+          await ctx.step("tell", () => {});
+          throw thrown(error);
+        }),
+      );
+      await w.start();
+      assert.match((await refusal(w.runs.retry("r"))).message, /caught the error and made further/);
+    });
+
+  test("cannot be retried after a rollback, whatever its code then threw", async () => {
+    await using w = await workshop();
+    await w.deploy(async (ctx) => {
+      await ctx.step("a", () => {}, { undo() {} });
+      await ctx.step("b", failing("no"), { attempts: 1 }).catch(() => ctx.rollback());
+      throw new Error("gave up");
+    });
+    await w.start();
+    assert.equal((await refusal(w.runs.retry("r"))).code, "RUNSTATE");
+  });
+
+  test("goes on after a bug in its code is corrected, without repeating a caught failure", async () => {
+    await using w = await workshop();
+    const codeWith =
+      (last: () => string): WorkflowFunction =>
+      async (ctx) => {
+        await ctx
+          .step("a", () => (w.ran.push("a"), failing("no")()), { attempts: 1 })
+          .catch(() => ctx.step("fallback", () => w.ran.push("fallback")));
+        return last();
+      };
+    await w.deploy(codeWith(failing("bug")));
+    assert.equal((await w.start()).error?.message, "bug");
+    await w.deploy(codeWith(() => "fine"));
+    await w.runs.retry("r");
+    assert.deepEqual([(await w.after()).result, w.ran], ["fine", ["a", "fallback"]]);
+  });
+});

@@ -1,0 +1,62 @@
+/** A database in memory on a virtual clock, with one workflow, for the tests of its rules. */
+import { silentLogger } from "../../../src/base/logger.ts";
+import {
+  open,
+  VirtualClock,
+  workflow,
+  type WorkflowDefinition,
+  type WorkflowFunction,
+  type WorkflowWorker,
+  type WorkflowWorkOptions,
+} from "../../../src/index.ts";
+
+export async function workshop(definition: WorkflowDefinition = workflow("w")) {
+  const clock = new VirtualClock();
+  const warnings: string[] = [];
+  const logger = { ...silentLogger, warn: (_: object, text: string) => void warnings.push(text) };
+  const db = await open({ memory: true, clock, logger });
+  const runs = db.workflows(definition);
+  const errors: string[] = [];
+  const onError = (error: unknown): void => void errors.push((error as Error).message);
+  let worker: WorkflowWorker | undefined;
+  return {
+    clock,
+    db,
+    runs,
+    errors,
+    warnings,
+    onError,
+    /** The effects of steps, in order. */
+    ran: [] as unknown[],
+    /** Replaces the worker; without code there is none. */
+    async deploy(
+      code?: WorkflowFunction,
+      how: WorkflowWorkOptions & { as?: WorkflowDefinition } = {},
+    ) {
+      const { as = definition, ...options } = how;
+      await worker?.stop();
+      worker = code && db.workflows(as).work({ onError, ...options }, code);
+      await clock.advance(0);
+      return worker;
+    },
+    /** Lets the time pass, and shows the run "r". */
+    async after(time: string | number = 0) {
+      await clock.advance(time);
+      return runs.get("r");
+    },
+    /** Starts the run "r", and shows it when it rests. */
+    async start(input?: unknown) {
+      await runs.start(input, { id: "r" });
+      return this.after();
+    },
+    /** A step that takes virtual time. */
+    pause: (ms: number) => new Promise<void>((resolve) => void clock.after(ms, resolve)),
+    [Symbol.asyncDispose]: () => db.close(),
+  };
+}
+
+export function failing(message: string): () => never {
+  return () => {
+    throw new Error(message);
+  };
+}
