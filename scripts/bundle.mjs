@@ -40,6 +40,9 @@ async function wordsForBrowsers({ esbuild, initialOptions: { absWorkingDir = "."
   return new Set(sources.join().match(/\w+/g));
 }
 
+/** What the table of errors has for servers and docs only. */
+const serverFacts = new Set(["meaning", "status", "taskFlux", "mpy6a"]);
+
 /**
  * Evaluates three tables now, so that browsers load neither the help of verbs, the meanings of
  * errors, nor the limits that only a node applies.
@@ -60,7 +63,7 @@ const withoutHelp = {
       const exported = await import(`data:text/javascript,${source}`);
       const used = file.endsWith("limits.ts") ? await wordsForBrowsers(build) : undefined;
       const contents = JSON.stringify(exported, (name, /** @type {unknown} */ value) =>
-        name === "meaning" || (typeof value === "number" && used?.has(name) === false)
+        serverFacts.has(name) || (typeof value === "number" && used?.has(name) === false)
           ? undefined
           : value,
       );
