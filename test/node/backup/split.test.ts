@@ -16,8 +16,8 @@ import { RequestsWorld, codeOf } from "../requests-world.ts";
 import { bytesOf, environmentOf, filledWorld, restored } from "./backup-world.ts";
 
 const tableIds = Array.from({ length: 255 }, (_, at) => at + 1);
-/** Request ids of three forms, kinds, and the feature level. */
-const copiedTables = [2, 9, 10, 11, 12, 31];
+/** Request ids of three forms, kinds, the feature level, and workflows. */
+const copiedTables = [2, 9, 10, 11, 12, 31, 36];
 /** The outcomes of version 0.3.0, and what a restore clears: the roster and the inbox refusals. */
 const emptyTables = [2, 30, 32];
 const queueCounter = "3 00 ";
@@ -27,6 +27,8 @@ class Sample {
   readonly keys: string[] = [];
   readonly queues: string[] = [];
   readonly sessions: string[] = [];
+  readonly runs: { workflow: string; id: string }[] = [];
+  readonly receipts: RequestOf<"workflow.receipt">[] = [];
   readonly repeats: { send: (to: RequestsWorld) => Promise<unknown>; answer: unknown }[] = [];
   readonly #world: RequestsWorld;
   readonly #random: SeededRandom;
@@ -37,10 +39,12 @@ class Sample {
   }
 
   async fill(): Promise<void> {
+    await this.#write("workflow.define", { workflow: "w" });
     for (let round = 0; round < 10; round++) {
       await this.#records();
       await this.#queue(round % 5 === 4);
       await this.#session();
+      await this.#run(must((["waiting", "failed", "done"] as const)[round % 3]));
     }
   }
 
@@ -106,6 +110,28 @@ class Sample {
     this.sessions.push(session, must(fired.session ?? undefined));
   }
 
+  /** A run with a child that is done, an unused signal and a receipt. */
+  async #run(next: "waiting" | "failed" | "done"): Promise<void> {
+    const parent = { workflow: "w", id: this.#name() };
+    const child = { workflow: "w", id: `{${parent.id}}child` };
+    const started = async (request: RequestOf<"workflow.start">) => {
+      await this.#write("workflow.start", request);
+      const take = { kinds: ["workflow w"], waitMs: 1_000 };
+      const { session, epoch } = must((await this.#world.call("session.take", take)).sessions[0]);
+      return { session, epoch, records: [Buffer.from('{"event":"cancel","atMs":1}')] };
+    };
+    const held = await started({ ...parent, input: "1" });
+    const heldChild = await started({ ...child, parent: held.session });
+    await this.#world.call("workflow.turn", { ...heldChild, seen: 0, next: "done", data: "2" });
+    await this.#write("workflow.signal", { ...parent, name: "go" });
+    const data = '{"name":"Error","message":"declined"}';
+    await this.#world.call("workflow.turn", { ...held, seen: 2, next, data });
+    const receipt = { receipt: parent.id, slot: randomBelow(this.#random, 16_384), untilMs: 9e12 };
+    await this.#write("workflow.receipt", receipt);
+    this.runs.push(parent, child);
+    this.receipts.push(receipt);
+  }
+
   /** All that clients can read. */
   async contents(world: RequestsWorld): Promise<unknown[]> {
     const all: unknown[] = [await world.call("session.kinds", {})];
@@ -120,6 +146,8 @@ class Sample {
     all.push(sessions.map(({ session }) => session).toSorted());
     for (const key of this.keys) all.push(await world.call("record.get", { key }));
     for (const session of this.sessions) all.push(await world.call("session.get", { session }));
+    all.push(await world.call("workflow.definitions", {}));
+    for (const run of this.runs) all.push(await world.call("workflow.get", run));
     for (const queue of this.queues) {
       // The others keep no events.
       if (!queue.startsWith("{")) all.push(await world.call("queue.events", { queue, after: 0 }));
@@ -129,7 +157,7 @@ class Sample {
     return all;
   }
 
-  /** Works all queues and sessions off. Returns what happened, without new numbers. */
+  /** Works all queues, sessions and runs off. Returns what happened, without new numbers. */
   async work(world: RequestsWorld): Promise<unknown[]> {
     const all: unknown[] = [];
     for (const queue of this.queues.toReversed()) {
@@ -138,6 +166,12 @@ class Sample {
       all.push((await world.call("queue.push", push)).duplicate);
       const { tasks } = await world.call("queue.pop", { queue, count: 99 });
       all.push(tasks.map(({ payload, deliveries }) => [payload, deliveries]));
+    }
+    for (const receipt of this.receipts)
+      assert.equal(await codeOf(world.call("workflow.receipt", receipt)), "EXISTS");
+    for (const run of this.runs) {
+      all.push(await world.call("workflow.cancel", run));
+      all.push(await world.call("workflow.remove", run));
     }
     const taken: string[] = [];
     while (taken.length < this.sessions.length) {
