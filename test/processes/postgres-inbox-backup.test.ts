@@ -195,6 +195,23 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
     assert.equal((await next.db.queue("jobs").count()).waiting, count + 1);
   });
 
+  test("a refused start is restored as a row, and starts its run once the id is free", async () => {
+    const [log, target] = [freshLog(server), freshLog(server)];
+    await using it = await instance(log);
+    const orders = it.db.workflows("order");
+    await orders.start("old", { id: "a" });
+    await committed(server, (tx) => orders.start("new", { tx, id: "a" }));
+    await untilRows(log, 1, "error IS NOT NULL");
+    const backup = await backupOf(it);
+    await using own = await restored(backup);
+    assert.equal((await own.call("workflow.get", { workflow: "order", id: "a" })).input, '"old"');
+    await restoreInto(target, backup);
+    await using next = await instance(target);
+    await next.db.workflows("order").remove("a");
+    await untilRows(target, 0);
+    assert.equal((await next.db.workflows("order").get("a")).input, "new");
+  });
+
   test("a role without rights to the inbox can neither back it up nor restore it", async () => {
     await using it = await withRefused();
     const backup = await backupOf(it);

@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { after, before, suite, test } from "node:test";
 import { silentLogger } from "../../src/base/logger.ts";
 import { type Truba, connect, open, queue, session } from "../../src/index.ts";
+import { inboxWarnings } from "../../src/server/inbox-status.ts";
 import { ExampleFolder, examplesOf } from "../docs-examples.ts";
 import { type Instance, type Log, freshLog, instance } from "../postgres/instances.ts";
 import { PostgresServer, noPooler, noPostgres, sql } from "../postgres/postgres-server.ts";
@@ -104,6 +105,31 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
       seen.sort((a, b) => a.length - b.length),
       [[], ["order 7"]],
     );
+  });
+
+  test("starts one run for each commit, and keeps a row whose id has another input", async () => {
+    await using it = await started();
+    const orders = it.db.workflows("order");
+    await using tx = await begun(server);
+    await orders.start("rolled back", { tx });
+    await tx.query("ROLLBACK; BEGIN");
+    const { id } = await orders.start(undefined, { tx });
+    for (const input of ["é", "é", "other"]) await orders.start(input, { tx, id: "order-7" });
+    assert.deepEqual(await orders.list(), []);
+    await tx.query("COMMIT");
+    await untilRows(it.log, 1, "error LIKE 'EXISTS run \"order-7\"%'");
+    await untilRows(it.log, 1);
+    await eventually(() => /refused push.*"workflow order"/.test(inboxWarnings(it.node).join()));
+    await using _ = orders.work((_ctx, input) => Promise.resolve(input ?? "none"));
+    assert.deepEqual([await orders.result(id), await orders.result("order-7")], ["none", "é"]);
+    assert.equal((await orders.list()).length, 2);
+  });
+
+  test("is refused at feature level 1, before it uses the transaction", async () => {
+    await using it = await instance(freshLog(server), { maxLevel: 1 });
+    const tx = { query: () => assert.fail("the transaction was used") };
+    const refusal = { code: "NOTSUPPORTED", message: /^tx needs feature level 2/ };
+    await assert.rejects(it.db.workflows("order").start(1, { tx }), refusal);
   });
 
   test("refuses bad input before it uses the transaction", async () => {

@@ -6,7 +6,12 @@ import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { FileHandle, FileSystem } from "../../base/file-system.ts";
 import type { InboxPush } from "../../log/inbox.ts";
-import { type Operation, OperationReader, OperationWriter } from "../../machines/operation.ts";
+import {
+  type Operation,
+  OperationReader,
+  OperationWriter,
+  levelOfCode,
+} from "../../machines/operation.ts";
 import type { OfflinePartition } from "../../partition/offline-partition.ts";
 import { partitionOfSlot } from "../../placement/slots.ts";
 import { operationOfPush } from "../store/inbox-row.ts";
@@ -89,6 +94,11 @@ export class RestoredInbox {
 function push({ stack, moment }: OfflinePartition, row: InboxPush): Refusal | undefined {
   const operation = operationOrRefusal(row);
   if (!("slot" in operation)) return operation;
+  if (levelOfCode(operation.code) > stack.level.current)
+    return {
+      code: "NOTSUPPORTED",
+      text: `${row.verb} needs a higher feature level than the backup's`,
+    };
   const writer = new OperationWriter();
   writer.write(operation, undefined);
   const reader = new OperationReader();

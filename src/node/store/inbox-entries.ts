@@ -47,7 +47,7 @@ export function claimsOf(
 export function announce(rows: readonly InboxRow[], partitions: readonly Partition[]): void {
   const counts = new Map<string, number>();
   for (const { verb, target, wasRefused } of rows)
-    if (verb !== "session.new" && !wasRefused) counts.set(target, (counts.get(target) ?? 0) + 1);
+    if (verb.startsWith("queue.") && !wasRefused) counts.set(target, (counts.get(target) ?? 0) + 1);
   for (const [queue, count] of counts) {
     const id = partitionOfSlot(slotOf(Buffer.from(queue)), partitions.length);
     must(partitions[id]).waiters.expect(queue, count);

@@ -2,10 +2,11 @@
  * A push as a row of the inbox, and a row as an operation. The SQL function `push` writes the same
  * form (postgres/inbox-schema.ts).
  *
- *     verb             target         payload
- *     queue.push       QUEUE          the task's
- *     queue.pushmany   QUEUE          for each task: u32 bytes (little-endian), then the bytes
- *     session.new      session KIND   the first record, if any
+ *     verb             target          payload
+ *     queue.push       QUEUE           the task's
+ *     queue.pushmany   QUEUE           for each task: u32 bytes (little-endian), then the bytes
+ *     session.new      session KIND    the first record, if any
+ *     workflow.start   workflow NAME   the input as JSON, if any
  *
  * The options are the other fields of the request, as JSON. A priority is text: it has 64 bits.
  */
@@ -19,8 +20,9 @@ import type { AnyRequest } from "../../protocol/requests.ts";
 import { operationOf } from "../request-operation.ts";
 
 const lengthBytes = 4;
-/** Retries go by target, and a kind may have the name of a queue. */
+/** Retries go by target, and a kind or a workflow may have the name of a queue. */
 const kindPrefix = "session ";
+const workflowPrefix = "workflow ";
 
 /** Throws TrubaError for a bad request, as the same request without a transaction would. */
 export function inboxPushOf(asked: AnyRequest, id: string): InboxPush {
@@ -42,6 +44,14 @@ export function inboxPushOf(asked: AnyRequest, id: string): InboxPush {
     const { queue, payloads, ...options } = asked.request;
     return row(queue, options, joined(payloads));
   }
+  if (asked.verb === "workflow.start") {
+    const { workflow, input, ...options } = asked.request;
+    return row(
+      workflowPrefix + workflow,
+      options,
+      input === undefined ? input : Buffer.from(input),
+    );
+  }
   if (asked.verb !== "session.new") throw unknownVerb(asked.verb);
   const { kind, data, ...options } = asked.request;
   return row(kindPrefix + kind, options, data);
@@ -57,7 +67,7 @@ export function operationOfPush(push: InboxPush): Operation {
   }
 }
 
-/** A session's default tag comes from the id, so that every node picks the same partition. */
+/** A default tag comes from the id, so that every node picks the same partition. */
 function operationFor(asked: AnyRequest, id: string): Operation {
   return operationOf(asked, { owner: detached, tag: id.slice(0, 8) });
 }
@@ -69,6 +79,10 @@ function requestOf({ verb, target, options, payload }: InboxPush): AnyRequest {
   if (verb === "session.new") {
     const kind = target.replace(kindPrefix, "");
     return { verb, request: { afterMs: 0, ...given, kind, ...(payload && { data: payload }) } };
+  }
+  if (verb === "workflow.start") {
+    const workflow = target.replace(workflowPrefix, "");
+    return { verb, request: { ...given, workflow, ...(payload && { input: payload.toString() }) } };
   }
   if (verb !== "queue.push" && verb !== "queue.pushmany") throw unknownVerb(verb);
   if (payload === undefined) throw new Error("it has no payload");
@@ -99,6 +113,6 @@ function split(all: Buffer): Buffer[] {
 }
 
 function unknownVerb(verb: string): TrubaError {
-  const text = `verb is ${shown(verb)}; the inbox accepts queue.push, queue.pushmany and session.new`;
+  const text = `verb is ${shown(verb)}; the inbox accepts queue.push, queue.pushmany, session.new and workflow.start`;
   return new TrubaError("NOTSUPPORTED", text);
 }

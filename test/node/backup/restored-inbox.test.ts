@@ -100,6 +100,14 @@ suite("the inbox in a restore into the own log", () => {
     assert.deepEqual(await textsOf(world, "small"), ["grouped"]);
   });
 
+  test("a row starts its run, unless the backup is at feature level 1", async () => {
+    const rows = [{ ...row("workflow w", "7", { id: "a", create: true }), verb: "workflow.start" }];
+    await using world = await restored(await backupWith([rows]), { partitions: 4 });
+    assert.equal((await world.call("workflow.get", { workflow: "w", id: "a" })).input, "7");
+    await using old = await restored(await backupWith([rows], { maxLevel: 1 }), { maxLevel: 1 });
+    assert.deepEqual(codesIn(old.files), ["NOTSUPPORTED"]);
+  });
+
   test("a push has the time of the backup, not that of its partition's last write", async () => {
     let pushedAtMs = 0;
     const later = forged(await backupWith([[row("small", "x")]]), ([header]) => {

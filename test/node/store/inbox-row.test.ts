@@ -39,6 +39,12 @@ const requests: fc.Arbitrary<AnyRequest> = fc.oneof(
       { requiredKeys: ["kind", "afterMs"] },
     )
     .map((request) => ({ verb: "session.new", request }) as const),
+  fc
+    .record(
+      { workflow: name, id: name, input: fc.json(), version: ms, create: fc.boolean() },
+      { requiredKeys: ["workflow"] },
+    )
+    .map((request) => ({ verb: "workflow.start", request }) as const),
 );
 
 function encoded(operation: Operation): string {
@@ -57,6 +63,7 @@ const malformed: readonly (readonly [Partial<InboxPush>, RegExp])[] = [
   [{ options: '{"dedup":7}' }, /^BADVALUE /],
   [{ verb: "queue.pushmany", payload: Buffer.of(9, 0, 0, 0, 1) }, /^BADVALUE .*cut short/],
   [{ verb: "queue.pushmany", payload: Buffer.of(1) }, /^BADVALUE the row is malformed/],
+  [{ verb: "workflow.start", target: "workflow w" }, /^BADJSON input is not JSON/],
   [{ verb: "queue.pushmany", payload: Buffer.of() }, /^BADVALUE /],
 ];
 
@@ -95,8 +102,11 @@ suite("a row of the inbox", () => {
       "data",
       "afterMs",
       "detached",
+      "id",
+      "parent",
+      "version",
     ];
-    const verb = fc.constantFrom("queue.push", "session.new");
+    const verb = fc.constantFrom("queue.push", "session.new", "workflow.start");
     const given = fc.oneof(
       fc.jsonValue(),
       fc.dictionary(fc.constantFrom(...names), fc.jsonValue(), { maxKeys: 1 }),
