@@ -1,4 +1,4 @@
-/** The schedules of one queue, or of one kind of sessions. */
+/** The schedules of one queue, kind of sessions or workflow. */
 import type { Int64, RequestOf, ResponseOf } from "../protocol/requests.ts";
 import type { ScheduleInfo } from "../protocol/schedule-verbs.ts";
 import {
@@ -49,15 +49,23 @@ export interface SeenSchedule<Out> extends Omit<ResponseOf<"schedule.get">, "pay
   readonly value: Out;
 }
 
-type ScheduleOwner = { readonly queue: string } | { readonly kind: string };
+type ScheduleOwner = Pick<RequestOf<"schedule.get">, "queue" | "kind" | "workflow">;
 
-/** Schedules push a task, or open a session for its handler, once at each due time. */
+/** Schedules push a task, open a session for its handler or start a run, once at each due time. */
 export class Schedules<In, Out> {
   readonly #target: ScheduleOwner;
   readonly #values: ValueCodec<In, Out>;
   readonly #caller: Caller;
+  readonly #defining: RequestOf<"workflow.define"> | undefined;
 
-  constructor(target: ScheduleOwner, values: ValueCodec<In, Out>, caller: Caller) {
+  /** `defining` creates the workflow, in case none of its workers has run yet. */
+  constructor(
+    target: ScheduleOwner,
+    values: ValueCodec<In, Out>,
+    caller: Caller,
+    defining?: RequestOf<"workflow.define">,
+  ) {
+    this.#defining = defining;
     this.#target = target;
     this.#values = values;
     this.#caller = caller;
@@ -73,13 +81,14 @@ export class Schedules<In, Out> {
    */
   async create(name: string, value: In, options: ScheduleOptions): Promise<boolean> {
     const given = optionsOf(options, createNames, "create");
-    const { at, signal: _, requestId: __, ...settings } = given;
+    const { at, signal, requestId: _, ...settings } = given;
     const request = {
       ...settings,
       ...this.#named(name),
       ...(at === undefined ? {} : { atMs: momentMs(at, "at") }),
       payload: await this.#values.encode(value),
     };
+    if (this.#defining) await this.#caller.call("workflow.define", this.#defining, { signal });
     return (await this.#caller.call("schedule.create", request, given)).created;
   }
 
@@ -109,7 +118,7 @@ export class Schedules<In, Out> {
     return (await this.#caller.call("schedule.resume", this.#named(name), given)).changed;
   }
 
-  /** Fires once now, even if paused. Resolves with the task's number or the session's id. */
+  /** Fires once now, even if paused. Resolves with the `task`, the `session` or the run's `id`. */
   async run(name: string, options?: WriteOptions): Promise<ResponseOf<"schedule.run">> {
     const given = optionsOf(options, writeNames, "run");
     return this.#caller.call("schedule.run", this.#named(name), given);

@@ -149,7 +149,7 @@ export class Truba implements AsyncDisposable {
     return new Workflows(workflowGiven(definition), this.#sessionKeeper, this.#running);
   }
 
-  /** The schedules of all queues and kinds, by name. */
+  /** The schedules of all queues, kinds and workflows, by name. */
   async schedules(options?: ListOptions): Promise<readonly ScheduleInfo[]> {
     const { signal, ...request } = optionsOf(options, listNames, "schedules");
     return (await this.#caller.call("schedule.list", request, { signal })).schedules;

@@ -67,7 +67,7 @@ export class MachineStack {
     this.workflows = new WorkflowMachine(state, this.sessions);
     this.members = new RosterMachine(state);
     this.level = new LevelMachine(state);
-    this.schedules = new ScheduleMachine(state, this.queues, this.sessions);
+    this.schedules = new ScheduleMachine(state, this);
     this.inbox = new InboxMachine(state, (push, at) => this.#applyOne(push, at));
     this.#machines = [
       this.level,

@@ -1,4 +1,4 @@
-/** The verbs of schedules. A schedule belongs to a queue or to a kind of sessions, its target. */
+/** The verbs of schedules. A schedule's target is a queue, a kind of sessions or a workflow. */
 import { limits } from "../base/limits.ts";
 import {
   type ValuesOf,
@@ -21,6 +21,7 @@ const short = { max: limits.scheduleTextMaxCount };
 
 const schedule = text("name of the schedule", { example: "nightly" });
 const kind = name("kind", "kind of the sessions");
+const workflow = name("workflow", "name of the workflow");
 const cron = text("[second] minute hour day month weekday", { ...short, example: "0 3 * * *" });
 const timeZone = text("IANA time zone of the pattern (UTC)", {
   ...short,
@@ -28,7 +29,7 @@ const timeZone = text("IANA time zone of the pattern (UTC)", {
 });
 const atMs = moment("a single due time, instead of a pattern");
 const catchUp = choice(["none", "one", "all"], "how many missed due times fire (one)");
-const payload = bytes("the task, or the session's first record", {
+const payload = bytes("the task, the session's first record, or the run's input as JSON", {
   max: limits.schedulePayloadMaxBytes,
 });
 const placeholder = text("text in the payload that the due time replaces", short);
@@ -38,12 +39,14 @@ const changed = flag("false if it was so already");
 const target = {
   queue: queue.option("QUEUE", "the target: a queue that gets tasks"),
   kind: kind.option("KIND", "or a kind that gets sessions"),
+  workflow: workflow.option("WORKFLOW", "or a workflow that gets runs"),
 };
 const named = { schedule, ...target };
 const info = {
   schedule,
   queue: queue.orNull(),
   kind: kind.orNull(),
+  workflow: workflow.optional(),
   state: choice(["active", "paused", "done"], "done: no due time is left"),
   cron: cron.orNull(),
   timeZone: timeZone.orNull(),
@@ -65,6 +68,8 @@ const targetErrors = [
   "NOKIND",
   "KINDCLOSED",
   "SESSIONTOOLONG",
+  "NOWORKFLOW",
+  "BADJSON",
 ] as const;
 
 const group = { group: "schedules", since: "0.4.0" } as const;
@@ -72,7 +77,7 @@ const group = { group: "schedules", since: "0.4.0" } as const;
 export const scheduleVerbs = defineVerbs(group, {
   "schedule.create": {
     kind: "admin",
-    help: "Creates or replaces a schedule. It needs QUEUE or KIND, and CRON or AT.",
+    help: "Creates or replaces a schedule. It needs QUEUE, KIND or WORKFLOW, and CRON or AT.",
     request: {
       ...named,
       cron: cron.option("CRON"),
@@ -124,12 +129,16 @@ export const scheduleVerbs = defineVerbs(group, {
     kind: "admin",
     help: "Fires once now, even if paused. The due times stay as they are.",
     request: named,
-    response: { task: task.orNull(), session: name("session", "id of the session").orNull() },
+    response: {
+      task: task.orNull(),
+      session: name("session", "id of the session").orNull(),
+      id: text("id of the run").optional(),
+    },
     errors: ["NOSCHEDULE", "QUEUEFULL", ...targetErrors],
   },
   "schedule.delete": {
     kind: "admin",
-    help: "Deletes a schedule. Its tasks and sessions stay.",
+    help: "Deletes a schedule. Its tasks, sessions and runs stay.",
     request: named,
     response: { deleted: flag("false if there was none") },
   },

@@ -1,4 +1,5 @@
 /** Due sessions and failing schedules as lines of INFO. Names come last: they may hold commas. */
+import { targetText } from "../machines/schedules/schedule-row.ts";
 import type { ClusterStatus } from "./cluster-status.ts";
 
 export type InfoLine = readonly [name: string, value: string | number];
@@ -13,9 +14,9 @@ export function backlogLines(
       `sessions=${due},overdue_ms=${overdueMs},kind=${kind}`,
     ]),
     ["truba_schedules_failing", backlog.failingSchedulesCount],
-    ...backlog.failingSchedules.map(({ schedule, queue, kind, error }, i): InfoLine => [
+    ...backlog.failingSchedules.map((failing, i): InfoLine => [
       `truba_failing_schedule${i}`,
-      `error=${error},schedule=${schedule} of ${queue === null ? `kind ${kind}` : `queue ${queue}`}`,
+      `error=${failing.error},schedule=${failing.schedule} of ${targetText(failing)}`,
     ]),
   ];
 }

@@ -123,7 +123,7 @@ suite("feature levels", () => {
     }
   });
 
-  test("a schedule needs level 2 only if it has a group", async () => {
+  test("a schedule needs level 2 only if it has a group or starts runs", async () => {
     const { world, a, restart } = await oldCluster();
     await restart(a);
     const request = { schedule: "s", queue: "default", cron: "0/5 * * * *" };
@@ -132,6 +132,7 @@ suite("feature levels", () => {
         a.node.requests.call("schedule.create", { ...request, ...more }, { owner: detached }),
       );
     await assert.rejects(create({ group: "g" }), { code: "NOTSUPPORTED" });
+    await assert.rejects(create({ queue: undefined, workflow: "w" }), { code: "NOTSUPPORTED" });
     assert.deepEqual(await create({}), { created: true });
   });
 

@@ -7,6 +7,7 @@ import { detached } from "../../src/machines/owner.ts";
 import { nextStep } from "../../src/machines/schedules/due-times.ts";
 import { scheduleSlot, stepOperation } from "../../src/machines/schedules/schedule-operation.ts";
 import { encodeSchedule, keyOf } from "../../src/machines/schedules/schedule-row.ts";
+import { partitionOfSlot } from "../../src/placement/slots.ts";
 import type { RequestOf, Verb } from "../../src/protocol/requests.ts";
 import { firstFailingSchedules } from "../../src/server/schedule-status.ts";
 import { type RequestsWorld, textOf, worldWithQueue } from "./requests-world.ts";
@@ -266,6 +267,50 @@ suite("schedules", () => {
     const run = () => requests.call("schedule.run", named, { owner: detached, requestId: "r" });
     assert.deepEqual(await run(), await run());
     assert.equal(await fired(), "00:00");
+  });
+
+  test("each due time starts one run of a workflow, also after a crash", async () => {
+    const target = { schedule: "s", workflow: "w" };
+    const timing = { cron: "@hourly", catchUp: "all", placeholder: "DUE" } as const;
+    await call("workflow.define", { workflow: "w" });
+    await call("schedule.create", { ...target, ...timing, payload: Buffer.from('"DUE"') });
+    await sleep(1.5 * hour);
+    await world.die();
+    world.clock.shiftWall(hour);
+    await world.start();
+    await sleep(hour);
+    const started: string[] = [];
+    for (const { id } of (await call("workflow.list", { workflow: "w" })).runs)
+      started.push(must((await call("workflow.get", { workflow: "w", id })).input).slice(12, 17));
+    assert.deepEqual(started, ["01:00", "02:00", "03:00"]);
+  });
+
+  test("a workflow's input must be JSON, also with a due time in it", async () => {
+    const request = { schedule: "s", workflow: "w", cron: "@daily" };
+    const refused = (text: string, message: RegExp) =>
+      assert.rejects(
+        call("schedule.create", {
+          ...request,
+          payload: Buffer.from(text, "latin1"),
+          placeholder: "1",
+        }),
+        { code: "BADJSON", message },
+      );
+    await refused("day 1", /^payload, the input of the runs, is not JSON/);
+    await refused('"1\xff"', /^payload is not UTF-8/);
+    await refused("[1]", /^payload with a time in place of the placeholder is not JSON/);
+  });
+
+  test("a stored input that is not JSON holds up its schedule, and nothing else", async () => {
+    await call("workflow.define", { workflow: "w" });
+    await call("schedule.create", { schedule: "s", workflow: "w", cron: "@hourly" });
+    const name = { schedule: "s", queue: null, kind: null, workflow: "w" };
+    const { table } = must(
+      world.node.partitions[partitionOfSlot(scheduleSlot(name), world.node.partitions.length)],
+    ).stack.schedules;
+    table.put({ ...must(table.get(keyOf(name))), payload: Buffer.from("{") });
+    await sleep(hour);
+    assert.deepEqual(firstFailingSchedules(world.node), [{ ...name, error: "BADJSON" }]);
   });
 
   test("300 schedules with one due time all fire, and pages list each once", async () => {

@@ -25,7 +25,13 @@ const given = process.argv.slice(2);
 const words =
   given.length > 0
     ? given
-    : ["acceptance/", "delivery/attempts", ...library.map((name) => `client/${name}.`)];
+    : [
+        "acceptance/",
+        "delivery/attempts",
+        "client/workflows/ways.",
+        "client/workflows/schedules.",
+        ...library.map((name) => `client/${name}.`),
+      ];
 
 if (noPostgres === false) {
   await using server = await PostgresServer.create();

@@ -16,12 +16,14 @@ import type { Running } from "../feed-reader.ts";
 import type { SessionKeeper } from "../held-session.ts";
 import { handlerGiven, optionsOf } from "../options.ts";
 import { lastingRead, waitMs } from "../queue-events.ts";
+import { Schedules } from "../schedules.ts";
 import {
   type InboxReceipt,
   type InTransaction,
   type SqlTransaction,
   transactionOf,
 } from "../transaction.ts";
+import { pooledBytes, textOf } from "../values.ts";
 import type { WorkflowFunction } from "./context.ts";
 import {
   parsed,
@@ -93,6 +95,16 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
 
   get name(): string {
     return this.#definition.name;
+  }
+
+  /** The schedules that start runs, each with the version of the workflow's last worker. */
+  get schedules(): Schedules<Types["input"]["in"], Types["input"]["out"]> {
+    const { name: workflow, input, settings } = this.#definition;
+    const values = {
+      encode: async (value: unknown) => pooledBytes((await input.encode(value)) ?? ""),
+      decode: (bytes: Uint8Array) => input.check(parsed(textOf(bytes) || undefined)),
+    };
+    return new Schedules({ workflow }, values, this.#caller, { workflow, ...settings });
   }
 
   /**

@@ -7,14 +7,18 @@
  *                                  f64 retry time, key
  *
  * A schedule is on the partition of its queue, so that a firing is one operation. The schedule of
- * a kind is placed by its own name, which also gives its sessions their tag.
+ * a kind or workflow is placed by its own name, which also gives its sessions or runs their tag.
  */
+import { isUtf8 } from "node:buffer";
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
+import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
+import { parseJson } from "../../patch/json-text.ts";
 import { slotOf } from "../../placement/slots.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
+import { checkedWorkflowName } from "../../protocol/workflow-names.ts";
 import { type Operation, operationCodes } from "../operation.ts";
 import type { Outcome } from "../outcome.ts";
 import { checkedText } from "../queues/queue-request-check.ts";
@@ -27,6 +31,7 @@ import {
   type ScheduleName,
   encodeSchedule,
   keyOf,
+  payloadAt,
 } from "./schedule-row.ts";
 import { checkTimeZone, checkedPattern } from "./timing-check.ts";
 
@@ -40,7 +45,7 @@ const codes: Readonly<Record<VerbOf<"schedule", "admin">, number>> = {
   "schedule.delete": operationCodes.scheduleDelete,
 };
 
-/** Throws TrubaError BADVALUE, BADQUEUENAME or TOOLARGE; NOTSUPPORTED for a verb that reads. */
+/** Throws TrubaError BADVALUE, BADQUEUENAME, BADJSON or TOOLARGE; NOTSUPPORTED for a read. */
 export function scheduleOperation(asked: Extract<AnyRequest, { verb: ScheduleVerb }>): Operation {
   const { verb, request } = asked;
   if (verb === "schedule.get" || verb === "schedule.list")
@@ -49,10 +54,11 @@ export function scheduleOperation(asked: Extract<AnyRequest, { verb: ScheduleVer
   const name = checkedName(request);
   const body =
     verb === "schedule.create" ? encodeSchedule(definitionOf(name, request)) : keyOf(name);
+  const hasGroup = verb === "schedule.create" && request.group !== undefined;
   return {
     code: codes[verb],
     slot: scheduleSlot(name),
-    ...(verb === "schedule.create" && request.group !== undefined && { level: 2 }),
+    ...((hasGroup || name.workflow !== undefined) && { level: 2 }),
     encode: (writer) => writer.bytesOf(body, 0, body.length),
   };
 }
@@ -76,6 +82,7 @@ export function stepOperation(schedule: Schedule, step: ScheduleStep): Omit<Oper
 export function scheduleResponse(verb: ScheduleVerb, outcome: Outcome): ResponseOf<ScheduleVerb> {
   if (outcome.kind === "pushed") return { task: outcome.task, session: null };
   if (outcome.kind === "session") return { task: null, session: outcome.session };
+  if (outcome.kind === "run") return { task: null, session: null, id: outcome.id };
   const changed = outcome.kind === "count" && outcome.count > 0;
   if (verb === "schedule.create") return { created: changed };
   return verb === "schedule.delete" ? { deleted: changed } : { changed };
@@ -87,17 +94,22 @@ export function scheduleSlot({ schedule, queue }: ScheduleName): number {
 
 /** Of a request that has passed `checkRequest`. Throws TrubaError BADVALUE. */
 export function checkedName(request: RequestOf<"schedule.get">): ScheduleName {
-  const { schedule, queue = null, kind = null } = request;
+  const { schedule, queue = null, kind = null, workflow } = request;
   const isPrintable = schedule.length <= limits.tagMaxBytes && /^[!-~]+$/.test(schedule);
   if (!isPrintable || /[{}]/.test(schedule.replace(/\{[^{}]+\}/, "")))
     refuse(
       `schedule is ${shown(schedule)}; it must be 1 to ${limits.tagMaxBytes} printable ASCII characters without blanks, with braces only around one {tag}`,
     );
-  if ((queue === null) === (kind === null))
-    refuse("a schedule needs exactly one of queue and kind");
+  if (targetsCount(request) !== 1)
+    refuse("a schedule needs exactly one of queue, kind and workflow");
+  if (workflow !== undefined) checkedWorkflowName(workflow);
   if (kind !== null && !isKindName(kind))
     refuse(`kind is ${shown(kind)}; no kind can have this name`);
-  return { schedule, queue, kind };
+  return { schedule, queue, kind, ...present({ workflow }) };
+}
+
+export function targetsCount({ queue, kind, workflow }: RequestOf<"schedule.list">): number {
+  return [queue, kind, workflow].filter((target) => typeof target === "string").length;
 }
 
 function definitionOf(name: ScheduleName, request: RequestOf<"schedule.create">): Definition {
@@ -115,16 +127,25 @@ function definitionOf(name: ScheduleName, request: RequestOf<"schedule.create">)
   if (cron !== null) checkTimeZone(timeZone);
   else if (request.timeZone !== undefined)
     refuse("timeZone goes with cron; a moment has its own offset");
-  if (name.kind !== null && request.priority !== undefined)
-    refuse("priority goes with a queue; sessions have none");
-  if (name.kind !== null && group !== undefined)
-    refuse("group goes with a queue; sessions have none");
+  if (name.queue === null && request.priority !== undefined)
+    refuse("priority goes with a queue; sessions and runs have none");
+  if (name.queue === null && group !== undefined)
+    refuse("group goes with a queue; sessions and runs have none");
   if (group !== undefined) checkedText("group", group, limits.taskGroupMaxBytes);
   if (placeholder !== null && (placeholder === "" || !payload.includes(placeholder)))
     refuse(`placeholder is ${shown(placeholder)}; it must be a part of the payload`);
+  if (name.workflow !== undefined && payload.length > 0) checkInput({ payload, placeholder });
   const pattern = cron === null ? null : checkedPattern(cron);
   const timing = { cron: pattern, timeZone: cron === null ? null : timeZone, atMs, catchUp };
   return { ...name, ...timing, priority: String(priority), group, placeholder, payload };
+}
+
+/** The payload itself must be JSON too, since `get` of the library parses it. */
+function checkInput(input: Pick<Definition, "payload" | "placeholder">): void {
+  if (!isUtf8(input.payload))
+    throw new TrubaError("BADJSON", "payload is not UTF-8; the input of a run must be JSON");
+  parseJson(input.payload.toString(), "payload, the input of the runs,");
+  parseJson(payloadAt(input, 0).toString(), "payload with a time in place of the placeholder");
 }
 
 function refuse(text: string): never {

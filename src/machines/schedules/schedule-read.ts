@@ -8,7 +8,7 @@ import type { ScheduleInfo } from "../../protocol/schedule-verbs.ts";
 import { errorOf } from "../outcome.ts";
 import { checkRequest } from "../request-check.ts";
 import { nextStep } from "./due-times.ts";
-import { checkedName, scheduleSlot } from "./schedule-operation.ts";
+import { checkedName, scheduleSlot, targetsCount } from "./schedule-operation.ts";
 import { type Schedule, finished, keyOf, unplanned } from "./schedule-row.ts";
 import type { ScheduleTable } from "./schedule-table.ts";
 import { noSchedule } from "./schedules.ts";
@@ -48,10 +48,11 @@ export function mergeSchedules(
 }
 
 function list(request: RequestOf<"schedule.list">, table: ScheduleTable): ScheduleInfo[] {
-  const { queue = null, kind = null, after = "" } = request;
-  if (queue !== null && kind !== null)
-    throw new TrubaError("BADVALUE", "a list takes at most one of queue and kind");
-  const target = (queue ?? kind) === null ? "" : keyOf({ schedule: "", queue, kind }).toString();
+  const { queue = null, kind = null, workflow, after = "" } = request;
+  if (targetsCount(request) > 1)
+    throw new TrubaError("BADVALUE", "a list takes at most one of queue, kind and workflow");
+  const name = { schedule: "", queue, kind, ...present({ workflow }) };
+  const target = targetsCount(request) === 0 ? "" : keyOf(name).toString();
   const keys: string[] = [];
   table.eachKey((key) => {
     if (nameIn(key) > after && key.endsWith(target)) keys.push(key);
@@ -76,5 +77,6 @@ function infoOf(row: Schedule): ScheduleInfo {
   if (next === unplanned) next = nextStep(row, row.sinceMs).nextAtMs;
   const state = row.paused ? "paused" : next === finished ? "done" : "active";
   const progress = { nextAtMs: Math.max(next, 0), lastAtMs, firings, error };
-  return { schedule, queue, kind, state, cron, timeZone, atMs, catchUp, ...progress };
+  const name = { schedule, queue, kind, ...present({ workflow: row.workflow }) };
+  return { ...name, state, cron, timeZone, atMs, catchUp, ...progress };
 }

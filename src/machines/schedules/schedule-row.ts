@@ -1,7 +1,7 @@
 /**
  * A schedule as a row.
  *
- *     key    "NAME queue TARGET" or "NAME kind TARGET"
+ *     key    "NAME queue TARGET", "NAME kind TARGET" or "NAME workflow TARGET"
  *     body   u16 bytes of the JSON, JSON of the members listed below, payload
  *
  * A definition stands in the log in the form of the body, without the members of its progress.
@@ -9,7 +9,8 @@
 import type { ErrorCode } from "../../base/errors.ts";
 import type { ScheduleInfo } from "../../protocol/schedule-verbs.ts";
 
-export type ScheduleName = Pick<ScheduleInfo, "schedule" | "queue" | "kind">;
+/** `workflow` needs feature level 2. The JSON of other schedules lacks it, as at level 1. */
+export type ScheduleName = Pick<ScheduleInfo, "schedule" | "queue" | "kind" | "workflow">;
 
 export interface Definition
   extends ScheduleName, Pick<ScheduleInfo, "cron" | "timeZone" | "atMs" | "catchUp"> {
@@ -46,6 +47,7 @@ const members: (keyof Schedule)[] = [
   "schedule",
   "queue",
   "kind",
+  "workflow",
   "cron",
   "timeZone",
   "atMs",
@@ -63,8 +65,14 @@ const members: (keyof Schedule)[] = [
   "retryAtMs",
 ];
 
-export function keyOf({ schedule, queue, kind }: ScheduleName): Buffer {
-  return Buffer.from(queue === null ? `${schedule} kind ${kind}` : `${schedule} queue ${queue}`);
+export function keyOf(name: ScheduleName): Buffer {
+  return Buffer.from(`${name.schedule} ${targetText(name)}`);
+}
+
+/** `queue reports` */
+export function targetText({ queue, kind, workflow }: ScheduleName): string {
+  if (workflow !== undefined) return `workflow ${workflow}`;
+  return queue === null ? `kind ${kind}` : `queue ${queue}`;
 }
 
 /** `schedule "nightly" of queue "reports"` */
@@ -85,4 +93,16 @@ export function decodeSchedule(bytes: Buffer): Definition | Schedule {
   const end = 2 + bytes.readUInt16LE();
   const parsed = JSON.parse(bytes.toString("utf8", 2, end)) as Definition;
   return { ...parsed, payload: bytes.subarray(end) };
+}
+
+/** The payload of the firing for this due time. */
+export function payloadAt(
+  { payload, placeholder }: Pick<Definition, "payload" | "placeholder">,
+  dueAtMs: number,
+): Buffer {
+  if (placeholder === null) return payload;
+  const start = payload.indexOf(placeholder);
+  const end = start + Buffer.byteLength(placeholder);
+  const time = Buffer.from(new Date(dueAtMs).toISOString());
+  return Buffer.concat([payload.subarray(0, start), time, payload.subarray(end)]);
 }

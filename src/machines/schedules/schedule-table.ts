@@ -1,14 +1,22 @@
 /** The schedules of a partition, by key and by the wall time of their next step. */
+import { present } from "../../base/present.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
 import type { TableSlots } from "../row-slots.ts";
 import { SortedRows } from "../sorted-rows.ts";
 import { scheduleSlot } from "./schedule-operation.ts";
-import { type Schedule, decodeSchedule, encodeSchedule, finished, keyOf } from "./schedule-row.ts";
+import {
+  type Schedule,
+  type ScheduleName,
+  decodeSchedule,
+  encodeSchedule,
+  finished,
+  keyOf,
+} from "./schedule-row.ts";
 
 const tableId = 24;
 
-export type FailingSchedule = Pick<Schedule, "schedule" | "queue" | "kind" | "error">;
+export type FailingSchedule = ScheduleName & Pick<Schedule, "error">;
 
 export class ScheduleTable {
   readonly #table: Table;
@@ -90,12 +98,13 @@ export class ScheduleTable {
 
   #index(change: "add" | "delete", address: number): void {
     const row = this.#at(address);
-    const { schedule, queue, kind, error, paused, nextAtMs, retryAtMs } = row;
+    const { schedule, queue, kind, workflow, error, paused, nextAtMs, retryAtMs } = row;
     if (!paused && nextAtMs !== finished)
       this.#steps[change](Math.max(nextAtMs, retryAtMs), address);
     if (error === null) return;
     const key = keyOf(row).toString();
-    if (change === "add") this.#failing.set(key, { schedule, queue, kind, error });
+    if (change === "add")
+      this.#failing.set(key, { schedule, queue, kind, ...present({ workflow }), error });
     else this.#failing.delete(key);
   }
 }

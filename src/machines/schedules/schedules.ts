@@ -1,6 +1,6 @@
 /**
- * The machine of schedules. One operation, a step, pushes the task or opens the session and moves
- * the schedule on, so each due time fires once. Of several steps for one version the first counts.
+ * The machine of schedules. One operation, a step, adds the task, session or run and moves the
+ * schedule on, so each due time fires once. Of several steps for one version the first counts.
  */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
@@ -16,15 +16,25 @@ import { queueOperation } from "../queues/queue-operation.ts";
 import type { QueueMachine } from "../queues/queues.ts";
 import type { TableSlots } from "../row-slots.ts";
 import type { SessionMachine } from "../sessions/sessions.ts";
+import type { Start } from "../workflows/run-life.ts";
+import { checkedStart } from "../workflows/workflow-operation.ts";
+import type { WorkflowMachine } from "../workflows/workflows.ts";
 import {
   type Definition,
   type Schedule,
   decodeSchedule,
   keyOf,
   keyText,
+  payloadAt,
   unplanned,
 } from "./schedule-row.ts";
 import { ScheduleTable } from "./schedule-table.ts";
+
+interface Targets {
+  readonly queues: QueueMachine;
+  readonly sessions: SessionMachine;
+  readonly workflows: WorkflowMachine;
+}
 
 const noError = { error: null, retryAtMs: 0 } as const;
 
@@ -40,15 +50,13 @@ export class ScheduleMachine implements Machine {
   ];
   readonly table: ScheduleTable;
   readonly #state: State;
-  readonly #queues: QueueMachine;
-  readonly #sessions: SessionMachine;
+  readonly #targets: Targets;
   #writer: OperationWriter | undefined;
 
-  constructor(state: State, queues: QueueMachine, sessions: SessionMachine) {
+  constructor(state: State, targets: Targets) {
     this.table = new ScheduleTable(state);
     this.#state = state;
-    this.#queues = queues;
-    this.#sessions = sessions;
+    this.#targets = targets;
   }
 
   /** The bodies are drawn in schedule-operation.ts. */
@@ -123,12 +131,14 @@ export class ScheduleMachine implements Machine {
   }
 
   #fire(definition: Definition, dueAtMs: number, moment: Moment): Outcome {
-    const { schedule, queue, kind, group } = definition;
+    const { schedule, queue, kind, workflow, group } = definition;
+    const { queues, sessions } = this.#targets;
     const payload = payloadAt(definition, dueAtMs);
     if (queue === null) {
       const tag = must(tagOfKey(schedule));
       const data = payload.length === 0 ? undefined : payload;
-      return this.#sessions.start({ kind: must(kind), tag, data }, moment);
+      if (workflow !== undefined) return this.#startRun({ workflow, tag, data }, moment);
+      return sessions.start({ kind: must(kind), tag, data }, moment);
     }
     const priority = must(parseInt64(definition.priority));
     this.#writer ??= new OperationWriter();
@@ -138,7 +148,24 @@ export class ScheduleMachine implements Machine {
     );
     const push = new OperationReader();
     push.open(this.#writer.take(), 0);
-    return this.#queues.apply(push, moment);
+    return queues.apply(push, moment);
+  }
+
+  #startRun(
+    { workflow, tag, data }: { workflow: string; tag: string; data: Buffer | undefined },
+    moment: Moment,
+  ): Outcome {
+    let start: Start;
+    try {
+      start = checkedStart({ workflow, ...present({ input: data?.toString() }) }, tag);
+    } catch {
+      // The parser's message depends on the version of Node, so it must not reach the state.
+      return errorOutcome("BADJSON", "the payload with this due time in it is not JSON");
+    }
+    const outcome = this.#targets.workflows.start(start, moment);
+    if (outcome.kind !== "error" || outcome.code !== "NOWORKFLOW") return outcome;
+    const text = `there is no workflow "${workflow}"; start its worker first, or send WORKFLOW.DEFINE`;
+    return errorOutcome("NOWORKFLOW", text);
   }
 
   #put(schedule: Omit<Schedule, "version">, moment: Moment): void {
@@ -164,12 +191,4 @@ function fromNow(moment: Moment): Pick<Schedule, "sinceMs" | "nextAtMs"> {
 
 function hasSameTiming(a: Definition, b: Definition): boolean {
   return a.cron === b.cron && a.timeZone === b.timeZone && a.atMs === b.atMs;
-}
-
-function payloadAt({ payload, placeholder }: Definition, dueAtMs: number): Buffer {
-  if (placeholder === null) return payload;
-  const start = payload.indexOf(placeholder);
-  const end = start + Buffer.byteLength(placeholder);
-  const time = Buffer.from(new Date(dueAtMs).toISOString());
-  return Buffer.concat([payload.subarray(0, start), time, payload.subarray(end)]);
 }

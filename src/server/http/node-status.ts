@@ -130,6 +130,7 @@ export const statusSchema = object({
         schedule: true,
         queue: true,
         kind: true,
+        workflow: true,
         error: true,
       }),
     )

@@ -1,12 +1,13 @@
-/** Schedules, below the queue or the kind that they belong to. */
+/** Schedules, below the queue, kind or workflow that they belong to. */
 import { TrubaError } from "../../../base/errors.ts";
 import type { Requests } from "../../../node/requests.ts";
 import type { Route } from "../route.ts";
 import { routeMaker } from "../verb-routes.ts";
 
 const targets = [
-  { base: "/v1/queues/{queue}/schedules", without: ["kind"] },
-  { base: "/v1/sessions/kinds/{kind}/schedules", without: ["queue", "priority"] },
+  { base: "/v1/queues/{queue}/schedules", without: ["kind", "workflow"] },
+  { base: "/v1/sessions/kinds/{kind}/schedules", without: ["queue", "workflow", "priority"] },
+  { base: "/v1/workflows/{workflow}/schedules", without: ["queue", "kind", "priority", "group"] },
 ] as const;
 
 export function scheduleRoutes(requests: Requests): readonly Route[] {
@@ -28,6 +29,6 @@ export function scheduleRoutes(requests: Requests): readonly Route[] {
       }),
     ];
   });
-  const without = ["queue", "kind"];
+  const without = ["queue", "kind", "workflow"];
   return [route("schedule.list", "GET /v1/schedules", undefined, { without }), ...ofTargets];
 }

@@ -1,0 +1,44 @@
+/** Schedules that start runs, by every way to a node. Due times: test/node/schedules.test.ts. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import * as z from "zod";
+import { must } from "../../../src/base/assert.ts";
+import { workflow } from "../../../src/index.ts";
+import { pluck, until } from "../../checks.ts";
+import { suiteWorld, ways } from "../ways.ts";
+
+const past = "2020-02-29T12:00:00.000Z";
+const never = { at: "2999-01-01" };
+
+for (const way of ways)
+  suite(`a schedule of a workflow ${way}`, () => {
+    const here = suiteWorld(way);
+
+    test("starts a run at its due time, before any worker has run", async () => {
+      const input = z.object({ due: z.string() });
+      const reports = here.db.workflows(workflow("report", { input, version: 3 }));
+      await reports.schedules.create("s", { due: "?" }, { at: past, placeholder: "?" });
+      await until(async () => (await reports.list()).length > 0);
+      const [run, ...others] = await reports.list();
+      assert.deepEqual([run?.version, others], [3, []]);
+      await using _ = reports.work((_ctx, { due }) => Promise.resolve(due));
+      assert.equal(await reports.result(must(run).id), past);
+      const seen = await reports.schedules.get("s");
+      assert.deepEqual([seen.workflow, seen.firings, seen.value], ["report", 1, { due: "?" }]);
+      await assert.rejects(reports.schedules.create("s", {} as never, never), /due: Invalid/);
+    });
+
+    test("needs no input, and run answers the id of a run of the worker's version", async () => {
+      const { schedules } = here.db.workflows("sweep");
+      const sweeps = here.db.workflows(workflow("sweep", { version: 2 }));
+      await using _ = sweeps.work((ctx, input) => Promise.resolve([ctx.version, typeof input]));
+      await sweeps.result((await sweeps.start()).id);
+      assert.equal(await schedules.create("{shop}s", undefined, never), true);
+      assert.equal((await schedules.get("{shop}s")).value, undefined);
+      const { id = "" } = await schedules.run("{shop}s");
+      assert.match(id, /^\{shop\}/);
+      assert.deepEqual(await sweeps.result(id), [2, "undefined"]);
+      assert.deepEqual(pluck(await schedules.list(), "schedule"), ["{shop}s"]);
+      assert.equal(await schedules.delete("{shop}s"), true);
+    });
+  });
