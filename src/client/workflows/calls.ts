@@ -56,7 +56,7 @@ export type Call<Asked = unknown> = Ask &
     readonly reject: (error: unknown) => void;
     /** The indexes of its events in the history. */
     readonly places: number[];
-    begun: Extract<CallEvent, { event: "begun" }> | undefined;
+    begun?: Extract<CallEvent, { event: "begun" }>;
     /** Failed attempts so far. */
     attempts: number;
     /** Log time of the next attempt, or the deadline of a wait that has begun. */

@@ -191,8 +191,8 @@ export class Replay {
     const key = keyOfCall({ type: ask.type, name: ask.name, occurrence });
     this.#lastFailures = [];
     return new Promise((resolve, reject) => {
-      const progress = { places: [], begun: undefined, attempts: 0, untilMs: 0 };
-      this.open.set(key, { ...ask, occurrence, key, resolve, reject, ...progress });
+      const progress = { occurrence, key, resolve, reject, places: [], attempts: 0, untilMs: 0 };
+      this.open.set(key, Object.assign(progress, ask));
     });
   }
 

@@ -14,25 +14,22 @@ export class RunKeys {
   readonly #tag: string;
   /** Unique in its partition. */
   readonly #life: string;
-  readonly #createdAtMs: number;
+  /** Unique everywhere: the slot tells partitions apart, and the time databases. */
+  readonly #run: string;
 
   constructor({ session, createdAtMs, traceparent }: DeliveredSession, run: DeliveredRun) {
     this.session = session;
     this.traceparent = traceparent;
     this.#tag = tagOfRun(run.id);
     this.#life = `${session.slice(-16).replace(/^0+/, "")}.${run.restarts}`;
-    this.#createdAtMs = createdAtMs;
+    this.#run = `${createdAtMs.toString(36)}.${slotOfName(session)}.${this.#life}`;
   }
 
-  /**
-   * Printable ASCII, for a header. The slot tells partitions apart, and the time databases. An
-   * undo has another key than its step.
-   */
+  /** Printable ASCII, for a header. An undo has another key than its step. */
   ofCall({ type, name, occurrence }: CallName): string {
-    const run = `${this.#createdAtMs.toString(36)}.${slotOfName(this.session)}.${this.#life}`;
     const isPlain = /^[\w-]+$/.test(name);
     const label = isPlain ? name : `~${Buffer.from(name).toString("base64url")}`;
-    return `${run}.${type}.${label}.${occurrence}`;
+    return `${this.#run}.${type}.${label}.${occurrence}`;
   }
 
   /** The tag puts a child on its parent's partition. */
