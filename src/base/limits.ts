@@ -75,6 +75,8 @@ export const limits = {
   waitMaxMs: 60_000,
   /** Subscriptions of one connection. */
   connectionSubscriptionsMaxCount: 1_024,
+  /** Results of runs that one connection awaits. They do not count as its subscriptions. */
+  connectionResultsMaxCount: 65_536,
   /** Waiters (pops, takes, subscriptions) of one node; over it OVERLOADED. */
   waitersMaxCount: 100_000,
   /** Streams of events on one shared connection (`/v1/streams`). */

@@ -4,6 +4,7 @@
  *     >3 truba.tasks    <id> <array of tasks>
  *     >3 truba.sessions <id> <array of sessions>
  *     >3 truba.events   <id> <array of answers of QUEUE.EVENTS>
+ *     >3 truba.result   <id> <array of one answer of WORKFLOW.RESULT>    the last push of this id
  *     >3 truba.document <id> <event>            a map: see protocol/document-fields.ts
  *     >2 truba.notice   <notice>                after SUBSCRIPTION.NOTICES: see protocol/notice.ts
  *     >4 truba.ended    <id> <code> <text>      it brings nothing more
@@ -23,6 +24,8 @@ import { writeDocumentAnswer, writeResponse } from "./response-writer.ts";
 
 export class Subscriptions {
   readonly #open = new Map<number, TakeSubscription>();
+  /** The ids in `#open` that await the result of a run. */
+  readonly #results = new Set<number>();
   readonly #watches = new Set<DocumentWatch>();
   /** A watch was told that there is no room. */
   #held = false;
@@ -44,14 +47,16 @@ export class Subscriptions {
     kind: "truba.tasks" | "truba.sessions" | "truba.events" | "truba.result",
     begin: (sink: ItemsSink<object>) => TakeSubscription,
   ): number {
-    this.#mustHaveRoom();
+    const isResult = kind === "truba.result";
+    this.#mustHaveRoom(isResult);
     const id = this.#nextId++;
     const subscription = begin({
       items: (items) => {
         this.#push(3, kind, id);
         writeResponse(items, this.#reply);
         this.#client.mark();
-        if (kind === "truba.events" || kind === "truba.result") this.#client.flushSoon();
+        if (isResult) this.#forget(id);
+        if (isResult || kind === "truba.events") this.#client.flushSoon();
       },
       ended: (error) => {
         this.#end(id, error);
@@ -60,6 +65,7 @@ export class Subscriptions {
       },
     });
     this.#open.set(id, subscription);
+    if (isResult) this.#results.add(id);
     return id;
   }
 
@@ -120,7 +126,7 @@ export class Subscriptions {
   maybeClose(id: number): boolean {
     const subscription = this.#open.get(id);
     if (subscription === undefined) return false;
-    this.#open.delete(id);
+    this.#forget(id);
     subscription.close();
     return true;
   }
@@ -128,18 +134,32 @@ export class Subscriptions {
   closeAll(): void {
     for (const subscription of this.#open.values()) subscription.close();
     this.#open.clear();
+    this.#results.clear();
   }
 
-  #mustHaveRoom(): void {
-    if (this.#open.size < limits.connectionSubscriptionsMaxCount) return;
+  /** Results have their own limit, so that many of them never keep a worker from subscribing. */
+  #mustHaveRoom(isResult = false): void {
+    const [count, what, maxCount] = isResult
+      ? [this.#results.size, "awaited results", limits.connectionResultsMaxCount]
+      : [
+          this.#open.size - this.#results.size,
+          "subscriptions",
+          limits.connectionSubscriptionsMaxCount,
+        ];
+    if (count < maxCount) return;
     throw new TrubaError(
       "TOOMANY",
-      `the connection has ${this.#open.size} subscriptions; the limit is ${limits.connectionSubscriptionsMaxCount}`,
+      `the connection has ${count} ${what}; the limit is ${maxCount}`,
     );
   }
 
-  #end(id: number, error: Error): void {
+  #forget(id: number): void {
     this.#open.delete(id);
+    this.#results.delete(id);
+  }
+
+  #end(id: number, error: Error): void {
+    this.#forget(id);
     this.#push(4, "truba.ended", id);
     this.#reply.bulkText(error instanceof TrubaError ? error.code : "STOPPED");
     this.#reply.bulkText(errorText(error));
