@@ -228,12 +228,25 @@ function deliveryPairs(info: NodeReport["info"]): [string, string][] {
       return [["Schedules", `${value} failing`]];
     if (name.startsWith("truba_failing_schedule"))
       return [["Schedule", String(value).replace(/^error=(\w+),schedule=(.*)$/, "$2: $1")]];
+    if (name.startsWith("truba_runs")) return [["Runs", runsText(String(value))]];
     if (!name.startsWith("truba_due")) return [];
     const [, count, ms, kind] =
       /^sessions=(\d+),overdue_ms=(\d+),kind=(.*)$/.exec(String(value)) ?? [];
     const age = durationText(Math.floor(Number(ms) / 1_000));
     return [["Due sessions", `kind ${kind}: ${count} not taken, the oldest for ${age}`]];
   });
+}
+
+function runsText(line: string): string {
+  const [, failed, blocked, due, ms, workflow] =
+    /^failed=(\d+),blocked=(\d+),due=(\d+),overdue_ms=(\d+),workflow=(.*)$/.exec(line) ?? [];
+  const age = durationText(Math.floor(Number(ms) / 1_000));
+  const parts = [
+    `${failed} failed`,
+    `${blocked} blocked`,
+    `${due} not taken, the oldest for ${age}`,
+  ];
+  return `workflow ${workflow}: ${parts.filter((part) => !part.startsWith("0 ")).join(", ")}`;
 }
 
 function roleText(led: number, all: number): string {

@@ -1,5 +1,6 @@
 /** The counts of one partition that status and INFO sum over the cluster. */
 import type { Partition } from "../partition/partition.ts";
+import { kindOfWorkflow } from "../protocol/workflow-names.ts";
 
 export interface PartitionTotals {
   /** Operations applied since the partition began. */
@@ -8,14 +9,18 @@ export interface PartitionTotals {
   readonly expiringRecords: number;
   readonly queues: number;
   readonly tasks: Readonly<Record<"waiting" | "delayed" | "leased" | "dead", number>>;
+  /** Without the runs of workflows. */
   readonly sessions: Readonly<Record<"active" | "stored" | "dead", number>>;
 }
 
 export function totalsOf({ stack, number: operations }: Partition): PartitionTotals {
   const { queues, ...tasks } = stack.queues.totals;
-  const { active, stored, dead } = stack.sessions.totals;
   const { count: records, expiringCount: expiringRecords } = stack.records;
-  const sessions = { active, stored, dead };
+  const sessions = { ...stack.sessions.totals };
+  for (const { workflow } of stack.workflows.reads.definitions()) {
+    const runs = stack.sessions.totalsOf(kindOfWorkflow(workflow));
+    for (const state of ["active", "stored", "dead"] as const) sessions[state] -= runs[state];
+  }
   return { operations, records, expiringRecords, queues, tasks, sessions };
 }
 

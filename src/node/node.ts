@@ -25,6 +25,7 @@ import type { PipelineLoad } from "../partition/gather.ts";
 import { LogClock } from "../partition/log-clock.ts";
 import type { Partition } from "../partition/partition.ts";
 import { RequestIdRoom } from "../partition/request-id-room.ts";
+import { RunCounters } from "../partition/run-counters.ts";
 import type { Message } from "../raft/vocabulary.ts";
 import type {
   CheckpointReceiver,
@@ -62,6 +63,7 @@ export class Node {
   /** The ways of requests to partitions, here or on other nodes. */
   readonly routing: Routing;
   readonly load: PipelineLoad = { bytes: 0, operations: 0, committed: 0 };
+  readonly runCounters = new RunCounters();
   /** Replicas that are gone from here for good: new ones, under other ids, must replace them. */
   readonly retired: readonly RetiredReplica[];
   /** The nodes that share the log, as the surfaces show them. */
@@ -105,12 +107,7 @@ export class Node {
     this.retired = disk.retired;
     this.startedMs = environment.clock.wallMs();
     this.run = randomSafeInteger(random);
-    this.#condition = new NodeCondition(() => {
-      for (const each of this.partitions) each.refusal = this.#condition.refusalIn(each.id);
-      this.#refuseDocuments();
-      this.requests.room.serve();
-      this.routing.hosting.tick();
-    });
+    this.#condition = new NodeCondition(() => this.#conditionChanged());
     this.memory = this.#makeMemoryLimit(clock, options.memory);
     const idRoom = new RequestIdRoom(clock, options.requestIdsBytes);
     const logClock = new LogClock(clock, this.identity.membership !== undefined);
@@ -145,6 +142,7 @@ export class Node {
         random,
         logger,
         load: this.load,
+        runCounters: this.runCounters,
         node: this.identity.nodeId,
         run: this.run,
         kinds: options.kinds,
@@ -517,6 +515,13 @@ export class Node {
         if (!this.#ended) this.fail(error);
       },
     });
+  }
+
+  #conditionChanged(): void {
+    for (const each of this.partitions) each.refusal = this.#condition.refusalIn(each.id);
+    this.#refuseDocuments();
+    this.requests.room.serve();
+    this.routing.hosting.tick();
   }
 
   #refuseDocuments(): void {

@@ -60,6 +60,7 @@ import {
 } from "./own-operations.ts";
 import type { EncodedOperation, Proposing, WriteRefusal } from "./proposing.ts";
 import type { RequestIdRoom } from "./request-id-room.ts";
+import type { RunCounters } from "./run-counters.ts";
 import { type NodeWatch, Silence } from "./silence.ts";
 import { Waiters } from "./waiters.ts";
 import { type Silent, Writers } from "./writers.ts";
@@ -80,6 +81,7 @@ export interface PartitionParts {
   /** See `MachineStack`. */
   readonly releasedMaxBytes: number;
   readonly idRoom: RequestIdRoom;
+  readonly runCounters?: RunCounters;
   /** How this node knows of the others; absent: it is alone. */
   readonly watch?: NodeWatch | undefined;
   /** The kinds of sessions that the configuration has; absent: those that the state has stay. */
@@ -170,6 +172,9 @@ export class Partition implements Proposing {
     this.state = new State(parts.random.u32());
     this.#stack = new MachineStack(this.state, this.#moment, parts);
     this.#stack.notices.isWanted = true;
+    this.#stack.workflows.events.listener = (workflow, event) => {
+      if (this.ledTerm > 0) parts.runCounters?.add(workflow, event);
+    };
     const { clock, logClock, log } = parts;
     const followed = new LogTime(clock);
     this.#followed = followed;

@@ -1,4 +1,5 @@
 /** Parts of the status: what a cluster holds, and where. None of them needs a majority. */
+import type { RunState } from "./workflow-verbs.ts";
 
 export interface ReplicaStatus {
   /** The name of its member. */
@@ -61,4 +62,10 @@ export interface KindStatus {
   readonly due: number;
   /** How long the oldest of those has waited. */
   readonly overdueMs: number;
+}
+
+/** The runs of one workflow, by state. */
+export interface WorkflowStatus
+  extends Readonly<Record<RunState, number>>, Pick<KindStatus, "due" | "overdueMs"> {
+  readonly workflow: string;
 }

@@ -10,11 +10,12 @@ import type { FailingSchedule } from "../machines/schedules/schedule-table.ts";
 import type { Node } from "../node/node.ts";
 import type { Route } from "../node/routing/route.ts";
 import { type PartitionDetails, firstSchedules } from "../node/routing/status-queries.ts";
-import type { KindStatus, PlacementStatus } from "../protocol/cluster-status.ts";
+import type { KindStatus, PlacementStatus, WorkflowStatus } from "../protocol/cluster-status.ts";
 import type { QueueStats } from "../protocol/requests.ts";
 import { summedKinds } from "./kind-status.ts";
 import { placementAdvice, placementStatus } from "./placement-status.ts";
 import type { ServerContext } from "./server-context.ts";
+import { summedWorkflows } from "./workflow-status.ts";
 
 /** The answer to TRUBA.STATUS. */
 export interface ClusterStatus {
@@ -26,6 +27,7 @@ export interface ClusterStatus {
   readonly incomplete: boolean;
   readonly totals: PartitionTotals;
   readonly kinds: readonly KindStatus[];
+  readonly workflows: readonly WorkflowStatus[];
   readonly failingSchedulesCount: number;
   /** The first of them, by name. */
   readonly failingSchedules: readonly FailingSchedule[];
@@ -46,6 +48,7 @@ export async function clusterStatus(
     incomplete: incomplete || details.length < places.length,
     totals,
     kinds: summedKinds(details.flatMap(({ kinds }) => kinds)),
+    workflows: summedWorkflows(details.flatMap(({ workflows }) => workflows)),
     failingSchedulesCount: details.reduce((sum, part) => sum + part.failing.count, 0),
     failingSchedules: failing.map(([, schedule]) => schedule),
   };

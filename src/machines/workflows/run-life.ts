@@ -24,6 +24,7 @@ import type { SessionLife, Turn } from "../sessions/session-life.ts";
 import type { SessionTables } from "../sessions/session-read.ts";
 import { signalled } from "../sessions/session-refusals.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
+import type { RunEvents } from "./run-events.ts";
 import type { RunIndex } from "./run-index.ts";
 import { type NewSignal, type RunNotes, dataBytes } from "./run-notes.ts";
 import {
@@ -44,6 +45,7 @@ export interface RunTables {
   readonly runs: RunRows;
   readonly notes: RunNotes;
   readonly index: RunIndex;
+  readonly events: RunEvents;
 }
 
 /** The body of the operation `start`. */
@@ -251,6 +253,7 @@ export class RunLife {
       id,
     };
     runs.add(run);
+    this.#tables.events.report(start.workflow, "started");
     return outcomeOf(run, true);
   }
 
@@ -297,10 +300,11 @@ export class RunLife {
     outcome: string | undefined,
     moment: Moment,
   ): RunRow {
-    const { notes, workflows } = this.#tables;
+    const { notes, workflows, events } = this.#tables;
     const endedAtMs = moment.timestamp;
     notes.setOutcome(run, outcome);
     this.#reportEnd(run, state, moment);
+    events.report(workflows.nameOf(run.kind), state);
     if (state === "failed") return { ...run, state, endedAtMs };
     const session = this.sessionOf(run);
     const { recordsCount, bytes } = session;

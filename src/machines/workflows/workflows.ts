@@ -15,6 +15,7 @@ import { fenced, noSession } from "../sessions/session-refusals.ts";
 import type { SessionMachine } from "../sessions/sessions.ts";
 import { sortedEntryBytes } from "../sorted-rows.ts";
 import { Receipts } from "./receipts.ts";
+import { RunEvents } from "./run-events.ts";
 import { RunIndex } from "./run-index.ts";
 import { RunLife, type RunTables, type Start } from "./run-life.ts";
 import { RunNotes } from "./run-notes.ts";
@@ -44,6 +45,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
   ];
   readonly reads: RunReads;
   readonly receipts: Receipts;
+  readonly events: RunEvents;
   readonly #tables: RunTables;
   readonly #life: RunLife;
 
@@ -55,7 +57,9 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
       if (after !== 0) index.enter(runs.indexed(after));
     });
     const workflows = new WorkflowRows(state, sessions);
-    this.#tables = { sessions, workflows, runs, notes: new RunNotes(state), index };
+    const notes = new RunNotes(state);
+    this.events = new RunEvents(state.undo);
+    this.#tables = { sessions, workflows, runs, notes, index, events: this.events };
     this.#life = new RunLife(this.#tables, life);
     this.reads = new RunReads(this.#tables, this.#life);
     this.receipts = new Receipts(state);

@@ -2,8 +2,9 @@
 import { limits } from "../../base/limits.ts";
 import type { FailingSchedule } from "../../machines/schedules/schedule-table.ts";
 import type { Partition } from "../../partition/partition.ts";
-import type { KindStatus } from "../../protocol/cluster-status.ts";
+import type { KindStatus, WorkflowStatus } from "../../protocol/cluster-status.ts";
 import type { QueueStats } from "../../protocol/requests.ts";
+import { kindOfWorkflow } from "../../protocol/workflow-names.ts";
 
 export interface FailingSchedules {
   readonly count: number;
@@ -13,6 +14,7 @@ export interface FailingSchedules {
 
 export interface PartitionDetails {
   readonly kinds: readonly KindStatus[];
+  readonly workflows: readonly WorkflowStatus[];
   readonly failing: FailingSchedules;
   readonly queues: readonly QueueStats[];
 }
@@ -20,6 +22,7 @@ export interface PartitionDetails {
 export const statusQueries = {
   details: (partition: Partition, { nowMs }: { nowMs: number }): PartitionDetails => ({
     kinds: kindsIn(partition, nowMs),
+    workflows: workflowsIn(partition, nowMs),
     failing: failingIn(partition),
     queues: queuesIn(partition),
   }),
@@ -34,6 +37,16 @@ export function kindsIn({ stack: { sessions } }: Partition, nowMs: number): Kind
     const due = sessions.dueCount(kind, nowMs);
     const overdueMs = Math.max(0, nowMs - sessions.nextStored([kind]));
     return { kind, closed, active, stored, dead, due, overdueMs };
+  });
+}
+
+export function workflowsIn({ stack }: Partition, nowMs: number): WorkflowStatus[] {
+  return stack.workflows.reads.definitions().map((info) => {
+    const { workflow, running, waiting, blocked, failed, done, cancelled } = info;
+    const kind = kindOfWorkflow(workflow);
+    const due = stack.sessions.dueCount(kind, nowMs);
+    const overdueMs = Math.max(0, nowMs - stack.sessions.nextStored([kind]));
+    return { workflow, running, waiting, blocked, failed, done, cancelled, due, overdueMs };
   });
 }
 

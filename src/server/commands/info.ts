@@ -13,6 +13,7 @@ import type { HandlerStatus } from "../../delivery/remote-handler.ts";
 import type { RespClient } from "../resp/resp-client.ts";
 import { failingSchedulesCount, firstFailingSchedules } from "../schedule-status.ts";
 import type { ServerContext } from "../server-context.ts";
+import { workflowStatuses } from "../workflow-status.ts";
 import { clusterIdText } from "./cluster.ts";
 
 function server({
@@ -190,6 +191,7 @@ function delivery({ node, deliveries }: ServerContext): readonly InfoLine[] {
   return [
     ...backlogLines({
       kinds: kindStatuses(node),
+      workflows: workflowStatuses(node),
       failingSchedulesCount: failingSchedulesCount(node),
       failingSchedules: firstFailingSchedules(node),
     }),

@@ -20,6 +20,7 @@ import { documentMetrics } from "./document-metrics.ts";
 import { type Metric, metric, metricsOfEach, samplesBy } from "./metrics-registry.ts";
 import { placementMetrics } from "./placement-metrics.ts";
 import { type MetricsSources, sum, surfaceMetrics } from "./surface-metrics.ts";
+import { workflowMetrics } from "./workflow-metrics.ts";
 
 export function nodeMetrics(sources: MetricsSources): readonly Metric[] {
   const { context, freeBytes } = sources;
@@ -55,6 +56,7 @@ export function databaseMetrics(
     ...partitionMetrics(node),
     ...machineMetrics(node),
     ...dueMetrics(node),
+    ...workflowMetrics(node),
     ...documentMetrics(node.documents),
   ];
 }

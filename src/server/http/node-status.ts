@@ -2,6 +2,7 @@
 import * as z from "zod";
 import type { Node } from "../../node/node.ts";
 import { upgradeNotice } from "../../node/upgrade.ts";
+import { runStates } from "../../protocol/workflow-verbs.ts";
 import { clusterStatus } from "../cluster-status.ts";
 import { databaseStatus } from "../database-state.ts";
 import { addressText } from "../../client/addresses.ts";
@@ -123,6 +124,13 @@ export const statusSchema = object({
       overdueMs: numberOf("how long the oldest of those has waited"),
     }),
   ),
+  workflows: z.array(
+    stateCounts(runStates).extend({
+      workflow: verbSchemas["workflow.get"].request.shape.workflow,
+      due: numberOf("due runs that no worker has taken"),
+      overdueMs: numberOf("how long the oldest of those has waited"),
+    }),
+  ),
   failingSchedulesCount: numberOf("schedules whose last attempt to fire failed"),
   failingSchedules: z
     .array(
@@ -214,6 +222,7 @@ export async function statusOf(
     queuesCount,
     queues,
     kinds,
+    workflows: status.workflows,
     failingSchedulesCount: status.failingSchedulesCount,
     failingSchedules: status.failingSchedules,
     handlers: context.deliveries?.status() ?? [],

@@ -1,0 +1,22 @@
+/** Reports the starts and ends of runs, for metrics. They are not part of the state. */
+import type { UndoList } from "../../state/undo-list.ts";
+
+export const runEnds = ["done", "failed", "cancelled"] as const;
+export type RunEvent = "started" | (typeof runEnds)[number];
+
+export class RunEvents {
+  /** Called during apply. */
+  listener: ((workflow: string, event: RunEvent) => void) | undefined;
+  readonly #undo: UndoList;
+
+  constructor(undo: UndoList) {
+    this.#undo = undo;
+  }
+
+  /** An event in a group is reported only if the group commits. */
+  report(workflow: string, event: RunEvent): void {
+    const settle = (): void => this.listener?.(workflow, event);
+    if (this.#undo.active) this.#undo.note({ undo() {}, settle }, 0, 0);
+    else settle();
+  }
+}

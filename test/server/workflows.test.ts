@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { limits } from "../../src/base/limits.ts";
+import { world } from "../client/ways.ts";
+import { TestServer } from "./test-server.ts";
+
+suite("workflows on the client port", () => {
+  test("awaited results do not use up the subscriptions of their connection", async () => {
+    await using here = await world("over RESP");
+    const orders = here.db.workflows("order");
+    await orders.start(undefined, { id: "a" });
+    const count = 2 * limits.connectionSubscriptionsMaxCount;
+    const results = Promise.all(Array.from({ length: count }, () => orders.result("a")));
+    const worker = async () => {
+      // Answered after the node has seen every watch.
+      await orders.get("a");
+      await using _ = orders.work(() => Promise.resolve("shipped"));
+      await results;
+    };
+    assert.deepEqual((await Promise.all([results, worker()]))[0], Array(count).fill("shipped"));
+  });
+
+  test("INFO names runs that no worker takes, and a restart does not count them again", async () => {
+    await using server = await TestServer.start({ gateway: false });
+    await server.connect().call("WORKFLOW.START", "order", "CREATE");
+    assert.equal(server.node.runCounters.of("order").started, 1);
+    await server.restart();
+    const line = /^truba_runs0:failed=0,blocked=0,due=1,overdue_ms=\d+,workflow=order\r$/m;
+    assert.match(await server.connect().call("INFO"), line);
+    assert.equal(server.node.runCounters.of("order").started, 0);
+  });
+});
