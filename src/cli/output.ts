@@ -83,6 +83,13 @@ export function cellText(value: string | number | bigint): string {
   });
 }
 
+/** `2026-11-21 06:35:49.123Z`; 0 is none. */
+export function momentText(ms: number): string {
+  if (ms === 0) return "-";
+  const date = new Date(ms);
+  return Number.isNaN(date.getTime()) ? String(ms) : date.toISOString().replace("T", " ");
+}
+
 /** Characters, each counted as one column of the terminal. */
 function width(text: string): number {
   return Array.from(text).length;

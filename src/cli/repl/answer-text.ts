@@ -4,10 +4,13 @@
  * must be typed.
  */
 import { isUtf8 } from "node:buffer";
+import { responseIn } from "../../client/resp-responses.ts";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
+import { runStates } from "../../protocol/workflow-verbs.ts";
 import { placeText } from "../node-commands.ts";
-import { cellText, pairsText, tableText } from "../output.ts";
+import { cellText, momentText, pairsText, tableText } from "../output.ts";
 import { fieldsOf, type ReplyFields } from "./reply-fields.ts";
+import { runDetailsText, runListText, runResultText } from "./run-text.ts";
 import type { TypedRequest } from "./typed-line.ts";
 
 export interface PrintedAnswer {
@@ -31,6 +34,8 @@ export function errorAnswer(text: string): PrintedAnswer {
 export function answerOf(request: TypedRequest, reply: RespReply, screen: Screen): PrintedAnswer {
   if (reply instanceof RespError) return errorAnswer(reply.text === "" ? reply.code : reply.text);
   if (request.verb === "WHERE") return { text: placeText(reply), succeeded: true };
+  const runText = runTexts[request.verb];
+  if (runText !== undefined) return { text: runText(responseIn(reply) as never), succeeded: true };
   const fields = fieldsOf(reply);
   const name = request.verb.replace("record.", "").toUpperCase();
   if (name === "GET") return valueAnswer(fields, screen);
@@ -38,6 +43,12 @@ export function answerOf(request: TypedRequest, reply: RespReply, screen: Screen
   if (isNumber(reply)) return { text: plainText(reply), succeeded: true };
   return { text: verbText(fields, screen), succeeded: true };
 }
+
+const runTexts: Readonly<Partial<Record<string, (response: never) => string>>> = {
+  "workflow.get": runDetailsText,
+  "workflow.list": runListText,
+  "workflow.result": runResultText,
+};
 
 /** Whatever a node answers with, as one line. */
 export function plainText(reply: RespReply): string {
@@ -120,7 +131,18 @@ const listColumns: Readonly<Partial<Record<string, readonly string[]>>> = {
     "dead",
     "payloadBytes",
   ],
-  schedules: ["schedule", "queue", "kind", "state", "cron", "timeZone", "nextAtMs", "error"],
+  schedules: [
+    "schedule",
+    "queue",
+    "kind",
+    "workflow",
+    "state",
+    "cron",
+    "timeZone",
+    "nextAtMs",
+    "error",
+  ],
+  workflows: ["workflow", "version", "keepMs", ...runStates],
   transactions: ["position", "source", "id", "final", "verdict", "operations"],
 };
 
@@ -176,13 +198,6 @@ function isNumber(value: RespReply | undefined): boolean {
 /** Whether the field is a moment, in milliseconds since 1970, and not a duration. */
 function isMoment(name: string): boolean {
   return name === "atMs" || name.endsWith("AtMs");
-}
-
-/** `2026-11-21 06:35:49.123Z`; 0 is none. */
-function momentText(ms: number): string {
-  if (ms === 0) return "-";
-  const date = new Date(ms);
-  return Number.isNaN(date.getTime()) ? String(ms) : date.toISOString().replace("T", " ");
 }
 
 function bytesText(bytes: Buffer): string {

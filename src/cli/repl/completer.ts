@@ -1,6 +1,6 @@
 /**
- * Tab completion. Commands, options and choices come from the tables. Names of queues, kinds and
- * documents come from the node and are cached for a few seconds.
+ * Tab completion. Commands, options and choices come from the tables. Names of queues, kinds,
+ * workflows and documents come from the node and are cached for a few seconds.
  */
 import type { RespReply } from "../../protocol/resp-reply.ts";
 import type { VerbField } from "../../protocol/verb-facts.ts";
@@ -34,11 +34,13 @@ const namesMaxCount = 1_000;
 export class Completer {
   readonly #queues: NameList;
   readonly #kinds: NameList;
+  readonly #workflows: NameList;
   readonly #documents: NameList;
 
   constructor(ask: Ask) {
     this.#queues = new NameList(ask, ["QUEUE.LIST", "COUNT", String(namesMaxCount)], "queue");
     this.#kinds = new NameList(ask, ["SESSION.KINDS"], "kind");
+    this.#workflows = new NameList(ask, ["WORKFLOW.DEFINITIONS"], "workflow");
     this.#documents = new NameList(ask, ["DOC.LIST", "COUNT", String(namesMaxCount)], undefined);
   }
 
@@ -85,6 +87,7 @@ export class Completer {
 
   #values(field: VerbField): Promise<readonly string[]> | readonly string[] {
     if (field.type === "queue") return this.#queues.names();
+    if (field.type === "workflow") return this.#workflows.names();
     if (field.type === "document") return this.#documents.names();
     if (field.type === "kind" || field.type === "kinds") return this.#kinds.names();
     return field.choices ?? [];

@@ -65,9 +65,16 @@ export function readTypedLine(given: Buffer): TypedLine {
   if (shape === "malformed") return refused("invalid command; usage: REQUEST id SET key value");
   const record = recordVerbs.find(({ name }) => name === request.verb);
   if (record !== undefined) return recordRequest(line, request, record);
-  const words = splitWords(given);
+  const words = splitWords(given, isJsonAfter);
   if ("problem" in words) return refused(`invalid command: ${words.problem}`);
   return wordsRequest(words);
+}
+
+/** Whether the last word is an option whose value is JSON, such as INPUT. */
+function isJsonAfter(words: readonly string[]): boolean {
+  const [first = "", second = ""] = words;
+  const verb = findVerb(first) ?? findVerb(`${first} ${second}`);
+  return verb !== undefined && wordField(factsOf(verb), words.at(-1) ?? "")?.type === "json";
 }
 
 /** How far into a line its first words are sought. */

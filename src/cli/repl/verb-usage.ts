@@ -4,12 +4,14 @@ import { recordVerbs } from "../../protocol/record-verbs.ts";
 import type { VerbFacts, VerbField } from "../../protocol/verb-facts.ts";
 import { type WordVerb, wordVerbs } from "../../protocol/verbs.ts";
 
-/** `record.check` is left out: it is for groups, which the REPL does not have. */
-const { "record.check": _, ...typedRecordVerbs } = recordVerbs;
-const typedVerbs: Readonly<Record<TypedVerb, VerbFacts>> = { ...typedRecordVerbs, ...wordVerbs };
+/** These are for groups, which the REPL does not have, and for the workers of workflows. */
+const leftOut = ["record.check", "workflow.turn", "workflow.receipt"] as const;
+const typedVerbs: Readonly<Record<TypedVerb, VerbFacts>> = { ...recordVerbs, ...wordVerbs };
 
-export type TypedVerb = Exclude<keyof typeof recordVerbs, "record.check"> | WordVerb;
-export const typedVerbNames = Object.keys(typedVerbs) as readonly TypedVerb[];
+export type TypedVerb = Exclude<keyof typeof recordVerbs | WordVerb, (typeof leftOut)[number]>;
+export const typedVerbNames = Object.keys(typedVerbs).filter(
+  (verb) => !leftOut.some((other) => other === verb),
+) as readonly TypedVerb[];
 
 export function factsOf(verb: TypedVerb): VerbFacts {
   return typedVerbs[verb];

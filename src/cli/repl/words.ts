@@ -7,7 +7,8 @@
  *     a\ b              a backslash escapes a blank, a quote or a backslash
  *
  * A shell would also turn {"a":1} into {a:1} and C:\temp into C:temp. Such words are refused,
- * because the user means them literally.
+ * because the user means them literally. Where JSON is expected, an object or array is one word as
+ * it is typed.
  */
 
 /** The words, or why there are none. */
@@ -22,13 +23,24 @@ const escapes: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t" };
 const lostQuotes = `a word has quotes in it, which would be lost; put all of it into single quotes, as '{"a":1}'`;
 const lostBackslash = String.raw`a word has a backslash in it, which would be lost; put all of it into single quotes, as 'C:\temp'`;
 
-export function splitWords(line: Uint8Array): Words {
+/** `isJsonAfter` is asked with the words so far. */
+export function splitWords(
+  line: Uint8Array,
+  isJsonAfter: (words: readonly string[]) => boolean = () => false,
+): Words {
+  const typed = Buffer.from(line).toString("latin1");
+  const scanner = new RegExp(pieces);
   const words: string[] = [];
   let word: string | undefined;
   let isPlain = false;
   let isQuoted = false;
-  for (const match of Buffer.from(line).toString("latin1").matchAll(pieces)) {
+  for (let match = scanner.exec(typed); match !== null; match = scanner.exec(typed)) {
     const [piece, blanks, single, double, escaped, plain] = match;
+    if (word === undefined && /^[{[]/.test(piece) && isJsonAfter(words)) {
+      scanner.lastIndex = match.index + jsonLength(typed.slice(match.index));
+      words.push(typed.slice(match.index, scanner.lastIndex));
+      continue;
+    }
     if (blanks !== undefined) {
       if (word !== undefined) words.push(word);
       word = undefined;
@@ -45,6 +57,16 @@ export function splitWords(line: Uint8Array): Words {
   }
   if (word !== undefined) words.push(word);
   return words.map((one) => Buffer.from(one, "latin1"));
+}
+
+/** Up to the bracket that closes the first one, or else all. The node checks the rest. */
+function jsonLength(text: string): number {
+  let depth = 0;
+  for (const { 0: token, index } of text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"?|[{}[\]]/gs)) {
+    if (token === "{" || token === "[") depth++;
+    else if (!token.startsWith('"') && --depth === 0) return index + 1;
+  }
+  return text.length;
 }
 
 function unescaped(_: string, escape: string): string {

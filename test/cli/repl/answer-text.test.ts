@@ -140,10 +140,52 @@ suite("answers of queues and sessions", () => {
   });
 });
 
+suite("answers of workflows", () => {
+  const atMs = Date.UTC(2026, 0, 1);
+  const run = { id: "order-7", state: "waiting", version: 1, restarts: 0, createdAtMs: atMs };
+
+  test("get shows what the run waits for, a line for each step, and the errors", () => {
+    const step = { type: "step", state: "waiting", attempts: 0, startedAtMs: atMs, errors: [] };
+    const errors = [map({ atMs, message: "declined" })];
+    const steps = [
+      { name: "charge", state: "done", attempts: 2, endedAtMs: atMs + 120, output: "7", errors },
+      { name: "approved", type: "waitFor", untilMs: atMs + 1_000 },
+    ].map((fields) => map({ ...step, ...fields }));
+    const signals = [map({ name: "note", atMs })];
+    assert.deepEqual(lines("workflow.get", { ...run, input: '"pear"', steps, signals }), [
+      "id             order-7",
+      "state          waiting",
+      "waits for      signal approved, until 2026-01-01 00:00:01.000Z",
+      "version        1",
+      "started at     2026-01-01 00:00:00.000Z",
+      'input          "pear"',
+      "unused signal  note, sent at 2026-01-01 00:00:00.000Z",
+      "",
+      "step      type     state    started at                   took  attempts  output",
+      "charge    step     done     2026-01-01 00:00:00.000Z  0.120 s         2  7",
+      "approved  waitFor  waiting  2026-01-01 00:00:00.000Z        -         -  -",
+      "",
+      "step    type  failed at                 error",
+      "charge  step  2026-01-01 00:00:00.000Z  declined",
+    ]);
+  });
+
+  test("list and result show the error of a run", () => {
+    const failed = { state: "failed", error: map({ name: "Error", message: "no stock" }) };
+    const [, row = ""] = lines("workflow.list", { runs: [map({ ...run, ...failed })] });
+    assert.match(row, /^order-7 +failed +2026-01-01 .* no stock$/);
+    assert.deepEqual(lines("workflow.result", failed), ["state  failed", "error  Error: no stock"]);
+  });
+});
+
 suite("help", () => {
   test("all verbs of the tables are listed, and each is explained", () => {
     const all = String(helpAnswer("", pipe).text);
     for (const verb of tableVerbs) {
+      if (verb === "workflow.turn" || verb === "workflow.receipt") {
+        assert.ok(!all.includes(verb.replace(".", " ")), "the verbs of workers are left out");
+        continue;
+      }
       assert.ok(all.includes(`  ${typedName(verb)}`), verb);
       for (const topic of [typedName(verb), verb.toUpperCase()]) {
         const { text, succeeded } = helpAnswer(topic, pipe);
@@ -167,6 +209,10 @@ suite("help", () => {
     assert.equal(text, 'Error: there is no command "queue psh"; did you mean queue push?');
   });
 });
+
+function lines(verb: TypedRequest["verb"], fields: Record<string, unknown>): string[] {
+  return String(answerOf(asked(verb), map(fields), pipe).text).split("\n");
+}
 
 function asked(verb: TypedRequest["verb"]): TypedRequest {
   return {

@@ -12,6 +12,10 @@ suite("completion", () => {
       return Promise.resolve(
         new Map([[Buffer.from("names"), [Buffer.from("default"), Buffer.from("design")]]]),
       );
+    if (words[0] === "WORKFLOW.DEFINITIONS") {
+      const workflow = new Map([[Buffer.from("workflow"), Buffer.from("shipping")]]);
+      return Promise.resolve(new Map([[Buffer.from("workflows"), [workflow]]]));
+    }
     const isQueues = words[0] === "QUEUE.LIST";
     const items = (isQueues ? ["emails", "errors"] : ["order"]).map((name): RespReply => {
       return new Map([[Buffer.from(isQueues ? "queue" : "kind"), Buffer.from(name)]]);
@@ -26,7 +30,7 @@ suite("completion", () => {
   for (const [line, expected] of [
     [
       "",
-      ": SET GET DELETE WHERE INCR DECR INCRBY DECRBY record queue session schedule doc help auth exit quit",
+      ": SET GET DELETE WHERE INCR DECR INCRBY DECRBY record queue session workflow schedule doc help auth exit quit",
     ],
     ["q", "q: queue quit"],
     ["se", "se: SET session"],
@@ -52,6 +56,7 @@ suite("completion", () => {
     ["queue nack emails 1 2 UNCOUNTED ", ": DELAY REASON DEAD"],
     ["session new o", "o: order"],
     ["session list STATE s", "s: stored"],
+    ["workflow get s", "s: shipping"],
     ["doc patch des", "des: design"],
     ["DOC.GET default ", ": AT"],
     ["doc history default VERDICT ", ": ok rejected"],

@@ -139,8 +139,18 @@ suite("a typed line", () => {
     });
   }
 
-  test("every verb of the table is understood, written in both ways", () => {
+  test("an object or array after INPUT or DATA needs no quotes", () => {
+    for (const json of [String.raw`{"a": ["it's \"}", {}]}`, "[1, 2]"]) {
+      const { words } = requestOf(`workflow start order input ${json} ID {a}1`);
+      assert.deepEqual(words.slice(2).map(String), ["INPUT", json, "ID", "{a}1"]);
+      assert.equal(String(requestOf(`WORKFLOW.SIGNAL o a b DATA ${json}`).words.at(-1)), json);
+    }
+    assert.equal(read(`session new order DATA {"a":1}`).kind, "refused");
+  });
+
+  test("every verb of the table but the workers' is understood, written in both ways", () => {
     for (const verb of wordVerbNames) {
+      if (verb === "workflow.turn" || verb === "workflow.receipt") continue;
       for (const name of [verb.toUpperCase(), verb.replace(".", " ")]) {
         const typed = read(`${name} a 1 2 3 4 5`);
         const isVerb = typed.kind === "request" && typed.verb === verb;

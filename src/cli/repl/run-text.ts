@@ -1,0 +1,107 @@
+/** The answers of `workflow get`, `list` and `result` for people. */
+import type { ResponseOf } from "../../protocol/requests.ts";
+import type { RecordedError } from "../../protocol/workflow-history.ts";
+import { runText } from "../../protocol/workflow-names.ts";
+import { type RunStep, isOpenRun } from "../../protocol/workflow-verbs.ts";
+import { momentText, numberColumns, pairsText, tableText } from "../output.ts";
+
+/** A longer value in a table is cut. */
+const cellMaxLength = 80;
+
+/** The run, then a table of its steps, then a table of their errors. */
+export function runDetailsText(run: ResponseOf<"workflow.get">): string {
+  const { steps = [], parent } = run;
+  const waits = isOpenRun(run.state) ? steps.filter(({ state }) => state === "waiting") : [];
+  const isCancelling = run.cancelRequested && run.state !== "cancelled";
+  const details = givenPairs([
+    ["id", run.id],
+    ["state", `${run.state}${isCancelling ? ", cancel requested" : ""}`],
+    ["error", errorText(run.error)],
+    ...waits.map((step): Pair => ["waits for", waitText(step)]),
+    ["due at", waits.length === 0 ? timeText(run.dueAtMs) : undefined],
+    ["version", String(run.version)],
+    ["restarts", run.restarts === 0 ? undefined : String(run.restarts)],
+    ["parent", parent && runText(parent)],
+    ["started at", momentText(run.createdAtMs)],
+    ["ended at", timeText(run.endedAtMs)],
+    ["input", run.input],
+    ["output", run.output],
+    ...run.signals.map(({ name, atMs }): Pair => [
+      "unused signal",
+      `${name}, sent at ${momentText(atMs)}`,
+    ]),
+    ["steps", run.steps === undefined ? "no longer kept" : undefined],
+  ]);
+  const tables = steps.length === 0 ? [] : [stepsText(steps), errorsText(steps)];
+  return [details, ...tables].join("\n").trimEnd();
+}
+
+export function runListText({ runs }: ResponseOf<"workflow.list">): string {
+  if (runs.length === 0) return "No runs";
+  return tableText(
+    ["id", "state", "started at", "ended at", "cursor", "error"],
+    runs.map(({ id, state, createdAtMs, endedAtMs = 0, cursor, error }) => [
+      id,
+      state,
+      momentText(createdAtMs),
+      momentText(endedAtMs),
+      cursor,
+      cut(error?.message),
+    ]),
+  ).trimEnd();
+}
+
+export function runResultText({ state, output, error }: ResponseOf<"workflow.result">): string {
+  return givenPairs([
+    ["state", state],
+    ["output", output],
+    ["error", errorText(error)],
+  ]).trimEnd();
+}
+
+type Pair = readonly [name: string, value: string | undefined];
+
+function givenPairs(pairs: readonly Pair[]): string {
+  return pairsText(pairs.flatMap(([name, value]) => (value === undefined ? [] : [[name, value]])));
+}
+
+function waitText({ type, name, attempts, untilMs, child }: RunStep): string {
+  if (child !== undefined) return runText(child);
+  const time = timeText(untilMs);
+  if (type === "waitFor") return `signal ${name}${time === undefined ? "" : `, until ${time}`}`;
+  return `${type === "sleep" ? "the end of a sleep" : `attempt ${attempts + 1} of ${name}`}, at ${time}`;
+}
+
+function stepsText(steps: readonly RunStep[]): string {
+  return tableText(
+    ["step", "type", "state", "started at", ...numberColumns("took", "attempts"), "output"],
+    steps.map(({ name, type, state, startedAtMs, endedAtMs, attempts, output }) => [
+      name,
+      type,
+      state,
+      momentText(startedAtMs),
+      endedAtMs === undefined ? "-" : `${((endedAtMs - startedAtMs) / 1_000).toFixed(3)} s`,
+      attempts || "-",
+      cut(output),
+    ]),
+  );
+}
+
+function errorsText(steps: readonly RunStep[]): string {
+  const rows = steps.flatMap(({ type, name, errors }) =>
+    errors.map(({ atMs, message }) => [name, type, momentText(atMs), message]),
+  );
+  return rows.length === 0 ? "" : tableText(["step", "type", "failed at", "error"], rows);
+}
+
+function errorText(error: RecordedError | undefined): string | undefined {
+  return error && `${error.code ?? error.name}: ${error.message}`;
+}
+
+function timeText(ms: number | undefined): string | undefined {
+  return ms === undefined ? undefined : momentText(ms);
+}
+
+function cut(text = "-"): string {
+  return text.length <= cellMaxLength ? text : `${text.slice(0, cellMaxLength - 1)}…`;
+}
