@@ -48,10 +48,9 @@ export function checkedRunId(id: unknown): string {
   const checked = checkedLabel("id", id, limits.runIdMaxBytes);
   const tag = tagOfRun(checked);
   if (!tag.includes("}") && utf8Bytes(tag) <= limits.tagMaxBytes) return checked;
-  throw new TrubaError(
-    "BADVALUE",
-    `id is ${shown(id)}; it must have at most ${limits.tagMaxBytes} bytes and no }, or contain such a {tag}`,
-  );
+  const rule = tag === checked ? "an id without a {tag} must have no } and" : "its {tag} must have";
+  const text = `id is ${shown(id)}; ${rule} at most ${limits.tagMaxBytes} bytes`;
+  throw new TrubaError("BADVALUE", text);
 }
 
 /** `run "order-7" of workflow "order"` */

@@ -56,7 +56,10 @@ const version = count("version of the code that the run was started with", {
   min: 1,
   max: limits.workflowVersionMax,
 });
-const session = name("session", "id of the run's session", { code: "BADSESSION" });
+const session = name("session", "id of the run's session", {
+  code: "BADSESSION",
+  example: "{order-7}0000000000000003",
+});
 const input = json("the input, as JSON", { example: '{"sku":"pear"}' });
 const output = json("the result, as JSON").optional();
 const records = list(bytes("a record"), "its history");
@@ -182,7 +185,9 @@ export const workflowVerbs = defineVerbs(group, {
       input: input.option("INPUT"),
       version: version.option("VERSION", "default: that of the workflow's last worker"),
       create: flag("creates the workflow if no worker has defined it").option("CREATE"),
-      parent: session.option("PARENT", "for workers: the session of the parent run"),
+      parent: name("session", "for workers: the session of the parent run", {
+        code: "BADSESSION",
+      }).option("PARENT"),
       traceparent: text("W3C trace context for its spans").option("TRACEPARENT"),
     },
     response: { id, created: flag("false if it existed") },
@@ -213,7 +218,7 @@ export const workflowVerbs = defineVerbs(group, {
         "unused signals",
       ),
     },
-    errors: ["NORUN"],
+    errors: ["NORUN", "DATAVERSION"],
   },
   "workflow.result": {
     kind: "read",
@@ -310,7 +315,7 @@ export const workflowVerbs = defineVerbs(group, {
     request: {
       receipt: text("names the call", { max: limits.receiptMaxBytes }),
       slot: count("a slot of the group", { max: 16_383 }),
-      untilMs: moment("the group is refused from this time on"),
+      untilMs: moment("the group is refused from this time on", { example: 1_767_225_600_000 }),
       expire: flag("instead, an existing receipt expires at that time").option("EXPIRE"),
     },
     response: { created: flag("false with EXPIRE") },

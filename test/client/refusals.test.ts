@@ -23,6 +23,7 @@ function table(db: Truba): readonly (readonly [() => Promise<unknown>, ErrorCode
   const full = db.queue("full");
   const missing = db.queue("missing");
   const all = db.records();
+  const runs = db.workflows("order");
   const absent = db.document("absent");
   const schedule = (options?: object, value = "") =>
     jobs.schedules.create("s", value, options as object);
@@ -64,6 +65,13 @@ function table(db: Truba): readonly (readonly [() => Promise<unknown>, ErrorCode
     [() => db.sessions(steps).new(misfit), "BADVALUE", /tags\[1\]/],
     [() => db.sessions(steps).get("nonsense"), "BADSESSION"],
     [() => db.sessions(steps).list({ createdBefore: new Date(NaN) }), "BADVALUE"],
+
+    [() => runs.get("missing"), "NORUN", /"missing" of workflow "order"/],
+    [() => runs.result("missing"), "NORUN"],
+    [() => runs.signal("missing", "approved"), "NORUN"],
+    [() => runs.start(1, { id: "x".repeat(65) }), "BADVALUE", /at most 64 bytes/],
+    [() => runs.start("x".repeat(1_000_000)), "TOOLARGE"],
+    [() => runs.list({ after: "order-7" }), "BADVALUE", /cursor of a run/],
 
     [() => all.set("missing", "x", { ifPresent: true }), "NOTFOUND"],
     [() => all.set("key", "x", { ifAbsent: true }), "EXISTS"],

@@ -1,7 +1,9 @@
 /** Reads of workflows and runs, from the state as it is now. */
 import { must } from "../../base/assert.ts";
+import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
+import { shown } from "../../base/shown-value.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
 import { type RecordedError, decodeHistory } from "../../protocol/workflow-history.ts";
 import { checkedWorkflowName, tagOfRun } from "../../protocol/workflow-names.ts";
@@ -30,6 +32,7 @@ export function slotOfWorkflowRead(asked: WorkflowRead): number | "all" {
   if (asked.verb === "workflow.definitions") return "all";
   if (asked.verb !== "workflow.list") return slotOfRun(checkedRunName(asked.request).id);
   checkedWorkflowName(asked.request.workflow);
+  numberOfCursor(asked.request.after);
   return "all";
 }
 
@@ -119,7 +122,7 @@ export class RunReads {
     const states = state === undefined ? runStates : [state];
     const page: RunInfo[] = [];
     if (kind === undefined) return page;
-    let number = index.above(kind, states, after === undefined ? 0 : parseSessionId(after).number);
+    let number = index.above(kind, states, numberOfCursor(after));
     for (; page.length < count && number < Infinity; number = index.above(kind, states, number))
       page.push(this.#info(must(runs.get(number))));
     return page;
@@ -163,6 +166,15 @@ export class RunReads {
       must(this.#tables.notes.outcome(run)),
     ) as RecordedError;
     return { name, message, ...present({ code }) };
+  }
+}
+
+function numberOfCursor(after: string | undefined): number {
+  try {
+    return after === undefined ? 0 : parseSessionId(after).number;
+  } catch (cause) {
+    const text = `after is ${shown(after)}; it must be the cursor of a run in an earlier list`;
+    throw new TrubaError("BADVALUE", text, { cause });
   }
 }
 

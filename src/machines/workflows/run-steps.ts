@@ -4,6 +4,7 @@ import { present } from "../../base/present.ts";
 import {
   type CallEvent,
   type HistoryEvent,
+  callTypes,
   keyOfCall,
   labelOfCall,
 } from "../../protocol/workflow-history.ts";
@@ -16,20 +17,32 @@ export function stepsOf(events: readonly HistoryEvent[], isFinished: boolean): R
     for (const [key, { untilMs: _, ...step }] of steps)
       if (step.state === "waiting") steps.set(key, { ...step, state: "dropped" });
   };
-  try {
-    for (const event of events) {
+  for (const [index, event] of events.entries()) {
+    try {
       if (event.event === "cancel") dropWaits();
       else if (event.event !== "failed") {
         const key = keyOfCall(event);
-        steps.set(key, withEvent(steps.get(key) ?? begun(event), event));
+        steps.set(key, checked(withEvent(steps.get(key) ?? begun(event), event)));
       }
+    } catch (cause) {
+      // Any client may write a turn, so a record can be anything.
+      const text = `record ${index + 1} of the history is not an event`;
+      throw new TrubaError("DATAVERSION", text, { cause });
     }
-  } catch (cause) {
-    // Any client may write a turn, so a record can be anything.
-    throw new TrubaError("DATAVERSION", "the history has a record that is not an event", { cause });
   }
   if (isFinished) dropWaits();
   return [...steps.values()];
+}
+
+/** Throws unless every field has the type that the response promises. */
+function checked(step: RunStep): RunStep {
+  const { type, name, startedAtMs, endedAtMs = 0, untilMs = 0, child, errors } = step;
+  const { atMs = 0, message = "" } = errors.at(-1) ?? {};
+  const texts = [name, message, ...(child === undefined ? [] : [child.workflow, child.id])];
+  const areTimes = [startedAtMs, endedAtMs, untilMs, atMs].every(Number.isFinite);
+  if (callTypes.includes(type) && areTimes && texts.every((text) => typeof text === "string"))
+    return step;
+  throw new Error("a field has the wrong type");
 }
 
 function begun(event: CallEvent): RunStep {

@@ -41,6 +41,7 @@ import { recordRoutes } from "./routes/record-routes.ts";
 import { reloadRoute } from "./routes/reload-route.ts";
 import { scheduleRoutes } from "./routes/schedule-routes.ts";
 import { sessionRoutes } from "./routes/session-routes.ts";
+import { workflowRoutes } from "./routes/workflow-routes.ts";
 import { sharedStreamRoutes } from "./routes/shared-stream-routes.ts";
 import { subscriptionRoutes } from "./routes/subscription-routes.ts";
 import { StreamRegistry } from "./shared-streams.ts";
@@ -178,6 +179,7 @@ export class HttpPort {
       ...recordRoutes(requests, context.node),
       ...queueRoutes(requests),
       ...sessionRoutes(requests),
+      ...workflowRoutes(requests),
       ...scheduleRoutes(requests),
       batchRoute(requests),
       ...subscriptionRoutes(requests, this.#subscriptions),

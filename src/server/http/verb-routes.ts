@@ -11,7 +11,9 @@ import { detached } from "../../machines/owner.ts";
 import { kindOf } from "../../node/request-operation.ts";
 import type { Requests } from "../../node/requests.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../../protocol/requests.ts";
+import type { VerbFacts } from "../../protocol/verb-facts.ts";
 import { verbNames, verbs } from "../../protocol/verbs.ts";
+import { withJsonTexts, withJsonValues } from "./json-values.ts";
 import {
   type Answer,
   type HttpCall,
@@ -21,7 +23,7 @@ import {
   parametersOf,
 } from "./route.ts";
 import { takesTrace, traceHeader, withTrace } from "./trace-header.ts";
-import { jsonRequestOf, verbSchemas } from "./verb-schemas.ts";
+import { jsonRequestOf, objectSchema, verbSchemas } from "./verb-schemas.ts";
 import { choice } from "./wire-fields.ts";
 import { fromWire } from "./wire.ts";
 import * as z from "zod";
@@ -36,6 +38,8 @@ interface RouteOptions<V extends Verb> {
   /** Turns a regular response of the verb into an HTTP error. */
   readonly refuse?: (response: ResponseOf<V>, request: RequestOf<V>) => TrubaError | undefined;
   readonly errors?: readonly ErrorCode[];
+  /** Fields of type `json` are values in the body and the answer, not text. */
+  readonly jsonAsValues?: boolean;
 }
 
 function verbRoute<V extends Verb>(
@@ -45,12 +49,12 @@ function verbRoute<V extends Verb>(
   summary = verbs[verb].help,
   parts: RouteOptions<V> = {},
 ): Route {
-  const { statuses = [200], without = [], refuse } = parts;
+  const { statuses = [200], without = [], refuse, jsonAsValues = false } = parts;
   const [method, path] = address.split(" ") as [Method, string];
   const { group, kind } = verbs[verb];
-  const { response } = verbSchemas[verb];
+  const { request, response } = schemasOf(verb, jsonAsValues);
   const names = parametersOf(path);
-  const shape = jsonRequestOf(verb).shape as Readonly<Record<string, z.ZodType>>;
+  const shape = request.shape as Readonly<Record<string, z.ZodType>>;
   const rest = z.strictObject(
     Object.fromEntries(
       Object.entries(shape).filter(([name]) => ![...names, ...without].includes(name)),
@@ -86,25 +90,37 @@ function verbRoute<V extends Verb>(
         ...(inQuery ? query : (call.json as object | undefined)),
         ...call.parameters,
       };
-      const asked = fromWire(verb, fields);
-      return doRequest(requests, asked, call, (answered) => {
+      const facts = verbs[verb];
+      const asked = fromWire(verb, jsonAsValues ? withJsonTexts(facts.request, fields) : fields);
+      const answer = await doRequest(requests, asked, call, (answered) => {
         const made = answered as ResponseOf<V>;
         const refused = refuse?.(made, asked.request);
         if (refused !== undefined) throw refused;
         return "created" in answered && answered.created === false ? 200 : must(statuses[0]);
       });
+      if (!jsonAsValues || answer.body.kind !== "json") return answer;
+      return jsonAnswer(withJsonValues(facts.response, answer.body.value), answer.status);
     },
   };
 }
 
+function schemasOf(verb: Verb, jsonAsValues: boolean): Record<"request" | "response", z.ZodObject> {
+  if (!jsonAsValues) return { request: jsonRequestOf(verb), response: verbSchemas[verb].response };
+  const { request, response }: VerbFacts = verbs[verb];
+  return {
+    request: objectSchema(request, "request", true),
+    response: objectSchema(response, "response", true),
+  };
+}
+
 /** {@link verbRoute} for one node. */
-export function routeMaker(requests: Requests) {
+export function routeMaker(requests: Requests, shared?: { readonly jsonAsValues: boolean }) {
   return <V extends Verb>(
     verb: V,
     address: `${Method} /${string}`,
     summary?: string,
     options?: RouteOptions<V>,
-  ): Route => verbRoute(requests, verb, address, summary, options);
+  ): Route => verbRoute(requests, verb, address, summary, { ...shared, ...options });
 }
 
 /** `POST /v1/{verb}` for every verb. */

@@ -37,7 +37,8 @@ export function jsonRequestOf(verb: Verb): z.ZodObject {
   const inBase64 = valueSchema(field, "request").meta({ examples: undefined });
   const asText = text({
     description: `the same as text, instead of ${field.name}; it is kept in UTF-8`,
-    example: "hello",
+    // The payload of a workflow's schedule must be JSON.
+    example: verb === "schedule.create" ? '{"report":"daily"}' : "hello",
   });
   if (field.type === "payloads")
     return request.extend({
@@ -50,16 +51,21 @@ export function jsonRequestOf(verb: Verb): z.ZodObject {
   return request.extend({ [field.name]: inBase64.optional(), text: asText.optional() });
 }
 
-export function objectSchema<F extends Fields>(fields: F, side: Side = "request"): ObjectSchema<F> {
+/** With `jsonAsValues`, a field of type `json` is any value instead of its text. */
+export function objectSchema<F extends Fields>(
+  fields: F,
+  side: Side = "request",
+  jsonAsValues = false,
+): ObjectSchema<F> {
   const members = namedFields(fields).map((field): [string, z.ZodType] => {
-    const value = valueSchema(field, side);
+    const value = valueSchema(field, side, jsonAsValues);
     const orNull = field.nullable === true ? value.nullable() : value;
     return [field.name, field.optional === true ? orNull.optional() : orNull];
   });
   return object(Object.fromEntries(members)) as unknown as ObjectSchema<F>;
 }
 
-function valueSchema(field: FieldFacts, side: Side): z.ZodType {
+function valueSchema(field: FieldFacts, side: Side, jsonAsValues = false): z.ZodType {
   const described = (more = "") => ({ ...field, description: `${field.help}${more}` });
   switch (field.type) {
     case "queue":
@@ -68,8 +74,12 @@ function valueSchema(field: FieldFacts, side: Side): z.ZodType {
     case "workflow":
     case "document":
     case "text":
-    case "json":
       return text(described());
+    case "json": {
+      if (!jsonAsValues) return text(described());
+      const example: unknown = typeof field.example === "string" ? JSON.parse(field.example) : {};
+      return z.unknown().meta(notes({ ...described(), example }));
+    }
     case "bytes":
       return text({ example: "aGVsbG8=", ...described(", in base64") }).meta({
         contentEncoding: "base64",
@@ -95,12 +105,12 @@ function valueSchema(field: FieldFacts, side: Side): z.ZodType {
     case "leases":
     case "payloads":
     case "list": {
-      const items = z.array(valueSchema(must(field.item), side));
+      const items = z.array(valueSchema(must(field.item), side, jsonAsValues));
       const bounded = field.max === undefined ? items : items.min(field.min ?? 0).max(field.max);
       return bounded.meta(notes(described()));
     }
     case "object":
-      return objectSchema(must(field.members), side);
+      return objectSchema(must(field.members), side, jsonAsValues);
     default:
       return field.type satisfies never;
   }

@@ -26,6 +26,7 @@ const queue = "/v1/queues/q";
 const record = "/v1/records/r";
 const document = "/v1/documents/d";
 const noSession = "/v1/sessions/%7Bt%7D00000000000000ff";
+const runs = "/v1/workflows/w/runs";
 const stream = "/v1/queues/default/tasks";
 const range = { implementation: "range", priorityMin: 0, priorityMax: 3 };
 const lease = { task: 1, lease: 1 };
@@ -121,6 +122,24 @@ const refusals: Readonly<Record<string, readonly Exchange[]>> = {
     [post(`${queue}/ack`, { leases: [lease, { ...lease, lease: "2" }] }), bad, /leases\.1\.lease/],
     [post(`${queue}/ack`, { leases: [] }), bad],
     [post(`${queue}/ack`, { leases: Array.from({ length: 1_025 }, () => lease) }), bad],
+  ],
+  workflows: [
+    [post("/v1/workflows/none/runs"), "404 NOWORKFLOW", /start its worker first/],
+    [post("/v1/workflows/a%20b/runs"), bad, /^workflow is "a b"/],
+    [post(runs, { id: "x".repeat(65) }), bad, /without a \{tag\} .* at most 64 bytes/],
+    [post(runs, { sku: "pear" }), bad, /its fields are id, input, /],
+    [post(runs, { id: "a", input: 2 }), "409 EXISTS", /another input/],
+    [post(runs, { input: "x".repeat(limits.runValueMaxBytes) }), tooLarge, /^input is/],
+    [post(runs, `{"input":${nested(100_000)}}`, jsonType), tooLarge, /^input nests deeper/],
+    [post(runs, '{"input":1e999}', jsonType), "400 BADJSON", /^input has a number/],
+    [post("/v1/workflow.start", { workflow: "w", input: "{" }), "400 BADJSON"],
+    [post(`${runs}/a/signal`, { name: "" }), bad, /^name is ""/],
+    [post(`${runs}/a/retry`), "409 RUNSTATE"],
+    [get(`${runs}?after=a`), bad, /cursor of a run/],
+    ...each([get(`${runs}/b`), get(`${runs}/b/result?waitMs=1m`), del(`${runs}/b`)], (asked) => [
+      asked,
+      "404 NORUN",
+    ]),
   ],
   queues: [
     [del("/v1/queues/none"), "404 NOQUEUE"],
@@ -282,6 +301,7 @@ suite("HTTP: refusals", () => {
       [put(queue, { ...range, maxSize: 0, maxPayloadBytes: 3, leaseMs: "1m" }), 201],
       [put(record, "x", { "idempotency-key": "used" }), 201],
       [put(document, { a: 1 }), 201],
+      [post(runs, { id: "a", input: 1, create: true }), 201],
     ]),
   );
   const state = (): string => {

@@ -1,0 +1,33 @@
+/** `/v1/workflows`. Workers have no routes here: the library uses `POST /v1/workflow.*`. */
+import { TrubaError } from "../../../base/errors.ts";
+import type { Requests } from "../../../node/requests.ts";
+import { runText } from "../../../protocol/workflow-names.ts";
+import type { Route } from "../route.ts";
+import { routeMaker } from "../verb-routes.ts";
+
+export function workflowRoutes(requests: Requests): readonly Route[] {
+  const route = routeMaker(requests, { jsonAsValues: true });
+  const runs = "/v1/workflows/{workflow}/runs";
+  const run = `${runs}/{id}` as const;
+  return [
+    route("workflow.definitions", "GET /v1/workflows"),
+    route("workflow.start", `POST ${runs}`, undefined, {
+      without: ["parent"],
+      statuses: [201, 200],
+    }),
+    route("workflow.list", `GET ${runs}`),
+    route("workflow.get", `GET ${run}`),
+    route("workflow.result", `GET ${run}/result`, "Shows the result of a run", {
+      description:
+        "With waitMs it waits, without polling, until the run is done, failed or cancelled. The status is 200 in every state.",
+    }),
+    route("workflow.signal", `POST ${run}/signal`),
+    route("workflow.cancel", `POST ${run}/cancel`),
+    route("workflow.retry", `POST ${run}/retry`),
+    route("workflow.remove", `DELETE ${run}`, undefined, {
+      errors: ["NORUN"],
+      refuse: ({ removed }, name) =>
+        removed ? undefined : new TrubaError("NORUN", `there is no ${runText(name)}`),
+    }),
+  ];
+}

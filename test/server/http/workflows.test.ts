@@ -1,0 +1,121 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { must } from "../../../src/base/assert.ts";
+import { detached } from "../../../src/machines/owner.ts";
+import type { RequestOf } from "../../../src/protocol/requests.ts";
+import { kindOfWorkflow } from "../../../src/protocol/workflow-names.ts";
+import { tokenOf } from "../ports.ts";
+import { del, get, post, suiteNode } from "./exchanges.ts";
+import { HttpWorld } from "./http-world.ts";
+
+const runs = "/v1/workflows/order/runs";
+const start = (id: string, input?: unknown) => post(runs, { id, input, create: true });
+const charged = { event: "done", type: "step", name: "charge", occurrence: 1, atMs: 1 };
+const failure = { next: "failed", data: '{"name":"Error","message":"no stock"}' } as const;
+
+/** Takes the only due run as a worker does, and writes one turn. */
+async function turn(
+  { node: { requests } }: HttpWorld,
+  end: Pick<RequestOf<"workflow.turn">, "next" | "data">,
+  events: readonly unknown[] = [],
+): Promise<void> {
+  const context = { owner: detached };
+  await requests.call("workflow.define", { workflow: "order" }, context);
+  const take = { kinds: [kindOfWorkflow("order")], waitMs: 5_000 };
+  const { sessions } = await requests.call("session.take", take, context);
+  const { session, epoch, run } = must(sessions[0]);
+  const records = events.map((event) => Buffer.from(JSON.stringify(event)));
+  const given = { ...end, ...(records.length > 0 && { records }) };
+  await requests.call("workflow.turn", { session, epoch, seen: must(run).sent, ...given }, context);
+}
+
+suite("HTTP: runs as resources", () => {
+  const { world, check, play } = suiteNode();
+
+  test("input, signals and results are JSON values, and an id may be any text", async () => {
+    const id = "{größe 7}/a?b#c%";
+    const run = `${runs}/${encodeURIComponent(id)}`;
+    const input = { sku: "pear" };
+    await check(start(id, input), 201, { id, created: true });
+    await check(start(id, input), 200, { created: false });
+    await check(post(`${run}/signal`, { name: "approved", data: { by: "ann" } }), 200);
+    await turn(world(), failure, [{ ...charged, value: { cents: 120 } }]);
+    await play([
+      [get(`${runs}?state=failed`), 200, { runs: [{ id, error: { message: "no stock" } }] }],
+      [get(run), 200, { input, steps: [{ output: { cents: 120 } }] }],
+      [post("/v1/workflow.get", { workflow: "order", id }), 200, { input: '{"sku":"pear"}' }],
+      [post(`${run}/retry`), 200, { state: "running" }],
+    ]);
+    const result = check(get(`${run}/result?waitMs=5s`), 200, '{"state":"done","output":[null]}');
+    await turn(world(), { next: "done", data: "[null]" });
+    await result;
+    await play([
+      [post(`${run}/cancel`), 200, { cancelled: false }],
+      [get("/v1/workflows"), 200, { workflows: [{ workflow: "order", done: 1 }] }],
+      [del(run), 200],
+    ]);
+  });
+
+  test("a history with a record that is not an event is refused", async () => {
+    const error = { name: "Error", message: "no" };
+    const garbage = [
+      null,
+      { event: "other" },
+      { event: "done" },
+      { ...charged, name: {} },
+      { ...charged, type: "other" },
+      { ...charged, startedAtMs: "soon" },
+      { ...charged, event: "error", error: { message: [] } },
+      { ...charged, event: "attempt", error, untilMs: null },
+      { ...charged, event: "begun", child: { workflow: "order" } },
+    ];
+    for (const [i, record] of garbage.entries()) {
+      await check(start(`garbage-${i}`), 201);
+      await turn(world(), { next: "waiting" }, [record]);
+      await check(get(`${runs}/garbage-${i}`), "500 DATAVERSION", /record 1 .* not an event/);
+    }
+  });
+
+  test("a read token can read and wait for a result, and cannot write", async () => {
+    await using guarded = await HttpWorld.start({ tokens: [tokenOf("reader", "read", "secret")] });
+    const request = { workflow: "order", id: "a", create: true };
+    await guarded.node.requests.call("workflow.start", request, { owner: detached });
+    const headers = { authorization: "Bearer secret" };
+    for (const path of ["/v1/workflows", runs, `${runs}/a`, `${runs}/a/result?waitMs=1`])
+      await guarded.good(get(path, headers));
+    const writes = ["signal", "cancel", "retry"].map((verb) => post(`${runs}/a/${verb}`));
+    for (const write of [start("b"), del(`${runs}/a`), ...writes])
+      await guarded.problem({ ...write, headers }, "NOPERM");
+  });
+
+  test("status and metrics count runs, but not as sessions, nor those of a refused group", async () => {
+    await using fresh = await HttpWorld.start({ gateway: false });
+    for (const [id, end] of Object.entries({ a: failure, b: { next: "done" } } as const)) {
+      await fresh.good(start(id), 201);
+      await turn(fresh, end);
+    }
+    const started = { verb: "workflow.start", request: { workflow: "order", id: "c" } };
+    const refused = { ...started, verb: "workflow.retry" };
+    await fresh.problem(post("/v1/batch", { requests: [started, refused] }), "EXECABORT");
+    await fresh.good(post("/v1/batch", { requests: [started, started] }));
+    const lines = (await fresh.good(get("/metrics"))).bytes.toString().split("\n");
+    assert.deepEqual(
+      lines.filter((line) => /^truba_(workflow|sessions)(?!.*( 0$|overdue))/.test(line)),
+      [
+        'truba_workflow_runs{workflow="order",state="running"} 1',
+        'truba_workflow_runs{workflow="order",state="failed"} 1',
+        'truba_workflow_runs{workflow="order",state="done"} 1',
+        'truba_workflow_runs_due{workflow="order"} 1',
+        'truba_workflow_runs_started_total{workflow="order"} 3',
+        'truba_workflow_runs_ended_total{workflow="order",state="done"} 1',
+        'truba_workflow_runs_ended_total{workflow="order",state="failed"} 1',
+      ],
+    );
+    const status = (await fresh.good(get("/v1/status"))).json as {
+      sessions: object;
+      workflows: { failed: number; due: number }[];
+    };
+    assert.deepEqual(status.sessions, { active: 0, stored: 0, dead: 0 });
+    assert.deepEqual([status.workflows[0]?.failed, status.workflows[0]?.due], [1, 1]);
+  });
+});
