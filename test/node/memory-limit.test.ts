@@ -103,6 +103,30 @@ suite("a node whose memory is full", () => {
     await world.call("session.delete", { session, epoch });
   });
 
+  test("refuses new runs, while open runs get signals, start children and finish", async () => {
+    await using world = await open();
+    const run = { workflow: "w", id: "a" };
+    await world.call("workflow.start", { ...run, create: true });
+    await fill(() => push(world));
+    assert.equal(await codeOf(world.call("workflow.start", { workflow: "w" })), "MEMORYFULL");
+    await world.call("workflow.define", { workflow: "w", alter: true });
+    await world.call("workflow.signal", { ...run, name: "go", data: "1" });
+    const { sessions } = await world.call("session.take", { kinds: ["workflow w"] });
+    const { session, epoch } = must(sessions[0]);
+    const turn = { session, epoch, seen: 1, records: [payload] };
+    const child = { workflow: "w", id: "{a}child", parent: session };
+    await world.node.requests.atomic(
+      [
+        { verb: "workflow.turn", request: turn },
+        { verb: "workflow.start", request: child },
+      ],
+      { owner: detached },
+    );
+    await world.call("workflow.cancel", { workflow: "w", id: child.id });
+    await world.call("workflow.turn", { ...turn, next: "done", data: "2" });
+    assert.deepEqual(await world.call("workflow.result", run), { state: "done", output: "2" });
+  });
+
   test("answers a repeated request as the first time", async () => {
     await using world = await open();
     const context = { owner: detached, requestId: "once" };

@@ -1,0 +1,134 @@
+/** A partition's machines with the workflow `w`: verbs in, responses out. */
+import assert from "node:assert/strict";
+import { must } from "../../../src/base/assert.ts";
+import { levelOperation } from "../../../src/machines/members/level.ts";
+import type { Operation } from "../../../src/machines/operation.ts";
+import type { Outcome } from "../../../src/machines/outcome.ts";
+import { slotOfRun } from "../../../src/machines/workflows/run-row.ts";
+import { operationOf, responseOf } from "../../../src/node/request-operation.ts";
+import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../../../src/protocol/requests.ts";
+import { BaseReplica, type Group, due, write } from "../base-replica.ts";
+import { alice, start } from "../sessions/session-replica.ts";
+
+export type Held = Pick<RequestOf<"workflow.turn">, "session" | "epoch" | "seen">;
+type TurnRequest = Partial<RequestOf<"workflow.turn">>;
+
+export const declined = '{"name":"Error","message":"declined"}';
+export const record = Buffer.from('{"event":"cancel","atMs":1}');
+
+export const named = (id: string) => ({ workflow: "w", id });
+
+export function operation<V extends Verb>(verb: V, request: RequestOf<V>): Operation {
+  return operationOf({ verb, request } as AnyRequest, { owner: alice, tag: "t" });
+}
+
+export class RunReplica extends BaseReplica {
+  static with(settings: Partial<RequestOf<"workflow.define">> = {}): RunReplica {
+    const replica = new RunReplica(1);
+    replica.moment.timestamp = start;
+    replica.apply(levelOperation(2));
+    replica.call("workflow.define", { workflow: "w", ...settings });
+    return replica;
+  }
+
+  /** As after a restart from a checkpoint. */
+  reloaded(): RunReplica {
+    return new RunReplica(2).restore(this);
+  }
+
+  apply(applied: Operation | Group, requestId?: string): Outcome {
+    write(this.writer, applied, requestId);
+    return must(this.commit()[0]);
+  }
+
+  /** Lets log time go on, and handles one slice of what is due. */
+  pass(ms: number): void {
+    this.moment.timestamp += ms;
+    this.apply(due);
+  }
+
+  /** Throws the TrubaError of a refusal. */
+  call<V extends Verb>(verb: V, request: RequestOf<V>, requestId?: string): ResponseOf<V> {
+    return responseOf(verb, this.apply(operation(verb, request), requestId)) as ResponseOf<V>;
+  }
+
+  /** The code and text of a refusal, which must change nothing. */
+  refusal<V extends Verb>(verb: V, request: RequestOf<V>): string {
+    const { digest } = this.state;
+    const outcome = this.apply(operation(verb, request));
+    assert.ok(outcome.kind === "error", `${verb} is not refused`);
+    assert.equal(this.state.digest, digest);
+    return `${outcome.code} ${outcome.text}`;
+  }
+
+  /** Takes the run that has been due longest. */
+  take() {
+    const [taken] = this.call("session.take", { kinds: ["workflow w"], count: 1 }).sessions;
+    if (taken === undefined) return undefined;
+    const run = must(taken.run);
+    const held: Held = { session: taken.session, epoch: taken.epoch, seen: run.sent };
+    const inbox = run.signals.map(({ type, name, data }) => [type, name, data].join(" ").trim());
+    return { ...taken, run, held, inbox };
+  }
+
+  /** Starts a run and takes it. No other may be due. */
+  begin(id: string, more: Partial<RequestOf<"workflow.start">> = {}): Held {
+    this.call("workflow.start", { ...named(id), ...more });
+    const { run, held } = must(this.take());
+    assert.equal(run.id, id);
+    return held;
+  }
+
+  turn(held: Held, next: TurnRequest["next"] = "hold", more: TurnRequest = {}) {
+    const error = (next === "failed" || next === "blocked") && { data: declined };
+    return this.call("workflow.turn", { ...held, next, ...error, ...more });
+  }
+
+  signal(id: string, name = "go", data?: string) {
+    return this.call("workflow.signal", { ...named(id), name, ...(data && { data }) });
+  }
+
+  get(id: string): ResponseOf<"workflow.get"> {
+    const asked = { verb: "workflow.get", request: named(id) } as const;
+    return this.stack.workflows.reads.read(asked) as ResponseOf<"workflow.get">;
+  }
+
+  list(): ResponseOf<"workflow.list">["runs"] {
+    const asked = { verb: "workflow.list", request: { workflow: "w", count: 1_000 } } as const;
+    return (this.stack.workflows.reads.read(asked) as ResponseOf<"workflow.list">).runs;
+  }
+
+  /** The rows, and all that the indexes tell. */
+  view(): unknown {
+    const { workflows, sessions } = this.stack;
+    return {
+      digest: this.state.digest,
+      definitions: workflows.reads.definitions(),
+      runs: this.list().map(({ id }) => this.get(id)),
+      sessions: { ...sessions.totals },
+      nextDue: this.stack.nextDue(),
+      indexBytes: this.stack.indexBytes,
+    };
+  }
+
+  /** Checks that sessions, runs, names and indexes agree, and that each row has its run. */
+  checkInvariants(): void {
+    const { workflows, sessions } = this.stack;
+    const runs = this.list();
+    const count = (...states: string[]) =>
+      runs.filter(({ state }) => states.includes(state)).length;
+    const { active, stored, dead } = sessions.totals;
+    assert.equal(active + stored, count("running", "waiting", "blocked"));
+    assert.equal(dead, count("failed"));
+    assert.ok(count("waiting") <= stored);
+    for (const table of [33, 34]) assert.equal(this.state.table(table)?.count, runs.length);
+    for (const { id, state, error, endedAtMs } of runs) {
+      assert.equal(this.get(id).state, state);
+      assert.equal(error !== undefined, state === "failed" || state === "blocked");
+      assert.equal(endedAtMs !== undefined, ["failed", "done", "cancelled"].includes(state));
+    }
+    const slots = new Set<unknown>(["all", 0, ...runs.map(({ id }) => slotOfRun(id))]);
+    for (const { table, slotOf } of [...sessions.rowSlots(), ...workflows.rowSlots()])
+      table.each((address) => assert.ok(slots.has(slotOf(address)), `table ${table.id}`));
+  }
+}

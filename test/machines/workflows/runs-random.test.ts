@@ -1,0 +1,91 @@
+/** Arbitrary operations on a few runs: any client may send any turn, and none may break a node. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { must } from "../../../src/base/assert.ts";
+import { type Random, randomBelow } from "../../../src/base/random.ts";
+import { SeededRandom } from "../../../src/base/seeded-random.ts";
+import type { Operation } from "../../../src/machines/operation.ts";
+import { runTurnEnds } from "../../../src/protocol/workflow-verbs.ts";
+import { disconnected, due } from "../base-replica.ts";
+import { alice } from "../sessions/session-replica.ts";
+import { type Held, RunReplica, declined, named, operation, record } from "./run-replica.ts";
+
+const settings = { keepMs: 5_000, keepBytes: 100, maxBytes: 1_024, silenceMs: 20_000 };
+const refused = operation("workflow.retry", named("missing"));
+const creating = operation("workflow.start", { workflow: "other", create: true });
+
+/** One that may be part of a group. `held` are recent deliveries, stale ones among them. */
+function randomOperation(random: Random, held: readonly Held[], nowMs: number): Operation {
+  const pick = <T>(...items: T[]): T => must(items[randomBelow(random, items.length)]);
+  const run = named(pick("{a}1", "{a}2", "{a}3", "{a}4"));
+  const holder = pick(...held);
+  const { session, epoch } = holder;
+  const untilMs = nowMs + pick(-1, 1, 3_000);
+  const turn = () =>
+    operation("workflow.turn", {
+      ...holder,
+      seen: pick(holder.seen, 99, 99),
+      next: pick(...runTurnEnds),
+      used: pick("[]", "[0]", "[2,1,2]"),
+      data: pick(declined, `{"name":"","message":"${"é".repeat(400)}"}`),
+      final: pick(false, false, true),
+      ...pick({}, { records: [record] }),
+      ...pick({}, { untilMs }),
+    });
+  if (pick(true, false)) return turn();
+  return pick(
+    () => operation("workflow.start", { ...run, ...pick({}, { input: "1" }) }),
+    () => operation("workflow.start", { ...run, parent: session }),
+    () => operation("workflow.start", { ...run, parent: session }),
+    () => operation("workflow.signal", { ...run, name: "go", ...pick({}, { data: '"é"' }) }),
+    () => operation(pick("workflow.cancel", "workflow.retry", "workflow.remove"), run),
+    () =>
+      operation("workflow.receipt", {
+        receipt: run.id,
+        slot: 0,
+        untilMs,
+        expire: pick(true, false),
+      }),
+    () => operation("session.turn", { session, epoch, next: pick("dead", "delete") }),
+  )();
+}
+
+function play(seed: number): void {
+  const random = new SeededRandom(seed);
+  const replica = RunReplica.with(settings);
+  const empty = replica.view();
+  let held = [replica.begin("{a}1")];
+  let twin = replica.reloaded();
+  for (let step = 0; step < 300; step++) {
+    const next = () => randomOperation(random, held, replica.moment.timestamp);
+    if (step % 10 === 0) twin = replica.reloaded();
+    const before = replica.view();
+    assert.deepEqual(twin.view(), before, "a checkpoint gives the same reads and deadlines");
+    const undone = { group: [next(), creating, next(), next(), refused] };
+    for (const each of [replica, twin]) assert.equal(each.apply(undone).kind, "aborted");
+    assert.deepEqual(replica.view(), before, "an undone group leaves nothing");
+
+    const applied = randomBelow(random, 30) === 0 ? disconnected(alice) : next();
+    const outcome = replica.apply(applied);
+    assert.deepEqual(twin.apply(applied), outcome);
+    if (outcome.kind === "error") assert.deepEqual(replica.view(), before, outcome.text);
+    replica.checkInvariants();
+    const passedMs = randomBelow(random, 1_000);
+    for (const each of [replica, twin]) each.pass(passedMs);
+    const taken = replica.take();
+    assert.deepEqual(twin.take(), taken);
+    if (taken === undefined) continue;
+    held = [...held.slice(-2), taken.held];
+    const bytes = Buffer.byteLength(taken.run.signals.map(({ data }) => data).join(""));
+    assert.equal(replica.stack.workflows.inboxBytes(Number(`0x${taken.session.slice(3)}`)), bytes);
+  }
+  for (const id of ["{a}1", "{a}2", "{a}3", "{a}4"]) {
+    replica.call("workflow.remove", named(id));
+    replica.call("workflow.receipt", { receipt: id, slot: 0, untilMs: 1e12, expire: true });
+  }
+  replica.apply(due);
+  assert.deepEqual(replica.view(), empty, "removed runs leave no row");
+}
+
+for (const seed of [1, 2, 3])
+  test(`random operations keep runs, sessions and indexes in step, seed ${seed}`, () => play(seed));
