@@ -115,18 +115,19 @@ export class TracedCaller extends Caller {
     requests: readonly AnyRequest[],
     options?: WriteOptions,
   ): Promise<readonly unknown[]> {
-    return this.#inSpan(
-      "client",
-      { operation: "atomic" },
-      this.#api.context.active(),
-      async (trace) => {
-        const sent = requests.map(
-          ({ verb, request }) => ({ verb, request: sentIn(trace, verb, request) }) as AnyRequest,
-        );
-        const responses = await super.atomic(sent, options);
-        return requests.map(({ verb }, i) => answeredIn(trace, verb, responses[i]));
-      },
-    );
+    const active = this.#api.context.active();
+    const send = async (trace: Traced): Promise<unknown[]> => {
+      const sent = requests.map(
+        ({ verb, request }) => ({ verb, request: sentIn(trace, verb, request) }) as AnyRequest,
+      );
+      const responses = await super.atomic(sent, options);
+      return requests.map(({ verb }, i) => answeredIn(trace, verb, responses[i]));
+    };
+    // A worker's group belongs to the span of its delivery or call, and its refusal may be planned.
+    const first = requests[0]?.verb;
+    if (first === "workflow.turn" || first === "workflow.receipt")
+      return send(traceOf(this.#api.trace.getSpanContext(active)));
+    return this.#inSpan("client", { operation: "atomic" }, active, send);
   }
 
   /** Runs a handler. Ignores the active context, which belongs to the call that woke the worker. */
@@ -169,7 +170,9 @@ export class TracedCaller extends Caller {
     const name = destination === undefined ? operation : `${operation} ${destination}`;
     const span = this.#tracer.startSpan(name, { kind: spanKinds[kind], attributes }, parent);
     try {
-      return await context.with(trace.setSpan(parent, span), () => run(traceOf(span)));
+      return await context.with(trace.setSpan(parent, span), () =>
+        run(traceOf(span.spanContext())),
+      );
     } catch (error) {
       const message = reasonOf(error);
       span.recordException(error instanceof Error ? error : message);
@@ -221,8 +224,9 @@ function answeredIn<Response>(trace: Traced, verb: Verb, response: Response): Re
 }
 
 /** Empty for the span that the API gives while no SDK is registered. */
-function traceOf(span: Span): Traced {
-  const { traceId, spanId, traceFlags } = span.spanContext();
+function traceOf(context: SpanContext | undefined): Traced {
+  if (context === undefined) return {};
+  const { traceId, spanId, traceFlags } = context;
   const traceparent = `00-${traceId}-${spanId}-${traceFlags.toString(16).padStart(2, "0")}`;
   return isTraceparent(traceparent) ? { traceparent } : {};
 }

@@ -8,6 +8,7 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import { session } from "../../src/client/definitions.ts";
 import type { Truba } from "../../src/client/truba.ts";
+import { workflow } from "../../src/client/workflows/definition.ts";
 import { open } from "../../src/embedded/open.ts";
 import { pluck, until } from "../checks.ts";
 import { PostgresServer, noPostgres } from "../postgres/postgres-server.ts";
@@ -67,6 +68,42 @@ suite("OpenTelemetry", () => {
         "request > push default > process default > send",
         "request > push default > process default!",
       ]);
+    });
+
+    test(`one trace from the start of a run to each attempt, undo and child, ${way}`, async () => {
+      await using here = await world(way, { opentelemetry });
+      const [order, shipping] = [workflow("order"), workflow("shipping")];
+      const other = await here.other();
+      const charge = ({ attempt }: { attempt: number }): Promise<void> =>
+        attempt === 1 ? Promise.reject(new Error("not yet")) : within("send", async () => {});
+      await using _shipper = other.workflows(shipping).work((ctx) => ctx.step("pack", () => {}));
+      await using worker = other.workflows(order).work({ onError() {} }, async (ctx) => {
+        await ctx.step("charge", charge, { backoff: { first: 0 }, undo() {} });
+        await ctx.child("ship", shipping);
+        await ctx.atomic("mail", (group) => group.queue("default").push("a"));
+        await ctx.rollback();
+      });
+      const { id } = await within("request", () =>
+        here.db.workflows(order).start(undefined, { id: "a" }),
+      );
+      await here.db.workflows(order).result(id);
+      other.queue("default").work(() => {});
+      const expected = [
+        "request",
+        "request > start order",
+        "request > start order > process order",
+        "request > start order > process order > atomic mail",
+        "request > start order > process order > atomic mail > process default",
+        "request > start order > process order > step charge",
+        "request > start order > process order > step charge > send",
+        "request > start order > process order > step charge!",
+        "request > start order > process order > undo charge",
+        "request > start order > process shipping",
+        "request > start order > process shipping > step pack",
+      ];
+      await until(() => expected.every((path) => paths().includes(path)));
+      await worker.stop();
+      assert.deepEqual([...new Set(paths())], expected);
     });
 
     test(`one trace from new to delete, also from a group, ${way}`, async () => {
