@@ -1,0 +1,72 @@
+/** Workflows in a spread cluster, through nodes that have no replica of the run's partition. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { must } from "../../../src/base/assert.ts";
+import { workflow } from "../../../src/index.ts";
+import { pluck, refusal } from "../../checks.ts";
+import { nameOn, SpreadWorld } from "../spread-world.ts";
+
+const id = nameOn(0, "run");
+const quiet = { onError() {} };
+
+/** A client that reaches only a node without partition 0, so that node forwards everything. */
+async function gatewayClient(world: SpreadWorld) {
+  const lacks = (host: string): boolean => must(world.member(host).node.partitions[0]).isAbsent;
+  const gateway = must(world.hosts.find(lacks));
+  for (const host of world.hosts) if (host !== gateway) world.network.partition("client", host);
+  return (await world.connect(gateway)).db;
+}
+
+suite("a workflow in a spread cluster", () => {
+  test("has signals, a child and a group on another partition, while its leader is lost", () =>
+    SpreadWorld.run("abcd", async (world) => {
+      const db = await gatewayClient(world);
+      const mails = db.queue(nameOn(1));
+      await mails.create();
+      const shipping = workflow("shipping");
+      const orders = db.workflows("order");
+      const ran: string[] = [];
+      db.workflows(shipping).work(quiet, (ctx) => ctx.step("pack", () => ran.push("pack")));
+      orders.work(quiet, async (ctx) => {
+        await ctx.step("charge", () => ran.push("charge"));
+        const by = await ctx.waitFor("approved");
+        await ctx.atomic("mail", (group) => group.queue(mails.name).push("mail"));
+        return [by, await ctx.child("ship", shipping)];
+      });
+      await orders.start(undefined, { id });
+      const result = orders.result(id);
+      await world.pass(500);
+      assert.equal((await orders.get(id)).state, "waiting");
+      world.kill(world.leaderOf(0));
+      await orders.signal(id, "approved", "ann");
+      assert.deepEqual(await result, ["ann", 2]);
+      assert.deepEqual(ran, ["charge", "pack"]);
+      assert.equal((await mails.count()).waiting, 1);
+      assert.deepEqual(pluck(await orders.list(), "state"), ["done"]);
+    }));
+
+  test("aborts a running step at a cancel, also under a new leader", () =>
+    SpreadWorld.run("abcd", async (world) => {
+      const runs = (await gatewayClient(world)).workflows("w");
+      const seen: string[] = [];
+      runs.work(quiet, async (ctx) => {
+        await ctx.step("first", () => {}, { undo: () => seen.push("undone") });
+        await ctx.step("slow", ({ signal }) => {
+          seen.push("began");
+          return new Promise((_, reject) => signal.addEventListener("abort", reject));
+        });
+      });
+      await runs.start(undefined, { id });
+      const ended = refusal(runs.result(id));
+      await world.until(() => seen.length > 0);
+      world.kill(world.leaderOf(0));
+      await world.until(() => world.leaderOf(0) !== "");
+      await runs.cancel(id);
+      // Far less than the period of the worker's own checks, so the notice has arrived.
+      await world.pass(500);
+      assert.deepEqual(seen, ["began", "undone"]);
+      const { node } = world.member(world.whoGot("WORKFLOW.CANCEL"));
+      assert.ok(node.partitions[0]?.isAbsent);
+      assert.deepEqual((await ended).cause, { state: "cancelled" });
+    }));
+});
