@@ -12,7 +12,6 @@ import { limits } from "../base/limits.ts";
 import { type Logger, unfailingLogger } from "../base/logger.ts";
 import type { ProcessHold } from "../base/process-hold.ts";
 import { type Random, randomUuid } from "../base/random.ts";
-import { shown } from "../base/shown-value.ts";
 import type {
   DocumentRequestOf,
   DocumentResponseOf,
@@ -24,8 +23,9 @@ import { verbKinds } from "../protocol/verb-summary.ts";
 import { Backoff, pause } from "./backoff.ts";
 import type { CallOptions, Channel, GroupRefusal } from "./channel.ts";
 import { findChange, markedPatch } from "./marked-change.ts";
+import { withUpgradeAdvice } from "./older-server.ts";
 import type { NamesOf } from "./options.ts";
-import { RequestIds } from "./request-ids.ts";
+import { checkRequestId, RequestIds } from "./request-ids.ts";
 import { type InboxReceipt, type SqlTransaction, noInbox } from "./transaction.ts";
 import { readError, repeatable, saysNothing, unknownOutcome } from "./unknown-outcome.ts";
 
@@ -133,7 +133,10 @@ export class Caller {
     limited: WriteOptions = noLimits,
   ): Promise<ResponseOf<V>> {
     const waitMs = "waitMs" in request ? request.waitMs : 0;
-    const attempt = (options: CallOptions) => this.channel.call(verb, request, options);
+    const attempt = (options: CallOptions) => {
+      const answer = this.channel.call(verb, request, options);
+      return "workflow" in request ? withUpgradeAdvice(answer, this) : answer;
+    };
     if (takesRequestId(verb)) return this.#once(attempt, limited, waitMs);
     if (verbKinds[verb] === "read") return this.read(attempt, limited, waitMs);
     return this.retried(attempt, limited, waitMs);
@@ -173,7 +176,9 @@ export class Caller {
     requests: readonly AnyRequest[],
     limited: WriteOptions = noLimits,
   ): Promise<readonly unknown[]> {
-    return this.#once((options) => this.channel.atomic(requests, options), limited);
+    const answer = this.#once((options) => this.channel.atomic(requests, options), limited);
+    const hasWorkflow = requests.some(({ request }) => "workflow" in request);
+    return hasWorkflow ? withUpgradeAdvice(answer, this) : answer;
   }
 
   /** As {@link Channel.insert}. It is never retried: only the caller can repeat a transaction. */
@@ -389,12 +394,4 @@ export function takesRequestId(verb: Verb): boolean {
   if (withoutId.has(verb)) return false;
   const kind = verbKinds[verb];
   return kind === "write" || kind === "admin";
-}
-
-function checkRequestId(id: string): void {
-  if (/^("[!-~]{1,64}"|[!-~]{1,64})$/.test(id)) return;
-  throw new TrubaError(
-    "BADVALUE",
-    `requestId is ${shown(id)}; it must be 1 to ${limits.requestIdMaxBytes} printable ASCII characters without blanks`,
-  );
 }

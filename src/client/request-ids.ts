@@ -3,7 +3,10 @@
  * N - B: `~CLIENT~7~2` lets the node forget requests 1 to 4. A node of version 0.3.0 treats them as
  * ordinary ids.
  */
+import { TrubaError } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
 import type { Random } from "../base/random.ts";
+import { shown } from "../base/shown-value.ts";
 
 const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
@@ -41,4 +44,13 @@ export class RequestIds {
     this.#floor++;
     while (this.#settled.size > 0 && this.#settled.delete(this.#floor)) this.#floor++;
   }
+}
+
+/** Of an id that the program has chosen. Throws TrubaError BADVALUE. */
+export function checkRequestId(id: string): void {
+  if (/^("[!-~]{1,64}"|[!-~]{1,64})$/.test(id)) return;
+  throw new TrubaError(
+    "BADVALUE",
+    `requestId is ${shown(id)}; it must be 1 to ${limits.requestIdMaxBytes} printable ASCII characters without blanks`,
+  );
 }

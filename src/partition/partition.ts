@@ -393,7 +393,7 @@ export class Partition implements Proposing {
   submit(operation: Operation, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
     const growth = this.#refusal === undefined ? growths.data : growthOfOperation(operation);
     const refusal =
-      this.admit(growth, requestId) ?? this.#whyUnsupported(levelOfOperation(operation));
+      this.admit(growth, requestId) ?? this.whyUnsupported(levelOfOperation(operation));
     if (refusal !== undefined) return sink.settle(tag, refusal);
     this.open().write(operation, requestId);
     this.enqueue(sink, tag);
@@ -401,7 +401,7 @@ export class Partition implements Proposing {
 
   /** As {@link submit}, for a forwarded operation or group. */
   submitEncoded({ bytes, growth, level }: EncodedOperation, sink: OutcomeSink, tag: number): void {
-    const refusal = this.admit(growth, requestIdIn(bytes)) ?? this.#whyUnsupported(level);
+    const refusal = this.admit(growth, requestIdIn(bytes)) ?? this.whyUnsupported(level);
     if (refusal !== undefined) return sink.settle(tag, refusal);
     this.open().bytesOf(bytes);
     this.enqueue(sink, tag);
@@ -422,7 +422,7 @@ export class Partition implements Proposing {
     let refusal = this.admit(growth, requestId);
     if (this.level < maxLevel)
       for (const operation of group.operations())
-        refusal ??= this.#whyUnsupported(levelOfOperation(operation));
+        refusal ??= this.whyUnsupported(levelOfOperation(operation));
     if (refusal !== undefined) return sink.settle(tag, refusal);
     const { onlyReads } = writeGroup(this.open(), group, requestId);
     this.enqueue(onlyReads ? readingSink(sink) : sink, tag);
@@ -640,7 +640,7 @@ export class Partition implements Proposing {
   }
 
   /** Until the partition has applied a level, its log may be read by versions without it. */
-  #whyUnsupported(needed: number): ErrorOutcome | undefined {
+  whyUnsupported(needed: number): ErrorOutcome | undefined {
     if (needed <= this.level) return undefined;
     const text = `the request needs feature level ${needed}, and the cluster is at level ${this.level}; upgrade all nodes, then run "truba upgrade finish"`;
     return errorOutcome("NOTSUPPORTED", text);

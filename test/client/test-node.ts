@@ -6,6 +6,7 @@ import { MemoryFileSystem } from "../../src/base/memory-file-system.ts";
 import type { Address, Encryption } from "../../src/base/network.ts";
 import { NodeNetwork } from "../../src/base/node-network.ts";
 import { NodeTls, type TlsFiles } from "../../src/base/node-tls.ts";
+import { present } from "../../src/base/present.ts";
 import { SystemClock } from "../../src/base/system-clock.ts";
 import { SystemRandom } from "../../src/base/system-random.ts";
 import type { SessionDefinition } from "../../src/client/definitions.ts";
@@ -29,6 +30,7 @@ export interface TestNodeOptions extends ContextOptions, GatewayChoice {
   readonly requestIdsBytes?: number;
   readonly log?: NodeOptions["log"];
   readonly cluster?: NodeOptions["cluster"];
+  readonly maxLevel?: number;
 }
 
 export class TestNode {
@@ -58,6 +60,7 @@ export class TestNode {
       dataDirectory: "memory",
       log: (options.clock ?? options.files) === undefined ? engineLog() : options.log,
       cluster: options.cluster,
+      ...present({ maxLevel: options.maxLevel }),
       partitions: options.partitions ?? 4,
       requestIdsBytes: options.requestIdsBytes,
       kinds: (options.sessions ?? []).map(({ kind, settings }, number) => ({

@@ -39,6 +39,7 @@ export const queries = {
     const { stack } = partition;
     if (!isRead(asked)) throw new TrubaError("NOTSUPPORTED", `${asked.verb} does not only read`);
     if (asked.verb === "record.get") return readRecord(partition, asked.request);
+    if ("workflow" in asked.request) mustHaveWorkflows(partition);
     if (isRequestOf("schedule.", asked)) return readSchedules(asked, stack.schedules.table);
     if (isRequestOf("session.", asked)) return stack.sessions.read(asked.verb, asked.request);
     if (isRequestOf("workflow.", asked)) return stack.workflows.reads.read(asked);
@@ -79,10 +80,11 @@ export const queries = {
 
   /** Waits until a run has failed or finished. */
   result(
-    _: Partition,
+    partition: Partition,
     request: RequestOf<"workflow.result">,
     until: Until,
   ): Promise<ResponseOf<"workflow.result">> {
+    mustHaveWorkflows(partition);
     return until({
       subject: subjectOfRun(request),
       read: ({ stack }) => stack.workflows.reads.result(request),
@@ -155,6 +157,12 @@ export function runQuery(
 
 export function hasNews({ events, missed }: Page): boolean {
   return events.length > 0 || missed > 0;
+}
+
+/** Below the level there are no runs, and "no such run" would hide the cause. */
+function mustHaveWorkflows(partition: Partition): void {
+  const refusal = partition.whyUnsupported(2);
+  if (refusal !== undefined) throw errorOf(refusal);
 }
 
 function readRecord({ stack }: Partition, { key }: RequestOf<"record.get">): object {

@@ -1,0 +1,54 @@
+/** Below feature level 2, each call of a workflow says what to do. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import type { Truba } from "../../../src/client/truba.ts";
+import { connect } from "../../../src/client/connect-http.ts";
+import { TestNode } from "../test-node.ts";
+import { clientOf, ways } from "../ways.ts";
+
+const notSupported = { code: "NOTSUPPORTED", message: /feature level 2.*"truba upgrade finish"/ };
+
+const renamed = (text: string): string => text.replaceAll("workflow", "unknown");
+
+async function assertRefused(db: Truba): Promise<void> {
+  const runs = db.workflows("w");
+  for (const call of [
+    () => runs.start(),
+    () => runs.signal("a", "go"),
+    () => runs.result("a"),
+    () => runs.get("a"),
+    () => runs.list(),
+    () => runs.cancel("a"),
+    () => runs.retry("a"),
+    () => runs.remove("a"),
+    () => runs.check(async () => {}),
+    () => runs.work({ onError() {} }, async () => {}).finished(),
+    () => runs.schedules.create("s", 1, { cron: "@daily" }),
+    () => runs.schedules.run("s"),
+    () => db.atomic((group) => void group.workflows("w").start()),
+  ])
+    await assert.rejects(call(), notSupported, String(call));
+}
+
+suite("workflows at feature level 1", () => {
+  for (const way of ways)
+    test(`are refused ${way}`, async () => {
+      await using node = await TestNode.start({ maxLevel: 1, gateway: false });
+      await using db = await clientOf(node, way);
+      await assertRefused(db);
+      assert.deepEqual(await db.schedules(), []);
+    });
+
+  test("are refused in the same words by a server that lacks their verbs", async () => {
+    await using node = await TestNode.start({ maxLevel: 1, gateway: false });
+    await using db = await connect(await node.httpUrl(), {
+      fetch: (url, init) =>
+        fetch(
+          renamed(url),
+          typeof init.body === "string" ? { ...init, body: renamed(init.body) } : init,
+        ),
+    });
+    await assertRefused(db);
+    await assert.rejects(db.queue("a b").count(), { code: "BADQUEUENAME" });
+  });
+});
