@@ -317,8 +317,9 @@ export const workflowVerbs = defineVerbs(group, {
       slot: count("a slot of the group", { max: 16_383 }),
       untilMs: moment("the group is refused from this time on", { example: 1_767_225_600_000 }),
       expire: flag("instead, an existing receipt expires at that time").option("EXPIRE"),
+      fence: flag("instead, groups with an earlier time are refused from now on").option("FENCE"),
     },
-    response: { created: flag("false with EXPIRE") },
+    response: { created: flag("false with EXPIRE or FENCE") },
     errors: ["EXISTS", "FENCED"],
   },
 });

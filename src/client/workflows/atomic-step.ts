@@ -49,8 +49,7 @@ export class AtomicSteps {
     } catch (error) {
       if (!(error instanceof TrubaError) || error.code !== "CROSSSLOT") throw blamed(error);
     }
-    const { slot } = placeOfGroup(requests);
-    const receipt = this.#receipt(call, typeof slot === "number" ? slot : 0);
+    const receipt = this.#receipt(call, slotOfGroup(requests));
     try {
       const first = { verb: "workflow.receipt", request: receipt } as const;
       await turns.persistently(() => keeper.caller.atomic([first, ...requests]));
@@ -58,11 +57,25 @@ export class AtomicSteps {
       const refusal = refusalOf(error);
       if (refusal?.index !== 0 || refusal.code !== "EXISTS") throw blamed(error);
     }
-    const recorded = must(history.entry(call, { ...done, slot: receipt.slot }));
-    await turns.writeWith(recorded, []);
-    await this.expireReceipt(call, receipt.slot);
-    await history.give(recorded);
+    await this.#record(call, done.startedAtMs, receipt.slot);
     return true;
+  }
+
+  /**
+   * For a call that the history leaves open. A former worker may have applied its group, which is
+   * then recorded. Or it may still send it, which must be refused, since the call may yet fail.
+   */
+  async takeOver(call: Call<AtomicAsk>): Promise<void> {
+    const { keeper, turns } = this.#parts;
+    const requests = await requestsOf(call, keeper).catch(() => undefined);
+    if (requests === undefined) return;
+    const request = { ...this.#receipt(call, slotOfGroup(requests)), fence: true };
+    try {
+      await turns.persistently(() => keeper.caller.call("workflow.receipt", request));
+    } catch (error) {
+      if (!(error instanceof TrubaError) || error.code !== "EXISTS") throw error;
+      await this.#record(call, turns.nowMs, request.slot);
+    }
   }
 
   /** Only once the call's record is durable. No later record is written before this is done. */
@@ -74,10 +87,25 @@ export class AtomicSteps {
     await turns.persistently(() => keeper.caller.call("workflow.receipt", request));
   }
 
+  /** Of a group that has its receipt. */
+  async #record(call: CallName, startedAtMs: number, slot: number): Promise<void> {
+    const { turns, history } = this.#parts;
+    const entry = history.entry(call, { event: "done", startedAtMs, slot });
+    if (entry === undefined) return;
+    await turns.writeWith(entry, []);
+    await this.expireReceipt(call, slot);
+    await history.give(entry);
+  }
+
   #receipt(call: CallName, slot: number): { receipt: string; slot: number; untilMs: number } {
     const { turns, keyOf } = this.#parts;
     return { receipt: keyOf(call), slot, untilMs: turns.knownAtMs + limits.receiptWindowMs };
   }
+}
+
+function slotOfGroup(requests: readonly AnyRequest[]): number {
+  const { slot } = placeOfGroup(requests);
+  return typeof slot === "number" ? slot : 0;
 }
 
 /** Rejects with {@link GroupFailure}. */

@@ -126,6 +126,11 @@ export class Delivery {
     const last = (await this.#replay.run(this.#delivered.records)).at(-1);
     if (last?.event === "done" && last.slot !== undefined)
       await this.#atomics.expireReceipt(last, last.slot);
+    for (const call of [...this.#replay.open.values()].filter((each) => each.type === "atomic")) {
+      this.#applying = [call];
+      await this.#atomics.takeOver(call);
+      this.#applying = [];
+    }
     // A turn shows that it is no longer blocked.
     if (this.#run.state === "blocked") this.#turns.isStale = true;
     for (;;) {
@@ -204,6 +209,11 @@ export class Delivery {
     const isBusy = due.length > 0 || this.#steps.running.size > 0;
     const writes = turns.isStale || (isBusy && turns.hasUnwritten);
     if (writes) await turns.flush();
+    // After a stall the run may be another worker's, which may have recorded these steps.
+    if (due.length > 0 && turns.nowMs - turns.heldAtMs >= this.#host.settings.silenceMs) {
+      turns.isStale = true;
+      return true;
+    }
     // The write may have brought a cancel, and the worker may have stopped meanwhile.
     const starting = writes && due.length > 0 && this.#host.isTaking() ? this.#due() : due;
     if (!this.#host.isTaking()) return writes;

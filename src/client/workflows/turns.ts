@@ -37,6 +37,8 @@ export class Turns {
   readonly signals = new Set<RunSignal>();
   /** Log time up to which all signals are known. Only it decides that a deadline has passed. */
   knownAtMs: number;
+  /** By {@link nowMs}: the run was held at this time, so for a silence after it. */
+  heldAtMs: number;
   /** Signals that were sent to the run and are known here, used ones included. */
   seen: number;
   /** The node may know more than {@link signals} and {@link knownAtMs} show. */
@@ -66,6 +68,7 @@ export class Turns {
     const { atMs, sent, signals }: DeliveredRun = must(run);
     for (const signal of signals) this.signals.add(signal);
     this.knownAtMs = atMs;
+    this.heldAtMs = atMs;
     this.seen = sent;
     this.recordsCount = records.length;
     this.bytes = records.reduce((sum, { length }) => sum + length, 0);
@@ -174,6 +177,7 @@ export class Turns {
     const requests: AnyRequest[] = [{ verb: "workflow.turn", request }, ...others];
     for (const { child } of entries)
       if (child !== undefined) requests.push({ verb: "workflow.start", request: child });
+    const sentAtMs = this.nowMs;
     const wasStale = this.isStale;
     // A notice that arrives from now on may be newer than the answer.
     this.isStale = false;
@@ -184,6 +188,7 @@ export class Turns {
         return [await this.#caller.call("workflow.turn", request)];
       });
       this.#learn(answer as ResponseOf<"workflow.turn">);
+      this.heldAtMs = sentAtMs;
       return responses;
     } catch (error) {
       this.isStale ||= wasStale;

@@ -2,11 +2,14 @@
  * Receipts make a run's atomic group happen once on a partition other than the run's own.
  *
  *     key of a row     the receipt's text
- *     body of a row    f64 slot, f64 expiry (0 = none), f64 number of the operation
+ *     body of a row    f64 slot, f64 expiry (0 = none), f64 number of the operation, f64 1 = fence
  *
  * A worker sends the group with a deadline: a log time at which it held the run, plus a window.
  * Once the call is in the history, the receipt expires after that window too. So by the time it is
  * gone, every group that a stalled former worker may still send is past its deadline.
+ *
+ * A worker that takes over an open call first sets a fence in the receipt's place, which refuses
+ * groups with an earlier deadline. It can then record a failure or a cancel, and that stays true.
  */
 import { OrderedMap } from "../../state/ordered-map.ts";
 import type { State } from "../../state/state.ts";
@@ -17,11 +20,14 @@ import type { TableSlots } from "../row-slots.ts";
 
 const tableId = 37;
 
+/** The index is the byte in the operation. */
+export const receiptActions = ["create", "expire", "fence"] as const;
+
 export interface Receipt {
   readonly key: Buffer;
   readonly slot: number;
   readonly untilMs: number;
-  readonly expires: boolean;
+  readonly action: (typeof receiptActions)[number];
 }
 
 export class Receipts {
@@ -50,21 +56,25 @@ export class Receipts {
     return { table: this.#table, slotOf: (address) => this.#table.f64(address, 0) };
   }
 
-  apply({ key, slot, untilMs, expires }: Receipt, moment: Moment): Outcome {
+  apply({ key, slot, untilMs, action }: Receipt, moment: Moment): Outcome {
     const table = this.#table;
-    const exists = table.find(key, 0, key.length) !== 0;
-    if (expires && !exists) return { kind: "count", count: 0 };
-    if (!expires && exists) return errorOutcome("EXISTS", "the group was applied before");
-    if (!expires && moment.timestamp >= untilMs)
-      return errorOutcome("FENCED", "the group is past its deadline");
-    const address = table.prepare(key, 0, key.length, 24);
+    const found = table.find(key, 0, key.length);
+    const isApplied = found !== 0 && table.f64(found, 24) === 0;
+    const fenceMs = found === 0 || isApplied ? 0 : table.f64(found, 8);
+    if (action === "expire" && !isApplied) return { kind: "count", count: 0 };
+    if (action !== "expire" && isApplied)
+      return errorOutcome("EXISTS", "the group was applied before");
+    if (action !== "expire" && (moment.timestamp >= untilMs || untilMs < fenceMs))
+      return errorOutcome("FENCED", "the group is past its deadline, or its worker was replaced");
+    const address = table.prepare(key, 0, key.length, 32);
     const buffer = table.slab.buffer(address);
     const body = table.bodyStart(address);
     buffer.writeDoubleLE(slot, body);
-    buffer.writeDoubleLE(expires ? untilMs : 0, body + 8);
+    buffer.writeDoubleLE(action === "create" ? 0 : untilMs, body + 8);
     buffer.writeDoubleLE(moment.number, body + 16);
+    buffer.writeDoubleLE(action === "fence" ? 1 : 0, body + 24);
     table.put(address);
-    return { kind: "count", count: expires ? 0 : 1 };
+    return { kind: "count", count: action === "create" ? 1 : 0 };
   }
 
   nextDue(): number {

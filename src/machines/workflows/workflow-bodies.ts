@@ -21,7 +21,7 @@ import { type WorkflowSettings, runTurnEnds } from "../../protocol/workflow-verb
 import type { Moment } from "../machine.ts";
 import type { OperationReader, OperationWriter } from "../operation.ts";
 import type { SessionId } from "../sessions/session-id.ts";
-import type { Receipt } from "./receipts.ts";
+import { type Receipt, receiptActions } from "./receipts.ts";
 import type { RunTurn, Start } from "./run-life.ts";
 import type { NewSignal } from "./run-notes.ts";
 import type { RunName } from "./run-refusals.ts";
@@ -148,7 +148,7 @@ export function readRunTurn(operation: OperationReader): HeldTurn {
 export function writeReceipt(writer: OperationWriter, receipt: Receipt): void {
   writer.short(receipt.key);
   writer.u16(receipt.slot);
-  writer.u8(+receipt.expires);
+  writer.u8(receiptActions.indexOf(receipt.action));
   writer.f64(receipt.untilMs);
 }
 
@@ -156,7 +156,7 @@ export function readReceipt(operation: OperationReader): Receipt {
   return {
     key: bytes(operation, operation.u8()),
     slot: operation.u16(),
-    expires: operation.u8() === 1,
+    action: receiptActions[operation.u8()] ?? "create",
     untilMs: operation.f64(),
   };
 }

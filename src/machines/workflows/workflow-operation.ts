@@ -162,7 +162,8 @@ function turnOperation(request: RequestOf<"workflow.turn">): Operation {
 function receiptOperation(request: RequestOf<"workflow.receipt">): Operation {
   const { slot, untilMs } = request;
   const key = Buffer.from(checkedLabel("receipt", request.receipt, limits.receiptMaxBytes));
-  const receipt = { key, slot, untilMs, expires: request.expire === true };
+  const action = request.expire === true ? "expire" : request.fence === true ? "fence" : "create";
+  const receipt = { key, slot, untilMs, action } as const;
   return { code: operationCodes.workflowReceipt, slot, encode: (to) => writeReceipt(to, receipt) };
 }
 

@@ -1,0 +1,168 @@
+/** What a play has seen of its runs, and the checks of that against the model. */
+import assert from "node:assert/strict";
+import { must } from "../../../src/base/assert.ts";
+import type { CallEvent, HistoryEvent } from "../../../src/protocol/workflow-history.ts";
+import { Model, type ModelCall } from "./random-model.ts";
+import type { Input } from "./random-program.ts";
+
+/** A run from its start or restart to its next restart or its finish. */
+export interface Life {
+  readonly input: Input;
+  /** Those that the node has acknowledged. */
+  readonly events: HistoryEvent[];
+  /** The log time at which each was written. */
+  readonly writtenMs: number[];
+  /** `at`: the events before it. A failed run may end again. */
+  readonly ends: { at: number; next: string; data?: string; wasCancelled: boolean }[];
+  /** Starts of steps and undos, with the count of events and of ends that were durable then. */
+  readonly starts: Start[];
+}
+
+export interface Start {
+  readonly type: string;
+  readonly path: string;
+  readonly key: string;
+  readonly attempt: number;
+  readonly atMs: number;
+  readonly at: number;
+  readonly ends: number;
+}
+
+export interface SentSignal {
+  readonly name: string;
+  readonly value: number;
+  readonly atMs: number;
+}
+
+export interface Run {
+  readonly id: string;
+  readonly lives: Life[];
+  readonly signals: SentSignal[];
+  /** The node has acknowledged a cancel. */
+  isCancelled: boolean;
+}
+
+/** Returns how many tasks each atomic group must have pushed; `undefined` allows none or one. */
+export async function checkRuns(
+  runs: ReadonlyMap<string, Run>,
+): Promise<Map<string, number | undefined>> {
+  const tasks = new Map<string, number | undefined>();
+  const keys = new Set<string>();
+  const keyed = new Set<string>();
+  for (const { id, lives, signals } of runs.values()) {
+    const unused = [...signals];
+    for (const [restarts, life] of lives.entries()) {
+      for (const { type, path, key } of life.starts) {
+        const call = `${id} ${restarts} ${type} ${path}`;
+        if (keyed.has(`${call} ${key}`)) continue;
+        assert.ok(!keyed.has(call), `the key of ${call} has changed`);
+        assert.ok(!keys.has(key), `${call} has the key of another call`);
+        keyed.add(call).add(`${call} ${key}`);
+        keys.add(key);
+      }
+      const calls = new Map<HistoryEvent, ModelCall>();
+      for (const ends of life.ends.keys())
+        for (const { type, path, events } of await checkPass(life, ends, calls)) {
+          const outcome = events.at(-1)?.event;
+          const count = outcome === undefined ? undefined : Number(outcome === "done");
+          if (type === "atomic") tasks.set(`${id} ${restarts} ${path}`, count);
+        }
+      for (const [at, event] of life.events.entries())
+        if ("type" in event) {
+          const seen = { writtenMs: must(life.writtenMs[at]), unused, runs };
+          checkEvent(event, must(calls.get(event)), seen);
+        }
+    }
+  }
+  return tasks;
+}
+
+/** Follows the history up to one of its ends. Each retry begins a new pass from the start. */
+async function checkPass(
+  life: Life,
+  ends: number,
+  calls: Map<HistoryEvent, ModelCall>,
+): Promise<ModelCall[]> {
+  const { at: length, wasCancelled, ...end } = must(life.ends[ends]);
+  const events = life.events.slice(0, length);
+  const skips = events.flatMap((event) => (event.event === "failed" ? event.skips : []));
+  const model = new Model();
+  await model.start(life.input);
+  for (let at = 0; at <= length; at++) {
+    for (const start of life.starts)
+      if (start.ends === ends && start.at === at) checkStart(start, model);
+    const event = events[at];
+    if (event === undefined) break;
+    if (skips.includes(at)) {
+      const last = calls.get(event)?.events.at(-1);
+      assert.equal(last?.event, "error", "a retry repeats a call that has not failed");
+      continue;
+    }
+    const call = await model.give(event);
+    if (call !== undefined) calls.set(event, call);
+  }
+  assert.deepEqual(end, model.end, "the outcome is not the one that the history implies");
+  if (wasCancelled)
+    assert.ok(
+      events.some(({ event }) => event === "cancel"),
+      "an acknowledged cancel had no effect",
+    );
+  for (const { type, path, events: own } of end.next === "failed" ? [] : model.open) {
+    const mayBeOpen = type === "sleep" || type === "waitFor" || (type !== "undo" && own.length > 0);
+    assert.ok(mayBeOpen, `the run has ended without ${type} ${path}`);
+  }
+  return model.calls;
+}
+
+/** `model` has got the events that were durable when the step started. */
+function checkStart({ type, path, attempt, atMs }: Start, model: Model): void {
+  const isIt = (call: ModelCall): boolean => call.type === type && call.path === path;
+  const call = [...model.open].find(isIt);
+  const fault = model.calls.some(isIt)
+    ? "after its outcome was"
+    : "before the records that led to it were";
+  assert.ok(call, `${type} ${path} started ${fault} durable`);
+  assert.equal(attempt, call.events.length + 1, `the attempt of ${type} ${path}`);
+  const last = call.events.at(-1);
+  if (last?.event === "attempt") assert.ok(atMs >= last.untilMs, `${path} was retried early`);
+}
+
+function checkEvent(
+  event: CallEvent,
+  { type, leaf, path, events: [first] }: ModelCall,
+  seen: { writtenMs: number; unused: SentSignal[]; runs: ReadonlyMap<string, Run> },
+): void {
+  const begun = first?.event === "begun" ? first : undefined;
+  const untilMs = begun?.untilMs ?? Infinity;
+  if (event === begun) {
+    const ms = ("ms" in leaf ? leaf.ms : undefined) ?? Infinity;
+    return assert.equal(untilMs, event.atMs + ms, `the deadline of ${path}`);
+  }
+  if (type === "step" && event.event === "done")
+    assert.equal(event.value, path, "a step has the result of another");
+  if (type === "sleep" || event.event === "timeout")
+    assert.ok(seen.writtenMs >= untilMs, `${type} ${path} ended early`);
+  if (leaf.is === "waitFor") {
+    const oldest = seen.unused.find(({ name }) => leaf.names.includes(name));
+    // In the millisecond of the deadline, the signal may have come before the worker or after it.
+    if (event.event !== "done")
+      return assert.ok((oldest?.atMs ?? Infinity) >= untilMs, `${path} missed a timely signal`);
+    assert.deepEqual(
+      [event.signal, event.value],
+      [oldest?.name, oldest?.value],
+      `${path} did not take the oldest unused signal`,
+    );
+    assert.ok(must(oldest).atMs <= untilMs, `${path} took a late signal`);
+    seen.unused.splice(seen.unused.indexOf(must(oldest)), 1);
+  }
+  if (leaf.is === "child") {
+    const child = must(seen.runs.get(must(begun?.child).id));
+    const { input, ends } = must(child.lives.at(-1));
+    assert.deepEqual(input.body, leaf.body, `${path} has the child of another call`);
+    const told = event.event === "done" ? event.value : "error" in event && event.error.message;
+    const isTold = ends.some(({ next, data }) =>
+      next === "cancelled" ? String(told).endsWith("was cancelled") : data === told,
+    );
+    assert.ok(isTold, `${path} got an outcome that its child never had`);
+  }
+}

@@ -1,0 +1,321 @@
+/** One run of a random program to its end, with its children, outside events and interruptions. */
+import assert from "node:assert/strict";
+import { must } from "../../../src/base/assert.ts";
+import { delay } from "../../../src/base/clock.ts";
+import type { Random } from "../../../src/base/random.ts";
+import type { VirtualClock } from "../../../src/base/virtual-clock.ts";
+import type { Channel } from "../../../src/client/channel.ts";
+import { Truba } from "../../../src/client/truba.ts";
+import type { StepContext, WorkflowContext } from "../../../src/client/workflows/context.ts";
+import { Replay } from "../../../src/client/workflows/replay.ts";
+import { FatalError, json, queue, TrubaError, workflow } from "../../../src/index.ts";
+import type { Node } from "../../../src/node/node.ts";
+import type { AnyRequest, DeliveredSession } from "../../../src/protocol/requests.ts";
+import {
+  decodeHistory,
+  firstRecord,
+  type HistoryEvent,
+} from "../../../src/protocol/workflow-history.ts";
+import { isFinished } from "../../../src/protocol/workflow-verbs.ts";
+import type { Life, Run } from "./random-oracle.ts";
+import { never, WorkerProcess } from "./random-process.ts";
+import {
+  type Atomic,
+  attemptsCount,
+  forGood,
+  type Input,
+  type Leaf,
+  type Program,
+  runProgram,
+  type Work,
+} from "./random-program.ts";
+
+/** What can happen at a write. None of these may change the result of a deterministic program. */
+export const workerFaults = [
+  "dies before",
+  "dies after",
+  "loses the answer",
+  "stops",
+  "stalls briefly",
+  "stalls past its silence",
+  "stalls for hours",
+  "gets the answer late",
+] as const;
+export const outsideEvents = ["signal x", "signal y", "cancel", "create the queue"] as const;
+export type Happening = (typeof workerFaults)[number] | (typeof outsideEvents)[number];
+
+export interface Plan {
+  readonly id: string;
+  readonly program: Program;
+  /** By the milliseconds since the start. */
+  readonly script: readonly (readonly [number, Happening])[];
+  /** By the number of the write, from 0. */
+  readonly atWrites: ReadonlyMap<number, Happening>;
+  /** From the loss of a worker to the start of the next. */
+  readonly gapMs: number;
+}
+
+export interface Stage {
+  readonly node: Node;
+  readonly clock: VirtualClock;
+  readonly channel: Channel;
+  readonly db: Truba;
+  readonly random: Random;
+  /** The prefixes of histories that were replayed, without their times. */
+  readonly replayed: Set<string>;
+}
+
+export const definition = workflow("random", { silence: "1s", keep: "1h" });
+const tickMs = 100;
+const playMaxMs = 60_000;
+const writesMaxCount = 2_000;
+/** What a worker may report: the failures of a program, and the loss of a run. */
+const expectedReport = /p[.\d]* (fails|throws)|NOQUEUE|FENCED|NOSESSION|All promises|was cancelled/;
+
+export class Play {
+  readonly runs = new Map<string, Run>();
+  readonly processes: WorkerProcess[] = [];
+  writesCount = 0;
+  readonly #stage: Stage;
+  readonly #plan: Plan;
+  readonly #bySession = new Map<string, Run>();
+  readonly #written = new Set<string | undefined>();
+  readonly #problems: unknown[] = [];
+  #worker: { readonly process: WorkerProcess; stop(): Promise<void> } | undefined;
+  /** How often the failed run was retried or cancelled. From then on no step fails for good. */
+  #repairs = 0;
+  #isOver = false;
+
+  constructor(stage: Stage, plan: Plan) {
+    this.#stage = stage;
+    this.#plan = plan;
+  }
+
+  /** Resolves when all its runs have finished. Workers that stall for hours are still there. */
+  async play(): Promise<void> {
+    const { clock, db } = this.#stage;
+    const { id, program, script } = this.#plan;
+    await db.workflows(definition).start({ body: program, restarts: 0 }, { id });
+    for (const [atMs, what] of script) clock.after(atMs, () => this.#watch(this.#happen(what)));
+    this.#startWorker();
+    for (let ms = 0; !this.#isOver; ms += tickMs) {
+      await clock.advance(tickMs);
+      if (this.#problems.length > 0) throw this.#problems[0];
+      assert.ok(ms < playMaxMs, "a run hangs");
+      this.#isOver = await this.#attend();
+    }
+    this.#worker?.process.kill();
+  }
+
+  /** The node must have the acknowledged events, and each of their prefixes must replay. */
+  async checkHistories(): Promise<void> {
+    const { channel, random, replayed } = this.#stage;
+    const code = (ctx: WorkflowContext, input: unknown) => this.#code(ctx, input as Input);
+    for (const { id, lives } of this.runs.values()) {
+      const stored = await channel.call("workflow.history", { workflow: "random", id });
+      assert.deepEqual(decodeHistory(stored.records).events, lives.at(-1)?.events);
+      for (const { input, events } of lives) {
+        const records = [firstRecord(JSON.stringify(input))];
+        for (const event of events) {
+          records.push(Buffer.from(JSON.stringify(event)));
+          const prefix = records.join().replaceAll(/Ms":\d+|"id":"[^"]*"/g, "");
+          if (replayed.has(prefix)) continue;
+          replayed.add(prefix);
+          await new Replay({ definition, code, id, version: 1, random }).run(records);
+        }
+      }
+    }
+  }
+
+  queueName(target: Atomic["queue"]): string {
+    return target === "late"
+      ? `{far}late-${this.#plan.id.slice(6)}`
+      : `{${target === "near" ? "near" : "far"}}${target}`;
+  }
+
+  /** Does what the runs wait for from outside. Returns whether all have finished. */
+  async #attend(): Promise<boolean> {
+    const runs = this.#stage.db.workflows(definition);
+    const seen = await runs.list({ count: 1_000, state: "running" });
+    let isOver = seen.length === 0;
+    for (const { id } of await runs.list({ state: "waiting" })) {
+      isOver = false;
+      const { steps = [], signals } = await runs.get(id);
+      const wait = steps.find(
+        ({ type, state, untilMs }) =>
+          type === "waitFor" && state === "waiting" && untilMs === undefined,
+      );
+      const name = wait?.name[0];
+      // A run that sleeps on although it has its signal must hang.
+      if (name !== undefined && !signals.some((each) => each.name === name))
+        await this.#signal(id, name);
+    }
+    const { state } = await runs.get(this.#plan.id);
+    for (const { id, cancelRequested } of await runs.list({ state: "failed" })) {
+      isOver = false;
+      // A failed child is its parent's business.
+      if (id !== this.#plan.id && !isFinished({ state })) continue;
+      const cancels = ++this.#repairs > 2 && !cancelRequested;
+      await (cancels ? this.#cancel(id) : runs.retry(id).catch(() => this.#cancel(id)));
+    }
+    return isOver && isFinished({ state });
+  }
+
+  async #signal(id: string, name: string): Promise<void> {
+    const { signals } = this.#run(id);
+    const value = signals.filter((each) => each.name === name).length + 1;
+    signals.push({ name, value, atMs: this.#stage.clock.wallMs() });
+    await this.#stage.db
+      .workflows(definition)
+      .signal(id, name, value)
+      .catch((error: TrubaError) => assert.equal(error.code, "RUNSTATE"));
+  }
+
+  async #cancel(id: string): Promise<void> {
+    const isAcknowledged = await this.#stage.db.workflows(definition).cancel(id);
+    if (isAcknowledged) this.#run(id).isCancelled = true;
+  }
+
+  async #happen(what: Happening): Promise<void> {
+    if (this.#isOver) return;
+    if (what === "cancel") await this.#cancel(this.#plan.id);
+    else if (what === "create the queue")
+      await this.#stage.db.queue(this.queueName("late")).create();
+    else await this.#signal(this.#plan.id, what.slice(-1));
+  }
+
+  #startWorker(): void {
+    if (this.#isOver) return;
+    const { node, clock, random } = this.#stage;
+    const process: WorkerProcess = new WorkerProcess(node, clock, {
+      delivered: (session) => this.#delivered(session),
+      write: (requests, send, id) =>
+        this.#interrupt(process, () => send().then((answer) => (this.#note(requests, id), answer))),
+    });
+    this.processes.push(process);
+    const onError = (error: unknown): void => {
+      const { code, message } = error as TrubaError;
+      if (!expectedReport.test(`${code} ${message}`)) this.#problems.push(error);
+    };
+    const worker = new Truba(process.channel, { clock: process.clock, random }, { timeout: "1d" })
+      .workflows(definition)
+      .work({ onError }, (ctx, input) => this.#code(ctx, input as Input, process));
+    this.#worker = { process, stop: () => worker.stop() };
+  }
+
+  async #interrupt<T>(process: WorkerProcess, send: () => Promise<T>): Promise<T> {
+    const { clock } = this.#stage;
+    const worker = this.#worker;
+    const what = this.#plan.atWrites.get(this.writesCount++);
+    if (this.writesCount > writesMaxCount) {
+      this.#problems.push(new Error("a worker writes in a busy loop"));
+      return never();
+    }
+    if (what === undefined || process !== worker?.process) return send();
+    if (outsideEvents.some((each) => each === what)) return this.#happen(what).then(send);
+    if (what === "loses the answer") {
+      await send().catch(() => {});
+      throw new TrubaError("UNKNOWNOUTCOME", "the answer was lost");
+    }
+    this.#worker = undefined;
+    clock.after(this.#plan.gapMs, () => this.#startWorker());
+    if (what === "stops") this.#watch(worker.stop());
+    else if (what === "dies before") process.kill();
+    else if (what === "dies after") return send().finally(() => process.kill());
+    else if (what === "gets the answer late") {
+      clock.after(1_100 + this.#plan.gapMs, () => process.resume());
+      return send().finally(() => process.stall());
+    } else {
+      process.stall();
+      if (what === "stalls briefly") clock.after(300, () => process.resume());
+      if (what === "stalls past its silence")
+        clock.after(1_100 + this.#plan.gapMs, () => process.resume());
+    }
+    return send();
+  }
+
+  #delivered({ session, run, records }: DeliveredSession): void {
+    const { id, restarts } = must(run);
+    const input = decodeHistory(records).input as Input;
+    this.#bySession.set(session, this.#run(id));
+    this.#run(id).lives[restarts] ??= { input, events: [], writtenMs: [], ends: [], starts: [] };
+  }
+
+  /** The node has acknowledged these requests. */
+  #note([first]: readonly AnyRequest[], requestId: string | undefined): void {
+    if (first?.verb !== "workflow.turn" || this.#written.has(requestId)) return;
+    this.#written.add(requestId);
+    const { session, records = [], next = "hold", data } = first.request;
+    const run = must(this.#bySession.get(session));
+    const life = must(run.lives.find(({ ends }) => ends.at(-1)?.next !== "restart"));
+    for (const record of records) {
+      life.events.push(JSON.parse(Buffer.from(record).toString()) as HistoryEvent);
+      life.writtenMs.push(this.#stage.clock.wallMs());
+    }
+    if (next === "blocked") this.#problems.push(new Error(`run ${run.id} is blocked: ${data}`));
+    else if (next !== "hold" && next !== "release" && next !== "waiting") {
+      // The record of a failure belongs to the next pass, which skips what it names.
+      const hasOwnRecord = records.length > 0 && life.events.at(-1)?.event === "failed";
+      const outcome = JSON.parse(data ?? "0") as string & Error;
+      life.ends.push({
+        at: life.events.length - Number(hasOwnRecord),
+        next,
+        wasCancelled: run.isCancelled,
+        ...(next === "done" && { data: outcome }),
+        ...(next === "failed" && { data: outcome.message }),
+      });
+    }
+  }
+
+  /** Without a process it is only replayed. */
+  #code(ctx: WorkflowContext, input: Input, process?: WorkerProcess): Promise<string> {
+    const attempt = async (type: string, path: string, work: Work, step: StepContext) => {
+      const { clock, isDead } = must(process, "a replay has run a step");
+      if (isDead) return never();
+      const life: Life = must(this.#run(ctx.id).lives[input.restarts]);
+      const durable = { at: life.events.length, ends: life.ends.length, atMs: clock.wallMs() };
+      life.starts.push({ type, path, key: step.key, attempt: step.attempt, ...durable });
+      if (work.ms > 0) await delay(clock, work.ms);
+      // Some steps heed their signal, and others finish.
+      if (work.ms > 50) step.signal.throwIfAborted();
+      const fails = work.fails === forGood && this.#repairs > 0 ? 0 : work.fails;
+      if (step.attempt > fails) return path;
+      throw new (fails === forGood && work.ms === 0 ? FatalError : Error)(`${path} fails`);
+    };
+    const call = (leaf: Leaf, path: string): Promise<unknown> => {
+      if (leaf.is === "sleep") return ctx.sleep(leaf.ms);
+      if (leaf.is === "child")
+        return ctx.child(leaf.name, definition, { body: leaf.body, restarts: 0 });
+      if (leaf.is === "atomic") {
+        const target = queue(this.queueName(leaf.queue), { schema: json<string>() });
+        return ctx.atomic(leaf.name, (group) =>
+          group.queue(target).push(`${ctx.id} ${input.restarts} ${path}`),
+        );
+      }
+      if (leaf.is === "waitFor") {
+        const names = (leaf.names.length > 1 ? leaf.names : leaf.names[0]) as string;
+        return leaf.ms === undefined
+          ? ctx.waitFor(names)
+          : ctx.waitFor(names, { timeout: leaf.ms });
+      }
+      const { undo } = leaf;
+      return ctx.step(leaf.name, (step) => attempt("step", path, leaf, step), {
+        attempts: attemptsCount,
+        backoff: { first: 20 },
+        ...(undo && { undo: (result, step) => attempt("undo", String(result), undo, step) }),
+      });
+    };
+    const restart = () => ctx.restart({ ...input, restarts: 1 });
+    return runProgram(input, { call, restart, rollback: () => ctx.rollback() });
+  }
+
+  #run(id: string): Run {
+    const run = this.runs.get(id) ?? { id, lives: [], signals: [], isCancelled: false };
+    this.runs.set(id, run);
+    return run;
+  }
+
+  #watch(work: Promise<unknown>): void {
+    work.catch((error: unknown) => this.#problems.push(error));
+  }
+}

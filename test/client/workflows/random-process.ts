@@ -1,0 +1,99 @@
+/** A worker's process as a channel and a clock, which a test can kill or stall at any write. */
+import type { Clock } from "../../../src/base/clock.ts";
+import { TrubaError } from "../../../src/base/errors.ts";
+import type { CallOptions, Channel, Subscription } from "../../../src/client/channel.ts";
+import { LocalChannel, type LocalNode } from "../../../src/node/local-channel.ts";
+import type { AnyRequest, DeliveredSession } from "../../../src/protocol/requests.ts";
+
+export interface Observer {
+  delivered(session: DeliveredSession): void;
+  /** Each write of a run passes here. `send` does it, and gives the node's answer. */
+  write<T>(requests: readonly AnyRequest[], send: () => Promise<T>, id?: string): Promise<T>;
+}
+
+export class WorkerProcess {
+  readonly channel: Channel;
+  readonly clock: Clock;
+  isDead = false;
+  readonly #local: LocalChannel;
+  readonly #subscriptions: Subscription[] = [];
+  /** While it is stalled: what it does when it goes on. */
+  #overdue: (() => void)[] | undefined;
+
+  constructor(node: LocalNode, clock: Clock, observer: Observer) {
+    const local = new LocalChannel(node, clock, () => Promise.resolve());
+    this.#local = local;
+    this.clock = {
+      wallMs: () => clock.wallMs(),
+      monotonicMs: () => clock.monotonicMs(),
+      soon: (task) => clock.soon(() => this.#run(task)),
+      after: (delayMs, task) => clock.after(delayMs, () => this.#run(task)),
+    };
+    const awake = (): Promise<void> => new Promise((resolve) => this.#run(resolve));
+    const pass = async <T>(
+      requests: readonly AnyRequest[],
+      call: () => Promise<T>,
+      options?: CallOptions,
+    ) => {
+      const send = (): Promise<T> => new Promise((resolve) => this.#run(() => resolve(call())));
+      if (this.isDead) return never();
+      const isOfRun = /^workflow\.(turn|receipt|cancel)$/.test(requests[0]?.verb ?? "");
+
+      const answer = isOfRun ? observer.write(requests, send, options?.requestId) : send();
+      return answer.finally(awake);
+    };
+    const unused = (): never => {
+      throw new TrubaError("BADVALUE", "a worker of workflows does not need this");
+    };
+    // As a channel over a network: writes have request ids, and only the node ends a silence.
+    this.channel = {
+      level: local.level,
+      call: (verb, request, options) =>
+        pass([{ verb, request } as AnyRequest], () => local.call(verb, request, options), options),
+      atomic: (requests, options) => pass(requests, () => local.atomic(requests, options), options),
+      sessions: (demand, sink) => {
+        const items = (sessions: readonly DeliveredSession[]): void => {
+          for (const session of sessions) observer.delivered(session);
+          this.#run(() => sink.items(sessions));
+        };
+        const subscription = local.sessions(demand, { ...sink, items });
+        this.#subscriptions.push(subscription);
+        return subscription;
+      },
+      onNotice: (listener) => local.onNotice((notice) => this.#run(() => listener(notice))),
+      serverNowMs: () => local.serverNowMs(),
+      askTime: () => Promise.resolve(),
+      close: () => local.close(),
+      tasks: unused,
+      document: unused,
+      watch: unused,
+    };
+  }
+
+  /** The node sees its connection end. */
+  kill(): void {
+    this.isDead = true;
+    void this.#local.close();
+  }
+
+  /** It keeps its runs until the node ends their silence, and takes no more. */
+  stall(): void {
+    this.#overdue ??= [];
+    for (const subscription of this.#subscriptions) subscription.close();
+  }
+
+  resume(): void {
+    const overdue = this.#overdue ?? [];
+    this.#overdue = undefined;
+    for (const task of overdue) this.#run(task);
+  }
+
+  #run(task: () => void): void {
+    if (this.#overdue !== undefined) this.#overdue.push(task);
+    else if (!this.isDead) task();
+  }
+}
+
+export function never(): Promise<never> {
+  return new Promise(() => {});
+}

@@ -1,0 +1,146 @@
+/** Random workflows as data, and the code that runs them on a context or on the model. */
+import { must } from "../../../src/base/assert.ts";
+import { chance, type Random, randomBelow } from "../../../src/base/random.ts";
+
+/** A failure count that outlasts all attempts, until somebody retries or cancels the run. */
+export const forGood = 99;
+export const attemptsCount = 3;
+
+export interface Work {
+  readonly ms: number;
+  /** So many attempts fail. */
+  readonly fails: number;
+}
+
+export type Step = { is: "step"; name: string; undo?: Work } & Work;
+/** `near` is on the run's partition. `late` is not, and is created while the run goes on. */
+export type Atomic = { is: "atomic"; name: string; queue: "near" | "far" | "late" | "missing" };
+export type Wait = { is: "waitFor"; names: string[]; ms?: number };
+export type Child = { is: "child"; name: string; body: Program };
+export type Leaf = Step | Atomic | Wait | Child | { is: "sleep"; ms: number };
+
+export type Program =
+  | Leaf
+  | { is: "sequence" | "branch" | "catch" | "all" | "allSettled" | "race" | "any"; of: Program[] }
+  | { is: "loop" | "unawaited"; body: Program }
+  | { is: "rollback" | "restart" | "throw" };
+
+export interface Input {
+  readonly body: Program;
+  readonly restarts: number;
+}
+
+/** `path` tells a call from all others of its run, whatever their names and order. */
+export interface Calls {
+  call(leaf: Leaf, path: string): Promise<unknown>;
+  rollback(): Promise<void>;
+  restart(): Promise<unknown>;
+}
+
+/** The result shows every outcome that the code has got, and where it got it. */
+export function runProgram({ body, restarts }: Input, calls: Calls): Promise<string> {
+  const run = async (program: Program, path: string): Promise<string> => {
+    const part = (at: number): Promise<string> =>
+      run("of" in program ? must(program.of[at]) : (program as Child).body, `${path}.${at}`);
+    const parts = (): Promise<string>[] =>
+      ("of" in program ? program.of : []).map((_, at) => part(at));
+    switch (program.is) {
+      case "sequence":
+      case "loop": {
+        const results: string[] = [];
+        while (results.length < ("of" in program ? program.of.length : 2))
+          results.push(await part(results.length));
+        return `(${results.join(" ")})`;
+      }
+      case "branch": {
+        const result = await part(0);
+        return `${result}?${await part(1 + (Buffer.from(result).reduce((a, b) => a ^ b, 0) % 2))}`;
+      }
+      case "catch":
+        return part(0).catch(async (error: Error) => `${error.message}!${await part(1)}`);
+      case "all":
+        return `[${(await Promise.all(parts())).join(" ")}]`;
+      case "allSettled":
+        return (await Promise.allSettled(parts()))
+          .map((each) => (each.status === "fulfilled" ? each.value : String(each.reason)))
+          .join("|");
+      case "race":
+        return Promise.race(parts());
+      case "any":
+        return Promise.any(parts());
+      case "unawaited":
+        part(0).catch(() => {});
+        return "unawaited";
+      case "rollback":
+        return calls.rollback().then(() => "undone");
+      case "restart":
+        return restarts === 0 ? String(await calls.restart()) : "restarted";
+      case "throw":
+        throw new Error(`${path} throws`);
+      case "step":
+      case "atomic":
+      case "sleep":
+      case "waitFor":
+      case "child":
+        break;
+    }
+    return `${path}=${JSON.stringify(await calls.call(program, path))}`;
+  };
+  return run(body, "p");
+}
+
+/** If it `isDeterministic`, its result depends on neither the order nor the times of outcomes. */
+export function randomProgram(random: Random, isDeterministic: boolean): Program {
+  const pick = <T>(...choices: T[]): T => must(choices[randomBelow(random, choices.length)]);
+  const ms = (): number => pick(0, 0, 10, 30, 70, 150);
+  const work = (): Work => ({ ms: ms(), fails: pick(0, 0, 0, 0, 0, 1, 2, forGood) });
+  const name = (): string => pick("a", "a", "b");
+
+  const leaf = (isParallel: boolean): Program => {
+    const roll = randomBelow(random, 20);
+    if (roll < 2) return { is: "sleep", ms: ms() };
+    if (roll < 6) {
+      const queue = pick<Atomic["queue"]>(
+        "near",
+        "far",
+        "far",
+        isDeterministic ? "far" : "late",
+        "missing",
+      );
+      return { is: "atomic", name: name(), queue };
+    }
+    if (!(isDeterministic && isParallel)) {
+      if (roll < 10 && isDeterministic) return { is: "waitFor", names: [pick("x", "y")] };
+      if (roll < 10) {
+        const names = pick(["x"], ["x"], ["y"], ["x", "y"]);
+        return { is: "waitFor", names, ...(chance(random, 0.7) && { ms: 20 + ms() }) };
+      }
+      if (roll < 12) return { is: pick("rollback", "rollback", "rollback", "restart", "throw") };
+    }
+    return { is: "step", name: name(), ...work(), ...(chance(random, 0.6) && { undo: work() }) };
+  };
+
+  const tree = (size: number, isParallel: boolean): Program => {
+    if (size <= 1) return leaf(isParallel);
+    const timed = isDeterministic
+      ? []
+      : (["all", "all", "race", "race", "any", "unawaited"] as const);
+    const is = pick(
+      "sequence",
+      "sequence",
+      "loop",
+      "branch",
+      "catch",
+      "allSettled",
+      "child",
+      ...timed,
+    );
+    if (is === "child") return { is, name: name(), body: tree(size - 1, false) };
+    if (is === "loop" || is === "unawaited") return { is, body: tree(size / 2, isParallel) };
+    const length = is === "catch" ? 2 : is === "branch" ? 3 : pick(2, 2, 3);
+    const isInParallel = isParallel || is === "allSettled";
+    return { is, of: Array.from({ length }, () => tree(size / length, isInParallel)) };
+  };
+
+  return { is: "sequence", of: [tree(pick(2, 4, 6), false), tree(pick(1, 2, 4), false)] };
+}

@@ -1,0 +1,104 @@
+/**
+ * Random workflows on a real node, interrupted at every write. A seed gives a program and a script
+ * of outside events. `npm run test:long` plays more seeds.
+ */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { must } from "../../../src/base/assert.ts";
+import { chance, randomBelow } from "../../../src/base/random.ts";
+import { SeededRandom } from "../../../src/base/seeded-random.ts";
+import {
+  type Happening,
+  outsideEvents,
+  type Plan,
+  type Play,
+  workerFaults,
+} from "./random-play.ts";
+import { type Program, randomProgram } from "./random-program.ts";
+import { playRound } from "./random-round.ts";
+
+const seedsCount = Number(process.env["SEEDS"] ?? 3);
+const firstSeed = Number(process.env["SEED"] ?? 1);
+
+test("random workflows end as their histories imply, wherever a worker is interrupted", async (t) => {
+  let playsCount = 0;
+  for (let seed = firstSeed; seed < firstSeed + seedsCount; seed++)
+    playsCount += await playRound((play) => playSeed(seed, play)).catch((error: Error) => {
+      const again = `SEED=${seed} SEEDS=1 node --import tsx test/client/workflows/random.test.ts`;
+
+      throw new Error(`${error.message}\nagain: ${again}`, { cause: error.cause ?? error });
+    });
+  t.diagnostic(`${seedsCount} seeds, ${playsCount} plays`);
+});
+
+suite("workflows whose worker is lost at a rare moment", () => {
+  const step: Program = { is: "step", name: "a", ms: 0, fails: 0 };
+  const far: Program = { is: "atomic", name: "a", queue: "far" };
+  const late: Program = { is: "atomic", name: "a", queue: "late" };
+  // A group on another partition is refused in write 0, sent in write 1, and recorded in write 2.
+  const cases: [title: string, Program, Plan["script"], Record<number, Happening>][] = [
+    [
+      "a group that is recorded as refused is not applied when a former worker sends it",
+      { is: "catch", of: [late, { is: "sleep", ms: 3_000 }] },
+      [[1_050, "create the queue"]],
+      { 1: "stalls past its silence" },
+    ],
+    [
+      "a cancel after a group and before its record leaves no receipt",
+      far,
+      [[100, "cancel"]],
+      { 2: "dies before" },
+    ],
+    [
+      "a worker that wakes from a stall starts no step of a run that it has lost",
+      { is: "sequence", of: [step, step] },
+      [],
+      { 0: "gets the answer late" },
+    ],
+  ];
+  for (const [title, program, script, writes] of cases)
+    test(title, async () => {
+      const atWrites = new Map(Object.entries(writes).map(([at, what]) => [Number(at), what]));
+      await playRound((play) => play({ program, script, atWrites, gapMs: 250 }));
+    });
+});
+
+async function playSeed(
+  seed: number,
+  play: (plan: Omit<Plan, "id">) => Promise<Play>,
+): Promise<void> {
+  const random = new SeededRandom(seed);
+  const pick = <T>(choices: readonly T[]): T => must(choices[randomBelow(random, choices.length)]);
+  const isDeterministic = seed % 4 === 0;
+  const program = randomProgram(random, isDeterministic);
+  const events = outsideEvents.filter(
+    (what) => what !== "cancel" || (!isDeterministic && chance(random, 0.2)),
+  );
+  const script = Array.from({ length: 5 }, () => [randomBelow(random, 400), pick(events)] as const);
+  const plain = await play({ program, script, atWrites: new Map(), gapMs: 0 });
+  const interrupt = async (atWrites: Map<number, Happening>): Promise<void> => {
+    const played = await play({ program, script, atWrites, gapMs: pick([0, 0, 250]) });
+    if (isDeterministic && ![...atWrites.values()].includes("cancel"))
+      assert.deepEqual(
+        endsOf(played),
+        endsOf(plain),
+        `${[...atWrites].join()} changed the outcome`,
+      );
+  };
+
+  const { writesCount } = plain;
+  const all = [...workerFaults, ...outsideEvents];
+  for (let write = 0; write < writesCount; write++)
+    for (const what of ["dies before", "dies after", "cancel", pick(all.slice(2))] as const)
+      await interrupt(new Map([[write, what]]));
+  for (let round = 0; round < writesCount; round++) {
+    const writes = [...Array(2 * writesCount).keys()].filter(() => chance(random, 0.3));
+    await interrupt(new Map(writes.map((write) => [write, pick(all)])));
+  }
+}
+
+/** The ends of the first run, which is the parent of the others. */
+function endsOf({ runs }: Play): unknown[] {
+  const { lives } = must([...runs.values()][0]);
+  return lives.flatMap(({ ends }) => ends.map(({ next, data }) => [next, data]));
+}
