@@ -7,6 +7,7 @@ import { dirname, join, normalize } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { publint } from "publint";
+import { typedUsage } from "../client/workflows/typed-usage.ts";
 import { closePage, launch, noChromium, openPage } from "./fixtures/chromium.ts";
 import { graphOf } from "./fixtures/module-graph.ts";
 import {
@@ -241,6 +242,12 @@ suite("the package", { skip: notBuilt }, () => {
     installed("has the same types by `bundler`", () => {
       const settings = { module: "preserve", moduleResolution: "bundler" };
       const checked = typeCheck(folder, usage, settings);
+      assert.equal(checked.code, 0, checked.output);
+    });
+
+    installed("infers the types of workflows", () => {
+      const paths = { zod: [ofRepository("zod", "index.d.ts")] };
+      const checked = typeCheck(folder, typedUsage, { module: "nodenext", paths });
       assert.equal(checked.code, 0, checked.output);
     });
 

@@ -1,17 +1,22 @@
 /** What the code of a workflow sees. */
+import type { Json } from "../../base/json.ts";
 import type { BackoffOptions } from "../backoff.ts";
 import type { Duration } from "../duration.ts";
 import type { Group, Synchronous } from "../group.ts";
 import type { ValueArguments, WorkflowDefinition, WorkflowTypes } from "./definition.ts";
 
 /** A value as it comes back from the history, where it is JSON: a Date becomes text. */
-export type Recorded<Value> = Value extends { toJSON(): infer Written }
-  ? Written
-  : Value extends object
-    ? {
-        [Name in keyof Value as Value[Name] extends Function ? never : Name]: Recorded<Value[Name]>;
-      }
-    : Value;
+export type Recorded<Value> = Value extends Json
+  ? Value
+  : Value extends { toJSON(): infer Written }
+    ? Written
+    : Value extends readonly unknown[]
+      ? { [Index in keyof Value]: Recorded<Value[Index]> }
+      : Value extends object
+        ? { [Name in keyof Value as DataName<Value, Name>]: Recorded<Value[Name]> }
+        : Value;
+
+type DataName<Value, Name extends keyof Value> = Value[Name] extends Function ? never : Name;
 
 /** The argument of a step, and the second argument of its undo. */
 export interface StepContext {

@@ -1,0 +1,12 @@
+/** The types of workflows, from the source. test/processes/package.test.ts has the built ones. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ExampleFolder } from "../../docs-examples.ts";
+import { TemporaryDirectory } from "../../resources.ts";
+import { typedUsage } from "./typed-usage.ts";
+
+test("a workflow infers the types of its values, and wrong uses do not compile", async () => {
+  using folder = new TemporaryDirectory();
+  const program = new ExampleFolder(folder.path, [{ line: 5, text: typedUsage, expected: [] }], {});
+  assert.equal(await program.typeErrors(), "");
+});
