@@ -58,6 +58,11 @@ const idleUses: Readonly<Record<string, (db: EmbeddedTruba) => unknown>> = {
       .result(task)
       .catch(() => {});
   },
+  "a sleeping run, and its pending result": async (db) => {
+    const runs = db.workflows("trial");
+    runs.work((ctx) => ctx.sleep("31d"));
+    runs.result((await runs.start()).id).catch(() => {});
+  },
   "a stored session": async (db) => (await db.sessions(trial).new("x")).store("30d"),
   "a delayed task": (db) => db.queue("default").push("x", { delay: "29d" }),
   "an expiring record": (db) => db.records().set("key", "x", { expiry: "29d" }),
