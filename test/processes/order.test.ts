@@ -1,0 +1,49 @@
+/** The saga of examples/, run as its first line says. */
+import assert from "node:assert/strict";
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { suite, test } from "node:test";
+import { promisify } from "node:util";
+import { TemporaryDirectory } from "../resources.ts";
+
+const example = join(import.meta.dirname, "..", "..", "examples", "order.ts");
+const command = ["--import", import.meta.resolve("tsx"), example];
+
+async function printed(cwd: string, ...words: string[]): Promise<string[]> {
+  const options = { cwd, timeout: 60_000 };
+  const { stdout } = await promisify(execFile)(process.execPath, [...command, ...words], options);
+  return stdout.trimEnd().split("\n");
+}
+
+suite("examples/order.ts", () => {
+  test("has at most 25 lines", () => {
+    assert.ok(readFileSync(example, "utf8").trimEnd().split("\n").length <= 25);
+  });
+
+  test("ships an approved order", async () => {
+    using folder = new TemporaryDirectory();
+    assert.deepEqual(await printed(folder.path, "order-1", "ann"), [
+      "charged 120 cents",
+      "reserved a pear",
+      "shipped a pear",
+      "order-1 completed",
+    ]);
+  });
+
+  test("goes on after kill -9 without a second charge, and undoes an unapproved order", async () => {
+    using folder = new TemporaryDirectory();
+    const child = spawn(process.execPath, command, { cwd: folder.path, timeout: 60_000 });
+    const ended = once(child, "exit");
+    for await (const line of createInterface(child.stdout))
+      if (line === "reserved a pear") child.kill("SIGKILL");
+    await ended;
+    // The kill may come before the reservation is recorded, which then runs again.
+    assert.deepEqual(
+      (await printed(folder.path)).filter((line) => line !== "reserved a pear"),
+      ["released a pear", "refunded 120 cents", "order-7 rolled back (Error: nobody approved it)"],
+    );
+  });
+});
