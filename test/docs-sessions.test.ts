@@ -1,15 +1,15 @@
-/** The examples of docs/from-temporal.md and docs/telemetry.md. */
+/** The examples of docs/workflows.md, docs/from-temporal.md and docs/telemetry.md. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { ExampleFolder, examplesOf } from "./docs-examples.ts";
 import { TemporaryDirectory } from "./processes/fixtures/program.ts";
 
-test("the examples about Temporal and telemetry compile, run and print what they say", async () => {
-  const examples = ["from-temporal", "telemetry"].flatMap((page) =>
+test("the examples about workflows and telemetry compile, run and print what they say", async () => {
+  const examples = ["workflows", "from-temporal", "telemetry"].flatMap((page) =>
     examplesOf(readFileSync(new URL(`../docs/${page}.md`, import.meta.url), "utf8")),
   );
-  assert.equal(examples.length, 4);
+  assert.equal(examples.length, 5);
   using folder = new TemporaryDirectory();
   const ran = new ExampleFolder(folder.path, examples, {});
   assert.equal(await ran.typeErrors(), "");

@@ -20,6 +20,7 @@ import { callTypes } from "./workflow-history.ts";
 
 /** The index is the byte in a run's row. */
 export const runStates = ["running", "waiting", "blocked", "failed", "done", "cancelled"] as const;
+/** The state of a run. `running` includes the wait for a worker. */
 export type RunState = (typeof runStates)[number];
 
 /** How a turn ends. The index is the byte in the operation. */
