@@ -1,6 +1,5 @@
 /** A worker's process as a channel and a clock, which a test can kill or stall at any write. */
 import type { Clock } from "../../../src/base/clock.ts";
-import { TrubaError } from "../../../src/base/errors.ts";
 import type { CallOptions, Channel, Subscription } from "../../../src/client/channel.ts";
 import { LocalChannel, type LocalNode } from "../../../src/node/local-channel.ts";
 import type { AnyRequest, DeliveredSession } from "../../../src/protocol/requests.ts";
@@ -42,9 +41,7 @@ export class WorkerProcess {
       const answer = isOfRun ? observer.write(requests, send, options?.requestId) : send();
       return answer.finally(awake);
     };
-    const unused = (): never => {
-      throw new TrubaError("BADVALUE", "a worker of workflows does not need this");
-    };
+
     // As a channel over a network: writes have request ids, and only the node ends a silence.
     this.channel = {
       level: local.level,
@@ -92,6 +89,10 @@ export class WorkerProcess {
     if (this.#overdue !== undefined) this.#overdue.push(task);
     else if (!this.isDead) task();
   }
+}
+
+function unused(): never {
+  throw new Error("a worker of workflows does not need this");
 }
 
 export function never(): Promise<never> {
