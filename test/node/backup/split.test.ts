@@ -44,7 +44,7 @@ class Sample {
       await this.#records();
       await this.#queue(round % 5 === 4);
       await this.#session();
-      await this.#run(must((["waiting", "failed", "done"] as const)[round % 3]));
+      await this.#run(must((["waiting", "failed", "done", "hold"] as const)[round % 4]));
     }
   }
 
@@ -111,7 +111,7 @@ class Sample {
   }
 
   /** A run with a child that is done, an unused signal and a receipt. */
-  async #run(next: "waiting" | "failed" | "done"): Promise<void> {
+  async #run(next: "waiting" | "failed" | "done" | "hold"): Promise<void> {
     const parent = { workflow: "w", id: this.#name() };
     const child = { workflow: "w", id: `{${parent.id}}child` };
     const started = async (request: RequestOf<"workflow.start">) => {
@@ -169,6 +169,11 @@ class Sample {
     }
     for (const receipt of this.receipts)
       assert.equal(await codeOf(world.call("workflow.receipt", receipt)), "EXISTS");
+    // The two runs that workers held are due again.
+    for (let left = 2; left > 0; left--) {
+      const { sessions } = await world.call("session.take", { kinds: ["workflow w"] });
+      assert.deepEqual([sessions[0]?.repeats, sessions[0]?.run?.signals.length], [1, 2]);
+    }
     for (const run of this.runs) {
       all.push(await world.call("workflow.cancel", run));
       all.push(await world.call("workflow.remove", run));
