@@ -158,7 +158,7 @@ async function expectSaid(node: TestNode, said: readonly Said[]): Promise<void> 
   }
 }
 
-for (const name of readdirSync(folder)) {
+for (const name of readdirSync(folder).filter((each) => !each.endsWith(".json"))) {
   const text = readFileSync(join(folder, name, "said.json"), "utf8");
   const { atMs, repeats, reads } = JSON.parse(text) as Sample;
 

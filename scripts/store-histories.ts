@@ -1,0 +1,48 @@
+/**
+ * Stores histories of workflows as this version writes them, with every kind of event. Every later
+ * version must replay and show them. A file that is stored is never written again.
+ *
+ *     node --import tsx scripts/store-histories.ts test/stored/histories-1.json
+ */
+import { writeFileSync } from "node:fs";
+import { FatalError } from "../src/index.ts";
+import {
+  type StoredRun,
+  sample,
+  sampleCode,
+  sampleWorld,
+} from "../test/client/workflows/stored-workflow.ts";
+import { keepAlive } from "../test/node-builder.ts";
+
+const [target] = process.argv.slice(2);
+if (target === undefined) {
+  console.error("usage: node --import tsx scripts/store-histories.ts FILE");
+  process.exit(2);
+}
+using _ = keepAlive();
+await using opened = await sampleWorld();
+const { world, db } = opened;
+const runs = db.workflows(sample);
+runs.work(sampleCode([]));
+db.workflows("part").work((_ctx, fails) =>
+  fails ? Promise.reject(new FatalError("out of stock")) : Promise.resolve({ parts: 2 }),
+);
+
+const ids = ["retried", "cancelled"];
+for (const id of ids) await runs.start({ sku: "pear" }, { id });
+await world.clock.advance("2m");
+await runs.cancel("cancelled");
+// The first one does not fit its schema.
+for (const value of [7, "ann"]) await db.workflows("sample").signal("retried", "approved", value);
+await world.clock.advance("1m");
+await runs.retry("retried");
+await world.clock.advance("1m");
+
+const stored: StoredRun[] = [];
+for (const id of ids) {
+  const { state, result, steps } = await runs.get(id);
+  const { records } = await world.call("workflow.history", { workflow: "sample", id });
+  const events = records.map((record): unknown => JSON.parse(Buffer.from(record).toString()));
+  stored.push({ id, state, result, records: events, steps });
+}
+writeFileSync(target, `${JSON.stringify(stored).replaceAll("},{", "},\n{")}\n`, { flag: "wx" });

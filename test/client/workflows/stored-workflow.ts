@@ -1,0 +1,58 @@
+/** The workflow whose histories are in test/stored/. Its calls must stay as they are. */
+import * as z from "zod";
+import { silentLogger } from "../../../src/base/logger.ts";
+import { SeededRandom } from "../../../src/base/seeded-random.ts";
+import { Truba } from "../../../src/client/truba.ts";
+import { FatalError, workflow, type WorkflowFunction } from "../../../src/index.ts";
+import { LocalChannel } from "../../../src/node/local-channel.ts";
+import { RequestsWorld } from "../../node/requests-world.ts";
+
+export const sample = workflow("sample", { signals: { approved: z.string(), never: z.string() } });
+
+export interface StoredRun {
+  readonly id: string;
+  readonly records: readonly unknown[];
+  /** What `get` showed. */
+  readonly state: string;
+  readonly result?: unknown;
+  readonly steps: unknown;
+}
+
+/** `ran` gets the name of each step, undo and group that runs. */
+export function sampleCode(ran: string[]): WorkflowFunction {
+  const work =
+    (name: string, failures = 0) =>
+    ({ attempt }: { attempt: number }): string => {
+      ran.push(name);
+      if (attempt <= failures) throw Object.assign(new Error("busy"), { code: "EBUSY" });
+      return `${name} é`;
+    };
+  const decline = (): void => {
+    const isRetried = ran.includes("ship");
+    ran.push("ship");
+    if (!isRetried) throw new FatalError("declined");
+  };
+  const undo = (): void => void ran.push("undo");
+  return async (ctx, input) => {
+    const seen: unknown[] = [input, await ctx.step("charge", work("charge", 1), { undo })];
+    seen.push(await ctx.step("charge", work("charge", 1), { attempts: 1 }).catch(String));
+    seen.push(await Promise.race([ctx.sleep("1h"), ctx.waitFor("never", { timeout: "1m" })]));
+    seen.push(await ctx.waitFor(["approved", "never"]));
+    await ctx.sleep("1s");
+    for (const key of [`{${ctx.id}}near`, "far"])
+      await ctx.atomic(key, (group) => (ran.push(key), group.records().set(key, "1")));
+    for (const fails of [false, true])
+      seen.push(await ctx.child("part", "part", fails).catch(String));
+    await ctx.step("ship", decline);
+    return seen.map((value) => value ?? "nothing");
+  };
+}
+
+/** A node on a virtual clock, with a client. */
+export async function sampleWorld() {
+  const world = await RequestsWorld.open({ partitions: 4 });
+  const { clock } = world;
+  const channel = new LocalChannel(world.node, clock, () => world.stop());
+  const db = new Truba(channel, { clock, random: new SeededRandom(1), logger: silentLogger });
+  return { world, db, [Symbol.asyncDispose]: () => db.close() };
+}

@@ -1,0 +1,40 @@
+/** P10: stored histories of workflows (scripts/store-histories.ts) are replayed and shown. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { suite, test } from "node:test";
+import { must } from "../src/base/assert.ts";
+import {
+  type StoredRun,
+  sample,
+  sampleCode,
+  sampleWorld,
+} from "./client/workflows/stored-workflow.ts";
+
+const path = join(import.meta.dirname, "stored", "histories-1.json");
+
+suite("a stored history of format 1 (P10)", () => {
+  for (const { records, ...shown } of JSON.parse(readFileSync(path, "utf8")) as StoredRun[])
+    test(`of the run "${shown.id}" leads to the same end, and repeats no effect`, async () => {
+      await using opened = await sampleWorld();
+      const { world, db } = opened;
+      const { id } = shown;
+      const runs = db.workflows(sample);
+      const [first, ...events] = records.map((record) => Buffer.from(JSON.stringify(record)));
+      await world.call("workflow.define", { workflow: "sample" });
+      await runs.start({ sku: "pear" }, { id });
+      const { sessions } = await world.call("session.take", { kinds: ["workflow sample"] });
+      const { session, epoch, records: begun } = must(sessions[0]);
+      assert.deepEqual(begun, [first]);
+      const turn = { session, epoch, seen: 0, records: events, next: "release" } as const;
+      await world.call("workflow.turn", turn);
+
+      const ran: string[] = [];
+      assert.deepEqual(await runs.check(sampleCode(ran)), []);
+      runs.work(sampleCode(ran));
+      await world.clock.advance(0);
+      const { state, result, steps } = await runs.get(id);
+      assert.deepEqual(JSON.parse(JSON.stringify({ id, state, result, steps })), shown);
+      assert.deepEqual(ran, []);
+    });
+});
