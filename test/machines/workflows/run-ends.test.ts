@@ -121,6 +121,22 @@ suite("a receipt", () => {
     assert.deepEqual(replica.view(), empty);
   });
 
+  test("is fenced by a new worker: only groups with its deadline or a later one pass", () => {
+    const replica = RunReplica.with();
+    const empty = replica.view();
+    const later = { ...receipt, untilMs: start + 2_000 };
+    for (const name of ["r", "unused"])
+      replica.call("workflow.receipt", { ...later, receipt: name, fence: true });
+    assert.match(replica.refusal("workflow.receipt", receipt), /^FENCED/);
+    assert.match(replica.refusal("workflow.receipt", { ...receipt, fence: true }), /^FENCED/);
+    assert.equal(replica.call("workflow.receipt", later).created, true);
+    replica.pass(2_000);
+    assert.match(replica.refusal("workflow.receipt", { ...later, fence: true }), /^EXISTS/);
+    replica.call("workflow.receipt", { ...later, expire: true });
+    replica.pass(0);
+    assert.deepEqual(replica.view(), empty);
+  });
+
   test("is not created by its expiry", () => {
     const replica = RunReplica.with();
     replica.call("workflow.receipt", { ...receipt, expire: true });

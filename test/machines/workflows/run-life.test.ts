@@ -242,7 +242,7 @@ suite("a run", () => {
           'RUNSTATE run "a" of workflow "w" is done; only a failed or blocked run can be retried',
           'RUNSTATE run "b" of workflow "w" cannot be retried: its code caught the error and made further calls; cancel or remove it',
           "EXISTS the group was applied before",
-          "FENCED the group is past its deadline",
+          "FENCED the group is past its deadline, or its worker was replaced",
           'NOWORKFLOW there is no workflow "x"; start its worker first, or send WORKFLOW.DEFINE',
         ],
       );

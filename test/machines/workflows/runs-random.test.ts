@@ -6,7 +6,7 @@ import { type Random, randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import type { Operation } from "../../../src/machines/operation.ts";
 import { runTurnEnds } from "../../../src/protocol/workflow-verbs.ts";
-import { disconnected, due } from "../base-replica.ts";
+import { disconnected } from "../base-replica.ts";
 import { alice } from "../sessions/session-replica.ts";
 import { type Held, RunReplica, declined, named, operation, record } from "./run-replica.ts";
 
@@ -44,7 +44,7 @@ function randomOperation(random: Random, held: readonly Held[], nowMs: number): 
         receipt: run.id,
         slot: 0,
         untilMs,
-        expire: pick(true, false),
+        ...pick({}, { expire: true }, { fence: true }),
       }),
     () => operation("session.turn", { session, epoch, next: pick("dead", "delete") }),
   )();
@@ -83,7 +83,7 @@ function play(seed: number): void {
     replica.call("workflow.remove", named(id));
     replica.call("workflow.receipt", { receipt: id, slot: 0, untilMs: 1e12, expire: true });
   }
-  replica.apply(due);
+  replica.pass(3_000);
   assert.deepEqual(replica.view(), empty, "removed runs leave no row");
 }
 
