@@ -149,7 +149,7 @@ export function workflow<
   };
 }
 
-/** A definition as it is. A name stands for plain JSON and the settings in the database. */
+/** A definition as it is. A name stands for plain JSON, and starts runs of the stored version. */
 export function workflowGiven<Types extends WorkflowTypes>(
   given: WorkflowDefinition<Types> | string,
 ): WorkflowDefinition<Types> {

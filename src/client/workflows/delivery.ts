@@ -308,12 +308,9 @@ export class Delivery {
     if (!wasRemoved && !(error instanceof NewerRun)) this.#host.report(cause, this.#run.id);
     if (this.#held.fate !== "held") return;
     if (error instanceof Blocked) return this.#block(error);
-    this.#turns.dropUnwritten();
     // The same write would be refused again, after its step had run again.
-    if (isPermanent(error)) {
-      const failed = { next: "failed", data: errorJson(cause) } as const;
-      while (!(await this.#turns.leave(failed))) await this.#turns.flush();
-    } else await keeper.release(this.#held, this.#host.isTaking() ? limits.clientRetryMaxMs : 0);
+    if (isPermanent(error)) return this.#turns.failAfterRefusal(errorJson(cause));
+    await keeper.release(this.#held, this.#host.isTaking() ? limits.clientRetryMaxMs : 0);
     keeper.lose(this.#held, cause as Error);
   }
 

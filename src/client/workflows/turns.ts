@@ -15,6 +15,7 @@ import type {
 import type { DeliveredRun, RunSignal } from "../../protocol/workflow-verbs.ts";
 import { type Caller, refusedCode } from "../caller.ts";
 import type { HeldSession, SessionKeeper } from "../held-session.ts";
+import { Unstored } from "../next-operation.ts";
 
 export type TurnEnd = Pick<
   RequestOf<"workflow.turn">,
@@ -88,11 +89,6 @@ export class Turns {
     this.#count(entry);
   }
 
-  /** For a failure that must be written although the records cannot be. */
-  dropUnwritten(): void {
-    this.#unwritten = [];
-  }
-
   /** Writes all records, and learns of new signals. */
   async flush(): Promise<void> {
     do await this.#writeNext();
@@ -126,6 +122,19 @@ export class Turns {
     }
     this.#keeper.end(this.#held, "stored");
     return true;
+  }
+
+  /**
+   * Fails the run after the node has refused a write for its contents. Finished steps must not run
+   * again, so their records are written if they can be, without the children that may be at fault.
+   */
+  async failAfterRefusal(data: string): Promise<void> {
+    this.#unwritten = this.#unwritten.filter(({ child }) => child === undefined);
+    await this.flush().catch((error: unknown) => {
+      if (!(error instanceof Unstored)) throw error;
+      this.#unwritten = [];
+    });
+    while (!(await this.leave({ next: "failed", data }))) await this.flush();
   }
 
   /** Repeats a write for as long as the node is full. Rejects with `Unstored` if it is invalid. */

@@ -9,6 +9,7 @@ import { workshop } from "./workshop.ts";
 type Mistake = (ctx: WorkflowContext, pause: (ms: number) => Promise<void>) => Promise<unknown>;
 
 const nothing = (): void => {};
+const nested: unknown = JSON.parse(`${"[".repeat(300)}${"]".repeat(300)}`);
 const large = "x".repeat(limits.runValueMaxBytes);
 
 const mistakes: readonly (readonly [string, Mistake, RegExp])[] = [
@@ -52,6 +53,12 @@ const mistakes: readonly (readonly [string, Mistake, RegExp])[] = [
     /child "a" is 1000002 bytes/,
   ],
   ["an oversized input of a restart", (ctx) => ctx.restart(large), /restart is 1000002 bytes/],
+  [
+    "a child that the node refuses",
+    (ctx) => ctx.child("a", "kid", nested),
+    /input nests deeper than/,
+  ],
+  ["a result that the node refuses", () => Promise.resolve(nested), /data nests deeper than/],
   ["an oversized result of the run", () => Promise.resolve(large), /the run is 1000002 bytes/],
 ];
 

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import * as z from "zod";
+import { limits } from "../../../src/base/limits.ts";
 import { Cancelled, FatalError, json, queue, workflow } from "../../../src/index.ts";
 import { Gate, pluck, refusal, until } from "../../checks.ts";
 import { suiteWorld, ways } from "../ways.ts";
@@ -94,6 +95,20 @@ for (const way of ways)
       await runs.retry(id);
       assert.equal(await runs.result(id), "paid");
       assert.deepEqual(ran, ["first", "second", "second"]);
+    });
+
+    test("passes values of the greatest size through every call", async () => {
+      const large = '"'.repeat(limits.runValueMaxBytes / 2 - 1);
+      const runs = here.db.workflows(workflow("large", { maxBytes: limits.historyMaxBytes }));
+      await using _echo = here.db.workflows("echo").work(async (_, input) => input);
+      await using _worker = runs.work(async (ctx, input) => {
+        const copies = await Promise.all([1, 2, 3, 4, 5].map(() => ctx.step("copy", () => input)));
+        copies.push(await ctx.child("echo", "echo", input), await ctx.waitFor("go"));
+        return copies.every((copy) => copy === input) && input;
+      });
+      const { id } = await runs.start(large);
+      await runs.signal(id, "go", large);
+      assert.ok((await runs.result(id)) === large);
     });
 
     test("starts and signals in an atomic group", async () => {
