@@ -1,9 +1,9 @@
 /** The attempts of one run's steps: starts them, and turns their ends into events. */
 import { errorText, TrubaError } from "../../base/errors.ts";
 import type { CallName } from "../../protocol/workflow-history.ts";
-import type { Abortable, Attempt } from "../attempt.ts";
+import { type Abortable, type Attempt, HandlerTimeout } from "../attempt.ts";
 import type { Caller } from "../caller.ts";
-import { jsonText } from "../json-value.ts";
+import { jsonText, kindOf } from "../json-value.ts";
 import { inStepSpan } from "../traced-caller.ts";
 import { type Call, callText, type Retries, type StepAsk } from "./calls.ts";
 import { Cancelled } from "./errors.ts";
@@ -91,6 +91,8 @@ export class Steps {
         atMs: parts.nowMs(),
       });
     } catch (error) {
+      if (error instanceof HandlerTimeout && attempt.timedOut)
+        error.message = `${callText(call)} took longer than its timeout of ${call.timeoutMs} ms`;
       const times = { startedAtMs, atMs: parts.nowMs() };
       return { call, error, happened: failedAttempt(call, error, times) };
     } finally {
@@ -125,6 +127,9 @@ function done(call: Call<StepAsk>, result: unknown, times: Times): EndedAttempt 
   try {
     const of = `the result of ${callText(call)}`;
     const value = jsonText(result, of);
+    // Such as the Response of fetch: the code would read its members, and find none.
+    if (value === "{}" && Symbol.toStringTag in Object(result))
+      throw new TrubaError("BADVALUE", `${of} is ${kindOf(result)}; return its data, or nothing`);
     checkValueSize(value, of);
     return { call, happened: { ...happened, value } };
   } catch (error) {
