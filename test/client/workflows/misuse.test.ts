@@ -34,6 +34,11 @@ const mistakes: readonly (readonly [string, Mistake, RegExp])[] = [
     (ctx) => ctx.step("a", nothing, { retries: 3 } as never),
     /"retries" is no option/,
   ],
+  [
+    "a Response as a result",
+    (ctx) => ctx.step("a", () => new Response()),
+    /Response\); return its data/,
+  ],
   ["no attempts", (ctx) => ctx.step("a", nothing, { attempts: 0 }), /attempts of step "a" is 0/],
   ["a time without a unit", (ctx) => ctx.sleep("3 days" as never), /the time of sleep is "3 days"/],
   ["a moment as a number", (ctx) => ctx.sleep(1_800_000_000_000), /For a moment, pass a Date/],

@@ -53,6 +53,7 @@ describe("a step", () => {
     await w.deploy((ctx) => ctx.step("slow", slowAtFirst, { timeout: "1s" }));
     await w.start();
     assert.deepEqual([(await w.after("6s")).result, w.ran], [2, ["TimeoutError"]]);
+    assert.deepEqual(w.errors, ['step "slow" took longer than its timeout of 1000 ms']);
   });
 
   test("has another key for each occurrence, undo, restart and reuse of the id", async () => {
