@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { world } from "../client/ways.ts";
-import { TestServer } from "./test-server.ts";
+import { TestServer, request } from "./test-server.ts";
 
 suite("workflows on the client port", () => {
   test("awaited results do not use up the subscriptions of their connection", async () => {
@@ -18,6 +18,24 @@ suite("workflows on the client port", () => {
       await results;
     };
     assert.deepEqual((await Promise.all([results, worker()]))[0], Array(count).fill("shipped"));
+  });
+
+  test("a connection that is behind with its answers gets no result pushed, only its end", async () => {
+    await using server = await TestServer.start();
+    const wire = server.connect();
+    const bytes = 600_000;
+    await wire.call("HELLO", "3");
+    await wire.call("WORKFLOW.DEFINE", "order");
+    await wire.call("WORKFLOW.START", "order", "ID", "a");
+    const taken = await wire.call("SESSION.TAKE", "workflow order");
+    const [, session = "", epoch = ""] = /(\{a\}\w+)[^]*?epoch\r\n:(\d+)/.exec(taken) ?? [];
+    const output = JSON.stringify("x".repeat(bytes));
+    await wire.call("WORKFLOW.TURN", session, epoch, "0", "NEXT", "done", "DATA", output);
+    wire.stalled = true;
+    const sent = await wire.ask(request("WORKFLOW.WATCH", "order", "a", "CREDIT", "1").repeat(10));
+    assert.equal(sent.match(/truba\.result/g)?.length, 10);
+    assert.ok(sent.length < limits.connectionOutputPauseBytes + 2 * bytes, `${sent.length} bytes`);
+    wire.hangUp();
   });
 
   test("INFO names runs that no worker takes, and a restart does not count them again", async () => {

@@ -230,7 +230,7 @@ export const subscriptionCommands: readonly Command[] = [
     ...subscribe({
       name: "WORKFLOW.WATCH",
       fields: [...verbs["workflow.get"].fields, creditField],
-      help: "Pushes the answer of WORKFLOW.RESULT once, when the run is done, failed or cancelled: `>3 truba.result id answers`. RESP3 only.",
+      help: "Pushes the answer of WORKFLOW.RESULT once, when the run is done, failed or cancelled: `>3 truba.result id answers`. While the connection has many unread answers the list is empty; then ask WORKFLOW.RESULT. RESP3 only.",
       keys: [0, 0, 0],
       pushes: "truba.result",
       // A missing run ends the subscription, wherever its partition is.

@@ -4,7 +4,7 @@
  *     >3 truba.tasks    <id> <array of tasks>
  *     >3 truba.sessions <id> <array of sessions>
  *     >3 truba.events   <id> <array of answers of QUEUE.EVENTS>
- *     >3 truba.result   <id> <array of one answer of WORKFLOW.RESULT>    the last push of this id
+ *     >3 truba.result   <id> <array of one answer of WORKFLOW.RESULT, or of none>    only once
  *     >3 truba.document <id> <event>            a map: see protocol/document-fields.ts
  *     >2 truba.notice   <notice>                after SUBSCRIPTION.NOTICES: see protocol/notice.ts
  *     >4 truba.ended    <id> <code> <text>      it brings nothing more
@@ -53,7 +53,8 @@ export class Subscriptions {
     const subscription = begin({
       items: (items) => {
         this.#push(3, kind, id);
-        writeResponse(items, this.#reply);
+        // Thousands of large results at once would exceed the limit that closes the connection.
+        writeResponse(isResult && this.#client.full ? [] : items, this.#reply);
         this.#client.mark();
         if (isResult) this.#forget(id);
         if (isResult || kind === "truba.events") this.#client.flushSoon();
