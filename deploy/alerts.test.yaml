@@ -223,6 +223,45 @@ tests:
               runbook: docs/runbook.md#tasks-or-sessions-are-dead
   - interval: 1m
     input_series:
+      - series: truba_workflow_runs{job="truba",instance="a",workflow="order",state="failed"}
+        values: 0x9 1x16
+    alert_rule_test:
+      - { alertname: TrubaFailedRuns, eval_time: 24m }
+      - alertname: TrubaFailedRuns
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: { job: truba, workflow: order, severity: warning }
+            exp_annotations:
+              summary: Workflow order has failed runs
+              runbook: docs/runbook.md#runs-do-not-finish
+  - interval: 1m
+    input_series:
+      - series: truba_workflow_runs{job="truba",instance="a",workflow="order",state="blocked"}
+        values: 0x9 1x16
+    alert_rule_test:
+      - { alertname: TrubaBlockedRuns, eval_time: 24m }
+      - alertname: TrubaBlockedRuns
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: { job: truba, workflow: order, severity: warning }
+            exp_annotations:
+              summary: Workflow order has blocked runs
+              runbook: docs/runbook.md#runs-do-not-finish
+  - interval: 1m
+    input_series:
+      - series: truba_workflow_runs_overdue_seconds{job="truba",instance="a",workflow="order"}
+        values: 10x9 301x6
+    alert_rule_test:
+      - { alertname: TrubaRunsOverdue, eval_time: 14m }
+      - alertname: TrubaRunsOverdue
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { job: truba, workflow: order, severity: warning }
+            exp_annotations:
+              summary: Workflow order has due runs that no worker takes
+              runbook: docs/runbook.md#runs-do-not-finish
+  - interval: 1m
+    input_series:
       - series: truba_partitions_unavailable{job="truba",instance="a"}
         values: 0x9 1x2
       - series: truba_partitions_unavailable{job="truba",instance="b"}

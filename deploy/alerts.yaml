@@ -138,3 +138,24 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has dead sessions"
           runbook: docs/runbook.md#tasks-or-sessions-are-dead
+      - alert: TrubaFailedRuns
+        expr: max by (job, workflow) (truba_workflow_runs{state="failed"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Workflow {{ $labels.workflow }} has failed runs
+          runbook: docs/runbook.md#runs-do-not-finish
+      - alert: TrubaBlockedRuns
+        expr: max by (job, workflow) (truba_workflow_runs{state="blocked"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Workflow {{ $labels.workflow }} has blocked runs
+          runbook: docs/runbook.md#runs-do-not-finish
+      - alert: TrubaRunsOverdue
+        expr: max by (job, workflow) (truba_workflow_runs_overdue_seconds) > 300
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Workflow {{ $labels.workflow }} has due runs that no worker takes
+          runbook: docs/runbook.md#runs-do-not-finish

@@ -27,6 +27,8 @@ suite("deploy/", { skip: notBuilt || missing("openssl") }, () => {
     for (const node of deployment.nodes)
       appendFileSync(node.mapped(must(node.plan.environment["TRUBA_CONFIG"])), sections);
     await assertLifecycle(deployment);
+    await using db = await deployment.node(0).connect();
+    await db.workflows("order").start();
 
     const headers = { authorization: `Bearer ${deployment.token("metrics")}` };
     const response = await fetch(`http://${deployment.node(0).http}/metrics`, { headers });

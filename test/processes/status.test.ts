@@ -147,6 +147,13 @@ suite("truba status", { skip: notBuilt }, () => {
     assert.equal(code, 2);
     assert.match(stderr, /--address is "nowhere"; it must be HOST:PORT/);
   });
+
+  test("names a workflow whose due runs no worker takes", async () => {
+    using client = await server.connect();
+    await client.call("WORKFLOW.START", "order", "CREATE");
+    const { stdout } = await run(["status", "--address", server.address]);
+    assert.match(stdout, /^Runs +workflow order: 1 not taken, the oldest for \d+ s$/m);
+  });
 });
 
 suite("truba bench", { skip: notBuilt }, () => {
