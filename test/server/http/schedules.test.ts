@@ -3,19 +3,24 @@ import { suite, test } from "node:test";
 import { HttpWorld, base64 } from "./http-world.ts";
 
 suite("HTTP: schedules as resources", () => {
-  for (const target of ["queues/default", "sessions/kinds/checkout"])
+  for (const target of ["queues/default", "sessions/kinds/checkout", "workflows/order"])
     test(`below ${target}`, async () => {
       await using world = await HttpWorld.start();
       const path = `/v1/${target}/schedules/s`;
       const get = async (from: string) =>
         (await world.good({ method: "GET", path: from })).json as Record<string, unknown>;
+      await world.good({
+        method: "POST",
+        path: "/v1/workflow.define",
+        json: { workflow: "order" },
+      });
       await world.good({ method: "PUT", path, json: { cron: "@yearly" } }, 201);
-      await world.good({ method: "PUT", path, json: { atMs: "2999-01-01", text: "hello" } }, 200);
+      await world.good({ method: "PUT", path, json: { atMs: "2999-01-01", text: "7" } }, 200);
       await world.good({ method: "POST", path: `${path}/pause` });
       const { payload, priority: _, placeholder: __, ...info } = await get(path);
       assert.deepEqual(
         [payload, info["state"], info["atMs"]],
-        [base64("hello"), "paused", Date.UTC(2999, 0)],
+        [base64("7"), "paused", Date.UTC(2999, 0)],
       );
       for (const list of ["/v1/schedules", `/v1/${target}/schedules`])
         assert.deepEqual(await get(list), { schedules: [info] });
