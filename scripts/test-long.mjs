@@ -91,6 +91,20 @@ const transactionRounds = (flags) => ({
   summary: /^skipped: |^All held/,
 });
 
+/** @param {string[]} flags */
+const workflowRounds = (flags) => ({
+  title: `Sagas under kills and a deploy, ${rounds(100)}00 of them ${flags.join(" ")}`,
+  args: [
+    ...source,
+    "scripts/workflow-rounds.ts",
+    `--runs=${rounds(100)}00`,
+    `--seed=${seed}`,
+    ...flags,
+  ],
+  limitMinutes: 30,
+  summary: /^skipped: |^All held/,
+});
+
 /** @param {string} major */
 const packageOn = (major) => ({
   title: `The package on Node ${major}`,
@@ -126,6 +140,16 @@ const steps = {
     limitMinutes: 15,
     summary: /SEED=|^ℹ (pass|fail) /,
   }),
+  "random-workflows": () => ({
+    title: `Random workflows, interrupted at every write, ${rounds(500)} seeds from ${seed}`,
+    args: [...source, "--test-reporter=spec", "test/client/workflows/random.test.ts"],
+    env: { SEED: String(seed), SEEDS: rounds(500) },
+    limitMinutes: 60,
+    summary: /SEED=|^ℹ (\d+ seeds|pass|fail)/,
+  }),
+  workflows: () => workflowRounds([]),
+  "workflows-spread": () => workflowRounds(["--spread"]),
+  "workflows-postgres": () => workflowRounds(["--postgres"]),
   "cluster-kills": () => clusterRounds("kill"),
   "cluster-stalls": () => clusterRounds("pause,full"),
   "cluster-cuts": () => clusterRounds("cut-from,cut-to"),
