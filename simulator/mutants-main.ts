@@ -11,7 +11,7 @@
  *
  * The first word of a name chooses the kind of run: see {@link modes}. A `postgres-` mutant is in
  * the SQL or its driver, and must fail the tests on a real database. A `reader-` mutant must fail
- * the tests of the inbox's reader.
+ * the tests of the inbox's reader, and a `workflow-` mutant the random workflows.
  *
  * Exit code 1 when one is not caught within the seeds, or does not apply.
  */
@@ -75,6 +75,7 @@ const testFiles = [
   ["postgres-failover-", "test/processes/postgres-failover.test.ts"],
   ["postgres-", "test/processes/postgres.test.ts"],
   ["reader-", "test/node/store/inbox-reader.test.ts"],
+  ["workflow-", "test/client/workflows/random.test.ts"],
 ] as const;
 
 /** These are played on both engines. */

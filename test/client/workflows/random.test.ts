@@ -31,12 +31,25 @@ test("random workflows end as their histories imply, wherever a worker is interr
   t.diagnostic(`${seedsCount} seeds, ${playsCount} plays`);
 });
 
-suite("workflows whose worker is lost at a rare moment", () => {
+suite("workflows that are interrupted at a rare moment", () => {
   const step: Program = { is: "step", name: "a", ms: 0, fails: 0 };
   const far: Program = { is: "atomic", name: "a", queue: "far" };
   const late: Program = { is: "atomic", name: "a", queue: "late" };
   // A group on another partition is refused in write 0, sent in write 1, and recorded in write 2.
   const cases: [title: string, Program, Plan["script"], Record<number, Happening>][] = [
+    ["a group is not applied again after a crash before its record", far, [], { 1: "dies after" }],
+    [
+      "a group that is sent after its receipt has expired is refused",
+      far,
+      [],
+      { 1: "stalls for hours" },
+    ],
+    [
+      "a signal that comes just before a run is stored wakes it",
+      { is: "waitFor", names: ["x"] },
+      [],
+      { 0: "signal x" },
+    ],
     [
       "a group that is recorded as refused is not applied when a former worker sends it",
       { is: "catch", of: [late, { is: "sleep", ms: 3_000 }] },
@@ -69,7 +82,7 @@ async function playSeed(
 ): Promise<void> {
   const random = new SeededRandom(seed);
   const pick = <T>(choices: readonly T[]): T => must(choices[randomBelow(random, choices.length)]);
-  const isDeterministic = seed % 4 === 0;
+  const isDeterministic = seed % 4 === 3;
   const program = randomProgram(random, isDeterministic);
   const events = outsideEvents.filter(
     (what) => what !== "cancel" || (!isDeterministic && chance(random, 0.2)),
