@@ -63,7 +63,9 @@ const withoutHelp = {
       const exported = await import(`data:text/javascript,${source}`);
       const used = file.endsWith("limits.ts") ? await wordsForBrowsers(build) : undefined;
       const contents = JSON.stringify(exported, (name, /** @type {unknown} */ value) =>
-        serverFacts.has(name) || (typeof value === "number" && used?.has(name) === false)
+        serverFacts.has(name) ||
+        (name === "retryable" && value === false) ||
+        (typeof value === "number" && used?.has(name) === false)
           ? undefined
           : value,
       );

@@ -31,7 +31,9 @@ export class TrubaError extends Error {
     super(text, options.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;
     this.retryAfterMs = options.retryAfterMs;
-    this.retryable = options.retryable ?? errorKinds[code].retryable;
+    // The table in the bundles for browsers leaves out `false`.
+    const { retryable = false }: Partial<ErrorKind> = errorKinds[code];
+    this.retryable = options.retryable ?? retryable;
   }
 }
 
