@@ -116,14 +116,14 @@ export class SortedRows {
     return true;
   }
 
-  /** Rows whose first number is at most `most`. */
-  countUpTo(most: number): number {
+  /** Rows whose first number is at most `most`. The count may stop once it has reached `enough`. */
+  countUpTo(most: number, enough = Infinity): number {
     let cellsCount = 0;
     for (const { cells, from, to } of this.#blocks) {
       let end = to;
       while (end > from && (cells[end - this.#width] as number) > most) end -= this.#width;
       cellsCount += end - from;
-      if (end < to) break;
+      if (end < to || cellsCount >= enough * this.#width) break;
     }
     return cellsCount / this.#width;
   }

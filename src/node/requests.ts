@@ -21,6 +21,7 @@ import type { RequestIdRoom } from "../partition/request-id-room.ts";
 import type { WorkSource } from "../partition/work-view.ts";
 import { partitionOfSlot, slotOf } from "../placement/slots.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
+import { kindOfWorkflow } from "../protocol/workflow-names.ts";
 import { Everywhere, verbsForAll } from "./everywhere.ts";
 import { kindOf, operationOf, responseOf } from "./request-operation.ts";
 import { isMiss, queryRequest, readRequest, slotOfRequest } from "./request-read.ts";
@@ -278,6 +279,8 @@ export class Requests {
     if (asked.verb === "session.new" && asked.request.detached !== true)
       this.mayHold(context.owner, operation.slot);
     this.#submit(operation, sink, tag, requestId);
+    if (asked.verb === "workflow.start")
+      this.routeOf(operation.slot).waiters.expectSession(kindOfWorkflow(asked.request.workflow));
     return undefined;
   }
 

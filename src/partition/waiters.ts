@@ -175,6 +175,12 @@ export class Waiters implements OutcomeSink {
       this.#serve(waitQueue, this.#partition.time.now(), count);
   }
 
+  /** As {@link expect}, for a session of this kind that this node has just proposed. */
+  expectSession(kind: string): void {
+    const waitQueue = this.#waitQueues.get(keyOf({ kinds: [kind] }));
+    if (waitQueue !== undefined) this.#serve(waitQueue, this.#partition.time.now(), 1);
+  }
+
   /** Removes a waiter. Requests already made for it are still settled. */
   leave(source: WorkSource, waiter: Waiter): void {
     const key = keyOf(source);
@@ -333,9 +339,11 @@ export class Waiters implements OutcomeSink {
       const ready = this.work.readyCount(source.queue) - waitQueue.claimed;
       return ready > 0 && this.#share.passes(source.queue) ? 0 : ready;
     }
-    // How many sessions are due is not counted: one take at a time, as large as its waiter wants.
-    if (waitQueue.claimed > 0) return 0;
-    return this.work.nextStored(source.kinds) <= nowMs ? 1_024 : 0;
+    if (this.work.nextStored(source.kinds) > nowMs) return 0;
+    // A waiter's credit serves all partitions, so too large a take holds up the others.
+    const due = this.work.dueCount?.(source.kinds, nowMs);
+    if (due !== undefined) return Math.max(0, due - waitQueue.claimed);
+    return waitQueue.claimed > 0 ? 0 : limits.takeMaxCount;
   }
 }
 

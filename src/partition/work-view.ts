@@ -1,4 +1,5 @@
 /** What waiters know of the work in a partition: from the local state, or from a host's hints. */
+import { limits } from "../base/limits.ts";
 import { type ErrorOutcome, errorOutcome, outcomeOf } from "../machines/outcome.ts";
 import { noQueue } from "../machines/queues/queue-admin.ts";
 import type { MachineStack } from "../machines/stack.ts";
@@ -15,6 +16,8 @@ export interface WorkView {
   mayPrefetchNext(queue: string): boolean;
   /** Log time at which the first stored session of these kinds is due; Infinity if none. */
   nextStored(kinds: readonly string[]): number;
+  /** Due sessions of these kinds, as far as one take needs to know. Hints do not count them. */
+  dueCount?(kinds: readonly string[], nowMs: number): number;
 }
 
 /** The outcome of a forwarded write whose link broke. A waiter treats it as an empty pop. */
@@ -32,6 +35,8 @@ export function localWork({ queues, sessions }: MachineStack): WorkView {
     readyCount: (queue) => queues.readyCount(queue),
     mayPrefetchNext: (queue) => queues.mayPrefetchNext(queue),
     nextStored: (kinds) => sessions.nextStored(kinds),
+    dueCount: (kinds, nowMs) =>
+      kinds.reduce((sum, kind) => sum + sessions.dueCount(kind, nowMs, limits.takeMaxCount), 0),
   };
 }
 

@@ -79,3 +79,38 @@ suite("a partition without a leader", () => {
     assert.equal(asked, 1);
   });
 });
+
+suite("a subscription to sessions shares the log's writes", () => {
+  const kinds = ["workflow w"];
+
+  /** Resolves with the number of writes that `work` and the deliveries have needed. */
+  async function writesOf(world: RequestsWorld, work: () => unknown): Promise<number> {
+    await world.clock.advance(0);
+    const before = world.node.wal.statistics.batches;
+    await work();
+    await world.clock.advance(0);
+    return world.node.wal.statistics.batches - before;
+  }
+
+  function subscribe(world: RequestsWorld, got: unknown[]): void {
+    const sink = { items: (items: readonly unknown[]) => void got.push(...items), ended() {} };
+    world.node.requests.takes.sessions({ kinds, credit: 64 }, world.owner(), sink);
+  }
+
+  test("takes from all partitions in one write", async () => {
+    await using world = await RequestsWorld.open({ partitions: 8 });
+    await world.call("workflow.define", { workflow: "w" });
+    for (let n = 0; n < 40; n++) await world.call("workflow.start", { workflow: "w", id: `${n}` });
+    const got: unknown[] = [];
+    assert.deepEqual([await writesOf(world, () => subscribe(world, got)), got.length], [1, 40]);
+  });
+
+  test("takes a run in the write that starts it", async () => {
+    await using world = await RequestsWorld.open();
+    await world.call("workflow.define", { workflow: "w" });
+    const got: unknown[] = [];
+    subscribe(world, got);
+    const start = () => world.call("workflow.start", { workflow: "w" });
+    assert.deepEqual([await writesOf(world, start), got.length], [1, 1]);
+  });
+});

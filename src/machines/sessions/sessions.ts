@@ -130,11 +130,11 @@ export class SessionMachine implements TimedMachine, Holder {
     return next;
   }
 
-  /** Stored sessions of the kinds of this name that are due at this log time. */
-  dueCount(kind: string, nowMs: number): number {
+  /** Stored sessions of the kinds of this name that are due now; it may stop at `enough`. */
+  dueCount(kind: string, nowMs: number, enough?: number): number {
     let count = 0;
     for (const number of this.#kinds.numbersOf(kind))
-      count += this.#index.storedOf(number)?.countUpTo(nowMs) ?? 0;
+      count += this.#index.storedOf(number)?.countUpTo(nowMs, enough) ?? 0;
     return count;
   }
 

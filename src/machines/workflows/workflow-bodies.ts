@@ -11,7 +11,7 @@
  *     turn             text tag, f64 number, f64 epoch, f64 signals seen, u8 next, u8 1 if final,
  *                      u32 version, f64 until, u16 used signals, each f64 index,
  *                      u16 records, each u32 bytes and record, JSON
- *     receipt          text receipt, u16 slot, u8 1 to expire, f64 until
+ *     receipt          text receipt, u16 slot, u8 action, f64 until
  *
  * The traceparent comes first in `start`, where `once` skips it: a repeat may have another trace.
  */
