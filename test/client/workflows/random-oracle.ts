@@ -52,8 +52,9 @@ export async function checkRuns(
   for (const { id, lives, signals } of runs.values()) {
     const unused = [...signals];
     for (const [restarts, life] of lives.entries()) {
-      for (const { type, path, key } of life.starts) {
+      for (const { type, path, key, ends } of life.starts) {
         const call = `${id} ${restarts} ${type} ${path}`;
+        assert.ok(ends < life.ends.length, `${call} started after the end of its run`);
         if (keyed.has(`${call} ${key}`)) continue;
         assert.ok(!keyed.has(call), `the key of ${call} has changed`);
         assert.ok(!keys.has(key), `${call} has the key of another call`);

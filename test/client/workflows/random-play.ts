@@ -70,7 +70,7 @@ const tickMs = 100;
 const playMaxMs = 60_000;
 const writesMaxCount = 2_000;
 /** What a worker may report: the failures of a program, and the loss of a run. */
-const expectedReport = /p[.\d]* (fails|throws)|NOQUEUE|FENCED|NOSESSION|All promises|was cancelled/;
+const expectedReport = /p[.\d]* (fails|throws)|NOQUEUE|FENCED|NOSESSION|was cancelled/;
 
 export class Play {
   readonly runs = new Map<string, Run>();

@@ -67,7 +67,7 @@ export function runProgram({ body, restarts }: Input, calls: Calls): Promise<str
       case "race":
         return Promise.race(parts());
       case "any":
-        return Promise.any(parts());
+        return Promise.any(parts()).catch(() => Promise.reject(new Error(`${path} throws`)));
       case "unawaited":
         part(0).catch(() => {});
         return "unawaited";
