@@ -5,7 +5,7 @@
  *
  *     npm run build && npm install --prefix ../peers @dbos-inc/dbos-sdk@5
  *     node --import tsx bench/workflows.ts --peers ../peers [--only speed,sleeping]
- *         [--rounds 5] [--seconds 3] [--in-flight 64,1] [--pool 64] [--runs 100000]
+ *         [--rounds 5] [--seconds 3] [--in-flight 64,1] [--pool 32] [--runs 100000]
  */
 import { parseArgs } from "node:util";
 import { PostgresServer } from "../test/postgres/postgres-server.ts";
@@ -23,7 +23,7 @@ const { values } = parseArgs({
     rounds: { type: "string", default: "5" },
     seconds: { type: "string", default: "3" },
     "in-flight": { type: "string", default: "64,1" },
-    pool: { type: "string", default: "64" },
+    pool: { type: "string", default: "32" },
     runs: { type: "string", default: "100000" },
     peers: { type: "string" },
   },
