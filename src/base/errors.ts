@@ -32,8 +32,8 @@ export class TrubaError extends Error {
     this.code = code;
     this.retryAfterMs = options.retryAfterMs;
     // The table in the bundles for browsers leaves out `false`.
-    const { retryable = false }: Partial<ErrorKind> = errorKinds[code];
-    this.retryable = options.retryable ?? retryable;
+    const kind: Partial<ErrorKind> = errorKinds[code];
+    this.retryable = options.retryable ?? kind.retryable ?? false;
   }
 }
 

@@ -81,22 +81,6 @@ suite("a partition without a leader", () => {
 });
 
 suite("a subscription to sessions shares the log's writes", () => {
-  const kinds = ["workflow w"];
-
-  /** Resolves with the number of writes that `work` and the deliveries have needed. */
-  async function writesOf(world: RequestsWorld, work: () => unknown): Promise<number> {
-    await world.clock.advance(0);
-    const before = world.node.wal.statistics.batches;
-    await work();
-    await world.clock.advance(0);
-    return world.node.wal.statistics.batches - before;
-  }
-
-  function subscribe(world: RequestsWorld, got: unknown[]): void {
-    const sink = { items: (items: readonly unknown[]) => void got.push(...items), ended() {} };
-    world.node.requests.takes.sessions({ kinds, credit: 64 }, world.owner(), sink);
-  }
-
   test("takes from all partitions in one write", async () => {
     await using world = await RequestsWorld.open({ partitions: 8 });
     await world.call("workflow.define", { workflow: "w" });
@@ -114,3 +98,17 @@ suite("a subscription to sessions shares the log's writes", () => {
     assert.deepEqual([await writesOf(world, start), got.length], [1, 1]);
   });
 });
+
+/** Resolves with the number of writes that `work` and the deliveries have needed. */
+async function writesOf(world: RequestsWorld, work: () => unknown): Promise<number> {
+  await world.clock.advance(0);
+  const before = world.node.wal.statistics.batches;
+  await work();
+  await world.clock.advance(0);
+  return world.node.wal.statistics.batches - before;
+}
+
+function subscribe(world: RequestsWorld, got: unknown[]): void {
+  const sink = { items: (items: readonly unknown[]) => void got.push(...items), ended() {} };
+  world.node.requests.takes.sessions({ kinds: ["workflow w"], credit: 64 }, world.owner(), sink);
+}

@@ -222,7 +222,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
    */
   check(code: WorkflowFunction<Types>, options?: CallLimits): Promise<readonly BlockedRun[]> {
     const parts = { keeper: this.#keeper, definition: this.#definition };
-    return checkRuns({ ...parts, code: code as WorkflowFunction }, options);
+    return checkRuns({ ...parts, code }, options);
   }
 
   #ask<Method extends "get" | "cancel" | "retry" | "remove">(

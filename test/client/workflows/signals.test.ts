@@ -5,6 +5,9 @@ import { workflow, type WorkflowFunction } from "../../../src/index.ts";
 import { pluck, refusal } from "../../checks.ts";
 import { workshop } from "./workshop.ts";
 
+const waitAnHour: WorkflowFunction = async (ctx) =>
+  (await ctx.waitFor("ok", { timeout: "1h" })) ?? "timeout";
+
 describe("a sleep", () => {
   test("holds no worker, and keeps its deadline when the code's time changes", async () => {
     await using w = await workshop();
@@ -46,15 +49,13 @@ describe("waitFor", () => {
   ] as const)
     test(`gives ${expected} for a signal after ${sent} of an hour, however late the worker is`, async () => {
       await using w = await workshop();
-      const code: WorkflowFunction = async (ctx) =>
-        (await ctx.waitFor("ok", { timeout: "1h" })) ?? "timeout";
-      await w.deploy(code);
+      await w.deploy(waitAnHour);
       await w.start();
       await w.deploy();
       await w.after(sent);
       await w.runs.signal("r", "ok", "yes");
       await w.after("1d");
-      await w.deploy(code);
+      await w.deploy(waitAnHour);
       assert.equal((await w.after()).result, expected);
     });
 
