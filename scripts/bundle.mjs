@@ -74,16 +74,20 @@ const withoutHelp = {
   },
 };
 
-/**
- * Browsers start, signal and read the runs of workflows, but do not replay them.
- * @type {import("esbuild").Plugin}
- */
+/** Browsers start, signal and read the runs of workflows, but do not replay them. */
+export const replacedInBrowsers = {
+  file: path.join("src", "client", "workflows", "worker.ts"),
+  by: "browser-worker.ts",
+};
+
+/** @type {import("esbuild").Plugin} */
 const withoutReplay = {
   name: "without-replay",
   setup(build) {
-    build.onResolve({ filter: /^\.\/worker\.ts$/ }, ({ resolveDir }) =>
-      path.basename(resolveDir) === "workflows"
-        ? { path: path.join(resolveDir, "browser-worker.ts") }
+    const { file, by } = replacedInBrowsers;
+    build.onResolve({ filter: /worker\.ts$/ }, ({ resolveDir, path: wanted }) =>
+      path.join(resolveDir, wanted).endsWith(file)
+        ? { path: path.join(resolveDir, by) }
         : undefined,
     );
   },

@@ -83,8 +83,8 @@ export interface History {
 }
 
 /** `input` is JSON text. */
-export function firstRecord(input: string | undefined): Buffer {
-  return Buffer.from(`{"format":${format}${input === undefined ? "" : `,"input":${input}`}}`);
+export function firstRecord(input: string | undefined): string {
+  return `{"format":${format}${input === undefined ? "" : `,"input":${input}`}}`;
 }
 
 /** `value` is JSON text. */

@@ -6,6 +6,7 @@ import { dirname, join, relative } from "node:path";
 import { suite, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { parseSync, Visitor } from "oxc-parser";
+import { replacedInBrowsers } from "../../scripts/bundle.mjs";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 
@@ -14,6 +15,8 @@ function load(door: string) {
   const files = new Set<string>();
   const outside = new Map<string, string>();
   const visit = (path: string): void => {
+    const { file, by } = replacedInBrowsers;
+    if (door === "src/browser.ts" && path.endsWith(file)) return visit(join(dirname(path), by));
     if (files.has(path)) return;
     files.add(path);
     const { program } = parseSync(path, readFileSync(path, "utf8"));

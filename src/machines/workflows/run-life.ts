@@ -178,7 +178,7 @@ export class RunLife {
     const written = this.#sessionLife.turn(
       session,
       {
-        records: next === "restart" ? [firstRecord(turn.data)] : turn.records,
+        records: next === "restart" ? [Buffer.from(firstRecord(turn.data))] : turn.records,
         replaces: next === "restart",
         next: sessionEnds[next],
         afterMs: wakes || next === "release" ? 0 : delayMs,
@@ -223,7 +223,7 @@ export class RunLife {
     const opening = {
       kind: kindOfWorkflow(start.workflow),
       tag: tagOfRun(id),
-      data: firstRecord(start.input),
+      data: Buffer.from(firstRecord(start.input)),
       afterMs: 0,
       traceparent: start.traceparent,
     };
