@@ -115,7 +115,7 @@ export class Play {
       const stored = await channel.call("workflow.history", { workflow: "random", id });
       assert.deepEqual(decodeHistory(stored.records).events, lives.at(-1)?.events);
       for (const { input, events } of lives) {
-        const records = [firstRecord(JSON.stringify(input))];
+        const records = [Buffer.from(firstRecord(JSON.stringify(input)))];
         for (const event of events) {
           records.push(Buffer.from(JSON.stringify(event)));
           const prefix = records.join().replaceAll(/Ms":\d+|"id":"[^"]*"/g, "");
