@@ -25,6 +25,7 @@ export class CheckpointRounds {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #wake: () => void;
+  readonly #isAlone: () => boolean;
   readonly #guest: () => CheckpointedGuest | undefined;
   #running: Promise<boolean> | undefined;
   #notBeforeMs = 0;
@@ -36,6 +37,7 @@ export class CheckpointRounds {
     clock: Clock;
     logger: Logger;
     wake: () => void;
+    isAlone: () => boolean;
     /** `undefined` until it has been opened. */
     guest: () => CheckpointedGuest | undefined;
   }) {
@@ -44,6 +46,7 @@ export class CheckpointRounds {
     this.#clock = parts.clock;
     this.#logger = parts.logger;
     this.#wake = parts.wake;
+    this.#isAlone = parts.isAlone;
     this.#guest = parts.guest;
     this.completedMs = parts.clock.wallMs();
   }
@@ -67,8 +70,12 @@ export class CheckpointRounds {
     if (isDue ? !this.#isLogKept : this.#hasNews) void this.run();
   }
 
-  /** The log is kept for a member that lags: another round would free nothing. */
+  /**
+   * The log is kept for a member that lags: another round would free nothing. A lone node keeps
+   * none. If a crash has lost a trim there, it has no ticks that would repeat it, so a round must.
+   */
   get #isLogKept(): boolean {
+    if (this.#isAlone()) return false;
     const { groups } = this.#replicas;
     return groups.some(
       (group) => group?.started === true && group.raft.baseIndex < group.checkpointToken().position,

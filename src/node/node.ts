@@ -169,12 +169,12 @@ export class Node {
       guest,
     });
     const replicas = this.#replicas;
-    this.#rounds = new CheckpointRounds({ replicas, wal, clock, logger, wake, guest });
+    const isAlone = (): boolean => !this.#replicated;
+    this.#rounds = new CheckpointRounds({ replicas, wal, clock, logger, wake, isAlone, guest });
     this.routing = this.#makeRouting(clock, options);
     const { run, identity, load, routes } = this;
     const pipelineMaxBytes = this.memory.bufferBytes(limits.pipelineMaxBytes, 1 / 64);
     const shared = { clock, random, load, idRoom, identity, run, pipelineMaxBytes };
-    const isAlone = (): boolean => !this.#replicated;
     const replicaCount = (): number => this.cluster.replicas;
     this.requests = new Requests({ ...shared, replicas, routes, isAlone, replicaCount });
   }

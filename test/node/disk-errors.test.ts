@@ -169,6 +169,24 @@ suite("P8: a full disk", () => {
     await simulation.stop();
   });
 
+  test("a lone node that dies between a checkpoint and its trim still trims later", async () => {
+    await using simulation = await startNode({ partitions: 1, segmentBytes: 32_768 });
+    await fill(simulation, 10);
+    await simulation.clock.advanceSettled(2_500);
+    simulation.files.fail({ on: "write", path: /wal\/0/, code: "EIO" });
+    await simulation.clock.drive(simulation.node.checkpoint());
+    await simulation.clock.advanceSettled(2_500);
+    simulation.files.clearFaults();
+    await simulation.die("kill");
+    assert.ok(await simulation.open());
+    for (let i = 0; i < 120; i++) {
+      simulation.issue(0, set(i % 7, 2_000));
+      await simulation.clock.advanceSettled(50);
+    }
+    const { liveSegments } = simulation.node.wal;
+    assert.ok(liveSegments <= limits.checkpointSegmentsCount, `${liveSegments} segments`);
+  });
+
   test("ENOSPC while a checkpoint is written: tried again, and the log is trimmed then", async () => {
     await using simulation = await startNode({ partitions: 1, segmentBytes: 32_768 });
     simulation.files.fail({
