@@ -1,0 +1,150 @@
+/** The answers of `/v1/status`, `/v1/activity` and `/v1/queue-search`, as the console reads them. */
+import type { KindStatus, PlacementStatus, WorkflowStatus } from "./cluster-status.ts";
+import type { QueueStats, SessionState, TaskState } from "./requests.ts";
+
+export interface MemberStatus {
+  readonly name: string;
+  readonly id: number;
+  /** Its client port. Empty if it has none. */
+  readonly address: string;
+  readonly http?: string | undefined;
+  readonly role: "leader" | "follower";
+  readonly self: boolean;
+  readonly up: boolean;
+  readonly votes: boolean;
+  readonly term: number;
+  /** Committed entries that it has not applied. */
+  readonly lag: number;
+  /** Empty for an embedded database. */
+  readonly version: string;
+  readonly maxLevel: number;
+  /** The step that its removal waits for. */
+  readonly removal?: string | undefined;
+}
+
+/** A replica on the node that answers. */
+export interface LocalPartition {
+  readonly partition: number;
+  readonly role: "leader" | "follower" | "stopped";
+  readonly term: number;
+  readonly position: number;
+  readonly committed: number;
+  readonly rows: number;
+  readonly bytes: number;
+  readonly checkpoint: number;
+}
+
+export interface HandlerState {
+  readonly source: "kind" | "queue";
+  readonly name: string;
+  readonly up: boolean;
+  readonly reason?: string | undefined;
+  readonly failures: number;
+  readonly lastError?: string | undefined;
+}
+
+interface DatabaseState {
+  readonly name: string;
+  readonly connection: "connected" | "polling" | "unavailable";
+  readonly inbox?:
+    | {
+        readonly waiting: number;
+        readonly refused: number;
+        readonly oldestMs: number;
+        readonly refusedTargets: readonly { target: string; count: number; error: string }[];
+      }
+    | undefined;
+  readonly inboxWarnings: readonly string[];
+}
+
+export interface NodeStatus {
+  readonly cluster: string;
+  readonly node: string;
+  readonly version: string;
+  readonly condition: "serving" | "diskfull" | "draining" | "stopped";
+  readonly ready: boolean;
+  readonly warning?: string | undefined;
+  readonly advice?: string | undefined;
+  readonly level: number;
+  readonly upgrade?: string | undefined;
+  /** The token of this request. Absent if the node needs none. */
+  readonly token?: { readonly name: string; readonly role: string } | undefined;
+  readonly startedAtMs: number;
+  readonly timeMs: number;
+  readonly clientAddress?: string | undefined;
+  readonly replicationFactor: number;
+  readonly nodes: readonly MemberStatus[];
+  readonly placement?: PlacementStatus | undefined;
+  readonly database?: DatabaseState | undefined;
+  readonly connections: { readonly client: number; readonly http: number };
+  readonly memoryBytes: number;
+  readonly memoryLimit: {
+    readonly limitBytes: number;
+    readonly dataBytes: number;
+    readonly percent: number;
+    readonly full: boolean;
+  };
+  readonly logBytes: number;
+  /** The file system of the data folder. */
+  readonly disk?: { readonly freeBytes: number; readonly totalBytes: number } | undefined;
+  readonly incomplete?: boolean | undefined;
+  readonly records: number;
+  readonly tasks: Readonly<Record<TaskState, number>>;
+  readonly sessions: Readonly<Record<SessionState, number>>;
+  readonly partitions: readonly LocalPartition[];
+  readonly documents: { readonly count: number; readonly links: number; readonly linksUp: number };
+  readonly queuesCount: number;
+  readonly kinds: readonly KindStatus[];
+  readonly workflows: readonly WorkflowStatus[];
+  readonly failingSchedulesCount: number;
+  readonly failingSchedules: readonly {
+    readonly schedule: string;
+    readonly queue: string | null;
+    readonly kind: string | null;
+    readonly workflow?: string | undefined;
+    readonly error: string | null;
+  }[];
+  readonly handlers: readonly HandlerState[];
+}
+
+/** The work of one interval. */
+export interface WorkCounts {
+  readonly added: number;
+  readonly done: number;
+  /** Failed deliveries of tasks and sessions; failed runs. */
+  readonly failed: number;
+  /** Work that waited for a worker at the end of the interval. */
+  readonly backlog: number;
+}
+
+/** The last hour of the whole cluster. Each list has one item per interval, oldest first. */
+export interface Activity extends Readonly<
+  Record<"tasks" | "sessions" | "runs", { readonly [Name in keyof WorkCounts]: readonly number[] }>
+> {
+  /** The end of each interval, in log time. */
+  readonly timesMs: readonly number[];
+  readonly intervalMs: number;
+}
+
+export const queueSorts = ["name", "waiting", "delayed", "leased", "dead", "bytes"] as const;
+export const queueFilters = ["dead", "unattended", "paused"] as const;
+
+export interface QueueSearch {
+  /** A part of the name, in any case. */
+  readonly match?: string | undefined;
+  readonly only?: (typeof queueFilters)[number] | undefined;
+  /** Names ascend and numbers descend. */
+  readonly sort?: (typeof queueSorts)[number] | undefined;
+  readonly reverse?: boolean | undefined;
+  readonly offset?: number | undefined;
+  readonly count?: number | undefined;
+}
+
+export interface FoundQueues {
+  /** Queues that match, on all pages. */
+  readonly total: number;
+  /** `unattended`: tasks are waiting, and no worker takes them. */
+  readonly queues: readonly (QueueStats & { readonly unattended: boolean })[];
+  /** Set if a partition did not answer. */
+  readonly incomplete?: boolean | undefined;
+}
