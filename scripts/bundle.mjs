@@ -223,11 +223,32 @@ function sharedFromDoor(shared) {
 }
 
 /**
+ * The console, and the test page of the exercise.
+ * @type {import("esbuild").BuildOptions}
+ */
+const pages = {
+  platform: "browser",
+  target: "es2023",
+  minify: true,
+  loader: { ".html": "copy", ".svg": "copy" },
+  entryPoints: [
+    { in: "web/main.tsx", out: "console/page" },
+    { in: "web/page.css", out: "console/page" },
+    { in: "web/index.html", out: "console/index" },
+    { in: "web/icon.svg", out: "console/icon" },
+    { in: "web/documents/test.js", out: "console/test" },
+    { in: "web/documents/test.css", out: "console/test" },
+    { in: "web/documents/test.html", out: "console/test" },
+  ],
+};
+
+/**
  * @param {Shared} shared
  * @returns {readonly import("esbuild").BuildOptions[]}
  */
 function partsOf(shared) {
   return [
+    pages,
     { ...node, entryPoints: { index: "src/index.ts" }, plugins: [sharingDoor(shared)] },
     { ...browser, entryPoints: { browser: "src/browser.ts" } },
     { ...browser, entryPoints: { "truba.browser": "src/browser.ts" }, minify: true },
@@ -268,7 +289,7 @@ export async function bundle(root) {
   );
   // Whitespace and comments go in a second pass, since the first one's layout is needed here.
   for (const file of made.flatMap(({ metafile }) => Object.keys(metafile.outputs))) {
-    if (file.includes("browser")) continue;
+    if (/browser|^dist\/console\//.test(file)) continue;
     const output = path.join(root, file);
     const whole = fs.readFileSync(output, "utf8");
     // Those that name the packages inside stay, once each.

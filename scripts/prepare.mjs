@@ -136,7 +136,7 @@ function npm(...command) {
 function built() {
   const time = modified(stamp);
   if (time === undefined || fs.readFileSync(stamp, "utf8") !== ways()) return false;
-  return newest(path.join(root, "src")) <= time;
+  return ["src", "web"].every((folder) => newest(path.join(root, folder)) <= time);
 }
 
 /**

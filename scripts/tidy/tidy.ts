@@ -11,7 +11,7 @@ import type { Finding } from "./source.ts";
 import { checkStyle } from "./style.ts";
 import { checkCommentWidth } from "./width.ts";
 
-const folders = ["src", "simulator", "test", "bench", "scripts"];
+const folders = ["src", "simulator", "test", "bench", "scripts", "web"];
 
 /** All checks over all sources, in the order of files and lines. */
 export function checkAll(sources: readonly Source[]): Finding[] {
@@ -33,7 +33,7 @@ export function readSources(root: string): Source[] {
   const sources: Source[] = [];
   for (const folder of folders) {
     for (const name of readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })) {
-      if (!/\.(ts|mjs)$/.test(name)) continue;
+      if (!/\.(tsx?|mjs)$/.test(name)) continue;
       const path = `${folder}/${name.split(sep).join("/")}`;
       sources.push(new Source(path, readFileSync(join(root, path), "utf8")));
     }

@@ -1,4 +1,4 @@
-/** The folder with package.json, web/ and docs/: two levels above src/server/ and dist/cli/. */
+/** The folder with package.json, dist/ and docs/: two levels above src/server/ and dist/cli/. */
 import { readFileSync } from "node:fs";
 
 export const packageRoot = new URL("../../", import.meta.url);

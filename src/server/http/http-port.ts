@@ -259,8 +259,8 @@ export class HttpPort {
 function descriptionRoutes(routes: readonly Route[], version: string): readonly Route[] {
   const described = routes.filter(({ path }) => !unlisted.has(path));
   const document = openApiOf(described, version);
-  const bytes = Buffer.from(JSON.stringify(document), "utf8");
-  const page = Buffer.from(apiPage(document), "utf8");
+  const bytes = () => Buffer.from(JSON.stringify(document), "utf8");
+  const page = () => Buffer.from(apiPage(document), "utf8");
   return [
     staticRoute("/openapi.json", "This surface in OpenAPI 3.1", bytes, "application/json"),
     staticRoute("/api", "The same for people", page, "text/html; charset=utf-8"),

@@ -1,19 +1,20 @@
-/** The pages, and the error reference that problems link to. Read into memory once per port. */
+/** The console, and the error reference that problems link to. Each is read at its first use. */
 import { createHash } from "node:crypto";
-import { readFileSync, readdirSync } from "node:fs";
+import { readFileSync } from "node:fs";
+import { gzipSync } from "node:zlib";
 import { must } from "../../base/assert.ts";
-import { TrubaError } from "../../base/errors.ts";
+import { TrubaError, systemErrorCode } from "../../base/errors.ts";
 import { packageRoot } from "../package-root.ts";
 import { documentName } from "./document-schemas.ts";
-import { type HttpCall, type Route, bytesAnswer } from "./route.ts";
+import { type Answer, type HttpCall, type Route, bytesAnswer } from "./route.ts";
 import { text } from "./wire-fields.ts";
 
 const served = [
-  ["/", "web/index.html", "The node's page"],
-  ["/page.css", "web/page.css", "Its style"],
-  ["/page.js", "web/page.js", "Its script"],
-  ["/icon.svg", "web/icon.svg", "Its icon"],
-  ["/documents", "web/documents/documents.html", "The documents' page"],
+  ["/", "dist/console/index.html", "The console"],
+  ["/page.css", "dist/console/page.css", "Its style"],
+  ["/page.js", "dist/console/page.js", "Its script"],
+  ["/icon.svg", "dist/console/icon.svg", "Its icon"],
+  ["/documents", "dist/console/index.html", "The console, opened at the documents"],
   ["/docs/errors.md", "docs/errors.md", "All errors and what to do about them"],
 ] as const;
 
@@ -30,28 +31,23 @@ export function staticRoutes(): readonly Route[] {
     ...served.map(([path, file, summary]) => fileRoute(path, file, summary)),
     testPage("/test"),
     { ...testPage("/d/{name}/test"), parameters: { name: documentName } },
-    documentFiles(),
+    testPageFiles(),
   ];
 }
 
 /** The page finds its document by a relative URL. */
 function testPage(path: string): Route {
-  const route = fileRoute(path, "web/documents/test.html", "The test page of the exercise");
+  const route = fileRoute(path, "dist/console/test.html", "The test page of the exercise");
   return { ...route, group: "exercise" };
 }
 
-/** Styles and scripts of the documents' pages: many small files at one address. */
-function documentFiles(): Route {
-  const path = "/documents/{file}";
-  const summary = "Styles and scripts of the documents' pages";
-  const routes = new Map(
-    readdirSync(new URL("web/documents/", packageRoot))
-      .filter((name) => /\.(css|js)$/.test(name))
-      .map((name) => [name, fileRoute(path, `web/documents/${name}`, summary)]),
-  );
+function testPageFiles(): Route {
+  const routeOf = (name: string): Route =>
+    fileRoute("/documents/{file}", `dist/console/${name}`, "Style and script of the test page");
+  const routes = new Map(["test.js", "test.css"].map((name) => [name, routeOf(name)]));
   return {
-    ...staticRoute(path, summary, Buffer.alloc(0), "text/javascript"),
-    parameters: { file: text({ description: "name of the file", example: "page.js" }) },
+    ...must(routes.get("test.js")),
+    parameters: { file: text({ description: "name of the file", example: "test.js" }) },
     errors: ["NOROUTE"],
     handle: (call) => {
       const name = must(call.parameters["file"]);
@@ -65,13 +61,26 @@ function documentFiles(): Route {
 
 function fileRoute(path: string, file: string, summary: string): Route {
   const type = must(mediaTypes[file.slice(file.lastIndexOf(".") + 1)]);
-  return staticRoute(path, summary, readFileSync(new URL(file, packageRoot)), type);
+  return staticRoute(path, summary, () => readPackageFile(file), type);
 }
 
-/** An address whose answer is always the same. */
-export function staticRoute(path: string, summary: string, bytes: Buffer, type: string): Route {
-  const etag = `"${createHash("sha256").update(bytes).digest("base64url").slice(0, 22)}"`;
-  const headers = { etag, "cache-control": "no-cache" };
+function readPackageFile(file: string): Buffer {
+  try {
+    return readFileSync(new URL(file, packageRoot));
+  } catch (error) {
+    if (systemErrorCode(error) !== "ENOENT") throw error;
+    throw new TrubaError("NOROUTE", `the package lacks ${file}; in a checkout, run npm run build`);
+  }
+}
+
+/** An address whose answer is always the same. `read` is called for the first request. */
+export function staticRoute(
+  path: string,
+  summary: string,
+  read: () => Buffer,
+  type: string,
+): Route {
+  let answer: ((call: HttpCall) => Answer) | undefined;
   return {
     method: "GET",
     path,
@@ -87,10 +96,23 @@ export function staticRoute(path: string, summary: string, bytes: Buffer, type: 
       },
       304: { description: "the bytes are those of If-None-Match" },
     },
-    handle: (call) =>
-      isKnown(call, etag)
-        ? { status: 304, headers, body: { kind: "none" } }
-        : bytesAnswer(bytes, type, headers),
+    handle: (call) => (answer ??= answersWith(read(), type))(call),
+  };
+}
+
+function answersWith(bytes: Buffer, type: string): (call: HttpCall) => Answer {
+  const hash = createHash("sha256").update(bytes).digest("base64url").slice(0, 22);
+  let compressed: Buffer | undefined;
+  return (call) => {
+    const gzip = /\bgzip\b(?!\s*;\s*q=0(?![.\d]*[1-9]))/i.test(
+      call.headers["accept-encoding"] ?? "",
+    );
+    const etag = gzip ? `"${hash}-gzip"` : `"${hash}"`;
+    const headers = { etag, "cache-control": "no-cache", vary: "Origin, Accept-Encoding" };
+    if (isKnown(call, etag)) return { status: 304, headers, body: { kind: "none" } };
+    if (!gzip) return bytesAnswer(bytes, type, headers);
+    compressed ??= gzipSync(bytes);
+    return bytesAnswer(compressed, type, { ...headers, "content-encoding": "gzip" });
   };
 }
 

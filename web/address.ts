@@ -1,0 +1,37 @@
+/** The address of a view is the fragment of the URL: `#/queues/emails?state=dead`. */
+import { type Query, queryText } from "./http.ts";
+
+export interface Address {
+  /** The decoded parts of the path. The first names the section. */
+  readonly path: readonly string[];
+  readonly query: Readonly<Record<string, string>>;
+}
+
+export function href(path: readonly (string | number)[], query: Query = {}): string {
+  return `#/${path.map(encodeURIComponent).join("/")}${queryText(query)}`;
+}
+
+export function addressOf(fragment: string): Address {
+  const [, path = "", query = ""] = /^#?\/?([^?]*)\??(.*)$/s.exec(fragment) ?? [];
+  return {
+    path: path.split("/").filter(Boolean).map(decoded),
+    query: Object.fromEntries(new URLSearchParams(query)),
+  };
+}
+
+/** A typed address may have a percent sign that encodes nothing. */
+export function decoded(part: string): string {
+  try {
+    return decodeURIComponent(part);
+  } catch {
+    return part;
+  }
+}
+
+/** The value of a parameter if it is one of the choices. */
+export function oneOf<Choice extends string>(
+  choices: readonly Choice[],
+  value: string | undefined,
+): Choice | undefined {
+  return choices.find((choice) => choice === value);
+}

@@ -1,0 +1,111 @@
+/** Requests to the node, with the token of this tab. Problems become errors. */
+import type { Json } from "../src/base/json.ts";
+
+const tokenKey = "truba-token";
+
+/** The body of an error answer. The optional fields describe a refused patch. */
+export interface Problem {
+  readonly code: string;
+  readonly detail: string;
+  readonly operation?: number;
+  readonly op?: string;
+  readonly path?: string;
+  readonly reason?: string;
+  readonly expected?: Json;
+  readonly actual?: Json;
+}
+
+/** The node answered with an error. */
+export class Refusal extends Error {
+  readonly status: number;
+  readonly problem: Problem;
+
+  constructor(status: number, problem: Problem) {
+    super(`${problem.code}: ${problem.detail}`);
+    this.status = status;
+    this.problem = problem;
+  }
+}
+
+/** No answer came, so a write may or may not have happened. */
+export class NoAnswer extends Error {
+  constructor(cause: unknown) {
+    super("The node does not answer.", { cause });
+  }
+}
+
+export function hasCode(error: unknown, ...codes: readonly string[]): boolean {
+  return error instanceof Refusal && codes.includes(error.problem.code);
+}
+
+export function needsToken(error: unknown): boolean {
+  return hasCode(error, "NOAUTH", "WRONGPASS", "NOPERM");
+}
+
+export function errorText(error: unknown): string {
+  if (hasCode(error, "BADORIGIN"))
+    return `The node does not accept this address. Start it with --http-origins ${location.origin}.`;
+  return error instanceof Error ? error.message : String(error);
+}
+
+/** The token stays in this tab, and is forgotten with it. */
+export function storedToken(): string | undefined {
+  return sessionStorage.getItem(tokenKey) ?? undefined;
+}
+
+export function storeToken(token: string | undefined): void {
+  if (token === undefined) sessionStorage.removeItem(tokenKey);
+  else sessionStorage.setItem(tokenKey, token);
+}
+
+export interface RequestOptions {
+  readonly method?: string;
+  readonly body?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Throws {@link Refusal} or {@link NoAnswer}. */
+export async function send(url: string, options: RequestOptions = {}): Promise<Response> {
+  const token = storedToken();
+  // Other characters cannot be sent in a header, so no node knows such a token.
+  if (token !== undefined && !/^[\x21-\x7e]+$/.test(token))
+    throw new Refusal(401, { code: "WRONGPASS", detail: "tokens are ASCII without spaces" });
+  const headers = {
+    accept: "application/json",
+    ...(token !== undefined && { authorization: `Bearer ${token}` }),
+    ...options.headers,
+  };
+  const answer = await fetch(url, { ...options, headers, signal: options.signal ?? null }).catch(
+    noAnswer,
+  );
+  if (answer.ok) return answer;
+  throw new Refusal(answer.status, problemOf(answer, await answer.text().catch(noAnswer)));
+}
+
+/** As {@link send}. The caller names the type that the route documents. */
+export async function sendForJson<Body>(url: string, options?: RequestOptions): Promise<Body> {
+  const answer = await send(url, options);
+  return JSON.parse(await answer.text().catch(noAnswer)) as Body;
+}
+
+function noAnswer(cause: unknown): never {
+  throw new NoAnswer(cause);
+}
+
+/** A proxy answers in its own format. */
+function problemOf({ status, statusText, headers }: Response, text: string): Problem {
+  if (headers.get("content-type")?.startsWith("application/problem+json"))
+    return JSON.parse(text) as Problem;
+  return { code: `HTTP ${status}`, detail: statusText || text.slice(0, 200) };
+}
+
+export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
+
+/** `?a=1&b=2`, without the parameters that are undefined or empty. */
+export function queryText(query: Query): string {
+  const pairs = Object.entries(query).flatMap(([name, value]) =>
+    value === undefined || value === "" ? [] : [[name, String(value)]],
+  );
+  return pairs.length === 0 ? "" : `?${new URLSearchParams(pairs).toString()}`;
+}

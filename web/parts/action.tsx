@@ -1,0 +1,188 @@
+/**
+ * Buttons that change something. An action runs at once, or asks first in a dialog. The dialog
+ * belongs to the frame, so it stays open when new data removes its button.
+ */
+import { type ComponentChildren, createContext } from "preact";
+import { useContext, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { NoAnswer, errorText } from "../http.ts";
+import { useRole } from "../node-context.ts";
+import { reloadAll } from "../polling.ts";
+import type { Field, Fields, ValuesOf } from "./fields.ts";
+import { Notice } from "./layout.tsx";
+
+const messageMs = 6_000;
+
+interface Question<F extends Fields> {
+  readonly title: string;
+  readonly text?: ComponentChildren;
+  readonly fields?: F;
+  /** The text of the button that confirms. A destructive one names what it affects. */
+  readonly submit: string;
+}
+
+interface ActionProps<F extends Fields> {
+  readonly children: string;
+  /** The button's full name, where several have the same text. */
+  readonly label?: string;
+  readonly ask?: Question<F> | undefined;
+  readonly destructive?: boolean;
+  readonly role?: "write" | "admin";
+  /** Resolves with a sentence that reports the outcome. */
+  readonly run: (values: ValuesOf<F>) => Promise<string>;
+}
+
+type Asked = ActionProps<Fields> & { readonly ask: Question<Fields> };
+
+interface Message {
+  readonly text: string;
+  readonly isError?: boolean;
+}
+
+const ActionsContext = createContext({
+  open: (_: Asked): void => {},
+  report: (_: Message): void => {},
+});
+
+/** Renders nothing for a token that lacks the role. */
+export function Action<F extends Fields>(props: ActionProps<F>) {
+  const { open, report } = useContext(ActionsContext);
+  const [isRunning, setRunning] = useState(false);
+  if (!useRole(props.role ?? "write")) return null;
+  const click = async (): Promise<void> => {
+    if (props.ask !== undefined) return open(props as Asked);
+    if (isRunning) return;
+    setRunning(true);
+    try {
+      report({ text: await props.run({} as ValuesOf<F>) });
+    } catch (error) {
+      report({ text: failureText(error), isError: true });
+    }
+    setRunning(false);
+  };
+  return (
+    <button
+      type="button"
+      class={props.destructive ? "destructive" : undefined}
+      aria-label={props.label}
+      aria-disabled={isRunning}
+      onClick={() => void click()}
+    >
+      {props.children}
+    </button>
+  );
+}
+
+/** Holds the open dialog, and the outcome of the last action. `page` names the current view. */
+export function Actions({ page, children }: { page: string; children: ComponentChildren }) {
+  const [asked, open] = useState<Asked | undefined>(undefined);
+  const [message, setMessage] = useState<Message | undefined>(undefined);
+  useLayoutEffect(() => open(undefined), [page]);
+  useLayoutEffect(() => {
+    // An error stays until it is dismissed.
+    if (message === undefined || message.isError) return undefined;
+    const timer = setTimeout(() => setMessage(undefined), messageMs);
+    return () => clearTimeout(timer);
+  }, [message]);
+  const report = (outcome: Message): void => {
+    setMessage(outcome);
+    reloadAll();
+  };
+  return (
+    <ActionsContext.Provider value={{ open, report }}>
+      {children}
+      {asked && <Dialog asked={asked} report={report} closed={() => open(undefined)} />}
+      <div class="outcome" role="status" aria-label="Outcome">
+        {message && (
+          <p class={message.isError ? "bad" : undefined}>
+            <span>{message.text}</span>
+            <button type="button" aria-label="Dismiss" onClick={() => setMessage(undefined)}>
+              ×
+            </button>
+          </p>
+        )}
+      </div>
+    </ActionsContext.Provider>
+  );
+}
+
+function Dialog(props: { asked: Asked; report: (message: Message) => void; closed: () => void }) {
+  const { ask, run, destructive } = props.asked;
+  const fields = Object.entries(ask.fields ?? {});
+  const dialog = useRef<HTMLDialogElement>(null);
+  const [problem, setProblem] = useState<string | undefined>(undefined);
+  const [isRunning, setRunning] = useState(false);
+  useLayoutEffect(() => dialog.current?.showModal(), []);
+  const submit = async (form: HTMLFormElement): Promise<void> => {
+    if (isRunning) return;
+    setRunning(true);
+    try {
+      const textOf = (name: string) => (form.elements.namedItem(name) as HTMLInputElement).value;
+      const values = fields.map(([name, field]) => [name, field.read(textOf(name))]);
+      props.report({ text: await run(Object.fromEntries(values)) });
+      dialog.current?.close();
+    } catch (error) {
+      // The form keeps what was typed. If it was closed meanwhile, the error must still be seen.
+      if (dialog.current?.open) setProblem(failureText(error));
+      else props.report({ text: failureText(error), isError: true });
+    }
+    setRunning(false);
+  };
+  return (
+    <dialog ref={dialog} aria-labelledby="dialog-title" onClose={props.closed}>
+      <form
+        onSubmit={(event) => {
+          event.preventDefault();
+          void submit(event.currentTarget);
+        }}
+      >
+        <h2 id="dialog-title">{ask.title}</h2>
+        {ask.text && <p>{ask.text}</p>}
+        <div class="fields">
+          {fields.map(([name, field]) => (
+            <Input name={name} field={field} />
+          ))}
+        </div>
+        {problem !== undefined && <Notice>{problem}</Notice>}
+        <div class="actions">
+          <button type="button" onClick={() => dialog.current?.close()}>
+            Close
+          </button>
+          <button
+            type="submit"
+            class={destructive ? "destructive" : undefined}
+            aria-disabled={isRunning}
+          >
+            {ask.submit}
+          </button>
+        </div>
+      </form>
+    </dialog>
+  );
+}
+
+function Input({ name, field }: { name: string; field: Field<unknown> }) {
+  const { label, hint, initial = "", required = false, multiline, choices } = field;
+  const id = `field-${name}`;
+  const shared = { id, name, required, "aria-describedby": hint && `${id}-hint` };
+  const typed = { ...shared, defaultValue: initial, spellcheck: false, autocomplete: "off" };
+  return (
+    <div class={multiline ? "whole" : undefined}>
+      <label for={id}>{label}</label>
+      {choices && (
+        <select {...shared}>
+          {choices.map((choice) => (
+            <option>{choice}</option>
+          ))}
+        </select>
+      )}
+      {!choices &&
+        (multiline ? <textarea {...typed} rows={8} /> : <input {...typed} type="text" />)}
+      {hint && <small id={`${id}-hint`}>{hint}</small>}
+    </div>
+  );
+}
+
+function failureText(error: unknown): string {
+  if (!(error instanceof NoAnswer)) return errorText(error);
+  return "The node did not answer, so this may or may not have happened. Check before you repeat it.";
+}

@@ -1,0 +1,29 @@
+/** Copies text. Browsers allow that only over HTTPS and on localhost, so it reports the outcome. */
+import { useState } from "preact/hooks";
+
+const outcomeMs = 1_500;
+
+interface CopyProps {
+  readonly text: () => string;
+  /** The button's full name, where several have the same text. */
+  readonly label?: string;
+  readonly children?: string;
+}
+
+export function CopyButton({ text, label, children = "Copy" }: CopyProps) {
+  const [outcome, setOutcome] = useState<string | undefined>(undefined);
+  const copy = async (): Promise<void> => {
+    try {
+      await navigator.clipboard.writeText(text());
+      setOutcome("Copied");
+    } catch {
+      setOutcome("Not allowed");
+    }
+    setTimeout(() => setOutcome(undefined), outcomeMs);
+  };
+  return (
+    <button type="button" aria-label={label} onClick={() => void copy()}>
+      {outcome ?? children}
+    </button>
+  );
+}

@@ -1,0 +1,136 @@
+/** Titles, cards, tabs and messages. */
+import type { ComponentChildren } from "preact";
+import { useContext, useLayoutEffect } from "preact/hooks";
+import { NoAnswer, Refusal, errorText } from "../http.ts";
+import { NodeContext } from "../node-context.ts";
+import type { Polled } from "../polling.ts";
+import { countText } from "../text.ts";
+
+export type Tone = "good" | "mild" | "bad" | "active";
+
+interface TitleProps {
+  readonly children: string;
+  /** Links to the views above this one, as text and address. */
+  readonly parents?: readonly (readonly [string, string])[];
+  readonly badges?: ComponentChildren;
+  readonly actions?: ComponentChildren;
+}
+
+/** The heading of a view, which also names the browser's tab. */
+export function Title({ children, parents = [], badges, actions }: TitleProps) {
+  const cluster = useContext(NodeContext)?.status.cluster ?? "Truba";
+  useLayoutEffect(() => {
+    document.title = `${children} · ${cluster}`;
+  }, [children, cluster]);
+  return (
+    <div class="title">
+      {parents.length > 0 && (
+        <nav aria-label="Breadcrumbs">
+          {parents.map(([text, to]) => (
+            <a href={to}>{text}</a>
+          ))}
+        </nav>
+      )}
+      <h1>{children}</h1>
+      {badges}
+      <div class="actions">{actions}</div>
+    </div>
+  );
+}
+
+interface CardProps {
+  readonly title?: string;
+  readonly note?: ComponentChildren;
+  readonly children: ComponentChildren;
+}
+
+export function Card({ title, note, children }: CardProps) {
+  return (
+    <section class="card" aria-label={title}>
+      {title !== undefined && (
+        <h2>
+          {title} <span class="quiet">{note}</span>
+        </h2>
+      )}
+      {children}
+    </section>
+  );
+}
+
+export function Badge(props: { tone?: Tone | undefined; children: ComponentChildren }) {
+  return <span class={`badge ${props.tone ?? ""}`}>{props.children}</span>;
+}
+
+export function Notice({ mild, children }: { mild?: boolean; children: ComponentChildren }) {
+  return (
+    <p class={mild ? "notice mild" : "notice"} role={mild ? undefined : "alert"}>
+      {children}
+    </p>
+  );
+}
+
+/** Stands in for a list without items, and says how to get some. */
+export function Empty({ children }: { children: ComponentChildren }) {
+  return <p class="empty">{children}</p>;
+}
+
+type Fact = readonly [name: string, value: ComponentChildren];
+
+/** Names and values. Those whose value is undefined are left out. */
+export function Facts({ facts }: { facts: readonly Fact[] }) {
+  return (
+    <dl class="facts">
+      {facts
+        .filter(([, value]) => value !== undefined)
+        .map(([name, value]) => (
+          <div key={name}>
+            <dt>{name}</dt>
+            <dd>{value}</dd>
+          </div>
+        ))}
+    </dl>
+  );
+}
+
+interface Tab {
+  readonly title: string;
+  readonly href: string;
+  readonly isCurrent: boolean;
+  readonly count?: number | undefined;
+}
+
+/** Tabs are links, so that each has an address. */
+export function Tabs({ label, tabs }: { label: string; tabs: readonly Tab[] }) {
+  return (
+    <nav class="tabs" aria-label={label}>
+      {tabs.map(({ title, href, isCurrent, count }) => (
+        <a href={href} aria-current={isCurrent ? "page" : undefined}>
+          {title} {count !== undefined && <span class="count">{countText(count)}</span>}
+        </a>
+      ))}
+    </nav>
+  );
+}
+
+interface LoadedProps<Value> {
+  readonly polled: Polled<Value>;
+  readonly children: (value: Value) => ComponentChildren;
+  /** Shown if the node answers that the thing does not exist. */
+  readonly missing?: ComponentChildren;
+}
+
+/** Shows data once it has arrived. After an error the last data stays, below the error. */
+export function Loaded<Value>({ polled: { value, error }, children, missing }: LoadedProps<Value>) {
+  if (missing && error instanceof Refusal && error.status === 404) return <>{missing}</>;
+  // The frame reports a lost connection, once for all parts of the page.
+  const isReported = error instanceof NoAnswer && value !== undefined;
+  return (
+    <>
+      {error !== undefined && !isReported && (
+        <Notice>{errorText(error)} — the console keeps trying.</Notice>
+      )}
+      {value !== undefined && children(value)}
+      {value === undefined && error === undefined && <p class="empty loading">Loading…</p>}
+    </>
+  );
+}

@@ -1,0 +1,52 @@
+/** Numbers and times as people read them. */
+
+const whole = new Intl.NumberFormat("en-US");
+
+export function countText(value: number): string {
+  return whole.format(value);
+}
+
+/** `1 task`, `2 tasks`. */
+export function counted(value: number, noun: string): string {
+  return `${whole.format(value)} ${noun}${value === 1 ? "" : "s"}`;
+}
+
+export function capitalized(word: string): string {
+  return word.charAt(0).toUpperCase() + word.slice(1);
+}
+
+/** Rounded to its two largest units. */
+export function spanText(ms: number): string {
+  const size = Math.abs(ms);
+  if (size < 10 && !Number.isInteger(ms)) return `${ms.toFixed(1)} ms`;
+  if (size < 1_000) return `${Math.round(ms)} ms`;
+  if (size < 10_000) return `${Number((ms / 1_000).toFixed(1))} s`;
+  const seconds = Math.round(ms / 1_000);
+  const minutes = Math.floor(seconds / 60);
+  const hours = Math.floor(minutes / 60);
+  if (seconds < 60) return `${seconds} s`;
+  if (minutes < 60) return `${minutes} min${seconds % 60 === 0 ? "" : ` ${seconds % 60} s`}`;
+  if (hours < 48) return `${hours} h${minutes % 60 === 0 ? "" : ` ${minutes % 60} min`}`;
+  return `${Math.round(hours / 24)} days`;
+}
+
+/** `5 min ago`, `now` or `in 30 s`. Beyond a minute it leaves out the seconds. */
+export function relativeText(ms: number, nowMs: number): string {
+  const size = Math.abs(ms - nowMs);
+  if (size < 1_000) return "now";
+  const unitMs = size < 60_000 ? 1_000 : 60_000;
+  const span = spanText(Math.round(size / unitMs) * unitMs);
+  return ms < nowMs ? `${span} ago` : `in ${span}`;
+}
+
+/** Local time to the millisecond, with the day unless it is today. */
+export function timeText(ms: number): string {
+  const local = new Date(ms - new Date(ms).getTimezoneOffset() * 60_000);
+  if (Number.isNaN(local.getTime())) return `${ms} ms`;
+  const [day, time = ""] = local.toISOString().slice(0, -1).split("T");
+  return new Date(ms).toDateString() === new Date().toDateString() ? time : `${day} ${time}`;
+}
+
+export function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
+}

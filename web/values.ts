@@ -1,0 +1,55 @@
+/** Payloads, results and records arrive as base64. They may be JSON, other text, or binary. */
+
+export function bytesOf(base64: string): Uint8Array {
+  const binary = atob(base64);
+  return new Uint8Array(binary.length).map((_, at) => binary.charCodeAt(at));
+}
+
+export function base64Of(text: string): string {
+  return btoa(
+    Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(""),
+  );
+}
+
+/** `undefined` unless the bytes are UTF-8 without control characters other than white space. */
+export function textOf(bytes: Uint8Array): string | undefined {
+  if (bytes.some((byte) => byte < 0x20 && byte !== 0x09 && byte !== 0x0a && byte !== 0x0d))
+    return undefined;
+  try {
+    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Sixteen bytes in a line. */
+export function hexOf(bytes: Uint8Array): string {
+  const cell = (byte: number, at: number): string =>
+    byte.toString(16).padStart(2, "0") + (at % 16 === 15 ? "\n" : " ");
+  return Array.from(bytes, cell).join("").trimEnd();
+}
+
+const jsonToken = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g;
+/** Deeper levels are not indented further, so the result stays in proportion to the text. */
+const indentMaxCount = 16;
+
+/**
+ * Indents JSON, and leaves other text as it is. It changes only white space: parsing and printing
+ * would round large numbers.
+ */
+export function indented(text: string): string {
+  try {
+    JSON.parse(text);
+  } catch {
+    return text;
+  }
+  let depth = 0;
+  const newLine = (change: number): string =>
+    `\n${"  ".repeat(Math.min((depth += change), indentMaxCount))}`;
+  return text.replace(jsonToken, (token) => {
+    if (token === "{" || token === "[") return token + newLine(1);
+    if (token === "}" || token === "]") return newLine(-1) + token;
+    if (token === ",") return token + newLine(0);
+    return token === ":" ? ": " : token.trim();
+  });
+}

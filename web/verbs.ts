@@ -1,0 +1,29 @@
+/** `POST /v1/VERB`, typed by the table of verbs. Names travel in the body, so any name works. */
+import type { RequestOf, ResponseOf, Verb } from "../src/protocol/requests.ts";
+import { sendForJson } from "./http.ts";
+
+/** A value as JSON has it: bytes in base64, and large numbers as text. */
+export type Wire<Value> = Value extends Uint8Array | bigint
+  ? string
+  : Value extends object
+    ? { readonly [Name in keyof Value]: Wire<Value[Name]> }
+    : Value;
+
+export type Answer<V extends Verb> = Wire<ResponseOf<V>>;
+
+/** An optional field may be given as `undefined`, since JSON leaves it out. */
+type Loose<Fields> = {
+  readonly [Name in keyof Fields]: undefined extends Fields[Name]
+    ? Fields[Name] | undefined
+    : Fields[Name];
+};
+
+export function call<V extends Verb>(
+  verb: V,
+  request: Loose<Wire<RequestOf<V>>>,
+  signal?: AbortSignal,
+): Promise<Answer<V>> {
+  const headers = { "content-type": "application/json" };
+  const body = JSON.stringify(request);
+  return sendForJson(`/v1/${verb}`, { method: "POST", headers, body, signal });
+}
