@@ -46,6 +46,9 @@ const nodeFloor = 6;
 const doors = ["src/index.ts", "src/browser.ts"];
 const behindDoors = "embedded";
 
+/** The demo is an application: it imports the library by its door. */
+const demo = /^src\/cli\/(demo\/|dev-demo\.ts$)/;
+
 /** Folders beside src/ that may import anything. */
 const free = ["test", "bench", "scripts"];
 
@@ -75,6 +78,7 @@ function refusal(from: string, to: string, isOnDemand: boolean): string | undefi
     if (fromPlace === toPlace) return undefined;
     return `${fromPlace}/ must not import ${toPlace}/; move what is needed into src/`;
   }
+  if (demo.test(from) && to === "src/index.ts") return undefined;
   const toFloor = floors[toFolder];
   if (toFloor === undefined) return `nothing imports ${to}; import the file that has the thing`;
   if (fromPlace !== "src" || doors.includes(from)) {

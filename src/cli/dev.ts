@@ -1,12 +1,14 @@
 /**
  * `truba dev`: a cluster on this machine, each node a `truba serve` of its own. A node that is
  * killed stays dead, so that failover can be watched; the command that brings it back is printed.
+ * With `--demo` this process also runs a shop on the cluster.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../base/assert.ts";
 import { shown } from "../base/shown-value.ts";
 import { badUsage, CommandFailure } from "./command-failure.ts";
@@ -15,12 +17,20 @@ import { pathArgument } from "./path-argument.ts";
 
 const host = "127.0.0.1";
 const nodesMaxCount = 7;
+const shopCloseMaxMs = 1_000;
+const demoLines = [
+  "A small shop is running, and some of its work fails. Try, in the console:",
+  '  revive a dead task of the queue "emails"',
+  '  retry a failed run of the workflow "order"',
+  '  send the signal "approved" to an order that waits for it',
+];
 /** Flags of `serve` that differ from node to node. */
 const ownFlags = /^--(?:data|listen|http|advertise|name|join)(?==|$)/;
 
 interface DevOptions {
   readonly nodes: string;
-  readonly data: string;
+  readonly demo: boolean;
+  readonly data?: string;
   readonly port: string;
   readonly httpPort: string;
 }
@@ -36,40 +46,59 @@ interface DevNode {
 
 interface Started extends DevNode {
   readonly child: ChildProcess;
-  /** The address of its page; `undefined`: it ended before it was ready. */
+  /** The address of its console; `undefined`: it ended before it was ready. */
   readonly ready: Promise<string | undefined>;
   readonly ended: Promise<unknown>;
 }
 
 /** Runs until a signal comes or all nodes have ended. Every node gets `flags`. */
 export async function runDev(options: DevOptions, flags: readonly string[]): Promise<void> {
-  const planned = plan(options, flags);
+  const data = options.data ?? (options.demo ? "./data-demo" : "./data-dev");
+  const planned = plan(options, data, flags);
   const nodes: Started[] = [];
   let isStopping = false;
-  const stop = (): void => {
-    isStopping = true;
+  let closeShop: (() => Promise<void>) | undefined;
+  const stopNodes = (): void => {
     for (const { child } of nodes) child.kill("SIGTERM");
   };
-  for (const event of ["SIGINT", "SIGTERM", "SIGHUP", "exit"]) process.on(event, stop);
+  const stop = async (): Promise<void> => {
+    isStopping = true;
+    // The workers give their work back first, unless the nodes cannot take it.
+    if (closeShop) await Promise.race([closeShop(), sleep(shopCloseMaxMs, 0, { ref: false })]);
+    stopNodes();
+    await Promise.all(nodes.map(({ ended }) => ended));
+  };
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"])
+    process.on(signal, () => void stop());
+  process.on("exit", stopNodes);
   for (const node of planned) {
     // New nodes join in the order of their names. Members start together: they need a majority.
     const before = node.isNew ? await Promise.all(nodes.map(({ ready }) => ready)) : [];
     if (isStopping || before.includes(undefined)) break;
-    nodes.push(start(node));
+    nodes.push(start(node, options.demo));
   }
   const pages: string[] = [];
   for (const node of nodes) {
     const page = await node.ready;
     if (isStopping) break;
     if (page === undefined) {
-      stop();
-      await Promise.all(nodes.map(({ ended }) => ended));
+      await stop();
       const text = `${node.name} did not start; --port, --http-port and --data move the whole cluster`;
       throw new CommandFailure(text, node.child.exitCode ?? 1);
     }
     pages.push(page);
   }
-  if (!isStopping) process.stdout.write(readyText(nodes, pages, options));
+  if (options.demo && !isStopping) {
+    try {
+      const { startDemo } = await import("./dev-demo.ts");
+      closeShop = await startDemo(nodes.map(({ address }) => address));
+    } catch (error) {
+      await stop();
+      throw error;
+    }
+  }
+  if (isStopping) await stop();
+  else process.stdout.write(readyText(nodes, pages, data, options.demo));
   await Promise.all(
     nodes.map(async ({ name, words, child, ended }) => {
       await ended;
@@ -81,14 +110,16 @@ export async function runDev(options: DevOptions, flags: readonly string[]): Pro
       }
     }),
   );
-  if (!isStopping) throw new CommandFailure("all nodes have ended");
+  if (isStopping) return;
+  await stop();
+  throw new CommandFailure("all nodes have ended");
 }
 
-function plan(options: DevOptions, flags: readonly string[]): readonly DevNode[] {
+function plan(options: DevOptions, given: string, flags: readonly string[]): readonly DevNode[] {
   const count = whole("--nodes", options.nodes, nodesMaxCount);
   const port = whole("--port", options.port, 65_536 - count);
   const httpPort = whole("--http-port", options.httpPort, 65_536 - count);
-  const data = pathArgument("--data", options.data);
+  const data = pathArgument("--data", given);
   const own = flags.find((flag) => ownFlags.test(flag));
   if (own !== undefined)
     throw badUsage(`${shown(own)} differs from node to node, so truba dev sets it`);
@@ -109,11 +140,14 @@ function whole(flag: string, text: string, max: number): number {
   throw badUsage(problem);
 }
 
-function start(node: DevNode): Started {
+/** Ctrl-C in the terminal does not reach a `detached` node, so the shop can stop before it. */
+function start(node: DevNode, detached: boolean): Started {
   const child = spawn(
     process.execPath,
     [...process.execArgv, must(process.argv[1]), ...node.words],
     {
+      detached,
+      windowsHide: true,
       stdio: ["ignore", "pipe", "pipe"],
       env: { TRUBA_LOG_LEVEL: "warn", ...process.env },
     },
@@ -134,7 +168,8 @@ function start(node: DevNode): Started {
 function readyText(
   nodes: readonly Started[],
   pages: readonly string[],
-  options: DevOptions,
+  data: string,
+  isDemo: boolean,
 ): string {
   const rows = nodes.map(({ name, address, child }, at) => [
     name,
@@ -142,13 +177,18 @@ function readyText(
     must(pages[at]),
     String(child.pid),
   ]);
+  const first = must(nodes[0]).address;
   return [
-    `The cluster is ready, data in ${options.data}`,
-    tableText(["node", "clients", "page", "process"], rows).trimEnd(),
+    `The console is at ${must(pages[0])}`,
+    ...(isDemo ? demoLines : []),
+    `The cluster is ready, data in ${data}`,
+    tableText(["node", "clients", "console", "process"], rows).trimEnd(),
     "Try, in another terminal:",
-    `  npx truba repl -H ${host} -P ${options.port}`,
-    `  npx truba status --address ${must(nodes.at(-1)).address}`,
-    `  kill -9 ${must(nodes[0]).child.pid}`,
+    ...(isDemo ? [`  npx truba queue list --address ${first}`] : []),
+    `  npx truba repl -H ${first.replace(":", " -P ")}`,
+    `  npx truba status --address ${first}`,
+    // The last node, so that the addresses above keep working.
+    ...(nodes.length >= 3 ? [`  kill -9 ${must(nodes.at(-1)).child.pid}`] : []),
     "Stop it with Ctrl-C.",
     "",
   ].join("\n");
