@@ -1,4 +1,5 @@
 /** The address of a view is the fragment of the URL: `#/queues/emails?state=dead`. */
+import { readWhole } from "../src/base/size.ts";
 import { type Query, queryText } from "./http.ts";
 
 export interface Address {
@@ -34,4 +35,23 @@ export function oneOf<Choice extends string>(
   value: string | undefined,
 ): Choice | undefined {
   return choices.find((choice) => choice === value);
+}
+
+/** The value of a parameter if it is a whole number. */
+export function wholeOf(value: string | undefined): number | undefined {
+  return readWhole(value ?? "");
+}
+
+export const targetTypes = ["queue", "kind", "workflow"] as const;
+
+type Targeted = { readonly [Type in (typeof targetTypes)[number]]?: string | null | undefined };
+
+/** A schedule belongs to one queue, kind of sessions, or workflow. */
+export function targetOf(schedule: Targeted): readonly [(typeof targetTypes)[number], string] {
+  const type = targetTypes.find((each) => schedule[each]) ?? "queue";
+  return [type, schedule[type] ?? ""];
+}
+
+export function scheduleHref(schedule: Targeted & { readonly schedule: string }): string {
+  return href(["schedules", ...targetOf(schedule), schedule.schedule]);
 }

@@ -38,6 +38,10 @@ export function hasCode(error: unknown, ...codes: readonly string[]): boolean {
   return error instanceof Refusal && codes.includes(error.problem.code);
 }
 
+export function isNotFound(error: unknown): boolean {
+  return error instanceof Refusal && error.status === 404;
+}
+
 export function needsToken(error: unknown): boolean {
   return hasCode(error, "NOAUTH", "WRONGPASS", "NOPERM");
 }

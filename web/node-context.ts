@@ -16,8 +16,14 @@ export function useStatus(): NodeStatus {
   return must(useContext(NodeContext)).status;
 }
 
+/** A function that tells the log time. */
+export function useClock(): () => number {
+  const { clockOffsetMs } = must(useContext(NodeContext));
+  return () => Date.now() + clockOffsetMs;
+}
+
 export function useNowMs(): number {
-  return Date.now() + must(useContext(NodeContext)).clockOffsetMs;
+  return useClock()();
 }
 
 /** Whether the token has this role. It only hides buttons: the node checks each request. */

@@ -1,14 +1,16 @@
 /** Views load their data again every few seconds while the tab is visible, and after each action. */
 import { createContext } from "preact";
 import { useContext, useLayoutEffect, useState } from "preact/hooks";
-import { needsToken } from "./http.ts";
+import { isNotFound, needsToken } from "./http.ts";
 
 const pollEveryMs = 2_000;
 /** Longer than the node waits for a majority, so that its own error arrives first. */
 const answerMaxMs = 10_000;
+/** After a slow load, such as a page of large tasks, the node gets this many times as long to rest. */
+const restFactor = 10;
 const reloadEvent = "truba-reload";
 
-/** After an error, `value` is still the last one that was loaded. */
+/** After an error, `value` is still the last one that was loaded, unless the thing is gone. */
 export interface Polled<Value> {
   readonly value?: Value | undefined;
   readonly error?: unknown;
@@ -40,6 +42,7 @@ export function usePolled<Value>(
     const poll = async (): Promise<void> => {
       stop();
       const { signal } = (newest = new AbortController());
+      const startMs = performance.now();
       const outcome: Polled<Value> = await load(
         AbortSignal.any([signal, AbortSignal.timeout(answerMaxMs)]),
       ).then(
@@ -49,11 +52,13 @@ export function usePolled<Value>(
       if (signal.aborted) return;
       setLast((before) => ({
         key,
-        value: before.key === key ? before.value : undefined,
+        value: before.key === key && !isNotFound(outcome.error) ? before.value : undefined,
         ...outcome,
       }));
       // The node would count each repeat of a wrong token as a failed sign-in.
-      if (!document.hidden && !needsToken(outcome.error)) timer = setTimeout(reload, everyMs);
+      if (needsToken(outcome.error)) return;
+      const restMs = "error" in outcome ? 0 : restFactor * (performance.now() - startMs);
+      timer = setTimeout(reload, Math.max(everyMs, restMs));
     };
     const reload = (): void => void (document.hidden || poll());
     void poll();

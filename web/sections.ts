@@ -1,7 +1,13 @@
 /** The sections of the console. A view gets the address below its section. */
 import type { FunctionComponent } from "preact";
 import type { Address } from "./address.ts";
+import { Cluster } from "./views/cluster.tsx";
 import { Overview } from "./views/overview.tsx";
+import { Queues } from "./views/queues.tsx";
+import { Records } from "./views/records.tsx";
+import { Schedules } from "./views/schedules.tsx";
+import { Sessions } from "./views/sessions.tsx";
+import { Workflows } from "./views/workflows.tsx";
 
 interface Section {
   readonly name: string;
@@ -9,4 +15,12 @@ interface Section {
   readonly View: FunctionComponent<Address>;
 }
 
-export const sections: readonly Section[] = [{ name: "", title: "Overview", View: Overview }];
+export const sections: readonly Section[] = [
+  { name: "", title: "Overview", View: Overview },
+  { name: "queues", title: "Queues", View: Queues },
+  { name: "workflows", title: "Workflows", View: Workflows },
+  { name: "sessions", title: "Sessions", View: Sessions },
+  { name: "schedules", title: "Schedules", View: Schedules },
+  { name: "records", title: "Records", View: Records },
+  { name: "cluster", title: "Cluster", View: Cluster },
+];

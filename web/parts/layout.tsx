@@ -1,7 +1,7 @@
 /** Titles, cards, tabs and messages. */
 import type { ComponentChildren } from "preact";
 import { useContext, useLayoutEffect } from "preact/hooks";
-import { NoAnswer, Refusal, errorText } from "../http.ts";
+import { NoAnswer, errorText, isNotFound } from "../http.ts";
 import { NodeContext } from "../node-context.ts";
 import type { Polled } from "../polling.ts";
 import { countText } from "../text.ts";
@@ -74,6 +74,15 @@ export function Empty({ children }: { children: ComponentChildren }) {
   return <p class="empty">{children}</p>;
 }
 
+/** Stands in for a thing that does not exist. */
+export function Missing({ children }: { children: ComponentChildren }) {
+  return (
+    <Card>
+      <Empty>{children}</Empty>
+    </Card>
+  );
+}
+
 type Fact = readonly [name: string, value: ComponentChildren];
 
 /** Names and values. Those whose value is undefined are left out. */
@@ -121,7 +130,7 @@ interface LoadedProps<Value> {
 
 /** Shows data once it has arrived. After an error the last data stays, below the error. */
 export function Loaded<Value>({ polled: { value, error }, children, missing }: LoadedProps<Value>) {
-  if (missing && error instanceof Refusal && error.status === 404) return <>{missing}</>;
+  if (missing && isNotFound(error)) return <>{missing}</>;
   // The frame reports a lost connection, once for all parts of the page.
   const isReported = error instanceof NoAnswer && value !== undefined;
   return (

@@ -2,6 +2,9 @@
 import type { ComponentChildren } from "preact";
 import { countText } from "../text.ts";
 
+/** Rows on one page of a list. */
+export const pageCount = 25;
+
 export interface Column<Row> {
   readonly title: string;
   readonly cell: (row: Row) => ComponentChildren;
@@ -64,8 +67,13 @@ export function CountLink({ count, href, bad }: { count: number; href: string; b
   );
 }
 
-/** Each link is its text and its address, or `false` if there is no such page. */
-export function Pager({ links }: { links: Readonly<Record<string, string | false>> }) {
+interface PagerProps {
+  /** Each link is its text and its address, or `false` if there is no such page. */
+  readonly links: Readonly<Record<string, string | false>>;
+  readonly note?: string | undefined;
+}
+
+export function Pager({ links, note }: PagerProps) {
   const shown = Object.entries(links).flatMap(([text, to]) =>
     to === false
       ? []
@@ -77,6 +85,7 @@ export function Pager({ links }: { links: Readonly<Record<string, string | false
   );
   return shown.length === 0 ? null : (
     <nav class="pager" aria-label="Pages">
+      <span class="quiet">{note}</span>
       {shown}
     </nav>
   );

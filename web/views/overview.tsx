@@ -1,6 +1,155 @@
-/** The overview. */
-import { Title } from "../parts/layout.tsx";
+/** The first view: what needs attention, then the last hour, then the totals. */
+import type { Activity } from "../../src/protocol/node-status.ts";
+import { href } from "../address.ts";
+import { type Finding, type TroubledQueues, findingsOf } from "../attention.ts";
+import { sendForJson } from "../http.ts";
+import { useStatus } from "../node-context.ts";
+import { Chart } from "../parts/chart.tsx";
+import { CopyButton } from "../parts/copy-button.tsx";
+import { Badge, Card, Facts, Loaded, Title } from "../parts/layout.tsx";
+import { usePolled } from "../polling.ts";
+import { countText, sum } from "../text.ts";
+import { searchQueues } from "./queues.tsx";
+
+/** Further queues with the same trouble share one link. */
+const namedQueuesCount = 5;
+/** The node takes a sample every ten seconds. */
+const activityEveryMs = 10_000;
 
 export function Overview() {
-  return <Title>Overview</Title>;
+  const status = useStatus();
+  const queues = usePolled(loadTroubledQueues, []);
+  const activity = usePolled(
+    (signal) => sendForJson<Activity>("/v1/activity", { signal }),
+    [],
+    activityEveryMs,
+  );
+  const findings = findingsOf(status, queues.value);
+  return (
+    <>
+      <Title>Overview</Title>
+      <Card title="Needs attention">
+        <Findings findings={findings} />
+        <Loaded polled={queues}>
+          {() =>
+            findings.length === 0 && (
+              <p>
+                <Badge tone="good">all clear</Badge> Nothing needs attention.
+              </p>
+            )
+          }
+        </Loaded>
+      </Card>
+      <Card title="Last hour" note="of the whole cluster, as far as this node was running">
+        <Loaded polled={activity}>{(value) => <Charts activity={value} />}</Loaded>
+      </Card>
+      <Totals />
+      <Connect />
+    </>
+  );
+}
+
+async function loadTroubledQueues(signal: AbortSignal): Promise<TroubledQueues> {
+  const [dead, unattended] = await Promise.all([
+    searchQueues({ only: "dead", sort: "dead", count: namedQueuesCount }, signal),
+    searchQueues({ only: "unattended", sort: "waiting", count: namedQueuesCount }, signal),
+  ]);
+  return { dead, unattended };
+}
+
+function Findings({ findings }: { findings: readonly Finding[] }) {
+  if (findings.length === 0) return null;
+  return (
+    <ul class="findings">
+      {findings.map(({ tone, text, href: to }) => (
+        <li>
+          <Badge tone={tone}>{tone === "bad" ? "problem" : "warning"}</Badge>
+          <a href={to}>{text}</a>
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+function Charts({ activity }: { activity: Activity }) {
+  const { timesMs, intervalMs } = activity;
+  const lines = (name: "done" | "failed" | "backlog", factor: number) =>
+    (["tasks", "runs", "sessions"] as const).map((label) => ({
+      label,
+      values: activity[label][name].map((value) => value * factor),
+    }));
+  const perSecond = 1_000 / intervalMs;
+  return (
+    <div class="charts">
+      <Chart
+        title="Throughput"
+        unit="done per second"
+        timesMs={timesMs}
+        lines={lines("done", perSecond)}
+      />
+      <Chart
+        title="Failures"
+        unit="per second"
+        timesMs={timesMs}
+        lines={lines("failed", perSecond)}
+      />
+      <Chart
+        title="Backlog"
+        unit="waiting for a worker"
+        timesMs={timesMs}
+        lines={lines("backlog", 1)}
+      />
+    </div>
+  );
+}
+
+function Totals() {
+  const { queuesCount, tasks, workflows, sessions, records, documents, nodes } = useStatus();
+  const link = (section: string, count: number) => <a href={href([section])}>{countText(count)}</a>;
+  const openRuns = sum(
+    workflows.map(({ running, waiting, blocked }) => running + waiting + blocked),
+  );
+  return (
+    <div class="totals">
+      <Card title="Now">
+        <Facts
+          facts={[
+            ["Queues", link("queues", queuesCount)],
+            ["Tasks", link("queues", sum(Object.values(tasks)))],
+            ["Open runs", link("workflows", openRuns)],
+            ["Sessions", link("sessions", sum(Object.values(sessions)))],
+            ["Records", link("records", records)],
+            ["Documents", link("documents", documents.count)],
+            ["Nodes up", link("cluster", nodes.filter(({ up }) => up).length)],
+          ]}
+        />
+      </Card>
+    </div>
+  );
+}
+
+function Connect() {
+  const { clientAddress: address } = useStatus();
+  const { origin } = location;
+  const commands = {
+    "Node.js": `import { connect } from "truba";\nconst truba = await connect("${address ?? origin}");`,
+    ...(address !== undefined && {
+      Shell: `npx truba queue list --address ${address}`,
+      "Redis client": `redis-cli -u redis://${address} QUEUE.PUSH default hello`,
+    }),
+    HTTP: `curl -H 'Content-Type: text/plain' -d hello ${origin}/v1/queues/default/tasks`,
+  };
+  return (
+    <Card title="Connect">
+      <ul class="commands">
+        {Object.entries(commands).map(([name, command]) => (
+          <li>
+            <span>{name}</span>
+            <code>{command}</code>
+            <CopyButton label={`Copy: ${name}`} text={() => command} />
+          </li>
+        ))}
+      </ul>
+    </Card>
+  );
 }

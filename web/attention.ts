@@ -1,0 +1,125 @@
+/** What needs an operator's attention, each with the address where it can be mended. */
+import { sizeText } from "../src/base/size.ts";
+import type { FoundQueues, NodeStatus } from "../src/protocol/node-status.ts";
+import { href, scheduleHref } from "./address.ts";
+import { countText, counted, spanText } from "./text.ts";
+
+/** Due work that has waited this long has no worker, or too few. */
+const overdueMinMs = 30_000;
+const memoryWarningPercent = 80;
+const diskFreeMinShare = 0.1;
+/** A busy follower is always a few entries behind. */
+const lagMaxEntries = 1_000;
+
+export interface Finding {
+  /** `bad`: work has failed or is refused. `mild`: work is late, or soon may be. */
+  readonly tone: "bad" | "mild";
+  readonly text: string;
+  readonly href: string;
+}
+
+export interface TroubledQueues {
+  readonly dead: FoundQueues;
+  readonly unattended: FoundQueues;
+}
+
+type Maybe = Finding | false;
+
+const bad = (to: string, text: string): Finding => ({ tone: "bad", text, href: to });
+const mild = (to: string, text: string): Finding => ({ tone: "mild", text, href: to });
+
+/** The worst first. */
+export function findingsOf(status: NodeStatus, queues: TroubledQueues | undefined): Finding[] {
+  const all = [
+    ...clusterFindings(status),
+    ...(queues ? ofQueues(queues) : []),
+    ...ofWork(status),
+    ...ofDeliveries(status),
+  ].filter((finding) => finding !== false);
+  return all.toSorted((a, b) => Number(b.tone === "bad") - Number(a.tone === "bad"));
+}
+
+/** A queue's dead tasks include those in its dead-letter queue. */
+export function deadCount(queue: { dead: number; deadLetters?: number }): number {
+  return queue.dead + (queue.deadLetters ?? 0);
+}
+
+function ofQueues({ dead, unattended }: TroubledQueues): Maybe[] {
+  const more = ({ total, queues }: FoundQueues): string =>
+    counted(total - queues.length, "more queue");
+  return [
+    ...dead.queues.map((each) =>
+      bad(
+        href(["queues", each.queue], { state: "dead" }),
+        `${counted(deadCount(each), "dead task")} in ${each.queue}`,
+      ),
+    ),
+    dead.total > dead.queues.length &&
+      bad(href(["queues"], { only: "dead", sort: "dead" }), `Dead tasks in ${more(dead)}`),
+    ...unattended.queues.map(({ queue, waiting }) =>
+      mild(href(["queues", queue]), `No worker takes the ${counted(waiting, "task")} in ${queue}`),
+    ),
+    unattended.total > unattended.queues.length &&
+      mild(href(["queues"], { only: "unattended" }), `No worker on ${more(unattended)}`),
+  ];
+}
+
+function ofWork({ workflows, kinds }: NodeStatus): Maybe[] {
+  const ofRuns = workflows.flatMap(({ workflow, failed, blocked, due, overdueMs }): Maybe[] => {
+    const to = (state?: string): string => href(["workflows", workflow], { state });
+    const late = `${counted(due, "run")} of ${workflow} waiting for a worker`;
+    return [
+      failed > 0 && bad(to("failed"), `${counted(failed, "failed run")} of ${workflow}`),
+      blocked > 0 && bad(to("blocked"), `${counted(blocked, "blocked run")} of ${workflow}`),
+      overdueMs >= overdueMinMs && mild(to(), `${late}, for up to ${spanText(overdueMs)}`),
+    ];
+  });
+  const ofSessions = kinds.flatMap(({ kind, dead, due, overdueMs }): Maybe[] => {
+    const to = (state: string): string => href(["sessions"], { kind, state });
+    const late = `${counted(due, "session")} of ${kind} waiting for a handler`;
+    return [
+      dead > 0 && bad(to("dead"), `${counted(dead, "dead session")} of ${kind}`),
+      overdueMs >= overdueMinMs && mild(to("stored"), `${late}, for up to ${spanText(overdueMs)}`),
+    ];
+  });
+  return [...ofRuns, ...ofSessions];
+}
+
+function ofDeliveries({ handlers, failingSchedules, failingSchedulesCount }: NodeStatus): Maybe[] {
+  const unlisted = failingSchedulesCount - failingSchedules.length;
+  return [
+    ...handlers.map(({ source, name, up, reason = "it does not answer" }): Maybe => {
+      const to = source === "queue" ? href(["queues", name]) : href(["sessions"], { kind: name });
+      return !up && bad(to, `The handler of ${name} is paused: ${reason}`);
+    }),
+    ...failingSchedules.map((each) =>
+      bad(scheduleHref(each), `The schedule ${each.schedule} cannot fire: ${each.error}`),
+    ),
+    unlisted > 0 && bad(href(["schedules"]), `${counted(unlisted, "more schedule")} cannot fire`),
+  ];
+}
+
+/** The findings about the cluster itself. */
+export function clusterFindings(status: NodeStatus): Finding[] {
+  const { memoryLimit: memory, disk, nodes, database, node } = status;
+  const to = href(["cluster"]);
+  const warnings = new Set([status.warning, ...(status.placement?.warnings ?? [])]);
+  const isDiskLow = disk !== undefined && disk.freeBytes < diskFreeMinShare * disk.totalBytes;
+  return [
+    status.condition === "diskfull"
+      ? bad(to, `The disk of ${node} is full: writes are refused until there is free space`)
+      : isDiskLow && mild(to, `The disk of ${node} has only ${sizeText(disk.freeBytes)} free`),
+    memory.full
+      ? bad(to, "Memory is full: new data is refused until you delete some or raise --max-memory")
+      : memory.percent >= memoryWarningPercent &&
+        mild(to, `The memory of ${node} is ${memory.percent} % full`),
+    ...nodes.map(({ name, up, lag }): Maybe => {
+      if (!up) return bad(to, `The node ${name} is down`);
+      return lag > lagMaxEntries && mild(to, `The node ${name} lags by ${countText(lag)} entries`);
+    }),
+    ...[...warnings].map((text) => text !== undefined && bad(to, `Cluster: ${text}`)),
+    ...(database?.inboxWarnings ?? []).map((text) => mild(to, `PostgreSQL: ${text}`)),
+    status.incomplete === true && mild(to, "A partition does not answer, so counts are incomplete"),
+    status.upgrade !== undefined && mild(to, `Upgrade: ${status.upgrade}`),
+  ].filter((finding) => finding !== false);
+}

@@ -1,0 +1,121 @@
+/** Lines over time, drawn by uPlot. The legend shows the newest values, or those under the pointer. */
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import uPlot from "uplot";
+import { must } from "../../src/base/assert.ts";
+
+const height = 170;
+/** A node that has just started has few samples, which should not be stretched over the width. */
+const spanMinMs = 120_000;
+/** Lines differ in their dashes too, for readers who cannot tell the colours apart. */
+const dashes = [[], [6, 3], [2, 3]];
+
+interface Line {
+  readonly label: string;
+  readonly values: readonly number[];
+}
+
+interface ChartProps {
+  readonly title: string;
+  readonly unit: string;
+  readonly timesMs: readonly number[];
+  readonly lines: readonly Line[];
+}
+
+const short = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
+
+export function Chart({ title, unit, timesMs, lines }: ChartProps) {
+  const box = useRef<HTMLDivElement>(null);
+  const plot = useRef<uPlot | undefined>(undefined);
+  const [pointed, setPointed] = useState<number | undefined>(undefined);
+  useLayoutEffect(() => {
+    const element = must(box.current ?? undefined);
+    const made = new uPlot(optionsOf(element, lines.length, setPointed), [], element);
+    plot.current = made;
+    const sizes = new ResizeObserver(() => made.setSize({ width: element.clientWidth, height }));
+    sizes.observe(element);
+    const scheme = matchMedia("(prefers-color-scheme: dark)");
+    const redraw = (): void => made.redraw();
+    scheme.addEventListener("change", redraw);
+    return () => {
+      sizes.disconnect();
+      scheme.removeEventListener("change", redraw);
+      made.destroy();
+    };
+  }, []);
+  useLayoutEffect(() => {
+    plot.current?.setData([[...timesMs], ...lines.map(({ values }) => [...values])]);
+  }, [timesMs]);
+  const at = pointed ?? timesMs.length - 1;
+  const peaks = lines.map(
+    ({ label, values }) => `${label} ${short.format(Math.max(0, ...values))}`,
+  );
+  return (
+    <figure class="chart">
+      <figcaption>
+        {title} <small>{unit}</small>
+      </figcaption>
+      <div ref={box} role="img" aria-label={`${title} at its highest: ${peaks.join(", ")}`} />
+      <ul>
+        {lines.map(({ label, values }) => (
+          <li>
+            {label} <b>{short.format(values[at] ?? 0)}</b>
+          </li>
+        ))}
+      </ul>
+    </figure>
+  );
+}
+
+function optionsOf(
+  element: HTMLElement,
+  linesCount: number,
+  point: (at: number | undefined) => void,
+): uPlot.Options {
+  // A canvas cannot use the variables of CSS, so they are read at each drawing.
+  const colour = (name: string) => () => getComputedStyle(element).getPropertyValue(name);
+  const axis = { stroke: colour("--quiet"), ticks: { show: false }, font: "12px system-ui" };
+  const clock = (ms: number, stepMs: number): string =>
+    new Date(ms).toTimeString().slice(0, stepMs < 60_000 ? 8 : 5);
+  return {
+    width: element.clientWidth,
+    height,
+    ms: 1,
+    padding: [8, 12, 0, 0],
+    legend: { show: false },
+    cursor: { y: false, drag: { x: false } },
+    hooks: { setCursor: [({ cursor }) => point(cursor.idx ?? undefined)] },
+    scales: {
+      x: {
+        range: ({ data: [times = []] }) => {
+          const lastMs = times[times.length - 1] ?? Date.now();
+          return [Math.min(times[0] ?? lastMs, lastMs - spanMinMs), lastMs];
+        },
+      },
+      y: { range: (_plot, _min, max) => [0, max > 0 ? 1.1 * max : 1] },
+    },
+    axes: [
+      {
+        ...axis,
+        size: 26,
+        space: 80,
+        grid: { show: false },
+        values: (_plot, ticks, _axis, _space, stepMs) => ticks.map((ms) => clock(ms, stepMs)),
+      },
+      {
+        ...axis,
+        size: 44,
+        grid: { stroke: colour("--line"), width: 1 },
+        values: (_plot, ticks) => ticks.map((value) => short.format(value)),
+      },
+    ],
+    series: [
+      {},
+      ...dashes.slice(0, linesCount).map((dash, at) => ({
+        stroke: colour(`--series-${at + 1}`),
+        width: 2,
+        dash,
+        points: { size: 4 },
+      })),
+    ],
+  };
+}

@@ -1,0 +1,14 @@
+/** Says why this node does not deliver to the HTTP handler of a queue or kind. */
+import type { HandlerState } from "../../src/protocol/node-status.ts";
+import { useStatus } from "../node-context.ts";
+import { Notice } from "../parts/layout.tsx";
+
+export function HandlerNotice({ source, name }: Pick<HandlerState, "source" | "name">) {
+  const handler = useStatus().handlers.find((each) => each.source === source && each.name === name);
+  if (handler === undefined || handler.up) return null;
+  return (
+    <Notice>
+      The handler is paused: {handler.reason}. The node resumes by itself when that is mended.
+    </Notice>
+  );
+}

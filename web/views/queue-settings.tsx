@@ -1,0 +1,98 @@
+/** The settings of a queue, and the form that alters its policies. */
+import { sizeText } from "../../src/base/size.ts";
+import { Action } from "../parts/action.tsx";
+import {
+  type Field,
+  durationField,
+  initialDuration,
+  sizeField,
+  wholeField,
+  wordField,
+} from "../parts/fields.ts";
+import { Facts } from "../parts/layout.tsx";
+import { Time } from "../parts/value.tsx";
+import { type Answer, call } from "../verbs.ts";
+import { DeleteQueue } from "./queue-actions.tsx";
+
+type Stats = Answer<"queue.stats">;
+
+export function QueueSettings({ stats }: { stats: Stats }) {
+  const { queue, implementation, order, priorityMin, priorityMax } = stats;
+  const fields = fieldsOf(stats);
+  const range = priorityMin === null ? undefined : `${priorityMin} to ${priorityMax}`;
+  return (
+    <div class="stack">
+      <Facts
+        facts={[
+          ["Type", implementation === "fifo" ? "fifo" : `${implementation}, ${order} first`],
+          ["Priorities", range],
+          ["Created", <Time ms={stats.createdAtMs} />],
+          ["Payloads", sizeText(stats.payloadBytes)],
+          ...Object.values(fields).map(({ label, initial }) => [label, initial || "none"] as const),
+        ]}
+      />
+      <div class="actions">
+        <Action
+          ask={{
+            title: `Settings of ${queue}`,
+            text: "An empty field means none.",
+            fields,
+            submit: "Save",
+          }}
+          run={async (values) => {
+            // Only changes are sent, so that those of other people since this form opened stay.
+            const changes = Object.entries<Field<unknown>>(fields).flatMap(([name, field]) => {
+              const value = values[name as keyof typeof values];
+              return value === field.read(field.initial ?? "") ? [] : [[name, value ?? null]];
+            });
+            if (changes.length === 0) return "Nothing was changed.";
+            await call("queue.alter", { queue, ...(Object.fromEntries(changes) as object) });
+            return `Saved the settings of ${queue}.`;
+          }}
+        >
+          Edit the settings
+        </Action>
+        <DeleteQueue stats={stats} />
+      </div>
+    </div>
+  );
+}
+
+function fieldsOf(stats: Stats) {
+  const of = (value: number | string | null | undefined, hint: string, required = false) => ({
+    initial: String(value ?? ""),
+    hint,
+    required,
+  });
+  const { leaseMs, dedupMs, ratePeriodMs = 1_000, keepMs } = stats;
+  return {
+    leaseMs: durationField(
+      "Lease",
+      of(initialDuration(leaseMs), "How long a worker holds a task.", true),
+    ),
+    maxDeliveries: wholeField(
+      "Max deliveries",
+      of(stats.maxDeliveries, "Then a task is dead; 0: never.", true),
+    ),
+    deadLetter: wordField("Dead-letter queue", of(stats.deadLetter, "Dead tasks go there.")),
+    keepMs: durationField(
+      "Keep history",
+      of(initialDuration(keepMs), "For results and events, as 1h."),
+    ),
+    maxSize: wholeField("Max tasks", of(stats.maxSize, "Further pushes are refused.")),
+    maxPayloadBytes: sizeField("Max payload", of(stats.maxPayloadBytes, "In bytes, or as 64KiB.")),
+    concurrency: wholeField(
+      "Concurrency",
+      of(stats.concurrency, "Leased tasks, over all workers."),
+    ),
+    dedupMs: durationField(
+      "Dedup window",
+      of(initialDuration(dedupMs), "How long an id is known.", true),
+    ),
+    rate: wholeField("Rate limit", of(stats.rate, "Deliveries in one period.")),
+    ratePeriodMs: durationField(
+      "Rate period",
+      of(initialDuration(ratePeriodMs), "For example 1m.", true),
+    ),
+  };
+}

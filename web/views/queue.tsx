@@ -1,0 +1,252 @@
+/** One queue: its tasks by state, its events, and its settings. */
+import { limits } from "../../src/base/limits.ts";
+import type { TaskState } from "../../src/protocol/requests.ts";
+import { type Address, href, oneOf, wholeOf } from "../address.ts";
+import { deadCount } from "../attention.ts";
+import { Badge, Card, Empty, Loaded, Missing, Tabs, Title } from "../parts/layout.tsx";
+import { type Column, Pager, Table, pageCount } from "../parts/table.tsx";
+import { Find } from "../parts/search.tsx";
+import { BytesLine, State, Time } from "../parts/value.tsx";
+import { usePolled } from "../polling.ts";
+import { capitalized } from "../text.ts";
+import { type Answer, call } from "../verbs.ts";
+import { HandlerNotice } from "./handler-notice.tsx";
+import { QueueActions, StateActions, TaskActions } from "./queue-actions.tsx";
+import { QueueSettings } from "./queue-settings.tsx";
+
+type Stats = Answer<"queue.stats">;
+type Peeked = Answer<"queue.peek">["tasks"][number];
+
+const tabs = ["waiting", "delayed", "leased", "dead", "history", "settings"] as const;
+
+const emptyTexts: Readonly<Record<TaskState, string>> = {
+  waiting: "No task is waiting. A pushed task appears here until a worker takes it.",
+  delayed: "No task is delayed. A task appears here while it waits for its time or for a retry.",
+  leased: "No worker holds a task. A task appears here while a worker runs it.",
+  dead: "No task is dead. A task appears here when its last delivery has failed.",
+};
+
+export function Queue({ queue, query }: { queue: string; query: Address["query"] }) {
+  const polled = usePolled((signal) => call("queue.stats", { queue }, signal), [queue]);
+  const tab = oneOf(tabs, query["state"]) ?? "waiting";
+  const stats = polled.value;
+  return (
+    <>
+      <Title
+        parents={[["Queues", href(["queues"])]]}
+        badges={stats?.paused && <Badge tone="mild">paused</Badge>}
+        actions={stats && <QueueActions stats={stats} />}
+      >
+        {queue}
+      </Title>
+      <HandlerNotice source="queue" name={queue} />
+      <Loaded polled={polled} missing={<Missing>There is no such queue.</Missing>}>
+        {(loaded) => (
+          <Card>
+            <Tabs
+              label="States"
+              tabs={tabs.map((state) => ({
+                title: capitalized(state),
+                href: href(["queues", queue], { state }),
+                isCurrent: state === tab,
+                count: countOf(loaded, state),
+              }))}
+            />
+            {tab === "settings" && <QueueSettings stats={loaded} />}
+            {tab === "history" && <History stats={loaded} before={wholeOf(query["before"])} />}
+            {tab !== "settings" && tab !== "history" && (
+              <Tasks stats={loaded} state={tab} query={query} />
+            )}
+          </Card>
+        )}
+      </Loaded>
+    </>
+  );
+}
+
+function countOf(stats: Stats, tab: (typeof tabs)[number]): number | undefined {
+  if (tab === "history" || tab === "settings") return undefined;
+  return tab === "dead" ? deadCount(stats) : stats[tab];
+}
+
+function Tasks({
+  stats,
+  state,
+  query,
+}: {
+  stats: Stats;
+  state: TaskState;
+  query: Address["query"];
+}) {
+  const { queue } = stats;
+  const after = wholeOf(query["after"]);
+  const count = Math.min(wholeOf(query["count"]) || pageCount, limits.listMaxCount);
+  // Waiting tasks come by priority, and a task's number is no position in that order.
+  const isByNumber = state !== "waiting" || stats.implementation === "fifo";
+  const polled = usePolled(
+    async (signal) => {
+      const { tasks } = await call("queue.peek", { queue, state, after, count }, signal);
+      const last = tasks.at(-1)?.task;
+      // A page of large tasks ends early, so its length does not show that it is the last.
+      const probe = { queue, state, after: last, count: 1 };
+      const hasNext =
+        isByNumber &&
+        last !== undefined &&
+        (await call("queue.peek", probe, signal)).tasks.length > 0;
+      return { tasks, next: hasNext ? last : undefined };
+    },
+    [queue, state, after, count],
+  );
+  const to = (page: { after?: number; count?: number }) =>
+    href(["queues", queue], { state, ...page });
+  const canShowMore = !isByNumber && stats.waiting > count && count < limits.listMaxCount;
+  return (
+    <>
+      <div class="row toolbar">
+        <Find label="Task number" hrefOf={(task) => href(["queues", queue, task])} />
+        <StateActions stats={stats} state={state} />
+      </div>
+      <Loaded polled={polled}>
+        {({ tasks, next }) => (
+          <>
+            {tasks.length === 0 ? (
+              <Empty>
+                {after === undefined ? emptyTexts[state] : "There are no further tasks."}
+              </Empty>
+            ) : (
+              <Table
+                label="Tasks"
+                rows={tasks}
+                keyOf={({ task }) => task}
+                columns={columnsOf(stats, state)}
+              />
+            )}
+            <Pager
+              links={{
+                First: after !== undefined && to({}),
+                Next: next !== undefined && to({ after: next }),
+                "Show more": canShowMore && to({ count: 4 * count }),
+              }}
+            />
+          </>
+        )}
+      </Loaded>
+    </>
+  );
+}
+
+function columnsOf({ queue, implementation }: Stats, state: TaskState): (Column<Peeked> | false)[] {
+  return [
+    {
+      title: "Task",
+      class: "short",
+      cell: ({ task }) => <a href={href(["queues", queue, task])}>{task}</a>,
+    },
+    {
+      title: "Payload",
+      class: "fill",
+      cell: ({ payload, failures, progress }) => (
+        <>
+          <BytesLine base64={payload} />
+          {failures && <span class="line bad">{failures.at(-1)?.reason}</span>}
+          {progress !== undefined && <small class="line">Progress: {progress}</small>}
+        </>
+      ),
+    },
+    implementation !== "fifo" && {
+      title: "Priority",
+      class: "number minor",
+      cell: (row) => row.priority,
+    },
+    { title: "Deliveries", class: "number minor", cell: (row) => row.deliveries },
+    { title: "Pushed", class: "number minor", cell: (row) => <Time ms={row.pushedAtMs} /> },
+    (state === "delayed" || state === "leased") && {
+      title: state === "delayed" ? "Due" : "Lease ends",
+      class: "number minor",
+      cell: (row) => <Time ms={row.dueAtMs} />,
+    },
+    { title: "Actions", class: "buttons", cell: (row) => <TaskActions queue={queue} task={row} /> },
+  ];
+}
+
+/** Events, newest first. They have consecutive numbers, so a page is a range. */
+function History({
+  stats: { queue, keepMs },
+  before,
+}: {
+  stats: Stats;
+  before: number | undefined;
+}) {
+  const polled = usePolled(
+    async (signal) => {
+      if (keepMs === undefined) return undefined;
+      const last = before ?? (await call("queue.events", { queue }, signal)).last;
+      const after = Math.max(0, last - pageCount);
+      const { events, missed } = await call(
+        "queue.events",
+        { queue, after, count: pageCount },
+        signal,
+      );
+      const page = events.filter(({ event }) => event <= last).toReversed();
+      return { events: page, older: after > 0 && missed === 0 ? after : undefined };
+    },
+    [queue, keepMs, before],
+  );
+  const to = (page: { before?: number }) => href(["queues", queue], { state: "history", ...page });
+  if (keepMs === undefined)
+    return (
+      <Empty>
+        This queue forgets a task when it is done. To see results here, set “Keep history” in the{" "}
+        <a href={href(["queues", queue], { state: "settings" })}>settings</a>.
+      </Empty>
+    );
+  return (
+    <Loaded polled={polled}>
+      {({ events, older }) => (
+        <>
+          {events.length === 0 ? (
+            <Empty>
+              No events are kept. Results and failures appear here as workers report them.
+            </Empty>
+          ) : (
+            <Table
+              label="Events"
+              rows={events}
+              keyOf={({ event }) => event}
+              columns={eventColumns(queue)}
+            />
+          )}
+          <Pager
+            links={{
+              Newest: before !== undefined && to({}),
+              Older: older !== undefined && to({ before: older }),
+            }}
+          />
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+function eventColumns(queue: string): Column<Answer<"queue.events">["events"][number]>[] {
+  return [
+    {
+      title: "Task",
+      class: "short",
+      cell: ({ task }) =>
+        task === 0 ? "none" : <a href={href(["queues", queue, task])}>{task}</a>,
+    },
+    { title: "Event", cell: ({ type }) => <State state={type} /> },
+    {
+      title: "Result or reason",
+      class: "fill",
+      cell: ({ result, reason, progress, to }) =>
+        result === undefined ? (
+          <span class="line">{reason ?? progress ?? (to && `to ${to}`)}</span>
+        ) : (
+          <BytesLine base64={result} />
+        ),
+    },
+    { title: "When", class: "number minor", cell: ({ atMs }) => <Time ms={atMs} /> },
+  ];
+}

@@ -1,0 +1,252 @@
+/** One run of a workflow: what it waits for, a timeline of its steps, its input and its result. */
+import { type RunStep, isFinished, isOpenRun } from "../../src/protocol/workflow-verbs.ts";
+import { href } from "../address.ts";
+import { useNowMs } from "../node-context.ts";
+import { Action } from "../parts/action.tsx";
+import { jsonField, textField } from "../parts/fields.ts";
+import { Badge, Card, Empty, Facts, Loaded, Missing, Notice, Title } from "../parts/layout.tsx";
+import { State, TextBlock, Time } from "../parts/value.tsx";
+import { usePolled } from "../polling.ts";
+import { counted, spanText } from "../text.ts";
+import { type Answer, call } from "../verbs.ts";
+
+type RunDetails = Answer<"workflow.get">;
+
+export function Run({ workflow, id }: { workflow: string; id: string }) {
+  const polled = usePolled(
+    (signal) => call("workflow.get", { workflow, id }, signal),
+    [workflow, id],
+  );
+  const run = polled.value;
+  return (
+    <>
+      <Title
+        parents={[
+          ["Workflows", href(["workflows"])],
+          [workflow, href(["workflows", workflow])],
+        ]}
+        badges={
+          run && (
+            <>
+              <State state={run.state} />
+              {run.cancelRequested && !isFinished(run) && (
+                <Badge tone="mild">cancel requested</Badge>
+              )}
+            </>
+          )
+        }
+        actions={run && <RunActions run={run} />}
+      >
+        {id}
+      </Title>
+      <Loaded
+        polled={polled}
+        missing={<Missing>The workflow has no run with this id. Finished runs expire.</Missing>}
+      >
+        {(loaded) => <Details run={loaded} />}
+      </Loaded>
+    </>
+  );
+}
+
+function Details({ run }: { run: RunDetails }) {
+  const { error, parent, input, output, signals, endedAtMs } = run;
+  const unused = signals.map(({ name }) => name).join(", ");
+  return (
+    <>
+      {error && (
+        <Notice>
+          {error.code ?? error.name}: {error.message}
+          {run.state === "blocked" &&
+            " — The run goes on when a worker has code that fits its history."}
+        </Notice>
+      )}
+      <Card>
+        <Facts
+          facts={[
+            ["Waits for", isOpenRun(run.state) ? <Waits run={run} /> : undefined],
+            ["Started", <Time ms={run.createdAtMs} exact />],
+            ["Ended", endedAtMs && <Time ms={endedAtMs} exact />],
+            ["Took", endedAtMs && spanText(endedAtMs - run.createdAtMs)],
+            ["Version", run.version],
+            ["Restarts", run.restarts || undefined],
+            ["Parent", parent && <RunLink run={parent} />],
+            ["Unused signals", unused || undefined],
+          ]}
+        />
+      </Card>
+      <Card title="Timeline">
+        <Timeline run={run} />
+      </Card>
+      {input !== undefined && (
+        <Card title="Input">
+          <TextBlock label="Input" text={input} />
+        </Card>
+      )}
+      {output !== undefined && (
+        <Card title="Result">
+          <TextBlock label="Result" text={output} />
+        </Card>
+      )}
+    </>
+  );
+}
+
+function RunLink({ run: { workflow, id } }: { run: { workflow: string; id: string } }) {
+  return <a href={href(["workflows", workflow, id])}>{id}</a>;
+}
+
+function waitingSteps({ steps = [], state }: RunDetails): RunStep[] {
+  return isOpenRun(state) ? steps.filter((step) => step.state === "waiting") : [];
+}
+
+function Waits({ run }: { run: RunDetails }) {
+  if (run.state === "blocked") return <>code that fits</>;
+  const waits = waitingSteps(run);
+  if (waits.length === 0) return <>{run.dueAtMs === undefined ? "a running step" : "a worker"}</>;
+  return waits.map(({ type, name, attempts, untilMs, child }) => {
+    const when = untilMs !== undefined && <Time ms={untilMs} />;
+    if (child !== undefined)
+      return (
+        <div>
+          the run <RunLink run={child} />
+        </div>
+      );
+    if (type === "sleep") return <div>a sleep that ends {when}</div>;
+    if (type !== "waitFor")
+      return (
+        <div>
+          attempt {attempts + 1} of {name}, {when}
+        </div>
+      );
+    return (
+      <div>
+        the signal <b>{name}</b>
+        {when && <>; times out {when}</>}
+      </div>
+    );
+  });
+}
+
+function Timeline({ run }: { run: RunDetails }) {
+  const nowMs = useNowMs();
+  const { steps } = run;
+  if (steps === undefined) return <Empty>The history of this run is no longer kept.</Empty>;
+  if (steps.length === 0)
+    return <Empty>A step appears here when its first attempt has ended.</Empty>;
+  const endMs = run.endedAtMs ?? nowMs;
+  const percent = (ms: number): string => `${(100 * ms) / Math.max(1, endMs - run.createdAtMs)}%`;
+  return (
+    <ol class="timeline">
+      {steps.map((step) => {
+        const { type, name, state, attempts, startedAtMs, errors, output, child } = step;
+        const tookMs = Math.max(0, (step.endedAtMs ?? endMs) - startedAtMs);
+        return (
+          <li key={`${type} ${name}`}>
+            <span>
+              <b>{name}</b> <small>{type}</small> {child && <RunLink run={child} />}
+            </span>
+            <State state={state} />
+            <span class="track" aria-hidden="true">
+              <span
+                class={state}
+                style={{ left: percent(startedAtMs - run.createdAtMs), width: percent(tookMs) }}
+              />
+            </span>
+            <span class="number">
+              {spanText(tookMs)} {attempts > 1 && <small>{counted(attempts, "attempt")}</small>}
+            </span>
+            {errors.length > 0 && (
+              <ul class="errors">
+                {errors.map(({ atMs, message }) => (
+                  <li>
+                    <small>
+                      <Time ms={atMs} />
+                    </small>
+                    <p>{message}</p>
+                  </li>
+                ))}
+              </ul>
+            )}
+            {output !== undefined && (
+              <details>
+                <summary>
+                  <code>{output.slice(0, 200)}</code>
+                </summary>
+                <TextBlock label={`Result of ${name}`} text={output} />
+              </details>
+            )}
+          </li>
+        );
+      })}
+    </ol>
+  );
+}
+
+function RunActions({ run }: { run: RunDetails }) {
+  const { workflow, id, state } = run;
+  const awaited = waitingSteps(run).find(({ type }) => type === "waitFor");
+  const fields = {
+    // A later wait for the same signal is named `approved#2`.
+    name: textField("Name", { required: true, initial: awaited?.name.replace(/#\d+$/, "") ?? "" }),
+    data: jsonField("Value", { multiline: true, hint: "JSON, or empty." }),
+  };
+  return (
+    <>
+      {!isFinished(run) && (
+        <Action
+          ask={{ title: `Send a signal to ${id}`, fields, submit: "Send" }}
+          run={async (signal) => {
+            await call("workflow.signal", { workflow, id, ...signal });
+            return `Sent the signal ${signal.name}.`;
+          }}
+        >
+          Signal
+        </Action>
+      )}
+      {(state === "failed" || state === "blocked") && (
+        <Action
+          run={async () => {
+            await call("workflow.retry", { workflow, id });
+            return `Retrying the run ${id}.`;
+          }}
+        >
+          Retry
+        </Action>
+      )}
+      {!isFinished(run) && (
+        <Action
+          destructive
+          ask={{
+            title: `Cancel the run ${id}?`,
+            text: "This stops 1 run with its children, and undoes its finished steps.",
+            submit: "Cancel 1 run",
+          }}
+          run={async () => {
+            const { cancelled } = await call("workflow.cancel", { workflow, id });
+            return cancelled
+              ? `Asked the run ${id} to stop.`
+              : "The run has ended, or was asked before.";
+          }}
+        >
+          Cancel
+        </Action>
+      )}
+      <Action
+        destructive
+        ask={{
+          title: `Remove the run ${id}?`,
+          text: "This deletes 1 run with its history, and undoes none of its steps. It cannot be undone.",
+          submit: "Remove 1 run",
+        }}
+        run={async () => {
+          await call("workflow.remove", { workflow, id });
+          location.assign(href(["workflows", workflow]));
+          return `Removed the run ${id}.`;
+        }}
+      >
+        Remove
+      </Action>
+    </>
+  );
+}

@@ -1,0 +1,194 @@
+/** The schedules, and one of them with its payload. */
+import type { ScheduleInfo } from "../../src/protocol/schedule-verbs.ts";
+import { type Address, href, oneOf, scheduleHref, targetOf, targetTypes } from "../address.ts";
+import { Action } from "../parts/action.tsx";
+import { Badge, Card, Empty, Facts, Loaded, Missing, Notice, Title } from "../parts/layout.tsx";
+import { type Column, Pager, Table, pageCount } from "../parts/table.tsx";
+import { BytesBlock, State, Time } from "../parts/value.tsx";
+import { usePolled } from "../polling.ts";
+import { countText, timeText } from "../text.ts";
+import { call } from "../verbs.ts";
+
+export function Schedules({ path: [type, target, schedule], query }: Address) {
+  const targetType = oneOf(targetTypes, type);
+  if (targetType === undefined || target === undefined || schedule === undefined)
+    return <ScheduleList after={query["after"]} />;
+  return <Schedule name={{ schedule, [targetType]: target }} />;
+}
+
+function ScheduleList({ after }: { after: string | undefined }) {
+  const polled = usePolled(
+    (signal) => call("schedule.list", { after, count: pageCount + 1 }, signal),
+    [after],
+  );
+  return (
+    <>
+      <Title>Schedules</Title>
+      <Card>
+        <Loaded polled={polled}>
+          {({ schedules }) => (
+            <>
+              {schedules.length === 0 ? (
+                <Empty>
+                  There are no schedules. Create one with{" "}
+                  <code>truba schedule create NAME --queue QUEUE --cron "0 3 * * *"</code>.
+                </Empty>
+              ) : (
+                <Table
+                  label="Schedules"
+                  rows={schedules.slice(0, pageCount)}
+                  keyOf={scheduleHref}
+                  columns={columns}
+                />
+              )}
+              <Pager
+                links={{
+                  First: after !== undefined && href(["schedules"]),
+                  Next:
+                    schedules.length > pageCount &&
+                    href(["schedules"], { after: schedules[pageCount - 1]?.schedule }),
+                }}
+              />
+            </>
+          )}
+        </Loaded>
+      </Card>
+    </>
+  );
+}
+
+const columns: readonly Column<ScheduleInfo>[] = [
+  {
+    title: "Schedule",
+    class: "name",
+    cell: (row) => (
+      <>
+        <a href={scheduleHref(row)}>{row.schedule}</a> <Badges info={row} />
+      </>
+    ),
+  },
+  { title: "Target", class: "minor", cell: (row) => <Target info={row} /> },
+  { title: "When", class: "minor", cell: (row) => <When info={row} /> },
+  { title: "Last run", class: "number minor", cell: (row) => <Time ms={row.lastAtMs} /> },
+  { title: "Next run", class: "number", cell: (row) => <Time ms={row.nextAtMs} /> },
+  { title: "Actions", class: "buttons", cell: (row) => <ScheduleActions info={row} /> },
+];
+
+function Schedule({ name }: { name: { schedule: string } }) {
+  const polled = usePolled((signal) => call("schedule.get", name, signal), [name]);
+  const { value } = polled;
+  return (
+    <>
+      <Title
+        parents={[["Schedules", href(["schedules"])]]}
+        badges={value && <Badges info={value} />}
+        actions={value && <ScheduleActions info={value} />}
+      >
+        {name.schedule}
+      </Title>
+      <Loaded polled={polled} missing={<Missing>There is no such schedule.</Missing>}>
+        {(info) => (
+          <>
+            {info.error !== null && (
+              <Notice>
+                The schedule cannot fire: its target answers {info.error}. It keeps trying, so mend
+                the <Target info={info} />.
+              </Notice>
+            )}
+            <Card>
+              <Facts
+                facts={[
+                  ["Target", <Target info={info} />],
+                  ["When", <When info={info} />],
+                  ["Next run", <Time ms={info.nextAtMs} exact />],
+                  ["Last run", <Time ms={info.lastAtMs} exact />],
+                  ["Scheduled runs so far", countText(info.firings)],
+                  ["Catches up", info.catchUp],
+                ]}
+              />
+            </Card>
+            <Card title="Payload">
+              <BytesBlock label="Payload" base64={info.payload} />
+            </Card>
+          </>
+        )}
+      </Loaded>
+    </>
+  );
+}
+
+function Badges({ info: { state, error } }: { info: ScheduleInfo }) {
+  return (
+    <>
+      {state !== "active" && <State state={state} />}{" "}
+      {error !== null && <Badge tone="bad">{error}</Badge>}
+    </>
+  );
+}
+
+function Target({ info }: { info: ScheduleInfo }) {
+  const [type, name] = targetOf(info);
+  const to = type === "kind" ? href(["sessions"], { kind: name }) : href([`${type}s`, name]);
+  return (
+    <>
+      {type} <a href={to}>{name}</a>
+    </>
+  );
+}
+
+function When({ info: { cron, timeZone, atMs } }: { info: ScheduleInfo }) {
+  if (cron === null) return <>once, at {timeText(atMs ?? 0).slice(0, -4)}</>;
+  return (
+    <>
+      <code>{cron}</code> <small>{timeZone}</small>
+    </>
+  );
+}
+
+function ScheduleActions({ info }: { info: ScheduleInfo }) {
+  const { schedule, state } = info;
+  const [type, target] = targetOf(info);
+  const name = { schedule, [type]: target };
+  const toggle = state === "paused" ? "Resume" : "Pause";
+  return (
+    <div class="actions">
+      <Action
+        label={`Run now: ${schedule}`}
+        run={async () => {
+          const { task, session, id } = await call("schedule.run", name);
+          if (task !== null) return `Pushed task ${task} to ${target}.`;
+          return id === undefined ? `Opened the session ${session}.` : `Started the run ${id}.`;
+        }}
+      >
+        Run now
+      </Action>
+      {state !== "done" && (
+        <Action
+          label={`${toggle}: ${schedule}`}
+          run={async () => {
+            await call(state === "paused" ? "schedule.resume" : "schedule.pause", name);
+            return `${toggle}d the schedule ${schedule}.`;
+          }}
+        >
+          {toggle}
+        </Action>
+      )}
+      <Action
+        destructive
+        label={`Delete: ${schedule}`}
+        ask={{
+          title: `Delete the schedule ${schedule}?`,
+          text: "This deletes 1 schedule. The work that it has started stays.",
+          submit: "Delete 1 schedule",
+        }}
+        run={async () => {
+          await call("schedule.delete", name);
+          location.assign(href(["schedules"]));
+          return `Deleted the schedule ${schedule}.`;
+        }}
+      >
+        Delete
+      </Action>
+    </div>
+  );
+}

@@ -1,0 +1,98 @@
+/** One task: its payload, failures, progress and result. */
+import { href, wholeOf } from "../address.ts";
+import { Card, Facts, Loaded, Missing, Title } from "../parts/layout.tsx";
+import { BytesBlock, State, TextBlock, Time } from "../parts/value.tsx";
+import { usePolled } from "../polling.ts";
+import { type Answer, call } from "../verbs.ts";
+import { TaskActions } from "./queue-actions.tsx";
+
+export function Task({ queue, task: typed }: { queue: string; task: string }) {
+  // For anything but a number, the node is to answer that there is no such task.
+  const number = wholeOf(typed) ?? Number.MAX_SAFE_INTEGER;
+  const polled = usePolled(
+    (signal) => call("queue.task", { queue, task: number }, signal),
+    [queue, number],
+  );
+  const state = polled.value?.state;
+  const isLive =
+    state === "waiting" || state === "delayed" || state === "leased" || state === "dead";
+  return (
+    <>
+      <Title
+        parents={[
+          ["Queues", href(["queues"])],
+          [queue, href(["queues", queue], { state: isLive ? state : undefined })],
+        ]}
+        badges={state && <State state={state} />}
+        actions={isLive && <TaskActions queue={queue} task={{ task: number, state }} />}
+      >
+        {`Task ${typed}`}
+      </Title>
+      <Loaded
+        polled={polled}
+        missing={
+          <Missing>
+            The queue has no such task. It may have ended: a queue remembers ended tasks only if it
+            keeps a history.
+          </Missing>
+        }
+      >
+        {(task) => <Details task={task} />}
+      </Loaded>
+    </>
+  );
+}
+
+function Details({ task }: { task: Answer<"queue.task"> }) {
+  const { payload, failures = [], progress, result, to } = task;
+  const time = (ms: number | undefined) => (ms ? <Time ms={ms} exact /> : undefined);
+  return (
+    <>
+      <Card>
+        <Facts
+          facts={[
+            ["Deliveries", task.deliveries],
+            ["Priority", task.priority],
+            ["Group", task.group],
+            ["Pushed", time(task.pushedAtMs)],
+            [task.state === "leased" ? "Lease ends" : "Due", time(task.dueAtMs)],
+            ["Expires", time(task.expiresAtMs)],
+            ["Ended", time(task.endedAtMs)],
+            ["Reason", task.reason],
+            ["Moved to", to && <a href={href(["queues", to, task.task])}>{to}</a>],
+            ["Trace", task.traceparent],
+          ]}
+        />
+      </Card>
+      {failures.length > 0 && (
+        <Card title="Failures" note="newest first">
+          <ul class="errors">
+            {failures.toReversed().map(({ delivery, atMs, reason }) => (
+              <li>
+                <small>
+                  Delivery {delivery}, <Time ms={atMs} />
+                </small>
+                <p>{reason || "No reason was given."}</p>
+              </li>
+            ))}
+          </ul>
+        </Card>
+      )}
+      {progress !== undefined && (
+        <Card title="Progress">
+          <TextBlock label="Progress" text={progress} />
+        </Card>
+      )}
+      {result !== undefined && (
+        <Card title="Result">
+          <BytesBlock label="Result" base64={result} />
+        </Card>
+      )}
+      {payload !== undefined && (
+        <Card title="Payload">
+          <BytesBlock label="Payload" base64={payload} />
+        </Card>
+      )}
+    </>
+  );
+}

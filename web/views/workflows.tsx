@@ -1,0 +1,168 @@
+/** The workflows, and the runs of one of them. */
+import type { WorkflowStatus } from "../../src/protocol/cluster-status.ts";
+import { runStates } from "../../src/protocol/workflow-verbs.ts";
+import { type Address, href, oneOf } from "../address.ts";
+import { useStatus } from "../node-context.ts";
+import { Action } from "../parts/action.tsx";
+import { jsonField, wordField } from "../parts/fields.ts";
+import { Card, Empty, Loaded, Missing, Tabs, Title } from "../parts/layout.tsx";
+import { Find } from "../parts/search.tsx";
+import { type Column, CountLink, Pager, Table, pageCount } from "../parts/table.tsx";
+import { State, Time } from "../parts/value.tsx";
+import { usePolled } from "../polling.ts";
+import { capitalized, spanText, sum } from "../text.ts";
+import { type Answer, call } from "../verbs.ts";
+import { Run } from "./run.tsx";
+
+export function Workflows({ path: [workflow, id], query }: Address) {
+  if (workflow === undefined) return <WorkflowList />;
+  return id === undefined ? (
+    <Runs workflow={workflow} query={query} />
+  ) : (
+    <Run workflow={workflow} id={id} />
+  );
+}
+
+function WorkflowList() {
+  const workflows = useStatus().workflows.toSorted((a, b) => (a.workflow < b.workflow ? -1 : 1));
+  const columns: Column<WorkflowStatus>[] = [
+    {
+      title: "Workflow",
+      class: "name",
+      cell: ({ workflow }) => <a href={href(["workflows", workflow])}>{workflow}</a>,
+    },
+    ...runStates.map((state) => ({
+      title: capitalized(state),
+      class:
+        state === "done" || state === "cancelled" || state === "waiting"
+          ? "number minor"
+          : "number",
+      cell: (row: WorkflowStatus) => (
+        <CountLink
+          count={row[state]}
+          href={href(["workflows", row.workflow], { state })}
+          bad={state === "failed" || state === "blocked"}
+        />
+      ),
+    })),
+  ];
+  return (
+    <>
+      <Title>Workflows</Title>
+      <Card>
+        {workflows.length === 0 ? (
+          <Empty>
+            There are no workflows yet. One appears when its worker starts:{" "}
+            <code>db.workflows(workflow("order")).work(…)</code>
+          </Empty>
+        ) : (
+          <Table
+            label="Workflows"
+            rows={workflows}
+            keyOf={(row) => row.workflow}
+            columns={columns}
+          />
+        )}
+      </Card>
+    </>
+  );
+}
+
+function Runs({ workflow, query }: { workflow: string; query: Address["query"] }) {
+  const { workflows, incomplete } = useStatus();
+  const counts = workflows.find((each) => each.workflow === workflow);
+  const state = oneOf(runStates, query["state"]);
+  const { after } = query;
+  const request = { workflow, state, after, newest: true, count: pageCount + 1 };
+  const polled = usePolled((signal) => call("workflow.list", request, signal), [request]);
+  const to = (page: { after?: string | undefined }) =>
+    href(["workflows", workflow], { state, ...page });
+  return (
+    <>
+      <Title
+        parents={[["Workflows", href(["workflows"])]]}
+        actions={counts && <Start workflow={workflow} />}
+      >
+        {workflow}
+      </Title>
+      {counts === undefined && !incomplete ? (
+        <Missing>There is no such workflow.</Missing>
+      ) : (
+        <Card>
+          <Tabs
+            label="States"
+            tabs={[undefined, ...runStates].map((each) => ({
+              title: capitalized(each ?? "all"),
+              href: href(["workflows", workflow], { state: each }),
+              isCurrent: each === state,
+              count: counts && (each ? counts[each] : sum(runStates.map((one) => counts[one]))),
+            }))}
+          />
+          <Find label="Run id" hrefOf={(id) => href(["workflows", workflow, id])} />
+          <Loaded polled={polled}>
+            {({ runs }) => (
+              <>
+                {runs.length === 0 ? (
+                  <Empty>There are no {state} runs. Choose another state, or start a run.</Empty>
+                ) : (
+                  <Table
+                    label="Runs"
+                    rows={runs.slice(0, pageCount)}
+                    keyOf={({ id }) => id}
+                    columns={runColumns}
+                  />
+                )}
+                <Pager
+                  links={{
+                    Newest: after !== undefined && to({}),
+                    Older: runs.length > pageCount && to({ after: runs[pageCount - 1]?.cursor }),
+                  }}
+                />
+              </>
+            )}
+          </Loaded>
+        </Card>
+      )}
+    </>
+  );
+}
+
+const runColumns: readonly Column<Answer<"workflow.list">["runs"][number]>[] = [
+  {
+    title: "Run",
+    class: "fill",
+    cell: ({ workflow, id, error }) => (
+      <>
+        <a href={href(["workflows", workflow, id])}>{id}</a>
+        {error && <span class="line bad">{error.message}</span>}
+      </>
+    ),
+  },
+  { title: "State", cell: ({ state }) => <State state={state} /> },
+  { title: "Started", class: "number", cell: ({ createdAtMs }) => <Time ms={createdAtMs} /> },
+  {
+    title: "Took",
+    class: "number minor",
+    cell: ({ createdAtMs, endedAtMs }) =>
+      endedAtMs !== undefined && spanText(endedAtMs - createdAtMs),
+  },
+];
+
+function Start({ workflow }: { workflow: string }) {
+  const fields = {
+    input: jsonField("Input", { multiline: true, hint: "JSON, or empty." }),
+    id: wordField("Id", { hint: "Empty: a new one." }),
+  };
+  return (
+    <Action
+      ask={{ title: `Start a run of ${workflow}`, fields, submit: "Start" }}
+      run={async (request) => {
+        const { id, created } = await call("workflow.start", { workflow, ...request });
+        location.assign(href(["workflows", workflow, id]));
+        return created ? `Started the run ${id}.` : `The run ${id} exists already.`;
+      }}
+    >
+      Start a run
+    </Action>
+  );
+}
