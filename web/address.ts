@@ -1,6 +1,5 @@
 /** The address of a view is the fragment of the URL: `#/queues/emails?state=dead`. */
 import { readWhole } from "../src/base/size.ts";
-import { type Query, queryText } from "./http.ts";
 
 export interface Address {
   /** The decoded parts of the path. The first names the section. */
@@ -10,6 +9,16 @@ export interface Address {
 
 export function href(path: readonly (string | number)[], query: Query = {}): string {
   return `#/${path.map(encodeURIComponent).join("/")}${queryText(query)}`;
+}
+
+export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
+
+/** `?a=1&b=2`, without the parameters that are undefined or empty. */
+export function queryText(query: Query): string {
+  const pairs = Object.entries(query).flatMap(([name, value]) =>
+    value === undefined || value === "" ? [] : [[name, String(value)]],
+  );
+  return pairs.length === 0 ? "" : `?${new URLSearchParams(pairs).toString()}`;
 }
 
 export function addressOf(fragment: string): Address {

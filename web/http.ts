@@ -103,13 +103,3 @@ function problemOf({ status, statusText, headers }: Response, text: string): Pro
     return JSON.parse(text) as Problem;
   return { code: `HTTP ${status}`, detail: statusText || text.slice(0, 200) };
 }
-
-export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
-
-/** `?a=1&b=2`, without the parameters that are undefined or empty. */
-export function queryText(query: Query): string {
-  const pairs = Object.entries(query).flatMap(([name, value]) =>
-    value === undefined || value === "" ? [] : [[name, String(value)]],
-  );
-  return pairs.length === 0 ? "" : `?${new URLSearchParams(pairs).toString()}`;
-}

@@ -169,7 +169,6 @@ function columnsOf({ queue, implementation }: Stats, state: TaskState): (Column<
   ];
 }
 
-/** Events, newest first. They have consecutive numbers, so a page is a range. */
 function History({
   stats: { queue, keepMs },
   before,
@@ -177,9 +176,19 @@ function History({
   stats: Stats;
   before: number | undefined;
 }) {
+  if (keepMs !== undefined) return <Events queue={queue} before={before} />;
+  return (
+    <Empty>
+      This queue forgets a task when it is done. To see results here, set “Keep history” in the{" "}
+      <a href={href(["queues", queue], { state: "settings" })}>settings</a>.
+    </Empty>
+  );
+}
+
+/** Newest first. Events have consecutive numbers, so a page is a range. */
+function Events({ queue, before }: { queue: string; before: number | undefined }) {
   const polled = usePolled(
     async (signal) => {
-      if (keepMs === undefined) return undefined;
       const last = before ?? (await call("queue.events", { queue }, signal)).last;
       const after = Math.max(0, last - pageCount);
       const { events, missed } = await call(
@@ -190,16 +199,9 @@ function History({
       const page = events.filter(({ event }) => event <= last).toReversed();
       return { events: page, older: after > 0 && missed === 0 ? after : undefined };
     },
-    [queue, keepMs, before],
+    [queue, before],
   );
   const to = (page: { before?: number }) => href(["queues", queue], { state: "history", ...page });
-  if (keepMs === undefined)
-    return (
-      <Empty>
-        This queue forgets a task when it is done. To see results here, set “Keep history” in the{" "}
-        <a href={href(["queues", queue], { state: "settings" })}>settings</a>.
-      </Empty>
-    );
   return (
     <Loaded polled={polled}>
       {({ events, older }) => (

@@ -6,9 +6,9 @@ import {
   queueFilters,
   queueSorts,
 } from "../../src/protocol/node-status.ts";
-import { type Address, href, oneOf, wholeOf } from "../address.ts";
+import { type Address, href, oneOf, queryText, wholeOf } from "../address.ts";
 import { deadCount } from "../attention.ts";
-import { queryText, sendForJson } from "../http.ts";
+import { sendForJson } from "../http.ts";
 import { Action } from "../parts/action.tsx";
 import { choiceField, textField } from "../parts/fields.ts";
 import { Badge, Card, Empty, Loaded, Notice, Tabs, Title } from "../parts/layout.tsx";

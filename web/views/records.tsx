@@ -1,6 +1,6 @@
 /** The keys of records, and one record. An edit succeeds only on the version that was shown. */
-import { type Address, href, wholeOf } from "../address.ts";
-import { queryText, sendForJson } from "../http.ts";
+import { type Address, href, queryText, wholeOf } from "../address.ts";
+import { sendForJson } from "../http.ts";
 import { useClock, useStatus } from "../node-context.ts";
 import { Action } from "../parts/action.tsx";
 import { type Field, durationField, textField } from "../parts/fields.ts";
