@@ -1,4 +1,4 @@
-/** What the shop keeps in Truba. Finished work is kept for minutes, so that the data stays small. */
+/** What the shop keeps in Truba. Finished work is kept for minutes, so the data stays small. */
 import { json, queue, records, session, workflow } from "../../index.ts";
 
 export interface Order {
