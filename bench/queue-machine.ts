@@ -16,6 +16,7 @@ import type { Outcome } from "../src/machines/outcome.ts";
 import { queueOperation } from "../src/machines/queues/queue-operation.ts";
 import { QueueMachine } from "../src/machines/queues/queues.ts";
 import type { Lease, QueueImplementation, RequestOf } from "../src/protocol/requests.ts";
+import { WorkCounters } from "../src/machines/work-counters.ts";
 import { State } from "../src/state/state.ts";
 
 const queue = "bench";
@@ -53,6 +54,7 @@ class Machine {
     this.queues = new QueueMachine(this.state, this.moment, {
       level: () => maxLevel,
       notices: new Notices(),
+      work: new WorkCounters(),
     });
   }
 

@@ -369,6 +369,14 @@ export const limits = {
   queuesShownMaxCount: 200,
   /** How long status waits for partitions on other nodes, before it reports without them. */
   statusWaitMaxMs: 1_000,
+  /** A queue is unattended when its tasks were ready for so long, and no worker has held one. */
+  unattendedAfterMs: 30_000,
+  /** Queues that a search may skip. A partition's ranking must fit into one peer frame. */
+  queueSearchOffsetMaxCount: 30_000,
+  /** Length of one interval of `/v1/activity`. */
+  activityIntervalMs: 10_000,
+  /** Intervals that `/v1/activity` keeps: one hour. */
+  activityIntervalsCount: 360,
 
   // Pipeline
   /** A batch is sealed when it holds this much. */

@@ -1,12 +1,14 @@
 /** Notices for holders. They are not part of the state: each replica passes them to its clients. */
 import type { Notice } from "../protocol/notice.ts";
 import type { Owner } from "./owner.ts";
+import type { WorkCounters } from "./work-counters.ts";
 
 /** What the machines with holders need of their partition. */
 export interface MachineContext {
   /** The feature level that the partition has applied. */
   level(): number;
   readonly notices: Notices;
+  readonly work: WorkCounters;
 }
 
 export class Notices {

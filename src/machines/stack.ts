@@ -27,6 +27,7 @@ import type { TableSlots } from "./row-slots.ts";
 import { ScheduleMachine } from "./schedules/schedules.ts";
 import { SessionMachine } from "./sessions/sessions.ts";
 import { sortedEntryBytes } from "./sorted-rows.ts";
+import { WorkCounters } from "./work-counters.ts";
 import { WorkflowMachine } from "./workflows/workflows.ts";
 
 /** A group holds its answers in memory, so their size is limited. */
@@ -37,6 +38,7 @@ const tooMuchRead = {
 
 export class MachineStack {
   readonly notices = new Notices();
+  readonly work = new WorkCounters();
   readonly records: RecordMachine;
   readonly queues: QueueMachine;
   readonly sessions: SessionMachine;
@@ -54,6 +56,7 @@ export class MachineStack {
   /** Operation code → machine. */
   readonly #byCode: (Machine | undefined)[] = [];
   readonly #inner = new OperationReader();
+  readonly #workBeforeGroup = new WorkCounters();
 
   /** `releasedMaxBytes`: over so many bytes of outcomes version 0.3.0 forgot early. */
   constructor(state: State, moment: Moment, options: { releasedMaxBytes: number }) {
@@ -61,7 +64,7 @@ export class MachineStack {
     this.records = new RecordMachine(state, moment);
     this.releasedOnce = new ReleasedOutcomes(state, options.releasedMaxBytes);
     this.once = new Once(state, this.releasedOnce);
-    const context = { level: () => this.level.current, notices: this.notices };
+    const context = { level: () => this.level.current, notices: this.notices, work: this.work };
     this.queues = new QueueMachine(state, moment, context);
     this.sessions = new SessionMachine(state, context);
     this.workflows = new WorkflowMachine(state, this.sessions);
@@ -222,6 +225,7 @@ export class MachineStack {
     let at = operation.at;
     let readBytes = 0;
     const noticesBefore = this.notices.pending.length;
+    this.#workBeforeGroup.copyFrom(this.work);
     this.#state.undo.begin();
     for (let index = 0; index < count; index++) {
       at = inner.open(operation.buffer, at);
@@ -233,6 +237,7 @@ export class MachineStack {
       if (reason !== undefined) {
         this.#state.undo.rollback();
         this.notices.pending.length = noticesBefore;
+        this.work.copyFrom(this.#workBeforeGroup);
         return { kind: "aborted", index, code: reason.code, text: reason.text };
       }
       outcomes.push(outcome);

@@ -11,6 +11,7 @@ import type { Environment } from "../base/environment.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
 import type { Build } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
+import { MemoryFileSystem } from "../base/memory-file-system.ts";
 import { randomSafeInteger } from "../base/random.ts";
 import type { ClusterOptions } from "../cluster/cluster-parts.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
@@ -277,6 +278,18 @@ export class Node {
 
   get condition(): Condition {
     return this.#condition.current;
+  }
+
+  /** The disk of the data folder; `undefined` in memory, or if the system does not tell. */
+  diskSize(): { freeBytes: number; totalBytes: number } | undefined {
+    const { files } = this.#environment;
+    const { path } = this.#directory;
+    if (files instanceof MemoryFileSystem) return undefined;
+    try {
+      return { freeBytes: files.freeBytesSync(path), totalBytes: files.totalBytesSync(path) };
+    } catch {
+      return undefined;
+    }
   }
 
   /** New data is refused while space is short, and every write once the log cannot go on. */

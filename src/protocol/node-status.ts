@@ -1,4 +1,4 @@
-/** The answers of `/v1/status`, `/v1/activity` and `/v1/queue-search`, as the console reads them. */
+/** The answers of `/v1/status`, `/v1/activity` and `/v1/queue-search`. */
 import type { KindStatus, PlacementStatus, WorkflowStatus } from "./cluster-status.ts";
 import type { QueueStats, SessionState, TaskState } from "./requests.ts";
 
@@ -7,7 +7,7 @@ export interface MemberStatus {
   readonly id: number;
   /** Its client port. Empty if it has none. */
   readonly address: string;
-  readonly http?: string | undefined;
+  readonly http?: string;
   readonly role: "leader" | "follower";
   readonly self: boolean;
   readonly up: boolean;
@@ -19,7 +19,7 @@ export interface MemberStatus {
   readonly version: string;
   readonly maxLevel: number;
   /** The step that its removal waits for. */
-  readonly removal?: string | undefined;
+  readonly removal?: string;
 }
 
 /** A replica on the node that answers. */
@@ -72,7 +72,9 @@ export interface NodeStatus {
   readonly startedAtMs: number;
   readonly timeMs: number;
   readonly clientAddress?: string | undefined;
+  readonly httpAddress: string;
   readonly replicationFactor: number;
+  readonly clusterId?: string | undefined;
   readonly nodes: readonly MemberStatus[];
   readonly placement?: PlacementStatus | undefined;
   readonly database?: DatabaseState | undefined;
@@ -92,8 +94,15 @@ export interface NodeStatus {
   readonly tasks: Readonly<Record<TaskState, number>>;
   readonly sessions: Readonly<Record<SessionState, number>>;
   readonly partitions: readonly LocalPartition[];
-  readonly documents: { readonly count: number; readonly links: number; readonly linksUp: number };
+  readonly documents: {
+    readonly source: string;
+    readonly count: number;
+    readonly links: number;
+    readonly linksUp: number;
+  };
   readonly queuesCount: number;
+  /** The first, by name. Absent with `queues=false`. */
+  readonly queues?: readonly QueueStats[] | undefined;
   readonly kinds: readonly KindStatus[];
   readonly workflows: readonly WorkflowStatus[];
   readonly failingSchedulesCount: number;

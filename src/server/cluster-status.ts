@@ -8,8 +8,8 @@ import type { KnownNode, PartitionPlace } from "../cluster/cluster-view.ts";
 import type { PartitionTotals } from "../cluster/partition-totals.ts";
 import type { FailingSchedule } from "../machines/schedules/schedule-table.ts";
 import type { Node } from "../node/node.ts";
-import type { Route } from "../node/routing/route.ts";
-import { type PartitionDetails, firstSchedules } from "../node/routing/status-queries.ts";
+import type { QueryOptions, Route } from "../node/routing/route.ts";
+import { firstSchedules } from "../node/routing/status-queries.ts";
 import type { KindStatus, PlacementStatus, WorkflowStatus } from "../protocol/cluster-status.ts";
 import type { QueueStats } from "../protocol/requests.ts";
 import { summedKinds } from "./kind-status.ts";
@@ -33,12 +33,16 @@ export interface ClusterStatus {
   readonly failingSchedules: readonly FailingSchedule[];
 }
 
-/** Also resolves with the first queues, by name. */
+/** With `withQueues` it also resolves with the first queues, by name. */
 export async function clusterStatus(
   context: ServerContext,
+  { withQueues = false } = {},
 ): Promise<{ status: ClusterStatus; queues: readonly QueueStats[] }> {
   const { node } = context;
-  const details = await detailsOf(context);
+  const input = { nowMs: node.requests.logTimeMs, withQueues };
+  const details = await askPartitions(context, node.routes, (route, options) =>
+    route.query("details", input, options),
+  );
   const places = node.cluster.places();
   const { totals, incomplete } = clusterTotals(places);
   const failing = firstSchedules(details.flatMap((part) => part.failing.first));
@@ -110,24 +114,27 @@ function summedPositions(replicas: readonly { readonly position: number }[]): nu
   return replicas.reduce((sum, { position }) => sum + position, 0);
 }
 
-/** Of the partitions that answer in time. */
-async function detailsOf({ node, clock }: ServerContext): Promise<PartitionDetails[]> {
-  const input = { nowMs: node.requests.logTimeMs };
+/** The answers of those partitions that answer in time. They take no barrier. */
+export async function askPartitions<Answer>(
+  { clock }: ServerContext,
+  routes: readonly Route[],
+  query: (route: Route, options: QueryOptions) => Promise<Answer>,
+): Promise<Answer[]> {
   const waits: AbortController[] = [];
   const timer = clock.after(limits.statusWaitMaxMs, () => waits.forEach((wait) => wait.abort()));
-  const ask = async (route: Route): Promise<PartitionDetails[]> => {
+  const ask = async (route: Route): Promise<Answer[]> => {
     // One for each query, because a signal warns of more than ten listeners.
     const wait = new AbortController();
     waits.push(wait);
     try {
-      return [await route.query("details", input, { isLocal: true, signal: wait.signal })];
+      return [await query(route, { isLocal: true, signal: wait.signal })];
     } catch (error) {
       if (error instanceof TrubaError || wait.signal.aborted) return [];
       throw error;
     }
   };
   try {
-    return (await Promise.all(node.routes.map(ask))).flat();
+    return (await Promise.all(routes.map(ask))).flatMap((answers) => answers);
   } finally {
     timer.cancel();
   }

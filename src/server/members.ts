@@ -1,7 +1,7 @@
 /** The members of the cluster as RESP and HTTP list and remove them. */
 import type { KnownNode, Removal } from "../cluster/cluster-view.ts";
 import { listedNode } from "../node/key-place.ts";
-import type { ClusterMemberStatus } from "../protocol/heartbeat.ts";
+import type { MemberStatus } from "../protocol/node-status.ts";
 import type { ServerContext } from "./server-context.ts";
 import { factorWarning } from "./voter-warnings.ts";
 
@@ -14,7 +14,7 @@ export function isStaying({ removal }: Pick<KnownNode, "removal">): boolean {
 export function membersOf(
   { node, advertised }: ServerContext,
   own = advertised,
-): readonly ClusterMemberStatus[] {
+): readonly MemberStatus[] {
   return node.cluster.nodes().map((known) => {
     const { isSelf: self, isUp: up, votes, term, lag, version, maxLevel, removal } = known;
     const status = { self, up, votes, term, lag, version, maxLevel, id: known.node };

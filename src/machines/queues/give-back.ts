@@ -60,7 +60,10 @@ export function giveBack(
     tables.notes.put(number, { ...notes, failures });
   }
   const detail = reason === undefined ? undefined : Buffer.from(reason, "utf8");
-  if (!options.uncounted) announce(tables, moment, queue, number, { type: "failed", detail });
+  if (!options.uncounted) {
+    tables.context.work.tasks.failed++;
+    announce(tables, moment, queue, number, { type: "failed", detail });
+  }
   if (dies) {
     announceEnd(tables, moment, number, task, { type: "dead", detail });
     bury(tables, moment, { number, task, queue, deliveries });

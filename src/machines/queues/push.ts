@@ -85,6 +85,7 @@ export function pushTask(
     tables.tasks.put(row, buffer, start, operation.at);
   }
   moment.number += count - 1;
+  tables.context.work.tasks.added += count;
   return { kind: "pushed", task: number, duplicate: false };
 }
 

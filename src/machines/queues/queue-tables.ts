@@ -8,6 +8,7 @@
  */
 import { must } from "../../base/assert.ts";
 import type { State } from "../../state/state.ts";
+import type { Moment } from "../machine.ts";
 import type { MachineContext } from "../notices.ts";
 import { NumberSet } from "../number-set.ts";
 import { Holdings } from "../owner.ts";
@@ -59,7 +60,9 @@ export class QueueTables {
   readonly deadLetters = new Map<number, NumberSet>();
   readonly #byNumber = new Map<number, QueueState>();
   readonly #byName = new Map<string, QueueState>();
+  readonly #moment: Moment;
   #sortedNames: string[] | undefined;
+  #deadLetterQueues: Set<string | null> | undefined;
   /** By state; those of queues that are gone do not count. */
   readonly #totals = [0, 0, 0, 0];
   #latest: QueueState | undefined;
@@ -67,14 +70,15 @@ export class QueueTables {
   /** The groups of tasks in all queues. */
   groupsCount = 0;
 
-  constructor(state: State, context: MachineContext) {
+  constructor(state: State, moment: Moment, context: MachineContext) {
+    this.#moment = moment;
     this.context = context;
     this.queues = new QueueRows(state);
     this.tasks = new TaskRows(state);
     this.deliveries = new DeliveryRows(state);
     this.dedup = new DedupRows(state);
     this.notes = new NoteRows(state);
-    this.rates = new RateRows(state, (queue) => this.#tellReady(this.#byNumber.get(queue)));
+    this.rates = new RateRows(state, (queue) => this.#limitLifted(this.#byNumber.get(queue)));
     this.events = new EventRows(state);
     this.queues.table.onChange = (before, after) => this.#queueChanged(before, after);
     this.tasks.table.onChange = (before, after) => this.#taskChanged(before, after);
@@ -148,6 +152,15 @@ export class QueueTables {
     return this.#sortedNames;
   }
 
+  get all(): Iterable<QueueState> {
+    return this.#byName.values();
+  }
+
+  /** The names that queues give in their option `deadLetter`. */
+  get deadLetterQueues(): ReadonlySet<string | null> {
+    return (this.#deadLetterQueues ??= new Set([...this.all].map(({ rules }) => rules.deadLetter)));
+  }
+
   /** Takes the task and its delivery row away. Its notes stay, for it may enter another queue. */
   removeTask(number: number, task: number): void {
     this.tasks.removeAt(task);
@@ -189,6 +202,7 @@ export class QueueTables {
 
   #queueChanged(before: number, after: number): void {
     if (!this.queues.isQueue(after === 0 ? before : after)) return;
+    this.#deadLetterQueues = undefined;
     if (after !== 0) {
       const row = this.queues.read(after);
       if (before === 0) this.#queueMade(row);
@@ -214,7 +228,7 @@ export class QueueTables {
     const queue = must(this.#byNumber.get(row.number));
     const before = this.allowance(queue);
     queue.row = row;
-    if (this.allowance(queue) > before) this.#tellReady(queue);
+    if (this.allowance(queue) > before) this.#limitLifted(queue);
     this.onEvent?.(queue.name);
   }
 
@@ -285,8 +299,14 @@ export class QueueTables {
     else this.deadLetters.delete(origin);
   }
 
-  #tellReady(queue: QueueState | undefined): void {
-    if (queue === undefined || queue.gone || queue.paused || this.#loading) return;
+  #limitLifted(queue: QueueState | undefined): void {
+    if (queue === undefined) return;
+    queue.offeredSinceMs = this.#moment.timestamp;
+    this.#tellReady(queue);
+  }
+
+  #tellReady(queue: QueueState): void {
+    if (queue.gone || queue.paused || this.#loading) return;
     if (queue.count(waiting) > 0) this.onReady?.(queue.name);
   }
 
@@ -331,6 +351,7 @@ export class QueueTables {
 
   #enter(queue: QueueState, state: number, task: number, number: number): void {
     const priority = this.tasks.priorityOf(task);
+    if (queue.unblockedCount === 0) queue.offeredSinceMs = this.#moment.timestamp;
     queue.counts[state] = queue.count(state) + 1;
     if (state !== waiting || !this.#isGrouped(queue, task)) queue.enter(state, priority, number);
     if (state === waiting || state === delayed) {
@@ -344,6 +365,7 @@ export class QueueTables {
 
   #leave(queue: QueueState, state: number, task: number, number: number): void {
     queue.counts[state] = queue.count(state) - 1;
+    if (state === leased) queue.offeredSinceMs = this.#moment.timestamp;
     if (state === leased && queue.rules.concurrency !== null) this.#tellReady(queue);
     if (state !== waiting || !this.#isGrouped(queue, task))
       queue.leave(state, this.tasks.priorityOf(task), number);

@@ -21,6 +21,11 @@ export class QueueState {
   readonly counts: number[] = [0, 0, 0, 0];
   /** Payloads of all its tasks. */
   payloadBytes = 0;
+  /**
+   * The log time at which it last got a task to offer, had a limit lifted, or ended a lease. Not
+   * part of the state: a loaded queue begins at the time of its checkpoint.
+   */
+  offeredSinceMs = 0;
   /** The waiting tasks without a group. */
   readonly order: Order;
   /** Made for its first task with a group. */
@@ -61,6 +66,11 @@ export class QueueState {
   /** The tasks that count towards `maxSize`. */
   get size(): number {
     return this.count(waiting) + this.count(delayed) + this.count(leased);
+  }
+
+  /** Waiting tasks that no earlier task of their group holds back. */
+  get unblockedCount(): number {
+    return this.count(waiting) - (this.groups?.blockedCount ?? 0);
   }
 
   get isEmpty(): boolean {

@@ -7,6 +7,7 @@
  * A deadline has the same effect however late it is handled. An expired task is never handed out,
  * even while its row remains. A lease holds until the `due` operation that ends it.
  */
+import type { FoundQueues, QueueSearch } from "../../protocol/node-status.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/requests.ts";
 import { mapEntryBytes } from "../../state/ordered-map.ts";
 import type { State } from "../../state/state.ts";
@@ -16,7 +17,6 @@ import { type OperationReader, operationCodes } from "../operation.ts";
 import type { Holder, Owner, Release } from "../owner.ts";
 import type { Outcome } from "../outcome.ts";
 import type { TableSlots } from "../row-slots.ts";
-import { waiting } from "./delivery-row.ts";
 import { sortedEntryBytes } from "../sorted-rows.ts";
 import { giveBack, holderGone, leaseEnded, notHandled } from "./give-back.ts";
 import { mayPrefetch, popTasks } from "./hand-out.ts";
@@ -24,6 +24,7 @@ import { cancelTask, moveTask } from "./move.ts";
 import { pushTask, readBytes } from "./push.ts";
 import { alterQueue, createQueue, deleteQueue, pauseQueue } from "./queue-admin.ts";
 import { QueueReader, type QueueReadVerb } from "./queue-read.ts";
+import { type QueueRanking, isUnattended, rankQueues } from "./queue-search.ts";
 import { queueRowSlots } from "./queue-slots.ts";
 import { type QueueTotals, QueueTables } from "./queue-tables.ts";
 import { settleTasks } from "./settle.ts";
@@ -56,7 +57,7 @@ export class QueueMachine implements TimedMachine, Holder {
 
   constructor(state: State, moment: Moment, context: MachineContext) {
     this.#moment = moment;
-    this.#tables = new QueueTables(state, context);
+    this.#tables = new QueueTables(state, moment, context);
     this.#reader = new QueueReader(this.#tables);
   }
 
@@ -84,8 +85,7 @@ export class QueueMachine implements TimedMachine, Holder {
   readyCount(queue: string): number {
     const found = this.#tables.named(queue);
     if (found === undefined) return 0;
-    const ready = found.count(waiting) - (found.groups?.blockedCount ?? 0);
-    return Math.min(ready, this.#tables.allowance(found));
+    return Math.min(found.unblockedCount, this.#tables.allowance(found));
   }
 
   /** Whether the queue's next task may go to a consumer that cannot start it at once. */
@@ -118,6 +118,19 @@ export class QueueMachine implements TimedMachine, Holder {
   /** Answers from the tables as they are. Throws TrubaError NOQUEUE, BADQUEUENAME, BADVALUE. */
   read<V extends QueueReadVerb>(verb: V, request: RequestOf<V>): ResponseOf<V> {
     return this.#reader.read(verb, request);
+  }
+
+  rank(search: QueueSearch, nowMs: number): QueueRanking {
+    return rankQueues(this.#tables, search, nowMs);
+  }
+
+  /** Those of the named queues that are in this partition. */
+  describe(names: readonly string[], nowMs: number): FoundQueues["queues"] {
+    const queues = names.flatMap((name) => this.#tables.named(name) ?? []);
+    return queues.map((queue) => ({
+      ...this.read("queue.stats", { queue: queue.name }),
+      unattended: isUnattended(this.#tables, queue, nowMs),
+    }));
   }
 
   apply(operation: OperationReader, moment: Moment): Outcome {

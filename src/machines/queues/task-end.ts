@@ -26,6 +26,7 @@ export function endTask(
   task = tables.tasks.find(number),
 ): void {
   if (end === cancelled) tellHolder(tables, number, task);
+  else if (end.type === "done") tables.context.work.tasks.done++;
   announceEnd(tables, moment, number, task, end);
   tables.removeTask(number, task);
   tables.notes.remove(number);

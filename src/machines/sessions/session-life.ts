@@ -60,6 +60,7 @@ export class SessionLife {
     const { number, timestamp } = moment;
     if (data !== undefined) records.put(number, 0, data);
     notes.setText(number, "traceparent", traceparent);
+    this.#count("added", kind.number);
     return this.#put("created", {
       number,
       epoch: number,
@@ -94,6 +95,12 @@ export class SessionLife {
     return this.#put("touched", this.#alive(session, moment));
   }
 
+  /** Its owner has done its work. */
+  finish(session: SessionRow): SessionOutcome {
+    this.#count("done", session.kind);
+    return this.delete(session);
+  }
+
   /** With `keepsRecords` the caller takes the records over, and must drop them later. */
   delete(session: SessionRow, { keepsRecords = false } = {}): SessionOutcome {
     const { records, notes, rows } = this.#tables;
@@ -116,7 +123,7 @@ export class SessionLife {
     const { number } = session;
     const waiting = notes.waiting(number).recordsCount;
     if (waiting > turn.seen) return signalled(session, waiting, turn.seen);
-    if (turn.next === "delete") return this.delete(session);
+    if (turn.next === "delete") return this.finish(session);
     let written = turn.replaces ? { ...session, recordsCount: 0, bytes: 0 } : session;
     if (turn.records.length > 0) {
       const refusal = this.#overflow(session, written, turn.records);
@@ -129,6 +136,7 @@ export class SessionLife {
     written = this.#withRecords(written, turn.records);
     if (turn.next === "hold") return this.#put("appended", this.#alive(written, moment));
     if (turn.next === "release") return this.release(written, moment, turn.afterMs);
+    if (turn.next !== "sleep") this.#count("failed", session.kind);
     notes.setText(number, "reason", turn.reason);
     notes.setFailures(number, turn.next === "retry" ? notes.failures(number) + 1 : 0);
     const dueAtMs = moment.timestamp + turn.afterMs;
@@ -149,6 +157,7 @@ export class SessionLife {
     if (afterMs === notHandled) return this.release(session, moment);
     this.#tables.notes.setText(session.number, "reason", reason);
     if (reason === "") this.#tables.notes.setFailures(session.number, 0);
+    else this.#count("failed", session.kind);
     return this.putOff(session, afterMs, moment);
   }
 
@@ -156,6 +165,7 @@ export class SessionLife {
   putOff(session: SessionRow, afterMs: number, moment: Moment, cause?: string): SessionOutcome {
     const kind = this.#tables.kinds.of(session.kind);
     const delayMs = afterMs === asKindSays ? kindDelayMs(kind, moment, session.number) : afterMs;
+    if (cause !== undefined) this.#count("failed", session.kind);
     const outcome = this.#leave(session, dueAfter(moment, delayMs), moment, cause);
     if (outcome.status === "dead" && this.#tables.kinds.isWorkflow(session.kind))
       this.#tables.runs().died(session.number, moment);
@@ -273,6 +283,10 @@ export class SessionLife {
   #alive(session: SessionRow, moment: Moment): SessionRow {
     const { silenceMs } = this.#tables.kinds.of(session.kind);
     return { ...session, dueAtMs: moment.timestamp + silenceMs };
+  }
+
+  #count(event: "added" | "done" | "failed", kind: number): void {
+    if (!this.#tables.kinds.isWorkflow(kind)) this.#tables.context.work.sessions[event]++;
   }
 
   #put(status: SessionStatus, session: SessionRow): SessionOutcome {

@@ -330,7 +330,7 @@ export class SessionMachine implements TimedMachine, Holder {
       case operationCodes.sessionReplace:
         return this.#life.replace(session, rest(operation), moment);
       case operationCodes.sessionDelete:
-        return this.#life.delete(session);
+        return this.#life.finish(session);
       case operationCodes.sessionStore:
         return this.#life.store(session, operation.f64(), rest(operation).toString(), moment);
       default:

@@ -254,6 +254,7 @@ export class RunLife {
     };
     runs.add(run);
     this.#tables.events.report(start.workflow, "started");
+    this.#tables.sessions.context.work.runs.added++;
     return outcomeOf(run, true);
   }
 
@@ -305,6 +306,7 @@ export class RunLife {
     notes.setOutcome(run, outcome);
     this.#reportEnd(run, state, moment);
     events.report(workflows.nameOf(run.kind), state);
+    if (state !== "cancelled") this.#tables.sessions.context.work.runs[state]++;
     if (state === "failed") return { ...run, state, endedAtMs };
     const session = this.sessionOf(run);
     const { recordsCount, bytes } = session;

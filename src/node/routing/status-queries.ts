@@ -3,6 +3,7 @@ import { limits } from "../../base/limits.ts";
 import type { FailingSchedule } from "../../machines/schedules/schedule-table.ts";
 import type { Partition } from "../../partition/partition.ts";
 import type { KindStatus, WorkflowStatus } from "../../protocol/cluster-status.ts";
+import type { QueueSearch, WorkCounts } from "../../protocol/node-status.ts";
 import type { QueueStats } from "../../protocol/requests.ts";
 import { kindOfWorkflow } from "../../protocol/workflow-names.ts";
 
@@ -19,13 +20,42 @@ export interface PartitionDetails {
   readonly queues: readonly QueueStats[];
 }
 
+/** The counters of one replica (machines/work-counters.ts), and its backlog. */
+export interface WorkReading extends Readonly<Record<"tasks" | "sessions" | "runs", WorkCounts>> {
+  readonly partition: number;
+  /** Of the replica's state. Counters of states with different seeds cannot be compared. */
+  readonly seed: number;
+}
+
 export const statusQueries = {
-  details: (partition: Partition, { nowMs }: { nowMs: number }): PartitionDetails => ({
+  details: (
+    partition: Partition,
+    { nowMs, withQueues }: { nowMs: number; withQueues: boolean },
+  ): PartitionDetails => ({
     kinds: kindsIn(partition, nowMs),
     workflows: workflowsIn(partition, nowMs),
     failing: failingIn(partition),
-    queues: queuesIn(partition),
+    queues: withQueues ? queuesIn(partition) : [],
   }),
+
+  "queues.rank": ({ stack }: Partition, input: { search: QueueSearch; nowMs: number }) =>
+    stack.queues.rank(input.search, input.nowMs),
+
+  "queues.describe": ({ stack }: Partition, input: { names: readonly string[]; nowMs: number }) =>
+    stack.queues.describe(input.names, input.nowMs),
+
+  /** No answer while the replica replays its log or hears no leader: its counters lag then. */
+  work(partition: Partition, { nowMs }: { nowMs: number }): WorkReading | undefined {
+    if (!partition.serves || partition.log.reachedTerm === 0) return undefined;
+    const { work, queues } = partition.stack;
+    return {
+      partition: partition.id,
+      seed: partition.state.seed,
+      tasks: { ...work.tasks, backlog: queues.totals.waiting },
+      sessions: { ...work.sessions, backlog: dueIn(kindsIn(partition, nowMs)) },
+      runs: { ...work.runs, backlog: dueIn(workflowsIn(partition, nowMs)) },
+    };
+  },
 };
 
 export function kindsIn({ stack: { sessions } }: Partition, nowMs: number): KindStatus[] {
@@ -48,6 +78,10 @@ export function workflowsIn({ stack }: Partition, nowMs: number): WorkflowStatus
     const overdueMs = Math.max(0, nowMs - stack.sessions.nextStored([kind]));
     return { workflow, running, waiting, blocked, failed, done, cancelled, due, overdueMs };
   });
+}
+
+function dueIn(statuses: readonly { readonly due: number }[]): number {
+  return statuses.reduce((sum, { due }) => sum + due, 0);
 }
 
 export function failingIn({ stack }: Partition): FailingSchedules {

@@ -96,4 +96,4 @@ export const placementSchema = object({
     }),
   ),
   warnings: z.array(text({ description: "about partitions that are not healthy" })),
-}).meta({ description: "absent in a cluster that has never been spread" });
+}).meta({ description: "in a cluster that is or was spread, or with placement=true" });

@@ -15,6 +15,7 @@ import { type TlsFiles, tlsOptions } from "../../base/node-tls.ts";
 import { addressText } from "../../client/addresses.ts";
 import { stopping } from "../../node/readiness.ts";
 import type { Access, Grant } from "../access.ts";
+import { ActivityRecorder } from "../activity-recorder.ts";
 import type { ServerContext } from "../server-context.ts";
 import { Upgrades } from "../websocket/upgrades.ts";
 import { Admittance, isLocalHost } from "./admittance.ts";
@@ -36,6 +37,7 @@ import { documentRoutes } from "./routes/document-routes.ts";
 import { exerciseRoutes } from "./routes/exercise-routes.ts";
 import { memberRoutes } from "./routes/member-routes.ts";
 import { nodeRoutes } from "./routes/node-routes.ts";
+import { overviewRoutes } from "./routes/overview-routes.ts";
 import { queueRoutes } from "./routes/queue-routes.ts";
 import { recordRoutes } from "./routes/record-routes.ts";
 import { reloadRoute } from "./routes/reload-route.ts";
@@ -79,6 +81,7 @@ export class HttpPort {
   readonly #documentStreams: DocumentStreams;
   readonly #sharedStreams = new StreamRegistry();
   readonly #upgrades: Upgrades;
+  readonly #activity: ActivityRecorder;
   readonly #running = new Set<FastifyCall>();
   /** The sockets of open WebSockets, with the grants that admitted them. */
   readonly #webSockets = new Map<Duplex, Grant>();
@@ -92,6 +95,7 @@ export class HttpPort {
     this.#bounds = { ...httpBounds, ...parts.bounds };
     const { node, clock, logger } = parts.context;
     this.#subscriptions = new EventSubscriptions(node.requests);
+    this.#activity = new ActivityRecorder(parts.context);
     this.#documentStreams = new DocumentStreams(node.documents);
     this.#upgrades = parts.upgrades ?? new Upgrades({ routes: [], clock, logger });
     this.#upgrades.add(documentEventUpgrade(this.#documentStreams, parts.context));
@@ -111,6 +115,7 @@ export class HttpPort {
     await app.listen({ host: address.host, port: address.port });
     const { address: host, port } = app.server.address() as AddressInfo;
     this.#address = addressText({ host: address.host, port });
+    void this.#activity.run();
     return { host, port };
   }
 
@@ -119,6 +124,7 @@ export class HttpPort {
     const app = this.#app;
     if (app === undefined) return;
     this.#app = undefined;
+    this.#activity.stop();
     const { clock } = this.#parts.context;
     const reason = stopping();
     const { server } = app;
@@ -193,6 +199,7 @@ export class HttpPort {
         metrics,
         http: () => ({ address: this.#address, connections: this.counters.connections }),
       }),
+      ...overviewRoutes(context, this.#activity),
       ...memberRoutes(context),
       reloadRoute(context),
       ...staticRoutes(),

@@ -2,13 +2,16 @@
 import * as z from "zod";
 import type { Node } from "../../node/node.ts";
 import { upgradeNotice } from "../../node/upgrade.ts";
+import type { NodeStatus } from "../../protocol/node-status.ts";
 import { runStates } from "../../protocol/workflow-verbs.ts";
+import type { Grant } from "../access.ts";
 import { clusterStatus } from "../cluster-status.ts";
 import { databaseStatus } from "../database-state.ts";
 import { addressText } from "../../client/addresses.ts";
 import { heartbeatOf } from "../heartbeat.ts";
 import { inboxStatus, inboxWarnings } from "../inbox-status.ts";
 import { membersOf } from "../members.ts";
+import { placementStatus } from "../placement-status.ts";
 import type { ServerContext } from "../server-context.ts";
 import { downVotersWarning } from "../voter-warnings.ts";
 import { clusterIdSchema, membersSchema, placementSchema } from "./cluster-schemas.ts";
@@ -18,6 +21,12 @@ import { count, flag, moment, object, text } from "./wire-fields.ts";
 const numberOf = (description: string) => count({ description, example: 1 });
 const stateCounts = (names: readonly string[]) =>
   object(Object.fromEntries(names.map((name) => [name, numberOf(`how many are ${name}`)])));
+
+// Other parameters pass: clients add them to get past caches.
+export const statusQuery = z.looseObject({
+  queues: flag("false leaves out the list of queues").optional(),
+  placement: flag("true adds the placement also where the cluster is not spread").optional(),
+});
 
 export const statusSchema = object({
   cluster: text({ description: "name of the cluster", example: "Truba" }),
@@ -31,6 +40,12 @@ export const statusSchema = object({
   advice: text({ description: "how the cluster could hold more data" }).optional(),
   level: numberOf("the cluster's feature level"),
   upgrade: text({ description: "the next step of an unfinished upgrade" }).optional(),
+  token: object({
+    name: text({ description: "its name", example: "dashboard" }),
+    role: text({ description: "read, write or admin", example: "read" }),
+  })
+    .meta({ description: "the token of this request; absent if the node has no tokens" })
+    .optional(),
   startedAtMs: moment("when it started, by its clock"),
   timeMs: moment("log time, by which leases end"),
   clientAddress: text({
@@ -85,6 +100,12 @@ export const statusSchema = object({
     full: flag("whether new data gets MEMORYFULL, for this node's sake or another's"),
   }),
   logBytes: count({ description: "disk space of the log" }),
+  disk: object({
+    freeBytes: count({ description: "space that the node can still write" }),
+    totalBytes: count({ description: "its size" }),
+  })
+    .meta({ description: "the file system of the data folder; absent for a database in memory" })
+    .optional(),
   incomplete: flag("set while a partition is missing from the counts and lists").optional(),
   records: numberOf("records"),
   tasks: stateCounts(["waiting", "delayed", "leased", "dead"]),
@@ -112,7 +133,10 @@ export const statusSchema = object({
     linksUp: numberOf("those of them that are up"),
   }),
   queuesCount: numberOf("queues in all"),
-  queues: z.array(verbSchemas["queue.stats"].response).meta({ description: "the first, by name" }),
+  queues: z
+    .array(verbSchemas["queue.stats"].response)
+    .meta({ description: "the first, by name; absent with queues=false" })
+    .optional(),
   kinds: z.array(
     object({
       kind: kindName,
@@ -160,8 +184,10 @@ export const statusSchema = object({
 export async function statusOf(
   context: ServerContext,
   http: { readonly address: string; readonly connections: number },
-): Promise<object> {
-  const { status, queues } = await clusterStatus(context);
+  asked: z.infer<typeof statusQuery> & { readonly grant?: Grant } = {},
+): Promise<NodeStatus> {
+  const { queues: withQueues = true, grant } = asked;
+  const { status, queues } = await clusterStatus(context, { withQueues });
   const { node, advertised, version } = context;
   const { identity, replicas } = node;
   const { warning, replicationFactor, clusterId, ready } = heartbeatOf(context);
@@ -174,11 +200,12 @@ export async function statusOf(
     node: identity.name,
     version,
     condition: node.condition,
-    ready,
+    ready: ready === true,
     warning: warning ?? (placement ? placement.warnings[0] : downVotersWarning(nodes)),
     advice,
     level: node.cluster.level,
     upgrade: upgradeNotice(node),
+    token: grant && context.access.required ? { name: grant.name, role: grant.role } : undefined,
     startedAtMs: node.startedMs,
     timeMs: node.requests.logTimeMs,
     ...(advertised.port === 0 ? {} : { clientAddress: addressText(advertised) }),
@@ -186,7 +213,9 @@ export async function statusOf(
     replicationFactor,
     clusterId,
     nodes,
-    placement,
+    placement:
+      placement ??
+      (asked.placement === true ? placementStatus(node.cluster, node.cluster.places()) : undefined),
     database: database && {
       ...database,
       inbox: inboxStatus(node.cluster),
@@ -201,6 +230,7 @@ export async function statusOf(
       full: node.memory.refuses,
     },
     logBytes: node.wal.statistics.diskBytes,
+    disk: node.diskSize(),
     ...(incomplete ? { incomplete } : {}),
     records,
     tasks,
@@ -220,7 +250,7 @@ export async function statusOf(
     }),
     documents: documentsOf(node),
     queuesCount,
-    queues,
+    queues: withQueues ? queues : undefined,
     kinds,
     workflows: status.workflows,
     failingSchedulesCount: status.failingSchedulesCount,
@@ -229,7 +259,7 @@ export async function statusOf(
   };
 }
 
-function documentsOf({ documents }: Node): object {
+function documentsOf({ documents }: Node): NodeStatus["documents"] {
   const links = documents.links();
   return {
     source: documents.source,

@@ -8,7 +8,7 @@ import { heartbeatOf } from "../../heartbeat.ts";
 import type { ServerContext } from "../../server-context.ts";
 import { heartbeatSchema, placeSchema } from "../cluster-schemas.ts";
 import type { MetricsRegistry } from "../metrics-registry.ts";
-import { statusOf, statusSchema } from "../node-status.ts";
+import { statusOf, statusQuery, statusSchema } from "../node-status.ts";
 import { Refusal } from "../problem.ts";
 import { type Answer, type Route, bytesAnswer, jsonAnswer, streamAnswers } from "../route.ts";
 import { flag, object, text } from "../wire-fields.ts";
@@ -58,8 +58,10 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
       ...facts,
       path: "/v1/status",
       summary: "The node, its partitions, queues and sessions",
+      query: statusQuery,
       answers: { 200: { description: "as it is here now", json: statusSchema } },
-      handle: async () => jsonAnswer(await statusOf(context, http())),
+      handle: async ({ query, grant }) =>
+        jsonAnswer(await statusOf(context, http(), { ...query, grant })),
     },
 
     {

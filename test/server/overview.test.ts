@@ -1,0 +1,201 @@
+/** The search of queues and the recorded activity, in virtual time. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { SimulatedClock } from "../../simulator/simulated-clock.ts";
+import { must } from "../../src/base/assert.ts";
+import { delay } from "../../src/base/clock.ts";
+import { limits } from "../../src/base/limits.ts";
+import { detached } from "../../src/machines/owner.ts";
+import type { Activity, QueueSearch } from "../../src/protocol/node-status.ts";
+import type { RequestOf, ResponseOf, Verb } from "../../src/protocol/requests.ts";
+import { kindOfWorkflow } from "../../src/protocol/workflow-names.ts";
+import { ActivityRecorder } from "../../src/server/activity-recorder.ts";
+import { searchQueues } from "../../src/server/queue-search.ts";
+import { TestedNode } from "../tested-node.ts";
+import { MemberWorld } from "./member-world.ts";
+import { serverContext } from "./ports.ts";
+
+const payload = Buffer.from("x");
+const { activityIntervalMs: intervalMs, unattendedAfterMs } = limits;
+
+async function openWorld() {
+  const clock = new SimulatedClock();
+  const tested = await clock.drive(TestedNode.open({ clock }));
+  const { requests } = tested.node;
+  const context = serverContext(tested.node, clock);
+  const call = <V extends Verb>(verb: V, request: RequestOf<V>): Promise<ResponseOf<V>> =>
+    clock.drive(requests.call(verb, request, { owner: detached }));
+  const search = (asked: QueueSearch) => clock.drive(searchQueues(context, asked));
+  return {
+    clock,
+    context,
+    call,
+    search,
+    pass: (ms: number) => clock.drive(delay(clock, ms)),
+    names: async (asked: QueueSearch) => (await search(asked)).queues.map(({ queue }) => queue),
+    async create(request: RequestOf<"queue.create">, tasksCount: number) {
+      await call("queue.create", request);
+      for (let i = 0; i < tasksCount; i++)
+        await call("queue.push", { queue: request.queue, payload });
+    },
+    async pop(queue: string) {
+      const { task, lease } = must((await call("queue.pop", { queue })).tasks[0]);
+      return { queue, leases: [{ task, lease }] };
+    },
+    [Symbol.asyncDispose]: () => clock.drive(tested.stop()),
+  };
+}
+
+suite("the search of queues", () => {
+  test("pages through the queues of all partitions in the wanted order", async () => {
+    await using world = await openWorld();
+    const all = Array.from({ length: 40 }, (_, i) => ({ queue: `Q${10 + i}`, size: (i * 7) % 5 }));
+    for (const { queue, size } of all) await world.create({ queue }, size);
+    const byWaiting = all.toSorted((a, b) => b.size - a.size).map(({ queue }) => queue);
+    for (const offset of [0, 1, 7, 39]) {
+      const page = { sort: "waiting", offset, count: 2 } as const;
+      assert.deepEqual(await world.names(page), byWaiting.slice(offset, offset + 2));
+      const reversed = byWaiting.toReversed().slice(offset, offset + 2);
+      assert.deepEqual(await world.names({ ...page, reverse: true }), reversed);
+    }
+    const { total, queues } = await world.search({ match: "q2", count: 2 });
+    assert.deepEqual([total, ...queues.map(({ queue }) => queue)], [10, "Q20", "Q21"]);
+  });
+
+  test("counts dead letters as dead tasks of the queue that they came from", async () => {
+    await using world = await openWorld();
+    await world.create({ queue: "own", maxDeliveries: 1 }, 1);
+    await world.create({ queue: "{a}sent", maxDeliveries: 1, deadLetter: "{a}letters" }, 2);
+    for (const queue of ["own", "{a}sent", "{a}sent"])
+      await world.call("queue.nack", await world.pop(queue));
+    assert.deepEqual(await world.names({ only: "dead", sort: "dead" }), ["{a}sent", "own"]);
+  });
+
+  test("calls a queue unattended only if a worker could have taken a task for 30 s", async () => {
+    await using world = await openWorld();
+    const unattended = () => world.names({ only: "unattended" });
+    await world.create({ queue: "{a}letters" }, 1);
+    await world.create({ queue: "{a}late", deadLetter: "{a}letters" }, 0);
+    await world.create({ queue: "forgotten" }, 1);
+    await world.create({ queue: "paused" }, 1);
+    await world.call("queue.pause", { queue: "paused" });
+    await world.create({ queue: "slow", leaseMs: 600_000 }, 2);
+    const held = await world.pop("slow");
+    await world.create({ queue: "limited", rate: 1, ratePeriodMs: unattendedAfterMs + 5_000 }, 2);
+    await world.call("queue.ack", await world.pop("limited"));
+    assert.deepEqual(await unattended(), []);
+
+    await world.pass(unattendedAfterMs);
+    await world.call("queue.push", { queue: "forgotten", payload });
+    assert.deepEqual(await unattended(), ["forgotten"]);
+    assert.deepEqual(await world.names({ only: "paused" }), ["paused"]);
+
+    await world.call("queue.push", { queue: "{a}late", payload });
+    await world.call("queue.resume", { queue: "paused" });
+    await world.call("queue.ack", held);
+    await world.pass(10_000);
+    assert.deepEqual(await unattended(), ["forgotten"]);
+    await world.pass(unattendedAfterMs);
+    const { queues } = await world.search({});
+    const attended = queues.filter((stats) => !stats.unattended).map(({ queue }) => queue);
+    assert.deepEqual(attended, ["{a}letters"]);
+  });
+});
+
+/** Added, done and failed in all intervals, and the last backlog. */
+function sums({ added, done, failed, backlog }: Activity["tasks"]): unknown[] {
+  const totals = [added, done, failed].map((series) => series.reduce((a, b) => a + b, 0));
+  return [...totals, backlog.at(-1)];
+}
+
+suite("the recorded activity", () => {
+  test("counts tasks, sessions and runs apart, without earlier work or failed groups", async () => {
+    await using world = await openWorld();
+    const { call, clock, context } = world;
+    await world.create({ queue: "{a}jobs" }, 2);
+    const recorder = new ActivityRecorder(context);
+    await clock.drive(recorder.run());
+
+    await world.create({ queue: "more" }, 3);
+    await call("queue.ack", await world.pop("more"));
+    for (let i = 0; i < 2; i++) await call("queue.nack", await world.pop("more"));
+    const group = [
+      { verb: "queue.push", request: { queue: "{a}jobs", payload } },
+      { verb: "record.check", request: { key: "{a}key", ifVersion: 7 } },
+    ] as const;
+    const aborted = context.node.requests.atomic(group, { owner: detached });
+    await assert.rejects(clock.drive(aborted), { code: "EXECABORT" });
+
+    await call("session.createkind", { kind: "cart" });
+    const open = () => call("session.new", { kind: "cart" });
+    await call("session.delete", await open());
+    await call("session.remove", { session: (await open()).session });
+    await call("session.store", { ...(await open()), afterMs: 0, reason: "no stock" });
+    await call("session.store", { ...(await open()), afterMs: 600_000 });
+
+    await call("workflow.define", { workflow: "order" });
+    for (const id of "abcde") await call("workflow.start", { workflow: "order", id });
+    for (const next of ["done", "done", "failed"] as const) {
+      const { sessions } = await call("session.take", { kinds: [kindOfWorkflow("order")] });
+      const { session, epoch } = must(sessions[0]);
+      const data = '{"name":"Error","message":"no"}';
+      await call("workflow.turn", { session, epoch, seen: 0, next, data });
+    }
+
+    await world.pass(2 * intervalMs);
+    const { tasks, sessions, runs, timesMs } = recorder.since(0);
+    assert.deepEqual(sums(tasks), [3, 1, 2, 4]);
+    assert.deepEqual(sums(sessions), [4, 1, 1, 1]);
+    assert.deepEqual(sums(runs), [5, 2, 1, 2]);
+    assert.deepEqual(recorder.since(must(timesMs[0])).timesMs, timesMs.slice(1));
+    recorder.stop();
+  });
+
+  test("keeps one hour", async () => {
+    await using world = await openWorld();
+    const recorder = new ActivityRecorder(world.context);
+    await world.clock.drive(recorder.run());
+    world.clock.jumpWall(7_200_000);
+    await world.pass(2 * intervalMs);
+    const { timesMs } = recorder.since(0);
+    recorder.stop();
+    assert.equal(timesMs.length, 360);
+    assert.equal(must(timesMs.at(-1)) - must(timesMs[0]), 359 * intervalMs);
+  });
+
+  test("shows no spike when the node that holds the data restarts and replays its log", async () => {
+    await using world = new MemberWorld();
+    const cluster = { rebalanceAfterMs: 3_600_000, deadAfterMs: 3_600_000 };
+    const options = { placement: "spread", replicationFactor: 1, cluster } as const;
+    await world.add("a", { ...options, founds: true });
+    await world.add("b", options);
+    await world.pass(1_000);
+    const push = (count: number) =>
+      world.command(
+        "b",
+        Array.from({ length: count }, () => ["QUEUE.PUSH", "default", "x"]),
+      );
+    await push(50);
+    const recorder = new ActivityRecorder(world.context("b"));
+    await world.time.drive(recorder.run());
+    world.kill("a");
+    await world.pass(intervalMs);
+    const found = await world.time.drive(searchQueues(world.context("b"), {}));
+    assert.deepEqual(found, { total: 0, queues: [], incomplete: true });
+    await must(world.all[0]).startAgain();
+    await world.pass(1_000);
+    await push(20);
+    await world.pass(intervalMs);
+    await push(3);
+    await world.pass(intervalMs);
+    recorder.stop();
+    const { added, backlog } = recorder.since(0).tasks;
+    assert.deepEqual(
+      [added, backlog],
+      [
+        [0, 0, 3],
+        [50, 70, 73],
+      ],
+    );
+  });
+});
